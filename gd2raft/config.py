@@ -192,6 +192,8 @@ def read_file(path: Path) -> tuple[dict[str, Any], list[str]]:
         raise ConfigError(f"configuration file {path} {error}") from error
     except tomllib.TOMLDecodeError as error:
         raise ConfigError(f"configuration file {path} is not valid TOML: {error}") from error
+    if "join-needs-token" in data:  # a guard must not be off because of its spelling
+        data["joinneedstoken"] = data.pop("join-needs-token")
     warnings = []
     for key in list(data):
         if key in MEANINGLESS:

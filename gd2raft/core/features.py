@@ -32,7 +32,7 @@ from typing import Any, Literal, get_args
 
 from gd2raft.core import model
 
-LEVELS: Mapping[int, str] = {1: "0.1.0", 2: "0.2.0"}
+LEVELS: Mapping[int, str] = {1: "0.1.0", 2: "0.2.0", 3: "0.3.0"}
 """The first release of each level."""
 
 FEATURE_LEVEL = max(LEVELS)
@@ -46,6 +46,8 @@ Feature = Literal[
     "join-tokens",
     "secret-changes",
     "volume-tls",
+    "user-keys",
+    "replace-tokens",
 ]
 FEATURES: Mapping[Feature, int] = {
     # The log's file says which level it takes to read it: an older daemon leaves it alone.
@@ -63,6 +65,10 @@ FEATURES: Mapping[Feature, int] = {
     "secret-changes": 2,
     # An older daemon would give bricks and clients volfiles that don't fit each other.
     "volume-tls": 2,
+    # A user is known by a public key: an older daemon would expect another secret.
+    "user-keys": 3,
+    # A token names the peer whose place is taken: an older daemon would just let the machine join.
+    "replace-tokens": 3,
 }
 assert set(FEATURES) == set(get_args(Feature)) and set(FEATURES.values()) <= set(LEVELS)
 
@@ -82,8 +88,8 @@ def enabled(view: model.View, feature: Feature) -> bool:
 def marks(version: str) -> tuple[str, str]:
     """What this daemon adds to the names of its steps.
 
-    >>> marks("0.2.0")
-    ('feature-level=2', 'version=0.2.0')
+    >>> marks("0.3.0")
+    ('feature-level=3', 'version=0.3.0')
     """
     return f"{_LEVEL}{FEATURE_LEVEL}", f"{_VERSION}{version}"
 

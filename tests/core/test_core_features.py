@@ -24,7 +24,7 @@ def waits(cluster: model.Cluster, *steps: tuple[str, ...], online: int = 9) -> s
 
 def test_a_pool_goes_as_far_as_its_oldest_daemon():
     assert features.possible_level([peer("a", NEW), peer("b", OLD)]) == 1
-    assert features.possible_level([peer("a", NEW), peer("b", NEW)]) == 2
+    assert features.possible_level([peer("a", NEW), peer("b", NEW)]) == features.FEATURE_LEVEL
 
 
 def test_what_an_upgrade_waits_for_is_said():
@@ -34,4 +34,4 @@ def test_what_an_upgrade_waits_for_is_said():
     assert waits(begun, NEW, NEW, online=1) == "peer n1 is offline"
     assert "finish" in waits(model.Cluster(id="c", upgrade="hold"), NEW, NEW)
     assert "within 60 s" in waits(begun, NEW, NEW)
-    assert waits(model.Cluster(id="c", feature_level=2), NEW, NEW) == ""
+    assert waits(model.Cluster(id="c", feature_level=features.FEATURE_LEVEL), NEW, NEW) == ""

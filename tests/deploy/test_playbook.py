@@ -181,8 +181,8 @@ def is_formed(there: Machines) -> None:
     assert sorted(peer["peer-addresses"][0] for peer in peers) == ["peer1:24008", "peer2:24008"]
     assert there.on(first, "gd2 volume get data network.ping-timeout").split()[-1] == "20"
     assert there.on(first, "gd2raft --version; gd2 --version").splitlines() == [
-        "gd2raft 0.2.0",
-        "gd2 0.2.0",
+        "gd2raft 0.3.0",
+        "gd2 0.3.0",
     ]
     there.on(client, "echo hello > /mnt/data/hello")
     assert [there.on(peer, "cat /bricks/data/hello") for peer in (first, second)] == [
@@ -219,7 +219,7 @@ def is_left_alone_by_a_second_run_also_without_a_peer_that_is_down(
     refused = there.play("remove.yml", code=2)
     assert "peer2 can't be reached, so nothing is removed" in refused, refused
     assert (daemon(first), gluster(first), gluster(client)) == processes
-    assert there.on(first, "gd2raft --version") == "gd2raft 0.2.0"
+    assert there.on(first, "gd2raft --version") == "gd2raft 0.3.0"
 
     there.listen(second)
     back = there.play("site.yml")
@@ -240,7 +240,7 @@ def is_upgraded_under_a_client_at_work(there: Machines, another: Path) -> None:
 
     there.play("upgrade.yml", "--check", "-e", bundle)
     assert [daemon(peer) for peer in (first, second)] == daemons
-    assert there.on(first, "gd2raft --version") == "gd2raft 0.2.0"
+    assert there.on(first, "gd2raft --version") == "gd2raft 0.3.0"
 
     with client_at_work(there, client):
         said = there.play("upgrade.yml", "-e", bundle).partition("PLAY RECAP")[0]
