@@ -34,7 +34,7 @@ from pathlib import Path
 from types import TracebackType
 from typing import IO
 
-from bench import kernel
+from bench import debian, kernel
 
 NETWORK = "10.77"  # of every rig; a host is 10.77.<i // 250>.<i % 250 + 1>
 PREFIX_BITS = 16
@@ -285,6 +285,10 @@ class Host(_Space):
 
     def _enter(self) -> list[str]:
         return ["nsenter", f"--target={self.pid}", "--net", "--mount", "--uts", "--pid"]
+
+    def install_debian(self, release: int) -> None:
+        """What is started from now on has the programs of that release; what runs goes on."""
+        self.run(debian.switch(release))
 
     def move_to(self, address: str) -> None:
         """The machine gets another address instead of the one that it has, and tells its neighbours

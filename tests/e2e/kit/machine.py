@@ -62,6 +62,9 @@ class Machine(Protocol):
 
     def plug(self) -> None: ...
 
+    def install_debian(self, release: int) -> None:
+        """What is started from now on has that release's GlusterFS and Python; namespaces only."""
+
 
 def run_to_end(command: Command, timeout_s: float) -> subprocess.CompletedProcess[str]:
     """Output goes through files: a process that the command leaves behind can't hold us by a pipe."""
@@ -170,6 +173,9 @@ class Loopback:
             "the loopback interface can't be unplugged: use the setting 'namespaces'"
         )
 
+    def install_debian(self, release: int) -> None:
+        raise AssertionError("loopback machines share one system: use the setting 'namespaces'")
+
 
 class Namespaced:
     """A machine that is a host of a rig."""
@@ -212,6 +218,9 @@ class Namespaced:
 
     def plug(self) -> None:
         self._rig.plug(self._host)
+
+    def install_debian(self, release: int) -> None:
+        self._host.install_debian(release)
 
 
 @contextlib.contextmanager

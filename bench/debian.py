@@ -1,0 +1,201 @@
+"""Another release of Debian on this machine: its GlusterFS, its Python, and this checkout.
+
+    .venv/bin/python -m bench.debian 13 gluster --version
+    .venv/bin/python -m bench.debian 13 .venv/bin/pytest tests/e2e/test_e2e_quota.py
+
+debootstrap makes the release once, in a cache that all checkouts share. `switch` mounts its /usr
+over ours, and an environment of its Python over .venv, in one mount namespace. All other paths stay
+what they are, so the same command lines work before and after. Processes that run already keep
+their old programs, as they do when a real system is upgraded.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import fcntl
+import hashlib
+import os
+import re
+import shlex
+import shutil
+import subprocess
+import sys
+import sysconfig
+from collections.abc import Callable, Sequence
+from pathlib import Path
+
+CHECKOUT = Path(__file__).resolve().parent.parent
+CACHE = Path(os.environ.get("GD2_DEBIAN_CACHE", "/var/cache/gd2raft-dev"))
+STEP_DEADLINE_S = 1500.0
+CODENAMES = {11: "bullseye", 12: "bookworm", 13: "trixie"}
+"""They have GlusterFS 9.2, 10.3 and 11.1."""
+CLIENTS_ONLY = {11}
+"""Its Python is too old for the daemon."""
+CLIENT_PACKAGES = ("glusterfs-client", "attr", "iproute2", "procps")
+SERVER_PACKAGES = (
+    "glusterfs-server",
+    "glusterfs-cli",
+    "python3-venv",
+    "nftables",
+    "xfsprogs",
+    "openssl",
+)
+NOT_INSTALLED = re.compile("(contourpy|fonttools|matplotlib|mypy|numpy|pillow|ruff|selenium)==")
+"""Of requirements.lock: large, and neither the product nor its tests with bricks need them."""
+
+# Arguments: the release's root; then, optionally, a Python environment and the one it replaces.
+_SWITCH = """
+set -e
+root=$1
+mount --bind -o ro "$root/usr" "$root/usr"
+mount --rbind /usr/local "$root/usr/local"
+for path in /etc/alternatives /etc/glusterfs /etc/debian_version /etc/ld.so.cache; do
+  if [ -e "$root$path" ] && [ -e $path ]; then mount --bind -o ro "$root$path" $path; fi
+done
+if [ $# = 3 ]; then mount --bind "$2" "$3"; fi
+mount --rbind "$root/usr" /usr
+"""
+
+
+class DebianError(RuntimeError):
+    """The release could not be made; the text says why."""
+
+
+def switch(release: int) -> list[str]:
+    """The command that turns the mount namespace in which it runs into that release.
+
+    Never run it in the machine's own namespace: see `command` and `Host.install_debian`.
+    """
+    python = [] if release in CLIENTS_ONLY else [str(_environment(release)), sys.prefix]
+    return ["sh", "-c", _SWITCH, "sh", str(root(release)), *python]
+
+
+def command(release: int, words: Sequence[str | os.PathLike[str]]) -> list[str]:
+    """`words`, run in that release, in a mount namespace of their own; the pid stays."""
+    return _after(switch(release), words)
+
+
+def root(release: int) -> Path:
+    """The whole system, made when it is absent. It is shared: put an overlay on it to change it."""
+    packages = CLIENT_PACKAGES + (() if release in CLIENTS_ONLY else SERVER_PACKAGES)
+    folder = CACHE / f"debian{release}-{_digest(*packages)}"
+    return _once(folder, lambda: _bootstrap(release, folder, packages))
+
+
+def mirror() -> str:
+    """Where this machine's apt gets Debian from."""
+    targets = ["apt-get", "indextargets", "--format", "$(REPO_URI)", "Label: Debian"]
+    if not (found := _run(targets).split()):
+        raise DebianError("apt knows no mirror of Debian: run apt-get update, on a Debian system")
+    return found[0]
+
+
+def _bootstrap(release: int, folder: Path, packages: Sequence[str]) -> None:
+    print(f"making Debian {release} in {folder} (once, a few minutes)", file=sys.stderr)
+    # with namespaces of their own they leave no mount or process behind, however they end
+    private = ["unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
+    base = ["debootstrap", "--variant=minbase", "--merged-usr", CODENAMES[release]]
+    _run([*private, *base, folder, mirror()])
+    (folder / "etc/apt/apt.conf.d/90host").write_text(_run(["apt-config", "dump", "Acquire"]))
+    (folder / "etc/dpkg/dpkg.cfg.d/no-fsync").write_text("force-unsafe-io\n")
+    shutil.copy("/etc/hosts", folder / "etc/hosts")
+    no_services = folder / "usr/sbin/policy-rc.d"
+    no_services.write_text("#!/bin/sh\nexit 101\n")
+    no_services.chmod(0o755)
+    apt = [*private, f"--root={folder}", "env", "DEBIAN_FRONTEND=noninteractive", "apt-get", "-qy"]
+    _run([*apt, "update"])
+    _run([*apt, "install", "--no-install-recommends", *packages])
+    _run([*apt, "clean"])
+
+
+def _locked_packages(release: int) -> Path:
+    """An environment of the release's Python with requirements.lock in it."""
+    entries = re.split(r"\n(?=\S)", (CHECKOUT / "requirements.lock").read_text())
+    wanted = [entry for entry in entries if not NOT_INSTALLED.match(entry)]
+    folder = CACHE / f"python{release}-{_digest(*wanted)}"
+
+    def make() -> None:
+        system = ["sh", "-c", _SWITCH, "sh", str(root(release))]
+        _run(_after(system, ["/usr/bin/python3", "-m", "venv", folder]))
+        pip = [f"{folder}/bin/pip", "install", "--require-hashes", "--no-deps"]
+        for part in ([entry for entry in wanted if entry.startswith("setuptools==")], wanted):
+            (folder / "wanted.txt").write_text("\n".join(part))
+            _run(_after(system, [*pip, "--no-build-isolation", "-r", folder / "wanted.txt"]))
+
+    return _once(folder, make)
+
+
+def _environment(release: int) -> Path:
+    """What replaces .venv: its scripts and this checkout, with the release's Python and packages."""
+    locked = _locked_packages(release)
+    made_of = _digest(str(locked), str(CHECKOUT), (CHECKOUT / "pyproject.toml").read_text())
+    folder = CHECKOUT / ".dev" / f"debian{release}-{made_of}"
+
+    def make() -> None:
+        (shared,) = locked.glob("lib/*/site-packages")
+        site = folder / shared.relative_to(locked)
+        site.mkdir(parents=True)
+        (site / "locked.pth").write_text(f"{shared}\n")
+        for ours in Path(sysconfig.get_path("purelib")).glob("*gd2raft*"):
+            _run(["cp", "-r", ours, site])
+        shutil.copy(locked / "pyvenv.cfg", folder)
+        (folder / "bin").mkdir()
+        for script in ("gd2", "gd2raft", "pytest"):
+            shutil.copy(Path(sys.prefix, "bin", script), folder / "bin")
+        for python in Path(sys.prefix, "bin").glob("python*"):
+            (folder / "bin" / python.name).symlink_to("/usr/bin/python3")
+        system = ["sh", "-c", _SWITCH, "sh", str(root(release))]
+        sources = [CHECKOUT / name for name in ("gd2raft", "cli", "volgen")]
+        _run(_after(system, ["/usr/bin/python3", "-m", "compileall", "-q", *sources]))
+
+    return _once(folder, make)
+
+
+def _after(first: Sequence[str], words: Sequence[str | os.PathLike[str]]) -> list[str]:
+    script = f'{shlex.join(first)} && exec "$@"'
+    private = ["unshare", "--mount", "--propagation", "private"]
+    return [*private, "sh", "-c", script, "sh", *(os.fspath(word) for word in words)]
+
+
+def _once(folder: Path, make: Callable[[], None]) -> Path:
+    """One process makes the folder and the others wait; one that was left half made is made anew."""
+    done = folder / ".complete"
+    if done.exists():
+        return folder
+    if os.geteuid() != 0:
+        raise DebianError("another release of Debian can only be made and used by root")
+    folder.parent.mkdir(parents=True, exist_ok=True)
+    with folder.with_suffix(".lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not done.exists():
+            with contextlib.suppress(FileNotFoundError):
+                shutil.rmtree(folder)
+            make()
+            done.touch()
+    return folder
+
+
+def _digest(*parts: str) -> str:
+    return hashlib.sha256("\0".join(parts).encode()).hexdigest()[:8]
+
+
+def _run(words: Sequence[str | Path]) -> str:
+    line = shlex.join(map(str, words))[-300:]
+    try:
+        done = subprocess.run(
+            words, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=STEP_DEADLINE_S
+        )
+    except (OSError, subprocess.TimeoutExpired) as error:
+        raise DebianError(f"{line}: {error}") from error
+    if done.returncode:
+        raise DebianError(f"{line}: exit {done.returncode}: {(done.stdout + done.stderr)[-1500:]}")
+    return done.stdout
+
+
+if __name__ == "__main__":
+    if len(sys.argv) < 3 or sys.argv[1] not in map(str, CODENAMES):
+        sys.exit(f"usage: python -m bench.debian {'|'.join(map(str, CODENAMES))} COMMAND ...")
+    try:
+        os.execvp("unshare", command(int(sys.argv[1]), sys.argv[2:]))
+    except DebianError as error:
+        sys.exit(str(error))
