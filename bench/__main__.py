@@ -27,6 +27,10 @@ BENCHMARKS = {
         "bench.peers",
         "a pool of many real daemons: forming, cost of commands, spread, deaths (--glusterd: of the real glusterd)",
     ),
+    "observe": (
+        "bench.observe",
+        "what an open dashboard and a scrape of every peer every 15 s cost a pool at rest",
+    ),
     "tree": (
         "bench.tree",
         "10,000 peers, simulated: how a change and the news of a lost peer go through the tree",

@@ -407,6 +407,7 @@ class Daemon:
             api,
             auth_required=config.restauth,
             heketi_keys=Keys(admin=config.heketi_admin_key, user=config.heketi_user_key),
+            metrics=DaemonMetrics(pool, self.processes, self.traffic).text,
         )
         self.quota_list = glusterd_socket.quota_list(config.glusterdsocket, mounts)
         cli = GlusterCli(api, self.rest.ask, lambda: secrets.token_hex(16), self.quota_list)
@@ -419,7 +420,6 @@ class Daemon:
             host=config.client_host,
             certificate_ends=tls_files.certificate_ends,
         )
-        DaemonMetrics(pool, self.processes, self.traffic).register(self.rest.metrics.registry)
 
         for part in (
             PeerRpc(pool, step_runner, state, machine, self.stop),

@@ -7,21 +7,28 @@ never of volumes or peers: a pool of a thousand peers must not make a thousand t
 
 from __future__ import annotations
 
+import functools
+import os
+import resource
 import time
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from typing import NamedTuple
 
-from prometheus_client import ProcessCollector
-from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
-from prometheus_client.registry import Collector, CollectorRegistry
+import psutil
 
 from gd2raft.core import model, mutes
+from gd2raft.core.exposition import Piece, gauge, head, sample, series
 from gd2raft.core.findings import ALWAYS_TOLD, CODES, Seen, findings
 from gd2raft.core.phases import Phase, Transaction
 from gd2raft.peers.pool_membership import PoolMembership
 from gd2raft.process import ProcessManager
-from gd2raft.rpc.traffic import Traffic
+from gd2raft.rpc.traffic import Tally, Traffic
+
+MEMORY_S = 60.0
+"""Memory and descriptors are read so often at most: /proc costs as much as the rest of a scrape."""
+CPU = "gd2raft_process_cpu_seconds_total"
+HEALTH = "gd2raft_health_findings"
 
 
 class Number(NamedTuple):
@@ -30,35 +37,46 @@ class Number(NamedTuple):
     value: float
 
 
-class DaemonMetrics(Collector):
+def gauges(numbers: Iterable[Number]) -> str:
+    return "".join(gauge(f"gd2raft_{name}", text, value) for name, text, value in numbers)
+
+
+class DaemonMetrics:
     """See the module's docstring."""
 
     def __init__(self, pool: PoolMembership, processes: ProcessManager, traffic: Traffic) -> None:
         self._pool = pool
         self._processes = processes
         self._traffic = traffic
+        self._state = Piece(lambda: gauges([*self._of_log(), *self._of_pool()]))
+        self._gluster = Piece(lambda: gauges(self._of_processes()))
+        self._health = Piece(self._of_health)
+        self._memory = b""
+        self._memory_due = 0.0
+        self._counters = Piece(self._counters_template)
+        self._tallies: list[Tally] = []
 
-    def register(self, registry: CollectorRegistry) -> None:
-        registry.register(self)
-        ProcessCollector(namespace="gd2raft", registry=registry)
-
-    def describe(self) -> Iterable[Metric]:
-        """Nothing is known before the daemon runs."""
-        return ()
-
-    def collect(self) -> Iterator[Metric]:
-        for number in (*self._of_log(), *self._of_pool(), *self._of_processes()):
-            yield GaugeMetricFamily(f"gd2raft_{number.name}", number.text, value=number.value)
-        yield self._health()
-        yield from self._messages()
-
-    def _health(self) -> Metric:
-        """Only the leader's: a thousand peers would all say the same."""
-        family = GaugeMetricFamily(
-            "gd2raft_health_findings",
-            "What `gd2 health` finds and isn't muted, by code. Only the leader says it.",
-            labels=("code", "severity"),
+    def text(self) -> bytes:
+        pool = self._pool
+        status = pool.store.status()
+        state = (pool.store, status, pool.online())
+        running = [self._processes.status(key) for key in self._processes.keys()]
+        pieces = (
+            self._state.text(state),
+            self._gluster.text([(s.key, s.online, s.restarts) for s in running]),
+            self._health.text(status.role == "leader" and (state, self._muted())),
+            self._of_memory(),
+            self._of_counters(),
         )
+        return b"".join(pieces)
+
+    def _muted(self) -> set[str]:
+        return {mute.code for mute in mutes.holding(self._pool.view(), time.time())} - ALWAYS_TOLD
+
+    def _of_health(self) -> str:
+        """Only the leader's: a thousand peers would all say the same."""
+        text = "Findings of `gd2 health` that aren't muted, by code. Only the leader says it."
+        family = head(HEALTH, "gauge", text)
         if not self._pool.leads():
             return family
         status, view = self._pool.store.status(), self._pool.view()
@@ -69,11 +87,12 @@ class DaemonMetrics(Collector):
             online=self._pool.online(),
         )
         number = Counter(finding.code for finding in findings(view, seen))
-        muted = {mute.code for mute in mutes.holding(view, time.time())}
-        for code in CODES:
-            if code.name not in muted or code.name in ALWAYS_TOLD:
-                family.add_metric((code.name, code.severity.value), number[code.name])
-        return family
+        muted = self._muted()
+        return family + "".join(
+            sample(HEALTH, number[code.name], code=code.name, severity=code.severity.value)
+            for code in CODES
+            if code.name not in muted
+        )
 
     def _of_log(self) -> list[Number]:
         status = self._pool.store.status()
@@ -132,7 +151,7 @@ class DaemonMetrics(Collector):
             ),
             Number(
                 "services",
-                "Daemons beside the bricks (self-heal and the like) that should run here, or still do.",
+                "Services (self-heal and the like) that should run here, or still do.",
                 len(services),
             ),
             Number("services_online", "Those of them that run.", sum(s.online for s in services)),
@@ -143,19 +162,59 @@ class DaemonMetrics(Collector):
             ),
         ]
 
-    def _messages(self) -> Iterator[Metric]:
-        frames = CounterMetricFamily(
-            "gd2raft_rpc_frames", "Messages between daemons.", labels=("method", "direction")
-        )
-        size = CounterMetricFamily(
-            "gd2raft_rpc_bytes", "Bytes of these messages.", labels=("method", "direction")
-        )
-        for method, tally in sorted(self._traffic.by_method.items()):
-            for direction, count, total in (
-                ("in", tally.frames_in, tally.bytes_in),
-                ("out", tally.frames_out, tally.bytes_out),
-            ):
-                frames.add_metric((method, direction), count)
-                size.add_metric((method, direction), total)
-        yield frames
-        yield size
+    def _of_memory(self) -> bytes:
+        if (now := time.monotonic()) >= self._memory_due:
+            self._memory, self._memory_due = _memory_template() % _memory(), now + MEMORY_S
+        return self._memory
+
+    def _of_counters(self) -> bytes:
+        """Those that grow at rest too, so they are filled into a template."""
+        template = self._counters.text(len(self._traffic.by_method))
+        frames: list[int] = []
+        sizes: list[int] = []
+        for tally in self._tallies:
+            frames += tally.frames_in, tally.frames_out
+            sizes += tally.bytes_in, tally.bytes_out
+        return template % (*frames, *sizes, *divmod(time.process_time_ns() // 1_000_000, 1000))
+
+    def _counters_template(self) -> str:
+        methods = sorted(self._traffic.by_method)
+        self._tallies = [self._traffic.by_method[method] for method in methods]
+        lines = []
+        for name, text in (
+            ("gd2raft_rpc_frames_total", "Messages between daemons."),
+            ("gd2raft_rpc_bytes_total", "Bytes of these messages."),
+        ):
+            lines.append(head(name, "counter", text))
+            lines += [
+                f"{series(name, method=method, direction=direction)} %d.0\n"
+                for method in methods
+                for direction in ("in", "out")
+            ]
+        return "".join([*lines, head(CPU, "counter", "User and system time."), f"{CPU} %d.%03d\n"])
+
+
+@functools.cache
+def _memory_template() -> bytes:
+    started = psutil.Process().create_time()
+    lines = [gauge("gd2raft_process_start_time_seconds", "Start, since the epoch.", started)]
+    for name, text in (
+        ("gd2raft_process_virtual_memory_bytes", "Virtual memory."),
+        ("gd2raft_process_resident_memory_bytes", "Resident memory."),
+        ("gd2raft_process_open_fds", "Open file descriptors."),
+        ("gd2raft_process_max_fds", "Limit of open file descriptors."),
+    ):
+        lines += head(name, "gauge", text), f"{name} %d.0\n"
+    return "".join(lines).encode()
+
+
+def _memory() -> tuple[int, int, int, int]:
+    statm = os.open("/proc/self/statm", os.O_RDONLY)
+    try:
+        virtual, resident, _ = os.read(statm, 200).split(maxsplit=2)
+    finally:
+        os.close(statm)
+    # since Linux 6.2 the size of the folder is their number
+    fds = os.stat("/proc/self/fd").st_size or len(os.listdir("/proc/self/fd"))
+    page, (fds_max, _) = resource.getpagesize(), resource.getrlimit(resource.RLIMIT_NOFILE)
+    return int(virtual) * page, int(resident) * page, fds, fds_max

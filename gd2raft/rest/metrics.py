@@ -1,47 +1,69 @@
-"""Counters of the REST server, for Prometheus.
+"""The body of GET /metrics: counters of the REST server, and what other parts add.
 
-Only numbers: nothing that names a volume or a peer.
+Labels are routes, never names of volumes or peers. Scrapes are not counted: Prometheus counts and
+times them itself, and they would hide the latency of all other requests.
 """
 
 from __future__ import annotations
 
-from prometheus_client import CollectorRegistry, Counter, Gauge, Histogram, generate_latest
+from bisect import bisect_left
+from collections import Counter, defaultdict
+from collections.abc import Callable, Iterator
+from itertools import accumulate
 
-TEXT_TYPE = "text/plain; version=0.0.4; charset=utf-8"
-BUCKETS_S = (0.001, 0.005, 0.02, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 120)
+from gd2raft.core.exposition import Piece, gauge, head, sample
+from gd2raft.rest.backend import Api
+from gd2raft.rest.heketi.metrics import figures
+
+BUCKETS_S = (0.001, 0.005, 0.02, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 30.0, 120.0)
 
 
 class Metrics:
-    def __init__(self, registry: CollectorRegistry | None = None) -> None:
-        self.registry = registry or CollectorRegistry()
-        self.requests = Counter(
-            "gd2raft_rest_requests",
-            "Requests answered.",
-            ["method", "route", "status"],
-            registry=self.registry,
-        )
-        self.seconds = Histogram(
-            "gd2raft_rest_seconds",
-            "Time to answer.",
-            ["route"],
-            buckets=BUCKETS_S,
-            registry=self.registry,
-        )
-        self.connections = Gauge(
-            "gd2raft_rest_connections", "Open connections.", registry=self.registry
-        )
-        self.refused = Counter(
-            "gd2raft_rest_connections_refused",
-            "Connections refused because there were too many.",
-            registry=self.registry,
-        )
-        self.revision = Gauge(
-            "gd2raft_revision", "Revision of this peer's state.", registry=self.registry
-        )
+    """`connections`: how many are open. `of_daemon`: the metrics of the daemon's other parts."""
+
+    def __init__(
+        self, api: Api, connections: Callable[[], int], of_daemon: Callable[[], bytes]
+    ) -> None:
+        self.refused = 0
+        self._api = api
+        self._connections = connections
+        self._of_daemon = of_daemon
+        self._answered = 0
+        self._requests: Counter[tuple[str, str, int]] = Counter()
+        self._buckets: dict[str, list[int]] = defaultdict(lambda: [0] * (len(BUCKETS_S) + 1))
+        self._seconds: dict[str, float] = defaultdict(float)
+        self._server = Piece(lambda: "".join(self._of_server()))
+        self._state = Piece(self._of_state)
 
     def answered(self, method: str, route: str, status: int, seconds: float) -> None:
-        self.requests.labels(method, route, str(status)).inc()
-        self.seconds.labels(route).observe(seconds)
+        self._answered += 1
+        self._requests[method, route, status] += 1
+        self._buckets[route][bisect_left(BUCKETS_S, seconds)] += 1
+        self._seconds[route] += seconds
 
     def text(self) -> bytes:
-        return generate_latest(self.registry)
+        server = self._server.text((self._answered, self.refused, self._connections()))
+        state = self._state.text((self._api.cluster_id(), self._api.revision()))
+        return b"".join((server, state, self._of_daemon()))
+
+    def _of_state(self) -> str:
+        api = self._api
+        revision = gauge("gd2raft_revision", "Revision of this peer's state.", api.revision())
+        return revision + "".join(figures(api))
+
+    def _of_server(self) -> Iterator[str]:
+        name = "gd2raft_rest_requests_total"
+        yield head(name, "counter", "Requests answered, without scrapes.")
+        for (method, route, status), count in self._requests.items():
+            yield sample(name, count, method=method, route=route, status=str(status))
+        name = "gd2raft_rest_seconds"
+        yield head(name, "histogram", "Time to answer.")
+        for route, buckets in self._buckets.items():
+            for limit, count in zip((*BUCKETS_S, "+Inf"), accumulate(buckets), strict=True):
+                yield sample(f"{name}_bucket", count, le=str(limit), route=route)
+            yield sample(f"{name}_count", sum(buckets), route=route)
+            yield sample(f"{name}_sum", self._seconds[route], route=route)
+        yield gauge("gd2raft_rest_connections", "Open connections.", self._connections())
+        name = "gd2raft_rest_connections_refused_total"
+        yield head(name, "counter", "Connections refused because there were too many.")
+        yield sample(name, self.refused)

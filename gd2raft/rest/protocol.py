@@ -48,6 +48,23 @@ class Protocol(RequestHandler):
         """Set when the connection is lost."""
         self.streaming = False
         """A reply without end is being sent: when the client says it is done, so are we."""
+        self._head = b""  # what came last, if that was one whole request without a body
+        self._repeat: Callable[[], bytes | None] | None = None
+
+    def on_repeat(self, reply: Callable[[], bytes | None]) -> None:
+        """While the request that is being answered comes again byte for byte, send what `reply`
+        gives, without parsing it. When that is None, the request takes the usual way.
+        """
+        self._repeat = reply if self._head else None
+
+    def _answer_repeated(self) -> bool:
+        if self._repeat is None or self.transport is None or self._paused or self._close:
+            return False
+        if not self.idle or (reply := self._repeat()) is None:
+            return False
+        self.transport.write(reply)
+        self._next_keepalive_close_time = self._loop.time() + self._keepalive_timeout
+        return True
 
     @property
     def idle(self) -> bool:
@@ -59,11 +76,17 @@ class Protocol(RequestHandler):
 
         (Bodies have their own deadline, in call.py.)
         """
+        if data == self._head and self._answer_repeated():
+            return
+        self._head, self._repeat = b"", None
         before = self._request_count
+        between_requests = self._head_timer is None and (self.idle or not before)
         of_body = self._body is not None and not self._body.is_eof()
         super().data_received(data)
         if self._request_count != before:
             self._body = self._messages[-1][1]
+            if between_requests and self._body.is_eof() and self._request_count == before + 1:
+                self._head = data if data.find(b"\r\n\r\n") == len(data) - 4 else b""
             self._stop_head_timer()
         elif not of_body and self._head_timer is None:
             self._head_timer = self._loop.call_later(self._limits.head_s, self._head_too_slow)

@@ -11,12 +11,11 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import socket
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import Any, cast
 
 import structlog
 from aiohttp import web
-from prometheus_client import CollectorRegistry
 
 from gd2raft.commands.registry import commands as all_commands
 from gd2raft.core.kv import Event
@@ -42,7 +41,6 @@ from gd2raft.rest.backend import Api, Limits, Log
 from gd2raft.rest.call import Call, base_headers, request_id
 from gd2raft.rest.command_routes import command_endpoints
 from gd2raft.rest.events import Events
-from gd2raft.rest.heketi.metrics import Figures
 from gd2raft.rest.heketi.server import HeketiServer
 from gd2raft.rest.heketi.tokens import Keys
 from gd2raft.rest.http_call import HttpCall
@@ -52,6 +50,7 @@ from gd2raft.rest.protocol import HttpServer, Protocol
 from gd2raft.rest.read_routes import read_endpoints
 from gd2raft.rest.reply import Internal, Late, NotAllowed, Reply, error_reply
 from gd2raft.rest.routes import Endpoint, Router
+from gd2raft.rest.scrape import Scrape, is_scrape
 from gd2raft.rest.system import System
 from gd2raft.rest.ui import files, sessions
 from gd2raft.rest.ui.history import History
@@ -68,7 +67,8 @@ WARNINGS_MAX = 20
 
 class RestServer:
     """start(), then adopt() sockets, then close(). `auth_required` False (restauth = false):
-    everybody may do everything. `heketi_keys`: of the roles of heketi's clients."""
+    everybody may do everything. `heketi_keys`: of the roles of heketi's clients. `metrics`: those
+    of the daemon's other parts."""
 
     def __init__(
         self,
@@ -78,15 +78,14 @@ class RestServer:
         heketi_keys: Keys | None = None,
         limits: Limits | None = None,
         log: Log | None = None,
-        registry: CollectorRegistry | None = None,
+        metrics: Callable[[], bytes] = bytes,
         commands: Iterable[Command[Any]] | None = None,
     ) -> None:
         self.api = api
         self.auth_required = auth_required
         self.limits = limits or Limits()
         self.log: Log = log or structlog.get_logger("rest")
-        self.metrics = Metrics(registry)
-        self.metrics.registry.register(Figures(api))
+        self.metrics = Metrics(api, lambda: len(self._http.connections), metrics)
         self._commands = list(all_commands().values() if commands is None else commands)
         self._heketi_keys = (heketi_keys or Keys()) if auth_required else None
         self._closing = False
@@ -140,7 +139,7 @@ class RestServer:
     async def adopt(self, sock: socket.socket) -> None:
         """Take over a connected, non-blocking stream socket, of which nothing was read."""
         if self._closing or not self._http.make_room():
-            self.metrics.refused.inc()
+            self.metrics.refused += 1
             self._turn_away(sock)
             return
         with contextlib.suppress(OSError):  # not TCP, or gone already
@@ -200,6 +199,9 @@ class RestServer:
     async def _respond(self, request: web.BaseRequest) -> web.StreamResponse:
         call = HttpCall(request, self.api, self.limits)
         reply = await self._reply(call)
+        if is_scrape(call, reply):  # neither logged nor counted
+            cast(Protocol, request.protocol).on_repeat(Scrape(call, self.metrics).again)
+            return await self._send(call, reply)
         try:
             return await self._send(call, reply)
         finally:

@@ -10,9 +10,10 @@ from typing import Any
 import msgspec
 
 from gd2raft.core import model
+from gd2raft.core.exposition import TEXT_TYPE
 from gd2raft.rest import schemas
 from gd2raft.rest.call import Call
-from gd2raft.rest.metrics import TEXT_TYPE, Metrics
+from gd2raft.rest.metrics import Metrics
 from gd2raft.rest.openapi import openapi
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import CONSISTENCY, MIN_REVISION, Endpoint, Parameter
@@ -87,8 +88,6 @@ class System:
         )
 
     async def metrics(self, call: Call) -> Reply:
-        self._metrics.connections.set(self._connections())
-        self._metrics.revision.set(call.revision)
         return Reply(body=self._metrics.text(), content_type=TEXT_TYPE)
 
     async def openapi(self, call: Call) -> Reply:

@@ -8,13 +8,11 @@ told by every peer. Bytes, as heketi since its version 9.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterator
 
-from prometheus_client.core import GaugeMetricFamily, Metric
-from prometheus_client.registry import Collector
-
-from gd2raft.core import devices
+from gd2raft.core import devices, model
 from gd2raft.core.devices import hex_of
+from gd2raft.core.exposition import gauge, head, sample
 from gd2raft.rest.backend import Api
 from gd2raft.rest.heketi import schemas
 
@@ -26,49 +24,27 @@ OF_DEVICE = {
 }
 
 
-class Figures(Collector):
-    def __init__(self, api: Api) -> None:
-        self._api = api
-
-    def describe(self) -> Iterable[Metric]:
-        """Nothing is known before the daemon runs."""
-        return ()
-
-    def collect(self) -> Iterator[Metric]:
-        view, cluster = self._api.view(), hex_of(self._api.cluster_id())
-        yield GaugeMetricFamily("heketi_up", "1: the daemon answers.", value=1)
-        yield GaugeMetricFamily(
-            "heketi_cluster_count", "Clusters: there is one, the pool.", value=1
-        )
-        yield gauge(
-            "nodes_count",
-            "Nodes of the cluster: peers.",
-            {(cluster,): len(schemas.nodes(view))},
-            "cluster",
-        )
-        yield gauge(
-            "volumes_count", "Volumes of the cluster.", {(cluster,): len(view.volumes())}, "cluster"
-        )
-        yield gauge(
-            "block_volumes_count", "Block volumes of the cluster: none.", {(cluster,): 0}, "cluster"
-        )
-        peer = view.peer(self._api.peer_id)
-        host = schemas.managed(peer) or peer.hostname if peer is not None else ""
-        mine = devices.of_peer(view, self._api.peer_id)
-        yield gauge(
-            "device_count",
-            "Devices of this peer.",
-            {(cluster, host): len(mine)},
-            "cluster",
-            "hostname",
-        )
-        held = [(device, devices.spaces(view, device.id)) for device in mine]
-        for name, text in OF_DEVICE.items():
-            values: dict[tuple[str, ...], int] = {
-                (cluster, host, device.path): figure(name, device, spaces)
-                for device, spaces in held
-            }
-            yield gauge(f"device_{name}", text, values, "cluster", "hostname", "device")
+def figures(api: Api) -> Iterator[str]:
+    view, cluster = api.view(), hex_of(api.cluster_id())
+    peers = len(view.reader.list(model.PEERS))  # counted, not decoded: there may be thousands
+    yield gauge("heketi_up", "1: the daemon answers.", 1)
+    yield gauge("heketi_cluster_count", "Clusters: there is one, the pool.", 1)
+    for name, text, count in (
+        ("nodes", "Nodes of the cluster: peers.", peers if peers > 1 else len(schemas.nodes(view))),
+        ("volumes", "Volumes of the cluster.", len(view.reader.list(model.VOLUMES))),
+        ("block_volumes", "Block volumes of the cluster: none.", 0),
+    ):
+        yield gauge(f"heketi_{name}_count", text, count, cluster=cluster)
+    peer = view.peer(api.peer_id)
+    host = schemas.managed(peer) or peer.hostname if peer is not None else ""
+    here = {"cluster": cluster, "hostname": host}
+    held = [(d, devices.spaces(view, d.id)) for d in devices.of_peer(view, api.peer_id)]
+    yield gauge("heketi_device_count", "Devices of this peer.", len(held), **here)
+    for name, text in OF_DEVICE.items():
+        yield head(f"heketi_device_{name}", "gauge", text)
+        for device, spaces in held:
+            value = figure(name, device, spaces)
+            yield sample(f"heketi_device_{name}", value, device=device.path, **here)
 
 
 def figure(name: str, device: devices.Device, held: list[devices.Space]) -> int:
@@ -78,10 +54,3 @@ def figure(name: str, device: devices.Device, held: list[devices.Space]) -> int:
         "used_bytes": devices.used(held),
         "brick_count": sum(not space.leaving for space in held),
     }[name]
-
-
-def gauge(name: str, text: str, values: Mapping[tuple[str, ...], int], *labels: str) -> Metric:
-    family = GaugeMetricFamily(f"heketi_{name}", text, labels=labels)
-    for which, value in values.items():
-        family.add_metric(which, value)
-    return family

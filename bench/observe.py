@@ -1,0 +1,188 @@
+"""`bench observe --peers N`: what it costs a pool at rest to be watched.
+
+Processor time of all daemons, without and with an open dashboard (a real Chromium) and a scrape of
+every peer every 15 s; alternating, the median of three. Scrapes are made as Prometheus makes them:
+its headers, one kept connection a peer, spread evenly over the interval. They are sent from here,
+so that they begin and end with a round. The dashboard reloads its data once a minute; in a shorter
+round it is made to do so once, which counts against us.
+"""
+
+from __future__ import annotations
+
+import argparse
+import contextlib
+import http.client
+import json
+import os
+import statistics
+import sys
+import tempfile
+import time
+from pathlib import Path
+from typing import NamedTuple
+
+from bench import arguments, browser, crowd, report, traces
+from bench.browser import Page
+from bench.crowd import Crowd
+from bench.ending import ended_by_signals
+from bench.ours import CLIENT_PORT
+from bench.peers_experiments import AFTER_FORMING_S, Experiments
+from bench.sides import NotDone
+
+INTERVAL_S = 15.0
+RELOAD_S = 60.0
+ROUNDS = 3
+PAUSE_S = 1.5
+GOAL_PERCENT = 5.0
+HEADERS = {
+    "User-Agent": "Prometheus/2.42.0",
+    "Accept": "application/openmetrics-text;version=1.0.0,text/plain;version=0.0.4;q=0.5,*/*;q=0.1",
+    "Accept-Encoding": "gzip",
+    "X-Prometheus-Scrape-Timeout-Seconds": "10",
+}
+
+
+class Round(NamedTuple):
+    """Cores that were used: by all daemons, and by the one that serves the dashboard."""
+
+    everybody: float
+    host: float
+
+
+class Watched(Experiments):
+    def measure(self, stack: contextlib.ExitStack) -> None:
+        self.start()
+        self.form()
+        at_rest = time.monotonic() + self.options.settle
+        os.sched_setscheduler(0, os.SCHED_OTHER, os.sched_param(0))  # the browser would inherit it
+        self.host = self.size - 1
+        self.scrapers = [
+            http.client.HTTPConnection(self.crowd.address(number), CLIENT_PORT, timeout=30)
+            for number in range(self.size)
+        ]
+        for connection in self.scrapers:
+            stack.callback(connection.close)
+        page = stack.enter_context(browser.open_page())
+        page.log_in(self.crowd.address(self.host), self.crowd.secret())
+        self.say("until the pool is at rest")
+        while time.monotonic() + INTERVAL_S / 3 < at_rest:
+            self.scrape_all(INTERVAL_S / 3)
+        rounds = [(self.unwatched(page), self.watched(page)) for _ in range(ROUNDS)]
+        self.sum_up(rounds)
+        if self.options.pictures is not None:
+            self.take_pictures(page, self.options.pictures)
+
+    def scrape_all(self, seconds: float) -> None:
+        began = time.monotonic()
+        for number, connection in enumerate(self.scrapers):
+            connection.request("GET", "/metrics", headers=HEADERS)
+            if b"\ngd2raft_quorum 1" not in connection.getresponse().read():
+                raise NotDone(f"peer {number} tells no metrics, or sees no quorum")
+            time.sleep(max(0.0, began + seconds * (number + 1) / self.size - time.monotonic()))
+
+    def unwatched(self, page: Page) -> Round:
+        page.browser.get("about:blank")
+        return self.round(None)
+
+    def watched(self, page: Page) -> Round:
+        if self.options.intervals > 1:  # the daemons may have closed the idle connections
+            for connection in self.scrapers:
+                connection.close()
+            self.scrape_all(PAUSE_S)
+        page.open(self.crowd.address(self.host))
+        return self.round(page)
+
+    def round(self, page: Page | None) -> Round:
+        time.sleep(PAUSE_S)
+        began, everybody, host = time.monotonic(), self.crowd.cpu_s(), self.crowd.cpu_s([self.host])
+        if page is not None and self.options.intervals * INTERVAL_S < RELOAD_S:
+            page.run("document.dispatchEvent(new Event('visibilitychange'))")
+        for _ in range(self.options.intervals):
+            (time.sleep if page is None else self.scrape_all)(INTERVAL_S)
+        took = time.monotonic() - began
+        used = Round(
+            (self.crowd.cpu_s() - everybody) / took, (self.crowd.cpu_s([self.host]) - host) / took
+        )
+        self.say(f"{'without' if page is None else 'with'}: {used.everybody:.5f} cores")
+        return used
+
+    def sum_up(self, rounds: list[tuple[Round, Round]]) -> None:
+        more = [100 * (on.everybody / off.everybody - 1) for off, on in rounds]
+        others = [(on.everybody - on.host) - (off.everybody - off.host) for off, on in rounds]
+        self.note(
+            cores_without=statistics.median(off.everybody for off, _ in rounds),
+            cores_with=statistics.median(on.everybody for _, on in rounds),
+            more_percent=statistics.median(more),
+            more_percent_each=[round(each, 1) for each in more],
+            goal_percent=GOAL_PERCENT,
+            dashboard_peer_ms_per_s=1000 * statistics.median(b.host - a.host for a, b in rounds),
+            other_peer_ms_per_scrape=1000 * INTERVAL_S * statistics.median(others) / self.host,
+        )
+
+    def take_pictures(self, page: Page, folder: Path) -> None:
+        """All well, and with a few peers dead."""
+        folder.mkdir(parents=True, exist_ok=True)
+        page.picture(folder / "well.png")
+        doomed = sorted(set(self.alive()) - self.feeders() - {self.host})
+        if doomed:
+            self.crowd.kill(self.rng.sample(doomed, min(len(doomed), 8)))
+            page.find(".finding", "PEER_OFFLINE")
+        for name, shown in (("overview", ".verdict"), ("peers", ".squares i")):
+            began = time.monotonic()
+            page.click("header nav a", name.title())
+            page.find(shown)
+            self.note(**{f"{name}_page_s": time.monotonic() - began})
+            page.picture(folder / f"{name}-phone-dark.png", browser.PHONE, "dark")
+            page.picture(folder / f"{name}.png")
+
+
+def parse(words: list[str]) -> argparse.Namespace:
+    parser = argparse.ArgumentParser(prog="bench observe", description=__doc__)
+    parser.add_argument("--peers", type=int, default=30, help="how many (default: %(default)s)")
+    parser.add_argument(
+        "--intervals",
+        type=arguments.count,
+        default=1,
+        help="length of a round, in scrape intervals (default: %(default)s)",
+    )
+    parser.add_argument(
+        "--settle",
+        type=arguments.positive,
+        default=AFTER_FORMING_S,
+        help="seconds between forming the pool and measuring (default: %(default)s)",
+    )
+    parser.add_argument(
+        "--pictures", type=Path, help="save pictures of the dashboard in this folder"
+    )
+    parser.add_argument("--folder", type=Path, help="where the daemons' folders go")
+    parser.set_defaults(seed=1)
+    arguments.output(parser, docs="")
+    options = parser.parse_args(words)
+    if options.peers < 3:
+        parser.error("--peers: 3 or more")
+    return options
+
+
+def main(words: list[str]) -> int:
+    options = parse(words)
+    no_browser = None if browser.DRIVER.exists() else "needs chromium-driver: ./dev setup, as root"
+    if reason := crowd.why_not(options.peers) or no_browser:
+        print(f"bench observe: {reason}", file=sys.stderr)
+        return 2
+    try:
+        with ended_by_signals(), contextlib.ExitStack() as stack:
+            temporary = tempfile.TemporaryDirectory(prefix="gd2-peers-", dir=options.folder)
+            folder = Path(stack.enter_context(temporary))
+            stack.enter_context(traces.noted(folder, crowd.limits(options.peers)))
+            pool = Watched(stack.enter_context(Crowd(options.peers, folder / "p")), options)
+            pool.measure(stack)
+    except (NotDone, OSError, http.client.HTTPException) as error:
+        print(f"bench observe: {error}", file=sys.stderr)
+        return 1
+    found = {name: value for name, value in pool.found.items() if "join" not in name}
+    found |= {"name": "observe", "commit": report.commit(), "machine": report.machine()}
+    rows = [[k, f"{v:.4g}" if isinstance(v, float) else str(v)] for k, v in found.items()]
+    report.show([["what", "measured"], *rows])
+    if options.json:
+        print(json.dumps(found))
+    return 0
