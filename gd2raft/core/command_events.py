@@ -6,12 +6,12 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from gd2raft.core import model
-from gd2raft.core.events import Event, Severity
+from gd2raft.core.events import VALUE_CHARS_MAX, Event, Severity
 from gd2raft.core.mutes import MUTES
 from gd2raft.core.phases import Remembered, Transaction
 from gd2raft.core.plan import Change, Plan
 from gd2raft.core.users import USERS
-from gd2raft.core.webhooks import WEBHOOKS
+from gd2raft.core.webhooks import WEBHOOKS, without_secrets
 
 NAMES: Mapping[str, str] = {
     "peer-add": "PEER_ATTACH",
@@ -49,8 +49,8 @@ def about(view: model.View, plan: Plan) -> dict[str, str]:
             found |= _of_volume(view, change)
         elif change.key.startswith(model.PEERS) and "host" not in found:
             found |= _of_peer(view, change)
-        elif change.key.startswith(WEBHOOKS):  # only the host: what follows it may be a secret
-            found["url"] = "/".join(change.key.removeprefix(WEBHOOKS).split("/")[:3])
+        elif change.key.startswith(WEBHOOKS):
+            found["url"] = without_secrets(change.key.removeprefix(WEBHOOKS))
         elif change.key.startswith(MUTES):
             found["code"] = change.key.removeprefix(MUTES)
         elif change.key.startswith(USERS):
@@ -58,6 +58,7 @@ def about(view: model.View, plan: Plan) -> dict[str, str]:
             found["role"] = str((change.record or {}).get("role", ""))
         elif change.key == model.GLOBAL_OPTIONS:
             found["options"] = _options(view.global_options(), _dict(change.record, "options"))
+    found |= _of_newcomers(view, plan)
     for lock in plan.locks:
         if lock.startswith("volume/"):
             found.setdefault("volume", lock.removeprefix("volume/"))
@@ -111,6 +112,24 @@ def _of_peer(view: model.View, change: Change) -> dict[str, str]:
     peer_id = change.key.removeprefix(model.PEERS)
     host = str(change.record["hostname"]) if change.record is not None else view.host(peer_id)
     return {"host": host, "uuid": peer_id}
+
+
+def _of_newcomers(view: model.View, plan: Plan) -> dict[str, str]:
+    """Where several peers join at once."""
+    peers = [c for c in plan.changes if c.key.startswith(model.PEERS) and c.record is not None]
+    new = [_of_peer(view, change) for change in peers if view.reader.get(change.key) is None]
+    if len(new) < 2:
+        return {}
+    named = {key: _listed([peer[key] for peer in new]) for key in ("host", "uuid")}
+    return named | {"count": str(len(new))}
+
+
+def _listed(names: list[str]) -> str:
+    """As many as an event holds, and how many more there are."""
+    if len(text := ", ".join(names)) <= VALUE_CHARS_MAX:
+        return text
+    fitting = text[: VALUE_CHARS_MAX - 20].split(", ")[:-1]
+    return f"{', '.join(fitting)} and {len(names) - len(fitting)} more"
 
 
 def _dict(record: Mapping[str, Any] | None, name: str) -> dict[str, str]:

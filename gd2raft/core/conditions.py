@@ -22,6 +22,8 @@ from gd2raft.core.events import KINDS, Event
 
 FOUND = "health/found/"
 POOL = "pool"
+MACHINE = "machine"
+"""Name of the conditions that are notices of a peer's machine. They make no events."""
 
 
 class Condition(model.Record, frozen=True, kw_only=True, omit_defaults=True):
@@ -100,7 +102,8 @@ def update(
             now[condition.key] = old[condition.key]
             continue
         now[condition.key] = begun = msgspec.structs.replace(condition, since=at)
-        events.append((begun, EVENTS[condition.code].begins))
+        if condition.code in EVENTS:
+            events.append((begun, EVENTS[condition.code].begins))
     for key, condition in old.items():
         if key not in now and key in well:
             events.append((condition, EVENTS[condition.code].ends))

@@ -6,7 +6,7 @@ folded before it is stored: one event with a `count`.
 An event's id tells its place: the revision that brought it, and its place among those of that
 revision. It looks like a UUID, since GlusterD2's clients take it for one, and it grows with time.
 
-Names are glustereventsd's, where it has one; KINDS has those that no command makes.
+Names are glustereventsd's, where it has one; KINDS has those with a text of their own.
 """
 
 from __future__ import annotations
@@ -42,6 +42,8 @@ class Kind(NamedTuple):
 
 _I, _W, _E = Severity.INFO, Severity.WARNING, Severity.ERROR
 KINDS: Mapping[str, Kind] = {
+    "PEER_ATTACH": Kind(_I, "{host} joined the pool"),
+    "PEER_DETACH": Kind(_I, "{host} left the pool"),
     "PEER_CONNECT": Kind(_I, "peer {host} is online"),
     "PEER_DISCONNECT": Kind(_W, "peer {host} is offline"),
     "LEADER_CHANGED": Kind(_I, "peer {host} leads the pool"),
@@ -142,8 +144,12 @@ def listed(view: model.View, after: Place | None = None) -> list[Listed]:
 
 
 def outdated(found: list[Listed]) -> list[Listed]:
-    """The oldest of all events, when there are too many."""
-    return found[:-KEPT] if len(found) > KEPT + SLACK else []
+    """The oldest of all events, when there are too many. Those of one revision go together: the
+    ids of the others would change.
+    """
+    if len(found) <= KEPT + SLACK:
+        return []
+    return [each for each in found if each.place.revision < found[-KEPT].place.revision]
 
 
 def text_of(event: Event) -> str:

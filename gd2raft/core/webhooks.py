@@ -7,6 +7,8 @@ Keys:
 
 from __future__ import annotations
 
+import re
+from datetime import UTC, datetime
 from typing import Any, NamedTuple
 
 from gd2raft.core import events, model
@@ -59,13 +61,30 @@ def hooks(view: model.View) -> list[Hook]:
     return found
 
 
-def without(hook: Hook, gone: list[Listed]) -> Reached:
-    """How far it has got when these events are forgotten."""
-    missed = sum(listed.place > hook.reached.place for listed in gone)
+def without_secrets(url: str) -> str:
+    """For events and logs: a path may be a secret too.
+
+    >>> without_secrets("https://ann:word@example.com:8?key=1")
+    'https://example.com:8'
+    """
+    return re.sub(r"(?s)//(?:[^/?#]*@)?([^/?#]*).*", r"//\1", url)
+
+
+def without(reached: Reached, gone: list[Listed]) -> Reached:
+    """How far a receiver has got when these events are forgotten."""
+    missed = sum(listed.place > reached.place for listed in gone)
     if not missed:
-        return hook.reached
+        return reached
     last = gone[-1].place
-    return Reached(revision=last.revision, number=last.number, missed=hook.reached.missed + missed)
+    return Reached(revision=last.revision, number=last.number, missed=reached.missed + missed)
+
+
+def taken(reached: Reached, listed: Listed) -> Reached:
+    """How far it has got when it took this one, which may have been forgotten on its way."""
+    if listed.place > reached.place:
+        return Reached(revision=listed.place.revision, number=listed.place.number)
+    told = int(listed.event.data["count"]) if listed.event.name == MISSED else 1
+    return Reached(revision=reached.revision, number=reached.number, missed=reached.missed - told)
 
 
 WITH_NAME = ("VOLUME_", "BITROT_")
@@ -73,7 +92,7 @@ WITH_NAME = ("VOLUME_", "BITROT_")
 
 
 def body_of(pool_id: str, listed: Listed) -> dict[str, Any]:
-    """As glustereventsd sends it, and an id, by which a second delivery is known."""
+    """The fields of glustereventsd, and those of GlusterD2; by `id` a second delivery is known."""
     event = listed.event
     message = dict(event.data)
     if event.name.startswith(WITH_NAME) and "BRICK" not in event.name and event.volume:
@@ -88,6 +107,10 @@ def body_of(pool_id: str, listed: Listed) -> dict[str, Any]:
         "ts": int(event.at),
         "event": event.name,
         "message": message,
+        "name": event.name,
+        "data": message,
+        "origin": event.peer_id,
+        "timestamp": datetime.fromtimestamp(event.at, UTC).isoformat(),
     }
 
 

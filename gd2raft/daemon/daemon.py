@@ -26,7 +26,7 @@ from gd2raft.certificates.issuing import CannotIssue
 from gd2raft.certificates.service_tls import ServiceTls, Shown
 from gd2raft.certificates.volume_tls import Member, VolumeTls
 from gd2raft.config import Config
-from gd2raft.core import heketi, model, secret_changes
+from gd2raft.core import heketi, model, secret_changes, throughput
 from gd2raft.core.addresses import host_of, is_loopback
 from gd2raft.core.changes import Changes, Listener, tell, volumes_in
 from gd2raft.core.kv import Event
@@ -387,6 +387,7 @@ class Daemon:
             names=self.names,
             options=option_table(),
             changed=self._state_changed,
+            role_changed=lambda: self.observer.role_changed(),
         )
         self.switch = PoolSwitch(
             config,
@@ -419,7 +420,10 @@ class Daemon:
             senders=lambda: {client.peer_host for client in self.sunrpc.clients()},
             host=config.client_host,
             certificate_ends=tls_files.certificate_ends,
+            notices=machine.notices,
+            ask=queries.answer,
         )
+        queries.asks[throughput.ASK] = self.observer.history.answer
 
         for part in (
             PeerRpc(pool, step_runner, state, machine, self.stop),

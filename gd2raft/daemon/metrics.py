@@ -15,8 +15,6 @@ from collections import Counter
 from collections.abc import Iterable
 from typing import NamedTuple
 
-import psutil
-
 from gd2raft.core import model, mutes
 from gd2raft.core.exposition import Piece, gauge, head, sample, series
 from gd2raft.core.findings import ALWAYS_TOLD, CODES, Seen, findings
@@ -27,6 +25,7 @@ from gd2raft.rpc.traffic import Tally, Traffic
 
 MEMORY_S = 60.0
 """Memory and descriptors are read so often at most: /proc costs as much as the rest of a scrape."""
+STARTED = time.time()
 CPU = "gd2raft_process_cpu_seconds_total"
 HEALTH = "gd2raft_health_findings"
 
@@ -196,8 +195,7 @@ class DaemonMetrics:
 
 @functools.cache
 def _memory_template() -> bytes:
-    started = psutil.Process().create_time()
-    lines = [gauge("gd2raft_process_start_time_seconds", "Start, since the epoch.", started)]
+    lines = [gauge("gd2raft_process_start_time_seconds", "Start, since the epoch.", STARTED)]
     for name, text in (
         ("gd2raft_process_virtual_memory_bytes", "Virtual memory."),
         ("gd2raft_process_resident_memory_bytes", "Resident memory."),

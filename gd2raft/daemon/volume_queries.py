@@ -50,6 +50,7 @@ class VolumeQueries:
         self._processes = processes
         self._mounts = mounts
         self._rundir = rundir
+        self.asks = dict(ASKS)
 
     async def ask(
         self,
@@ -126,7 +127,7 @@ class VolumeQueries:
         volume = self._pool.view().volume(name)
         if volume is None:
             return Answered(error=f"this peer knows no volume {name}")
-        if (answer := ASKS.get(ask)) is None:
+        if (answer := self.asks.get(ask)) is None:
             return Answered(error=f"this peer's daemon knows no ask {ask!r}: upgrade it")
         here = Here(
             self._pool.peer_id,

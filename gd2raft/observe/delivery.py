@@ -8,6 +8,7 @@ same commit whom that costs how many.
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import time
 
 import structlog
@@ -54,18 +55,17 @@ class Delivery:
 
     async def _run(self) -> None:
         while True:
+            self._wake.clear()
             pool = self._membership
             leads = pool.leads() and pool.current
             await self._follow(webhooks.hooks(pool.view()) if leads else [])
-            if leads and time.monotonic() - self._forgot_at > FORGET_S:
+            due = leads and time.monotonic() - self._forgot_at >= FORGET_S
+            if due:
                 self._forgot_at = time.monotonic()
                 await self._forget_oldest()
-            self._wake.clear()
-            try:
-                async with asyncio.timeout(FORGET_S if leads else None):
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(FORGET_S if leads and not due else None):
                     await self._wake.wait()
-            except TimeoutError:
-                pass
 
     async def _follow(self, hooks: list[Hook]) -> None:
         wanted = {hook.webhook for hook in hooks}
@@ -73,7 +73,7 @@ class Delivery:
             await self._receivers.pop(webhook).close()
         for hook in hooks:
             if hook.webhook not in self._receivers:
-                self._receivers[hook.webhook] = _Receiver(self._membership, hook.webhook)
+                self._receivers[hook.webhook] = _Receiver(self._membership, hook)
 
     async def _forget_oldest(self) -> None:
         store, view = self._membership.store, self._membership.view()
@@ -82,7 +82,10 @@ class Delivery:
             return
         expect, put = [], []
         for hook in webhooks.hooks(view):
-            reached = webhooks.without(hook, gone)
+            receiver = self._receivers.get(hook.webhook)
+            reached = webhooks.without((receiver or hook).reached, gone)
+            if receiver is not None:
+                receiver.reached = reached
             if reached != hook.reached:
                 expect.append(_expect(store.get(REACHED + hook.webhook.url), hook.webhook))
                 put.append(Put(REACHED + hook.webhook.url, model.dump(reached)))
@@ -100,11 +103,12 @@ def _expect(item: Versioned | None, webhook: Webhook) -> Expect:
 class _Receiver:
     """One webhook, sent to by a task of its own: whoever is slow or dead keeps nobody else waiting."""
 
-    def __init__(self, membership: Membership, webhook: Webhook) -> None:
+    def __init__(self, membership: Membership, hook: Hook) -> None:
         self._membership = membership
-        self._webhook = webhook
+        self._webhook = hook.webhook
         self.wake = asyncio.Event()
-        self._saved = self._reached = Reached(revision=0)
+        self.reached = hook.reached
+        self._pause_s = RETRY_S
         self._saved_at = 0.0
         self._task = asyncio.create_task(self._run(), name="webhook")
 
@@ -118,63 +122,57 @@ class _Receiver:
         return next((h.reached for h in hooks if h.webhook == self._webhook), None)
 
     async def _run(self) -> None:
-        self._reached = self._saved = self._stored() or Reached(revision=0)
         async with Sender(self._webhook) as sender:
             while True:
                 self.wake.clear()
-                await self._catch_up(sender)
-                unsaved = self._reached != self._saved
                 try:
-                    async with asyncio.timeout(SAVE_S if unsaved else None):
+                    await self._catch_up(sender)
+                    async with asyncio.timeout(None if self.reached == self._stored() else SAVE_S):
                         await self.wake.wait()
                 except TimeoutError:
                     await self._save()
+                except NotTaken as error:
+                    await self._save()
+                    await self._back_off(error)
 
     async def _catch_up(self, sender: Sender) -> None:
-        """All that it hasn't taken yet."""
+        """All that it hasn't taken yet. Raises NotTaken."""
         stored = self._stored()
-        if stored is not None and stored.place > self._reached.place:  # more was forgotten
-            self._reached = self._saved = stored
-        if self._reached.missed:
-            await self._send(sender, missed_event(self._reached, time.time()))
-        for listed in events.listed(self._membership.view(), self._reached.place):
-            await self._send(sender, listed)
-            if time.monotonic() - self._saved_at > SAVE_S:
-                await self._save()
+        if stored is not None and stored.place > self.reached.place:  # by another leader
+            self.reached = stored
+        for listed in events.listed(self._membership.view(), self.reached.place):
+            while self.reached.missed:  # more may be forgotten during each delivery
+                await self._send(sender, missed_event(self.reached, time.time()))
+            if listed.place > self.reached.place:
+                await self._send(sender, listed)
 
     async def _send(self, sender: Sender, listed: Listed) -> None:
-        """Until it takes it, or this leader ends."""
-        message = body_of(self._pool_id(), listed)
-        pause_s = RETRY_S
-        while True:
-            try:
-                await sender.send(message)
-                break
-            except NotTaken as error:
-                host = "/".join(self._webhook.url.split("/")[:3])
-                log.warning("a webhook takes no events", url=host, why=str(error), again_s=pause_s)
-                await asyncio.sleep(pause_s)
-                pause_s = min(2 * pause_s, RETRY_S_MAX)
-        self._reached = Reached(revision=listed.place.revision, number=listed.place.number)
+        await sender.send(body_of(self._pool_id(), listed))
+        self.reached, self._pause_s = webhooks.taken(self.reached, listed), RETRY_S
+        if listed.event.name == webhooks.MISSED or time.monotonic() - self._saved_at > SAVE_S:
+            await self._save()
+
+    async def _back_off(self, error: NotTaken) -> None:
+        url = webhooks.without_secrets(self._webhook.url)
+        log.warning("a webhook takes no events", url=url, why=str(error), again_s=self._pause_s)
+        await asyncio.sleep(self._pause_s)
+        self._pause_s = min(2 * self._pause_s, RETRY_S_MAX)
 
     def _pool_id(self) -> str:
         cluster = self._membership.view().cluster()
         return cluster.id if cluster is not None else ""
 
     async def _save(self) -> None:
-        store, reached = self._membership.store, self._reached
+        store, reached = self._membership.store, self.reached
         self._saved_at = time.monotonic()
         stored = self._stored()
-        if reached == self._saved or stored is None or stored.place > reached.place:
-            return  # the last: what it lacks was forgotten, and that is noted there
+        if stored is None or reached == stored or stored.place > reached.place:
+            return  # the last: another leader got further
         key = REACHED + self._webhook.url
         expect = _expect(store.get(key), self._webhook)
         try:
-            result = await store.commit(
+            await store.commit(
                 Commit((expect,), (Put(key, model.dump(reached)),)), timeout_s=COMMIT_S
             )
         except StoreError as error:
             log.info("how far a webhook has got is not kept yet", why=str(error))
-            return
-        if result.outcome == "done":
-            self._saved = reached

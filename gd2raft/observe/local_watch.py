@@ -1,7 +1,7 @@
 """What is wrong on this peer: bricks and services that should run and don't, disks that are nearly
 full, files that wait to be healed.
 
-Processes are looked at when one changes, disks now and then, in a thread.
+Processes are looked at when one changes, disks now and then, in a thread. Without bricks it sleeps.
 """
 
 from __future__ import annotations
@@ -9,15 +9,16 @@ from __future__ import annotations
 import asyncio
 import os
 import time
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 
 import msgspec
 
 from gd2raft.core import model
-from gd2raft.core.conditions import Condition
+from gd2raft.core.conditions import MACHINE, Condition
 from gd2raft.membership import Membership
 from gd2raft.observe.notebook import Notebook
 from gd2raft.process import ProcessManager
+from gd2raft.rpc.methods import Notice
 
 LOOK_S = 2.0
 DISKS_S = 20.0
@@ -29,6 +30,8 @@ ROOM_SHARE = 0.88
 SOON_S = 21 * 86400.0
 CertificateEnds = Callable[[Mapping[str, str]], float]
 """Options of a volume -> when its certificate here ends, epoch seconds, 0: it has none. Blocks."""
+Notices = Callable[[], Awaitable[Sequence[Notice]]]
+"""What is wrong with this machine."""
 INDEX = ".glusterfs/indices/xattrop"
 
 
@@ -41,7 +44,11 @@ class LocalWatch:
         processes: ProcessManager,
         notebook: Notebook,
         certificate_ends: CertificateEnds,
+        notices: Notices,
     ) -> None:
+        self._ask_notices = notices
+        self._notices: Sequence[Notice] = ()
+        self._has_bricks = asyncio.Event()
         self._certificate_ends = certificate_ends
         self._ending: dict[str, str] = {}  # volume -> when its certificate ends, "" when not soon
         self._membership = membership
@@ -69,7 +76,9 @@ class LocalWatch:
                 self._look()
             self._wake.clear()
             try:
-                async with asyncio.timeout(LOOK_S if self._missed else None):
+                async with asyncio.timeout(
+                    LOOK_S if self._missed or not self._membership.current else None
+                ):
                     await self._wake.wait()
             except TimeoutError:
                 pass
@@ -87,6 +96,7 @@ class LocalWatch:
         """Everything that could be wrong, and whether it is."""
         seen = set()
         for volume, brick in self._bricks():
+            self._has_bricks.set()
             key = brick.path
             seen.add(key)
             down = Condition(
@@ -101,6 +111,8 @@ class LocalWatch:
                 plain = msgspec.structs.replace(down, why="")
                 yield msgspec.structs.replace(plain, code="BRICK_FULL"), disk.full
                 yield msgspec.structs.replace(plain, code="HEAL_PENDING"), disk.heals
+        for notice in self._notices:
+            yield Condition(code=notice.code, name=MACHINE, why=notice.what), True
         for name, ends in self._ending.items():
             condition = Condition(code="CERTIFICATE_ENDS", name=name, volume=name, why=ends)
             yield condition, bool(ends)
@@ -131,19 +143,18 @@ class LocalWatch:
 
     async def _look_at_disks(self) -> None:
         while True:
-            bricks = list(self._bricks()) if self._membership.current else []
-            if bricks or self._disks:
-                before, known = self._ending, self._disks
-                volumes = {volume.name: volume.options for volume, _ in bricks}
-                self._disks = await asyncio.to_thread(
-                    look_at_all, [brick.path for _, brick in bricks], known
-                )
-                self._ending = await asyncio.to_thread(self._ending_of, volumes)
-                if self._ending != before or any(
-                    disk != known.get(path, _Disk()) for path, disk in self._disks.items()
-                ):
-                    self.changed()
-            await asyncio.sleep(DISKS_S if self._membership.current else LOOK_S)
+            await self._has_bricks.wait()
+            if not (bricks := list(self._bricks())):
+                self._has_bricks.clear()
+            before = self._disks, self._ending, self._notices
+            paths = [brick.path for _, brick in bricks]
+            volumes = {volume.name: volume.options for volume, _ in bricks}
+            self._disks = await asyncio.to_thread(look_at_all, paths, self._disks)
+            self._ending = await asyncio.to_thread(self._ending_of, volumes)
+            self._notices = await self._ask_notices() if bricks else ()
+            if (self._disks, self._ending, self._notices) != before:
+                self.changed()
+            await asyncio.sleep(DISKS_S)
 
     def _ending_of(self, volumes: Mapping[str, Mapping[str, str]]) -> dict[str, str]:
         found = {}

@@ -1,7 +1,7 @@
 """Writes events, and the conditions that they are about, into the pool's state.
 
 What is noted waits here until it is committed: a lost quorum or a leader that dies delays it. At
-once when it is quiet, then once a second at most, so that a peer in trouble doesn't fill the log;
+once, and after a burst once a second at most, so that a peer in trouble doesn't fill the log;
 what is alike is folded. It must not know where events come from.
 """
 
@@ -24,6 +24,7 @@ from gd2raft.membership import Membership
 from gd2raft.store.interface import StoreError
 
 EVERY_S = 1.0
+BURST = 5
 RETRY_S = 0.5
 COMMIT_S = 5.0
 WAITING_MAX = 1000
@@ -75,6 +76,7 @@ class Notebook:
         self.note(*(conditions.event_of(view, me, told, now) for told in changed.events))
 
     async def _run(self) -> None:
+        due = 0.0  # when the commits so far would have ended at one a second
         while True:
             await self._wake.wait()
             self._wake.clear()
@@ -87,7 +89,9 @@ class Notebook:
                     del self._found[whose]
             if self._waiting:
                 self._wake.set()
-            await asyncio.sleep(EVERY_S)
+            now = time.monotonic()
+            due = max(due, now) + EVERY_S
+            await asyncio.sleep(max(0.0, due - now - BURST * EVERY_S))
 
     async def _commit(self, commit: Commit) -> None:
         """The same again until it is done: with the same keys nothing is kept twice."""

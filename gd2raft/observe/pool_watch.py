@@ -9,7 +9,7 @@ import contextlib
 import time
 from collections.abc import Callable, Sequence
 
-from gd2raft.core import conditions, jobs
+from gd2raft.core import conditions, jobs, model, webhooks
 from gd2raft.core.conditions import Condition
 from gd2raft.core.events import KINDS, Event
 from gd2raft.core.kv import Event as Change
@@ -17,8 +17,8 @@ from gd2raft.membership import Membership
 from gd2raft.observe.notebook import Notebook
 
 LOOK_S = 1.0
-LEARNER_LOOK_S = 10.0
-"""It has to become a voter before it can lead."""
+URGENT_LOOK_S = 0.25
+"""For a leader that has webhooks to tell within a second."""
 ELECTION_S = 5.0
 """So long there may be no quorum without a word: an election looks like that."""
 
@@ -33,7 +33,7 @@ class PoolWatch:
         self._membership = membership
         self._notebook = notebook
         self._led = False
-        self._lost_since = 0.0  # epoch seconds, 0: there is a quorum
+        self.lost_since = 0.0  # epoch seconds, 0: there is a quorum
         self._seen: tuple[object, object] = (None, None)
         self._wake = asyncio.Event()
         self._task: asyncio.Task[None] | None = None
@@ -55,25 +55,31 @@ class PoolWatch:
                     await self._wake.wait()
 
     def _pause_s(self) -> float | None:
-        """None where nothing can come or go: a pool of one sleeps until somebody joins."""
-        pool = self._membership
-        if self._led and len(pool.view().peers()) == 1:
-            return None
-        return LEARNER_LOOK_S if pool.store.status().role == "learner" else LOOK_S
+        """None where nothing can be seen: a pool of one sleeps until somebody joins, a learner
+        until it votes.
+        """
+        store = self._membership.store
+        if self._membership.leads():
+            if self._led and len(store.list(model.PEERS, limit=2)) == 1:
+                return None
+            return URGENT_LOOK_S if store.list(webhooks.WEBHOOKS, limit=1) else LOOK_S
+        return None if store.status().role == "learner" else LOOK_S
 
     def changed(self) -> None:
-        """Somebody joined or left."""
+        """Somebody joined or left, or the role of this peer changed."""
         self._wake.set()
 
     def _look(self) -> None:
         pool = self._membership
         leads = pool.leads()
-        if not pool.store.status().quorum:
-            self._lost_since = self._lost_since or time.time()
+        if pool.store.status().role == "learner":
+            self.lost_since = 0.0
+        elif not pool.store.status().quorum:
+            self.lost_since = self.lost_since or time.time()
         elif leads:
             self._note_quorum()
         elif pool.store.status().leader:
-            self._lost_since = 0.0
+            self.lost_since = 0.0
         if leads and pool.current:
             if not self._led:
                 self._note("LEADER_CHANGED", host=pool.view().host(pool.peer_id))
@@ -83,10 +89,10 @@ class PoolWatch:
             self._leads_now()
 
     def _note_quorum(self) -> None:
-        if self._lost_since and time.time() - self._lost_since > ELECTION_S:
-            self._note("POOL_QUORUM_LOST", at=self._lost_since)
+        if self.lost_since and time.time() - self.lost_since > ELECTION_S:
+            self._note("POOL_QUORUM_LOST", at=self.lost_since)
             self._note("POOL_QUORUM_REGAINED")
-        self._lost_since = 0.0
+        self.lost_since = 0.0
 
     def _note_offline(self, *, anew: bool) -> None:
         """`online()` gives the same object while nobody comes or goes."""

@@ -77,6 +77,7 @@ class Surroundings:
     names: Names
     options: OptionTable
     changed: Callable[[Changes | None], None]
+    role_changed: Callable[[], None]
 
 
 class Member:
@@ -351,6 +352,7 @@ class Member:
             self.upgrade.wake()
             self.feed.tell_all()
             self._takeover.role_changed()
+            self._around.role_changed()
 
     def missing(self) -> dict[str, str]:
         """Address by id of the members that are offline, for the leader to look for; empty when this

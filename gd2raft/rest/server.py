@@ -52,8 +52,7 @@ from gd2raft.rest.reply import Internal, Late, NotAllowed, Reply, error_reply
 from gd2raft.rest.routes import Endpoint, Router
 from gd2raft.rest.scrape import Scrape, is_scrape
 from gd2raft.rest.system import System
-from gd2raft.rest.ui import files, sessions
-from gd2raft.rest.ui.history import History
+from gd2raft.rest.ui import files, history, sessions
 from gd2raft.rest.ui.sessions import Sessions
 from gd2raft.rest.watch import Watches
 
@@ -95,7 +94,6 @@ class RestServer:
         self._http = HttpServer(self._respond, self.limits, self._respond_broken)
         self._watches = Watches()
         outlets = exports.Exports()
-        self._history = History(self.api)
         self._heketi = HeketiServer(self.api, self.log, outlets, self._heketi_keys)
         system = System(
             lambda: self.endpoints, lambda: len(self._http.connections), self.metrics, self._watches
@@ -120,7 +118,7 @@ class RestServer:
                 *volume_tls.endpoints(),
                 *files.endpoints(),
                 *Sessions(self.auth_required).endpoints(),
-                *self._history.endpoints(),
+                *history.endpoints(),
                 *system.endpoints(),
                 self._heketi.described(),
             ]
@@ -162,7 +160,6 @@ class RestServer:
         """
         self._closing = True
         self._watches.end()
-        self._history.close()
         await self._heketi.close()
         self._http.pre_shutdown()
         # aiohttp waits so long twice: before and after it ends the reading of bodies

@@ -52,6 +52,18 @@ def test_the_oldest_go_when_there_are_too_many() -> None:
     assert events.outdated(found + more) == found[:200]
 
 
+def test_events_of_one_revision_are_forgotten_together_so_that_ids_stay() -> None:
+    found = [events.Listed(Place(*divmod(n, 7)), Event(name="A", at=0.0)) for n in range(2200)]
+    assert events.outdated(found) == found[:196]
+
+
+@pytest.mark.parametrize(("count", "ending"), [(3, "n0, n1, n2"), (500, "n180 and 319 more")])
+def test_a_join_of_several_peers_names_them(count: int, ending: str) -> None:
+    changes = tuple(Change(f"peers/{n}", {"hostname": f"n{n}"}) for n in range(count))
+    told = about(model.View(kv.KeyValueState()), Plan(changes=changes))
+    assert told["host"].endswith(ending) and told["count"] == str(count)
+
+
 def test_a_change_of_options_is_told_without_the_secrets_of_the_volume() -> None:
     state = kv.KeyValueState()
     volume = model.Volume(

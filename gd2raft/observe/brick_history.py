@@ -1,0 +1,88 @@
+"""The last hour of throughput and latency of this peer's bricks, in memory.
+
+Only of volumes that are profiled (`gd2 volume profile VOLUME start`), whether or not somebody looks.
+Nothing goes over the network until somebody does, and without such a volume it sleeps.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections import deque
+from collections.abc import Awaitable, Callable, Mapping
+from typing import Any
+
+from gd2raft.core import model, throughput
+from gd2raft.core.throughput import SLOT_S, SLOTS_KEPT, Load
+from gd2raft.membership import Membership
+from gd2raft.rest.backend import Answered
+
+AskHere = Callable[[str, str, Mapping[str, Any]], Awaitable[Answered]]
+"""(volume, ask of gluster/diagnostics, arguments) -> this peer's answer."""
+
+
+class _Brick:
+    def __init__(self, counted: Load) -> None:
+        self.slots: deque[tuple[int, Load]] = deque(maxlen=SLOTS_KEPT)
+        self._counted, self._at = counted, time.monotonic()
+
+    def record(self, slot: int, counted: Load) -> None:
+        now = time.monotonic()
+        if rate := throughput.rate(self._counted, counted, now - self._at):
+            self.slots.append((slot, rate))
+        self._counted, self._at = counted, now
+
+
+class BrickHistory:
+    """start(), then changed() when a volume may have."""
+
+    def __init__(self, membership: Membership, ask: AskHere) -> None:
+        self._membership = membership
+        self._ask = ask
+        self._bricks: dict[str, _Brick] = {}
+        self._wake = asyncio.Event()
+        self._task: asyncio.Task[None] | None = None
+
+    def start(self) -> None:
+        self._task = asyncio.create_task(self._run(), name="history of bricks")
+
+    async def close(self) -> None:
+        if self._task is not None:
+            self._task.cancel()
+            await asyncio.gather(self._task, return_exceptions=True)
+
+    def changed(self) -> None:
+        self._wake.set()
+
+    async def answer(self, here: object, volume: model.Volume, arguments: object) -> dict[str, Any]:
+        """To throughput.ASK."""
+        known = [brick.id for brick in volume.bricks() if brick.id in self._bricks]
+        return {brick: {"slots": list(self._bricks[brick].slots)} for brick in known}
+
+    async def _run(self) -> None:
+        while True:
+            self._wake.clear()
+            volumes = self._profiled()
+            for gone in self._bricks.keys() - {b.id for v in volumes for b in v.bricks()}:
+                del self._bricks[gone]
+            slot = round(time.time() / SLOT_S)
+            await asyncio.gather(*(self._record(volume, slot) for volume in volumes))
+            if not volumes:
+                await self._wake.wait()
+            await asyncio.sleep((round(time.time() / SLOT_S) + 1) * SLOT_S - time.time())
+
+    def _profiled(self) -> list[model.Volume]:
+        view = self._membership.view()
+        volumes = map(view.volume, view.bricks_of(self._membership.peer_id).volumes)
+        return [volume for volume in volumes if volume and throughput.is_profiled(volume)]
+
+    async def _record(self, volume: model.Volume, slot: int) -> None:
+        answered = await self._ask(volume.name, "profile", {"option": "info-cumulative-peek"})
+        for brick, told in answered.value.items():
+            if answered.error or "cumulative" not in told:
+                continue
+            counted = throughput.counted(told["cumulative"])
+            if brick in self._bricks:
+                self._bricks[brick].record(slot, counted)
+            else:
+                self._bricks[brick] = _Brick(counted)

@@ -1,0 +1,101 @@
+"""A receiver that is away for long gets what it missed, in order, or is told exactly how much is
+gone; also when the leader changes meanwhile.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from typing import Any
+
+import pytest
+from aiohttp import web
+from aiohttp.test_utils import RawTestServer
+from memberships import KnownPool
+
+from gd2raft.core import events, model, webhooks
+from gd2raft.core.kv import Commit, Put
+from gd2raft.observe import delivery
+from gd2raft.store.memory import MemoryStore
+
+KEPT = 10
+
+
+class Scene:
+    """A leader, and a receiver that `refuses`, or `hangs` until it is `back`."""
+
+    def __init__(self, absence: str) -> None:
+        self.absence = absence
+        self.pool = KnownPool("p", MemoryStore())
+        self.leader = delivery.Delivery(self.pool)
+        self.back = asyncio.Event()
+        self.taken: list[dict[str, Any]] = []
+        self.asked = self.made = 0
+
+    async def receive(self, request: web.BaseRequest) -> web.Response:
+        body = await request.json()
+        self.asked += 1
+        if self.absence == "refuses" and not self.back.is_set():
+            return web.Response(status=503)
+        await self.back.wait()
+        self.taken.append(body)
+        return web.Response()
+
+    async def put(self, key: str, record: model.Record) -> None:
+        await self.pool.store.commit(Commit(put=(Put(key, model.dump(record)),)), timeout_s=5)
+        self.leader.wake()
+
+    async def happen(self, count: int) -> None:
+        for _ in range(count):
+            await self.put(f"{model.EVENTS}{self.made}", events.Event(name=str(self.made), at=1.0))
+            self.made += 1
+        await until(lambda: self.asked and len(self.pool.store.list(model.EVENTS)) <= KEPT)
+
+
+async def until(condition: Callable[[], object]) -> None:
+    async with asyncio.timeout(30):
+        while not condition():  # noqa: ASYNC110
+            await asyncio.sleep(0.005)
+
+
+@pytest.mark.parametrize(
+    ("absence", "new_leader", "first"),
+    [
+        ("refuses", False, ["53 gone"]),
+        ("refuses", True, ["53 gone"]),
+        ("hangs", False, ["0", "52 gone"]),
+    ],
+)
+def test_every_event_is_delivered_or_counted_once(
+    monkeypatch: pytest.MonkeyPatch, absence: str, new_leader: bool, first: list[str]
+) -> None:
+    monkeypatch.setattr(events, "KEPT", KEPT)
+    monkeypatch.setattr(events, "SLACK", 0)
+    for name in ("FORGET_S", "RETRY_S", "RETRY_S_MAX"):
+        monkeypatch.setattr(delivery, name, 0.01)
+
+    async def play() -> list[dict[str, Any]]:
+        scene = Scene(absence)
+        async with RawTestServer(scene.receive) as server:
+            url = str(server.make_url("/"))
+            await scene.put(webhooks.WEBHOOKS + url, webhooks.Webhook(url=url))
+            scene.leader.start()
+            await scene.happen(3)
+            await scene.happen(30)
+            if new_leader:
+                await scene.leader.close()
+                scene.leader, scene.asked = delivery.Delivery(scene.pool), 0
+                scene.leader.start()
+                await until(lambda: scene.asked)
+            await scene.happen(30)
+            asked = scene.asked  # what is on its way now still has the old count
+            await until(lambda: absence == "hangs" or scene.asked > asked + 1)
+            scene.back.set()
+            await until(lambda: scene.taken and scene.taken[-1]["event"] == "62")
+            await scene.leader.close()
+        return scene.taken
+
+    taken = asyncio.run(play())
+    told = [f"{b['message']['count']} gone" if b["message"] else b["event"] for b in taken]
+    assert told == [*first, *map(str, range(53, 63))]
+    assert [body["id"] for body in taken] == sorted({body["id"] for body in taken})
