@@ -8,7 +8,6 @@ Keys:
 from __future__ import annotations
 
 import re
-from datetime import UTC, datetime
 from typing import Any, NamedTuple
 
 from gd2raft.core import events, model
@@ -92,7 +91,7 @@ WITH_NAME = ("VOLUME_", "BITROT_")
 
 
 def body_of(pool_id: str, listed: Listed) -> dict[str, Any]:
-    """The fields of glustereventsd, and those of GlusterD2; by `id` a second delivery is known."""
+    """As glustereventsd sends it, and an id, by which a second delivery is known."""
     event = listed.event
     message = dict(event.data)
     if event.name.startswith(WITH_NAME) and "BRICK" not in event.name and event.volume:
@@ -107,10 +106,6 @@ def body_of(pool_id: str, listed: Listed) -> dict[str, Any]:
         "ts": int(event.at),
         "event": event.name,
         "message": message,
-        "name": event.name,
-        "data": message,
-        "origin": event.peer_id,
-        "timestamp": datetime.fromtimestamp(event.at, UTC).isoformat(),
     }
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from datetime import UTC, datetime
 from typing import Any
 
 import aiohttp
@@ -48,7 +49,7 @@ class Sender:
         headers = {"Content-Type": "application/json", "X-Gluster-Event-Id": str(message["id"])}
         if token := token_for(self._webhook, message):
             headers["Authorization"] = f"Bearer {token}"
-        data, url = msgspec.json.encode(message, order="sorted"), self._webhook.url
+        data, url = msgspec.json.encode(for_glusterd2(message), order="sorted"), self._webhook.url
         try:
             async with self._session.post(
                 url, data=data, headers=headers, allow_redirects=False
@@ -59,6 +60,16 @@ class Sender:
             raise NotTaken(f"no answer within {SEND_S:g} s") from None
         except (aiohttp.ClientError, OSError, ValueError) as error:
             raise NotTaken(str(error) or type(error).__name__) from None
+
+
+def for_glusterd2(message: dict[str, Any]) -> dict[str, Any]:
+    """With the same under the names that receivers written for GlusterD2 read."""
+    return message | {
+        "name": message["event"],
+        "data": message["message"],
+        "origin": message["nodeid"],
+        "timestamp": datetime.fromtimestamp(message["ts"], UTC),
+    }
 
 
 def token_for(webhook: Webhook, message: dict[str, Any]) -> str:
