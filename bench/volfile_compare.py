@@ -200,7 +200,26 @@ def _set_to(words: Words, option: str) -> str | None:
     return pairs.get(option, pairs.get(option.split(".", 1)[1]))
 
 
+UNUSABLE = re.compile(
+    r"no client c|writes fail|as 100 bytes|takes at most|'-\d+' is out of range, allowed is 0 or more"
+    r"|cache-priority: |certificate-depth: |network.compression.[a-z-]+: "
+)
+IMPLIED = "server.allow-insecure off sets client.bind-insecure off too; with glusterd no client can mount until that is done"
+
+
+def sets_more(words: Words) -> bool:
+    """See IMPLIED."""
+    return truth(_set_to(words, "server.allow-insecure") or "") is False
+
+
 INTENDED: tuple[Deviation, ...] = (
+    Deviation(
+        "a value that GlusterFS misreads, or with which the volume can't be used, is refused (bench options); glusterd takes it",
+        lambda words, theirs, ours, before: (
+            theirs.accepted and '"bad-option"' in ours.text and bool(UNUSABLE.search(ours.text))
+        ),
+        parts=True,
+    ),
     Deviation(
         "a volume whose bricks can't load what was set is started, and the answer says which brick wants what; glusterd leaves it Created, "
         "and sends the administrator to its log",

@@ -27,6 +27,7 @@ from bench.namespaces import why_not as why_no_rig
 from bench.volfile_cases import VOLUME, Case, Seen, Words
 from bench.volfile_compare import (
     HALF_WRITTEN,
+    IMPLIED,
     INTENDED,
     ONE_DEBUG_XLATOR,
     REFUSED_ALIKE,
@@ -34,6 +35,7 @@ from bench.volfile_compare import (
     asked_xlators,
     intended,
     seen_differences,
+    sets_more,
     volfile_differences,
     volfiles_meant_to_differ,
 )
@@ -144,6 +146,9 @@ class Pair:
                 self._take_back(words)
         if words[1] == "all":
             return first, []
+        if first.accepted and second.accepted and sets_more(words):
+            self.tally.deviations[IMPLIED] += 1
+            raise Parted(words)
         seen = self.their.seen(name)
         found = list(seen_differences(seen, self.our.seen(name)))
         if found and first.accepted != second.accepted:

@@ -6,11 +6,14 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from gd2raft.core import option_conflicts
 from gd2raft.core.model import Volume
 from gd2raft.core.option_values import ValueRefused, integer
 from gd2raft.core.plan import Refused
 
 READ_SUBVOLUME = "cluster.read-subvolume"
+READ_INDEX = "cluster.read-subvolume-index"
+QUORUM = "cluster.quorum-count"
 DIRECTORY_SPREAD = "cluster.subvols-per-directory"
 DISPERSE_QUORUM = "disperse.quorum-count"
 HEAL_TIMEOUT = "cluster.heal-timeout"
@@ -60,6 +63,8 @@ def check(volume: Volume, changed: Mapping[str, str]) -> None:
             hint=f"one of {', '.join(known[:6])}{', ...' if len(known) > 6 else ''}",
             code="bad-option",
         )
+    if volume.kind == "replicate":
+        _check_replicas(volume, changed)
     if (count := number(changed, DIRECTORY_SPREAD)) is not None and count > (
         subvols := distributed_over(volume)
     ):
@@ -86,6 +91,49 @@ def check(volume: Volume, changed: Mapping[str, str]) -> None:
                 f"option {DISPERSE_QUORUM}: {quorum} is out of range, this volume takes {low} to {high}",
                 code="bad-option",
             )
+
+
+def _check_replicas(volume: Volume, changed: Mapping[str, str]) -> None:
+    if READ_SUBVOLUME in changed and len(volume.subvols) > 1:
+        raise Refused(
+            f"option {READ_SUBVOLUME} names a brick of one replica set: with several sets no client can mount",
+            hint=f"{READ_INDEX} names a brick in each of them",
+            code="bad-option",
+        )
+    for name, most in ((READ_INDEX, volume.replicas - 1), (QUORUM, volume.replicas)):
+        if (value := number(changed, name) or 0) > most:
+            raise Refused(
+                f"option {name}: {value} is out of range, replica {volume.replicas} takes at most {most}",
+                code="bad-option",
+            )
+
+
+def check_reshaped(volume: Volume) -> None:
+    """Raises Refused if an option would make the volume unusable with the bricks that it is to have."""
+    if volume.kind != "replicate":
+        return
+    counted = volume.options.get("cluster.quorum-type") == "fixed"
+    for name in (READ_SUBVOLUME, READ_INDEX, *[QUORUM] * counted):
+        if name not in volume.options:
+            continue
+        try:
+            check(volume, {name: volume.options[name]})
+        except Refused as refusal:
+            raise Refused(
+                f"afterwards no client could use the volume: {refusal.message}",
+                hint=f"change it first, or: gd2 volume reset {volume.name} {name}",
+                code="bad-option",
+            ) from None
+
+
+def check_usable(before: Mapping[str, str], after: Mapping[str, str], op_version: int) -> None:
+    """Raises Refused for a conflict that is new: one that the volume has already is for `health` to
+    tell, and must not stand in the way of other changes.
+    """
+    known = set(option_conflicts.conflicts(before, op_version))
+    for conflict in option_conflicts.conflicts(after, op_version):
+        if conflict not in known:
+            raise Refused(conflict, code="bad-option")
 
 
 def _check_user_xlators(changed: Mapping[str, str]) -> None:

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import msgspec
 
-from gd2raft.commands import lookup, shrink, sizing
+from gd2raft.commands import lookup, option_checks, shrink, sizing
 from gd2raft.commands.hooked import around
 from gd2raft.commands.job_start import follow, moved_to
 from gd2raft.commands.step_kinds import BRICK_EMPTIED, LEAVE_BRICK, BrickEmptied, LeaveBrick
@@ -51,6 +51,7 @@ def plan_commit(view: View, request: RemoveBrickCommit, ids: Ids) -> Plan:
         options=shrink.options_for(volume, left[0].type.value),
         capacity=max(0, volume.capacity - sizing.bytes_of(volume.subvols) + sizing.bytes_of(left)),
     )
+    option_checks.check_reshaped(smaller)
     ends = job is not None and bool(shrink.pending(volume))
     return Plan(
         locks=(f"volume/{volume.name}",),

@@ -11,7 +11,7 @@ from collections.abc import Sequence
 
 import msgspec
 
-from gd2raft.commands import layout, lookup, sizing
+from gd2raft.commands import layout, lookup, option_checks, sizing
 from gd2raft.commands.hooked import around
 from gd2raft.commands.layout import shown
 from gd2raft.commands.step_kinds import PREPARE_BRICK, PrepareBrick
@@ -19,6 +19,7 @@ from gd2raft.core import devices, model, options, plan
 from gd2raft.core.addresses import canonical, hosts_of, ip_address, is_loopback, only_ipv6
 from gd2raft.core.features import enabled
 from gd2raft.core.kv import VALUE_BYTES_MAX
+from gd2raft.core.option_conflicts import implied
 from gd2raft.core.paths import overlap, within
 from gd2raft.core.placement import Spot
 from gd2raft.core.plan import Command, Conflict, Ids, NotFound, Plan, Refused, Request, Route, View
@@ -125,6 +126,7 @@ def plan_create(view: View, request: VolumeCreate, ids: Ids) -> Plan:
     sizing.relied_on(view, spots)
     volume = build_volume(view, request, shape, bricks, ids, spots)
     check_size(volume)
+    option_checks.check(volume, volume.options)
     prepare = tuple(prepare_step(request, volume, brick) for brick in volume.bricks())
     make = sizing.make(spots)
     facts = tuple(
@@ -496,6 +498,8 @@ def with_options(
         raise Refused(
             str(error), code="bad-option", hint="`gd2 volume set help` lists the options"
         ) from error
+    changed |= implied({name: changed[name] for name in names})
+    option_checks.check_usable(stored, changed, op_version)
     return changed
 
 

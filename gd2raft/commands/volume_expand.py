@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import msgspec
 
-from gd2raft.commands import brick_change, layout, lookup, quota, shrink, sizing
+from gd2raft.commands import brick_change, layout, lookup, option_checks, quota, shrink, sizing
 from gd2raft.commands import volume_create as create
 from gd2raft.commands.hooked import around
 from gd2raft.commands.job_start import follow
@@ -78,6 +78,7 @@ def plan_expand(view: View, request: VolumeExpand, ids: Ids) -> Plan:
     grown = msgspec.structs.replace(
         grow(volume, shape, fresh), capacity=volume.capacity + request.size
     )
+    option_checks.check_reshaped(grown)
     if not request.force:
         check_spread(grown, fresh)
     return steps_and_changes(view, request, volume, grown, fresh, shape, spots)

@@ -38,6 +38,7 @@ TIME_UNITS_S = {
 
 INTEGER_CHARS_MAX = 40
 SIZE_MAX = 2.0**64
+INT32_MAX = 2**31 - 1
 
 _NUMBER = r"[+-]?(?:[0-9]+(?:\.[0-9]*)?|\.[0-9]+)"
 _REAL = rf"(?:{_NUMBER}(?:e[+-]?[0-9]{{1,3}})?|[+-]?0x[0-9a-f]+)"
@@ -82,11 +83,7 @@ def check_value(
 
 def size_bytes(value: str) -> float:
     """Bytes in a size such as 64MB or 4096; a part of a byte is dropped. Raises ValueRefused."""
-    return _bytes(_SIZE.fullmatch(value.strip()) if len(value) <= INTEGER_CHARS_MAX else None)
-
-
-def _bytes(match: re.Match[str] | None) -> float:
-    """Of a number and a unit."""
+    match = _SIZE.fullmatch(value.strip()) if len(value) <= INTEGER_CHARS_MAX else None
     unit = SIZE_UNITS.get(match[2].lower()) if match else None
     if match is None or unit is None or not 0 <= (number := _real(match[1])) <= SIZE_MAX / unit:
         raise ValueRefused("is not a valid size: a number, and KB, MB, GB, TB or PB")
@@ -120,6 +117,8 @@ def _int(value: str, allowed: Range) -> None:
     except ValueRefused as error:
         raise ValueRefused(f"{error}{_range_text(allowed)}") from None
     _in_range(number, allowed)
+    low, high = allowed  # what has no bounds of its own is read into 32 bits
+    _in_range(number, (-INT32_MAX if low is None else low, INT32_MAX if high is None else high))
 
 
 def _double(value: str, allowed: Range) -> None:
@@ -141,8 +140,10 @@ def _percent(value: str, _: Range) -> None:
 
 
 def _percent_or_size(value: str, allowed: Range) -> None:
-    """Up to 100 a number is a percentage, beyond it a number of bytes."""
+    """Below 100 a number is a percentage, from there on a number of bytes, whatever follows it."""
     text = value.strip()
+    if text.endswith("%") and percentage(text) == 100:
+        raise ValueRefused("would be read by GlusterFS as 100 bytes: give less than 100%")
     if text.endswith("%"):
         return _percent(text, allowed)
     match = _PERCENT_OR_SIZE.fullmatch(text) if len(text) <= INTEGER_CHARS_MAX else None
@@ -154,7 +155,7 @@ def _percent_or_size(value: str, allowed: Range) -> None:
             "is neither a percentage from 0% to 100% nor a size: a whole number, and KB, MB, GB, TB or PB"
         )
     try:
-        return _in_range(_bytes(match), allowed)
+        return _size(text, allowed)
     except ValueRefused as error:
         raise ValueRefused(
             f"is neither a percentage from 0% to 100% nor a size in its range (as a size it {error})"
@@ -162,14 +163,26 @@ def _percent_or_size(value: str, allowed: Range) -> None:
 
 
 def _size(value: str, allowed: Range) -> None:
-    _in_range(size_bytes(value), allowed)
+    _in_range(size := size_bytes(value), allowed)
+    if size >= 2**63:
+        raise ValueRefused("is out of range, allowed is less than 8192PB")
 
 
-def _time(value: str, allowed: Range) -> None:
+def seconds(value: str) -> int:
+    """In a time such as 90 or 2min. Raises ValueRefused."""
     match = _TIME.fullmatch(value.strip()) if len(value) <= INTEGER_CHARS_MAX else None
     if match is None or match[2] not in TIME_UNITS_S:
         raise ValueRefused("is not a valid time: a number, and s, m, h, d or w, in lower case")
-    _in_range(integer(match[1]) * TIME_UNITS_S[match[2]], allowed)
+    return integer(match[1]) * TIME_UNITS_S[match[2]]
+
+
+def _time(value: str, allowed: Range) -> None:
+    _int(str(seconds(value)), allowed)
+
+
+def _priority_list(value: str, _: Range) -> None:
+    if not re.fullmatch(r"(?:[^:,]+:[0-9]{1,4}(?:,|$))+", value):
+        raise ValueRefused("is not a valid list of PATTERN:PRIORITY, as in *.jpg:2,*.html:1")
 
 
 def _path(value: str, _: Range) -> None:
@@ -214,7 +227,8 @@ def as_meant(kind: str, value: str) -> str:
     if kind == "mode" and re.fullmatch(r"[0-7]{3}", value):
         return f"0{value}"
     if kind in ("int", "time", "str-or-int"):
-        return re.sub(r"^([+-]?)0+(?=[0-9])", r"\1", value)
+        plain = re.sub(r"^([+-]?)0+(?=[0-9])", r"\1", value)
+        return "0" if plain == "-0" else plain
     return value
 
 
@@ -230,4 +244,5 @@ _READERS: dict[str, Callable[[str, Range], None]] = {
     "str-or-int": _int,
     "dot-name": _dot_name,
     "mode": _mode,
+    "priority-list": _priority_list,
 }

@@ -16,13 +16,16 @@ from typing import Literal
 import msgspec
 
 from gd2raft.core import client_addresses
-from gd2raft.core.option_values import ValueRefused, as_meant, check_value, integer, truth
+from gd2raft.core.option_values import ValueRefused, as_meant, check_value, integer, seconds, truth
 
 VolumeType = Literal["distribute", "replicate", "disperse"]
 VALUE_BYTES_MAX = 4096
 NAME_CHARS_MAX = 255
 TEXTS = frozenset({"any", "str", "path", "xlator", "dot-name", "address-list", "priority-list"})
 """Types of options whose values may be words."""
+VOLFILE_KEYWORDS = frozenset({"volume", "type", "option", "subvolumes", "subvolumeS", "end-volume"})
+READ_WITHOUT_UNIT = frozenset({"server.tcp-user-timeout"})
+"""Times that GlusterFS checks with their unit and reads without it: 1m would be one second."""
 FIPS = "storage.fips-mode-rchecksum"
 GRANULAR_HEAL = "cluster.granular-entry-heal"
 
@@ -115,7 +118,7 @@ def validate(
         raise OptionRefused(
             f"option {option.name}: {value!r} is out of range, allowed is 1 to {replicas}, the replica count"
         )
-    return value
+    return str(seconds(value)) if option.name in READ_WITHOUT_UNIT else value
 
 
 def without_idle_spaces(kind: str, value: str) -> str:
@@ -270,10 +273,21 @@ def _check_text(option: Option, value: str) -> None:
         raise OptionRefused(
             f"option {option.name}: the value has line breaks or control characters"
         )
-    if goes_into_volfiles(option.name) and (bad := unsafe_in_volfile(value)):
+    if not goes_into_volfiles(option.name):
+        return
+    if bad := f"the keyword {value}" if value in VOLFILE_KEYWORDS else unsafe_in_volfile(value):
         raise OptionRefused(
-            f"option {option.name}: the value has {bad}, which volfiles can't carry"
+            f"option {option.name}: the value has {bad}, which volfiles can't carry{_instead(option)}"
         )
+
+
+def _instead(option: Option) -> str:
+    """How the same is said with what a volfile can carry."""
+    if option.name.endswith("-regex"):
+        return "; write it without quotes, with [.] for \\. and [[:space:]] for a space"
+    if option.name == "auth.ssl-allow":
+        return "; put commas between names, and [[:space:]] for a space in one"
+    return "; put commas between addresses" if option.type == "address-list" else ""
 
 
 def goes_into_volfiles(name: str) -> bool:

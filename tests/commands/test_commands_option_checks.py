@@ -45,7 +45,7 @@ def check(kind: str, **options: str) -> None:
 
 ACCEPTED = [
     ("dist3", "read", "v-client-0"),
-    ("distrep", "read", "v-client-5"),
+    ("rep3", "read", "v-client-2"),
     ("dist3", "spread", "1"),
     ("dist3", "spread", "3"),
     ("distrep", "spread", "2"),
@@ -149,3 +149,64 @@ def test_volume_set_asks_for_these_checks_and_leaves_what_is_set_already_alone()
         ).outcome
         == "done"
     )
+
+
+def replicated(bricks: int = 3, **options: str) -> Pool:
+    pool = Pool()
+    places = (f"node{1 + i % 3}:/b/{i}" for i in range(bricks))
+    pool.volume("v", *places, force=True, replica=3, options=options)
+    return pool
+
+
+@pytest.mark.parametrize(
+    ("words", "says"),
+    [
+        ("storage.linux-aio on", "writes fail"),
+        ("server.allow-insecure off client.bind-insecure on", "off too"),
+        ("performance.aggregate-size 2MB", "window-size"),
+        ("performance.io-cache on performance.cache-size 1MB", "4MB"),
+        ("performance.io-cache on performance.cache-min-file-size 1KB", "max-file-size"),
+        ("cluster.read-subvolume v-client-0", "read-subvolume-index"),
+        ("cluster.read-subvolume-index 3", "at most 2"),
+        ("cluster.data-self-heal open", "allowed are"),
+        ("server.gid-timeout -1", "0 or more"),
+        ("storage.owner-uid 4294967294", "2147483647"),
+        ("storage.reserve 100%", "100 bytes"),
+        ("auth.allow volume", "keyword"),
+        (r"cluster.extra-hash-regex ^(.+)\.tmp$", "[.]"),
+    ],
+)
+def test_what_glusterd_takes_and_glusterfs_fails_with_is_refused(words: str, says: str) -> None:
+    options = dict(zip(words.split()[::2], words.split()[1::2], strict=True))
+    with pytest.raises(Refused) as caught:
+        replicated(6).plan("volume-set", volume="v", options=options)
+    assert says in f"{caught.value.message} {caught.value.hint}"
+    with pytest.raises(Refused):
+        replicated(6, **options)
+
+
+def test_a_value_is_stored_so_that_glusterfs_reads_what_is_meant() -> None:
+    given = {"server.tcp-user-timeout": "2min", "allow-insecure": "off"}
+    stored = Pool().volume("v", "node1:/b/1", force=True, options=given).options
+    assert (stored["server.tcp-user-timeout"], stored["client.bind-insecure"]) == ("120", "off")
+
+
+def test_a_reset_makes_no_conflict_and_an_old_one_hinders_nothing() -> None:
+    pool = replicated(**{"server.allow-insecure": "off"})
+    with pytest.raises(Refused, match="no client can mount"):
+        pool.plan("volume-reset", volume="v", options=["client.bind-insecure"])
+    old = {"storage.linux-aio": "on"}
+    option_checks.check_usable(old, old | {"user.a": "b"}, 100000)
+
+
+@pytest.mark.parametrize(
+    ("name", "value"),
+    [("quorum-count", "3"), ("read-subvolume", "v-client-2"), ("read-subvolume-index", "2")],
+)
+def test_a_brick_that_an_option_needs_goes_once_that_is_reset(name: str, value: str) -> None:
+    pool = replicated(**{"cluster.quorum-type": "fixed", f"cluster.{name}": value})
+    request = {"volume": "v", "bricks": ["node3:/b/2"], "replica": 2, "force": True}
+    with pytest.raises(Refused) as caught:
+        pool.plan("remove-brick-commit", **request)
+    pool.do("volume-reset", None, volume="v", options=[caught.value.hint.split()[-1]])
+    pool.plan("remove-brick-commit", **request)

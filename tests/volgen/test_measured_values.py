@@ -19,8 +19,16 @@ VALUES: dict[str, dict[str, list[str]]] = json.loads(
 )
 
 
-REFUSED_HERE = {"transport.address-family": ["inet-sdp"]}
-"""glusterd takes it, and then no client can mount the volume."""
+REFUSED_HERE = {
+    "transport.address-family": ["inet-sdp"],
+    "performance.cache-priority": ["nonsense", "-1"],
+    "transport.keepalive": ["1000", "137"],
+    "ssl.certificate-depth": ["on", "off"],
+    "network.compression.window-size": ["0", "1000", "137"],
+    "network.compression.mem-level": ["0", "1000", "137"],
+    "network.compression.compression-level": ["1000", "137"],
+}
+"""glusterd takes them, and then the volume can't be used, or GlusterFS goes by another value."""
 
 
 def taken(name: str, value: str) -> bool:

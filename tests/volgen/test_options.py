@@ -148,14 +148,11 @@ def test_a_refused_boolean_tells_the_spellings() -> None:
         "120",
         "369.0000",
         "0%",
-        "100%",
         "100",
         "20GB",
         "1e1",
-        "1e3",
         "1e1%",
         "0x10",
-        "0x1000",
     ],
 )
 def test_min_free_disk_is_a_percentage_or_a_size(value: str) -> None:
@@ -167,6 +164,9 @@ def test_min_free_disk_is_a_percentage_or_a_size(value: str) -> None:
     [
         "",
         "143.!/12",
+        "100%",  # read as 100 bytes
+        "1e3",  # passes GlusterFS's check, and then not its reader
+        "0x1000",
         "123%",
         "194.34%",
         "199.051",

@@ -1,0 +1,1 @@
+"""`bench options`: values of every option, against the real glusterd and on real bricks."""

@@ -1,0 +1,67 @@
+"""Values that are each valid, and with which a volume can't be used all the same. glusterd takes
+them; `./dev bench options use` finds them with real bricks and a client. PURE.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+
+from gd2raft.core.option_values import ValueRefused, size_bytes, truth
+
+ALLOW_INSECURE, BIND_INSECURE = "server.allow-insecure", "client.bind-insecure"
+AIO = "storage.linux-aio"
+AIO_OP_VERSION = 110000
+AGGREGATE, WINDOW = "performance.aggregate-size", "performance.write-behind-window-size"
+MIN_FILE, MAX_FILE = "performance.cache-min-file-size", "performance.cache-max-file-size"
+IO_CACHE, CACHE = "performance.io-cache", "performance.cache-size"
+KB, MB = 1 << 10, 1 << 20
+
+
+def implied(wanted: Mapping[str, str]) -> dict[str, str]:
+    """What has to be set along with these. Even root's clients connect from a high port unless they
+    are told otherwise, so bricks that want a privileged one would let nobody in.
+    """
+    secure = not _on(wanted, ALLOW_INSECURE, True)
+    return {BIND_INSECURE: "off"} if secure and BIND_INSECURE not in wanted else {}
+
+
+def conflicts(options: Mapping[str, str], op_version: int) -> Iterator[str]:
+    """Each says what goes wrong with a volume that has these options, and the way out."""
+    if not _on(options, ALLOW_INSECURE, True) and _on(options, BIND_INSECURE, True):
+        yield f"no client can mount while {ALLOW_INSECURE} is off, unless {BIND_INSECURE} is off too"
+    if _on(options, AIO) and op_version < AIO_OP_VERSION:
+        yield (
+            f"with {AIO} on, writes fail on bricks of GlusterFS before 11: "
+            f"keep it off below op-version {AIO_OP_VERSION}"
+        )
+    too_wide = _size(options, AGGREGATE, 128 * KB) > _size(options, WINDOW, MB)
+    if too_wide and _on(options, "performance.write-behind", True):
+        yield f"no client can mount while {AGGREGATE} is above {WINDOW}: set both in one command"
+    if _on(options, IO_CACHE):
+        if _size(options, MIN_FILE) > _size(options, MAX_FILE):
+            yield f"no client can mount while {MIN_FILE} is above {MAX_FILE}: set both in one command"
+        if _size(options, CACHE, 32 * MB) < 4 * MB:
+            yield f"no client can mount while {IO_CACHE} is on, unless {CACHE} is 4MB or more"
+
+
+def beyond_memory(options: Mapping[str, str], memory_bytes: int) -> list[str]:
+    """Options that keep a client with so much memory from mounting."""
+    read = [
+        *([CACHE, "performance.io-cache-size"] * _on(options, IO_CACHE)),
+        *(
+            [CACHE, "performance.quick-read-cache-size"]
+            * _on(options, "performance.quick-read", True)
+        ),
+    ]
+    return sorted({name for name in read if _size(options, name) > memory_bytes})
+
+
+def _on(options: Mapping[str, str], name: str, default: bool = False) -> bool:
+    return truth(options[name]) is True if name in options else default
+
+
+def _size(options: Mapping[str, str], name: str, default: float = 0) -> float:
+    try:
+        return size_bytes(options.get(name, ""))
+    except ValueRefused:
+        return default
