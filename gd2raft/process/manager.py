@@ -22,7 +22,8 @@ from gd2raft.process import procfs
 from gd2raft.process.command_line import CommandLine, Launch, Places, launch_of
 from gd2raft.process.handle import open_verified
 from gd2raft.process.inherited import Inherited
-from gd2raft.process.spawn import PortRange, Spawned, adopted
+from gd2raft.process.ports import PortRange
+from gd2raft.process.spawn import Spawned, adopted
 from gd2raft.process.specs import BrickSpec, Log, Problem, ProcessStatus, ServiceSpec, Timing
 from gd2raft.process.supervisor import Shared, Supervisor, Terminate
 

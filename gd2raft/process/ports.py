@@ -1,4 +1,4 @@
-"""A free TCP port for a brick: the one it had, else a random one of its range.
+"""A free TCP port for a brick: the one it had, else the next one of its range.
 
 Blocks for a moment; knows no processes.
 """
@@ -6,31 +6,44 @@ Blocks for a moment; knows no processes.
 from __future__ import annotations
 
 import errno
+import itertools
 import random
 import socket
+import threading
 from collections.abc import Collection
 
 from gd2raft.process.specs import Refusal
 
-_TRIES = 200
 _BUSY = (errno.EADDRINUSE, errno.EACCES)
 
 
-def choose_port(address: str, preferred: int, taken: Collection[int], low: int, high: int) -> int:
-    """A port of low..high that nobody has bound on `address` (empty: all addresses) and that isn't
-    in `taken`.
-
-    Somebody may take it before the brick does: the next start then takes another. Raises Refusal.
+class PortRange:
+    """Ports from `low` to `high`, given out in turn: bricks that start together have not bound
+    theirs yet, and in a narrow range chance would often give two of them the same.
     """
-    candidates = [preferred] if low <= preferred <= high else []
-    candidates += random.sample(range(low, high + 1), min(_TRIES, high - low + 1))
-    for port in candidates:
-        if port not in taken and is_free(address, port):
-            return port
-    raise Refusal(
-        f"no free port on {address or 'this machine'} among {_TRIES} tries in {low}..{high}",
-        "see who holds them with `ss -tlnp`",
-    )
+
+    def __init__(self, low: int, high: int) -> None:
+        self._low, self._high = low, high
+        self._next = random.randint(low, high)  # daemons may share a machine
+        self._lock = threading.Lock()
+
+    def choose(self, address: str, preferred: int, taken: Collection[int]) -> int:
+        """One that nobody has bound on `address` (empty: all addresses) and that isn't in `taken`.
+
+        Somebody may take it before the brick does: the next start then takes another. Raises Refusal.
+        """
+        low, high = self._low, self._high
+        if low <= preferred <= high and preferred not in taken and is_free(address, preferred):
+            return preferred
+        with self._lock:
+            for port in itertools.chain(range(self._next, high + 1), range(low, self._next)):
+                if port not in taken and is_free(address, port):
+                    self._next = port + 1
+                    return port
+        raise Refusal(
+            f"no free port on {address or 'this machine'} from baseport {low} to maxport {high}",
+            "each brick needs one: widen the range in the configuration and restart the daemon; `ss -tlnp` shows who has them",
+        )
 
 
 def is_free(address: str, port: int) -> bool:

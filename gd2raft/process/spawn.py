@@ -26,7 +26,7 @@ from gd2raft.process.command_line import (
 )
 from gd2raft.process.handle import open_verified
 from gd2raft.process.pidfd import pidfd_open
-from gd2raft.process.ports import choose_port
+from gd2raft.process.ports import PortRange
 from gd2raft.process.specs import Refusal
 
 _SYSTEM_PATH = "/usr/sbin:/usr/local/sbin"
@@ -37,11 +37,6 @@ _PACKAGE = {
     "glusterfs": "glusterfs-client",
     "setsid": "util-linux",
 }
-
-
-class PortRange(msgspec.Struct, frozen=True):
-    low: int
-    high: int
 
 
 class Spawned(msgspec.Struct, frozen=True):
@@ -64,11 +59,7 @@ def spawn(
         _check_brick(launch.sign_in_name)
     program = _find_program(launch.program)
     _make_folders(launch, places)
-    port = (
-        choose_port(launch.bind_address, preferred_port, taken, ports.low, ports.high)
-        if launch.sign_in_name
-        else 0
-    )
+    port = ports.choose(launch.bind_address, preferred_port, taken) if launch.sign_in_name else 0
     words = [program, *launch.command_line(port, logs=log_errors.can_log(launch.log_file))]
     offset = log_errors.size_of(launch.log_file)
     pid = _execute(words)

@@ -22,7 +22,8 @@ from gd2raft.process.backoff import Backoff
 from gd2raft.process.command_line import CommandLine, Launch, Places
 from gd2raft.process.handle import Handle, describe_exit, open_verified
 from gd2raft.process.inherited import Inherited
-from gd2raft.process.spawn import PortRange, Spawned, adopted, forget_files, spawn
+from gd2raft.process.ports import PortRange
+from gd2raft.process.spawn import Spawned, adopted, forget_files, spawn
 from gd2raft.process.specs import Log, Problem, ProcessStatus, Refusal, State, Timing
 
 Terminate = Callable[[str, str, float], Awaitable[object]]

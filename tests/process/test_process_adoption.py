@@ -16,7 +16,8 @@ from waiting import until
 
 from gd2raft.process import Timing
 from gd2raft.process.command_line import Places, launch_of
-from gd2raft.process.spawn import PortRange, spawn
+from gd2raft.process.ports import PortRange
+from gd2raft.process.spawn import spawn
 
 pytestmark = pytest.mark.real
 
