@@ -7,6 +7,7 @@ Raises ConfigError, one line that says which key, where, and what is possible.
 from __future__ import annotations
 
 import argparse
+import contextlib
 import functools
 import tomllib
 from collections.abc import Sequence
@@ -18,7 +19,7 @@ import msgspec
 from gd2raft import __version__
 from gd2raft.core.addresses import is_any
 from gd2raft.core.addresses import join_address as join_address
-from gd2raft.core.text_file import NotText, decoded
+from gd2raft.core.text_file import NotText, decoded, without_mark
 
 PEER_PORT = 24008
 CLIENT_PORT = 24007
@@ -266,10 +267,12 @@ def check_types(values: dict[str, Any], path: str) -> None:
 def read_secret(path: str) -> bytes:
     """The join secret, never empty; read anew whenever it is needed. Raises ConfigError."""
     try:
-        secret = Path(path).read_bytes().strip()
+        secret = Path(path).read_bytes()
     except OSError as error:
         raise ConfigError(f"joinsecretfile {path} can't be read: {error.strerror}") from error
-    if not secret:
+    with contextlib.suppress(UnicodeDecodeError):  # random bytes that begin like a mark
+        secret = without_mark(secret)
+    if not (secret := secret.strip()):
         raise ConfigError(
             f"joinsecretfile {path} is empty: write a secret into it, the same on all peers, or leave the key out"
         )

@@ -12,6 +12,7 @@ import codecs
 import contextlib
 import os
 import select
+import shlex
 import signal
 import subprocess
 import time
@@ -24,6 +25,9 @@ SCRIPTS_MAX = 100
 """Of one operation; more are left out, and the log says so."""
 OUTPUT_BYTES_MAX = 2048
 """So much of what a script says gets into the log."""
+COPIES = ("~", ".rpmsave", ".rpmnew", ".dpkg-old", ".dpkg-new", ".dpkg-dist", ".dpkg-tmp")
+"""What editors and package managers leave next to a script, executable like it."""
+ELF = b"\x7fELF"
 END_S = 2.0
 """From SIGTERM to SIGKILL."""
 DRAIN = "exec 3<&0; cat <&3 &"
@@ -95,6 +99,7 @@ class Scripts:
         began = time.monotonic()
         output = _Output()
         try:
+            check_saved(path)
             process = await asyncio.create_subprocess_exec(
                 *program_of(path),
                 *words,
@@ -111,7 +116,7 @@ class Scripts:
                 "hook script can't be run",
                 hook=name,
                 script=path.name,
-                cause=why_not(path, error),
+                cause=str(error),
             )
             return
         finally:
@@ -135,17 +140,24 @@ class Scripts:
 
 def program_of(path: Path) -> tuple[Path | str, ...]:
     """One without a first line `#!...` is for the shell, as for glusterd."""
-    itself = _first_line(path).startswith((b"#!", b"\x7fELF", codecs.BOM_UTF8))
-    return (path,) if itself else ("/bin/sh", path)
+    return (path,) if _first_line(path).startswith((b"#!", ELF)) else ("/bin/sh", path)
 
 
-def why_not(path: Path, error: Exception) -> str:
-    """The kernel says of a script that was saved by Windows that it isn't there, or is no program."""
-    if _first_line(path).startswith(codecs.BOM_UTF8):
-        return f"{path} begins with a byte order mark: sed -i '1s/^\\xEF\\xBB\\xBF//' {path}"
-    if _first_line(path).endswith(b"\r"):
-        return f"{path} has ends of lines as Windows saves them: sed -i 's/\\r$//' {path}"
-    return str(error)
+def check_saved(path: Path) -> None:
+    """Raises ValueError for a script as Windows saves it: the kernel would say that it isn't there,
+    and a shell would run it with a carriage return at the end of every line's last word.
+    """
+    line, name = _first_line(path), shlex.quote(str(path))
+    if line.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
+        raise ValueError(f"{path} is saved as UTF-16: iconv -f UTF-16 -t UTF-8 -o {name} {name}")
+    if line.startswith(codecs.BOM_UTF8):
+        raise ValueError(
+            f"{path} begins with a byte order mark: sed -i '1s/^\\xEF\\xBB\\xBF//' {name}"
+        )
+    if b"\r" in line and not line.startswith(ELF):
+        raise ValueError(
+            f"{path} has ends of lines as Windows saves them: sed -i 's/\\r$//; s/\\r/\\n/g' {name}"
+        )
 
 
 def _first_line(path: Path) -> bytes:
@@ -158,7 +170,7 @@ def _first_line(path: Path) -> bytes:
 
 def may_be_script(entry: str) -> bool:
     """By its name, runnable or not."""
-    return entry.startswith("S")
+    return entry.startswith("S") and not entry.endswith(COPIES)
 
 
 async def _ended(process: asyncio.subprocess.Process, timeout_s: float) -> str:

@@ -16,7 +16,7 @@ from gd2raft.commands.step_kinds import PREPARE_BRICK, PrepareBrick
 from gd2raft.core import devices
 from gd2raft.steps import brick_paths, brick_use, notes
 from gd2raft.steps.brick_paths import VOLUME_ID, explain
-from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed
+from gd2raft.steps.step import Facts, StepCode, StepContext
 from gd2raft.steps.threads import in_thread
 
 INDICES = ".glusterfs/indices"
@@ -119,14 +119,7 @@ def _check_and_mark(context: StepContext, arguments: PrepareBrick, known: Known)
 
 
 def _remember(context: StepContext, arguments: PrepareBrick, note: Note) -> None:
-    try:
-        notes.write(context, _name_of(arguments), note)
-    except OSError as error:
-        where = context.localstatedir / notes.FOLDER
-        raise StepFailed(
-            f"brick {note.path}: what there was can't be noted in {where}: {error.strerror}",
-            hint="is the daemon's disk full?",
-        ) from error
+    notes.write(context, _name_of(arguments), note)
 
 
 def _missing(path: str) -> tuple[str, ...]:

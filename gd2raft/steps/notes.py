@@ -19,7 +19,7 @@ from typing import TypeVar
 import msgspec
 
 from gd2raft.durable_files import create_durably
-from gd2raft.steps.step import StepContext
+from gd2raft.steps.step import StepContext, StepFailed
 
 FOLDER = "undo"
 
@@ -29,10 +29,16 @@ N = TypeVar("N", bound=msgspec.Struct)
 def write(context: StepContext, what: str, note: msgspec.Struct) -> None:
     """Remember `note` for the undo. `what` tells this step from the others of its transaction. A
     note that is there already stays: the step runs for the second time, and what it finds now is
-    its own work. Raises OSError."""
+    its own work. Raises StepFailed."""
     # a torn one is no note: nothing was touched after it
-    if read(context, what, type(note)) is None:
-        create_durably(path_of(context, what), msgspec.json.encode(note))
+    try:
+        if read(context, what, type(note)) is None:
+            create_durably(path_of(context, what), msgspec.json.encode(note))
+    except OSError as error:
+        raise StepFailed(
+            f"how to undo this can't be noted in {context.localstatedir / FOLDER}: {error.strerror}",
+            hint="free space on that disk, or mount it writable",
+        ) from error
 
 
 def read(context: StepContext, what: str, type_: type[N]) -> N | None:

@@ -83,6 +83,8 @@ def test_a_script_without_a_first_line_for_it_is_for_the_shell(scripts: Scripts)
     [
         (lambda text: text.replace("\n", "\r\n").encode(), "ends of lines as Windows"),
         (lambda text: text.encode("utf-8-sig"), "begins with a byte order mark"),
+        (lambda text: text.encode("utf-16"), "UTF-16"),
+        (lambda text: text.partition("\n")[2].replace("\n", "\r\n").encode(), "ends of lines"),
     ],
 )
 def test_a_script_that_windows_saved_is_told_with_what_mends_it(
@@ -99,6 +101,8 @@ def test_a_script_that_windows_saved_is_told_with_what_mends_it(
 
 def test_only_executable_files_whose_names_begin_with_a_capital_s_run(scripts: Scripts) -> None:
     put(scripts, "S10runs")
+    put(scripts, "S10runs~")
+    put(scripts, "S10runs.rpmsave")
     put(scripts, "S20plain", mode=0o644)
     put(scripts, "s30lower")
     put(scripts, "K01disabled")

@@ -12,14 +12,14 @@ import contextlib
 import os
 import shutil
 import tempfile
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from glob import glob
-from pathlib import Path
 from typing import Any
 
 from gd2raft.core import model
 from gd2raft.gluster.diagnostics.glfsheal_output import PENDING, SPLIT_BRAIN, report_of
 from gd2raft.gluster.diagnostics.query import Answer, AskFailed, Here
+from gd2raft.process.log_errors import can_log
 
 PLACES = (
     "/usr/lib/*/glusterfs/glfsheal",
@@ -29,6 +29,7 @@ PLACES = (
 )
 LOG_FOLDER = "/var/log/glusterfs"
 """Compiled into the tool."""
+MEND_DISK = "free space on that disk or mount it writable, or ask another peer"
 TIMEOUT_S = 20.0
 OUTPUT_BYTES_MAX = 8 << 20
 
@@ -62,21 +63,24 @@ async def run(here: Here, volume: model.Volume, words: list[str]) -> tuple[int |
     program = next((found for place in PLACES for found in sorted(glob(place))), None)
     if program is None:
         raise AskFailed("glfsheal is not installed on this peer (Debian: glusterfs-server)")
+    if not can_log(f"{LOG_FOLDER}/glfsheal-{volume.name}.log"):
+        raise AskFailed(f"glfsheal does not run without its log in {LOG_FOLDER}", MEND_DISK)
     with _volfile(here, volume) as volfile:
-        return await _run([*by_lines(), program, volume.name, *words, "volfile-path", str(volfile)])
+        return await _run([*by_lines(), program, volume.name, *words, "volfile-path", volfile])
 
 
 @contextlib.contextmanager
-def _volfile(here: Here, volume: model.Volume) -> Any:
-    """For us alone: it has the credentials of trusted clients."""
-    here.rundir.mkdir(parents=True, exist_ok=True)
-    descriptor, name = tempfile.mkstemp(prefix="heal-", suffix=".vol", dir=here.rundir)
-    try:
-        with os.fdopen(descriptor, "w") as file:
-            file.write(here.volfile(volume))
-        yield Path(name)
-    finally:
-        os.unlink(name)
+def _volfile(here: Here, volume: model.Volume) -> Iterator[str]:
+    """A file without a name: it has the credentials of trusted clients, and needs no run folder."""
+    with contextlib.ExitStack() as stack:
+        try:
+            file = stack.enter_context(tempfile.TemporaryFile(buffering=0))
+            file.write(here.volfile(volume).encode())
+        except OSError as error:
+            raise AskFailed(
+                f"glfsheal's volfile can't be written to /tmp: {error.strerror}", MEND_DISK
+            ) from error
+        yield f"/proc/{os.getpid()}/fd/{file.fileno()}"
 
 
 def by_lines() -> list[str]:
@@ -85,8 +89,6 @@ def by_lines() -> list[str]:
 
 
 async def _run(command: list[str]) -> tuple[int | None, str]:
-    with contextlib.suppress(OSError):
-        os.makedirs(LOG_FOLDER, exist_ok=True)
     process = await asyncio.create_subprocess_exec(
         *command,
         stdin=asyncio.subprocess.DEVNULL,

@@ -10,7 +10,8 @@ from pathlib import Path
 from typing import Any
 
 from gd2raft.core import model
-from gd2raft.gluster.diagnostics.query import Answer, Here
+from gd2raft.gluster.diagnostics.query import Answer, AskFailed, Here
+from gd2raft.gluster.machine_notices import unwritable
 
 FOLDER = "/var/run/gluster"
 """Compiled into GlusterFS: where a process looks for what to dump, and where dumps go unless
@@ -27,6 +28,8 @@ async def dump(here: Here, volume: model.Volume, arguments: Mapping[str, Any]) -
     `what`: any of bricks, shd, quotad; `sections`: some of SECTIONS, none for all.
     """
     sections = [str(s) for s in arguments.get("sections", ())]
+    folder = volume.options.get(PATH_OPTION) or FOLDER
+    await asyncio.to_thread(_check, folder)
     dumped = []
     for key in _keys(here, volume, arguments["what"]):
         status = here.processes.status(key)
@@ -39,7 +42,16 @@ async def dump(here: Here, volume: model.Volume, arguments: Mapping[str, Any]) -
         if sections:
             await asyncio.sleep(OPTIONS_READ_S)  # the process tells nobody when it has read them
             options.unlink(missing_ok=True)
-    return {"dumps": dumped, "folder": volume.options.get(PATH_OPTION) or FOLDER}
+    return {"dumps": dumped, "folder": folder}
+
+
+def _check(folder: str) -> None:
+    """A process that can't write its dump tells nobody. Raises AskFailed."""
+    other = f"or name another folder in the option {PATH_OPTION}"
+    if folder != FOLDER and not os.path.isdir(folder):
+        raise AskFailed(f"{folder}, where dumps go, is not a folder", f"make it, {other}")
+    if trouble := unwritable(folder):
+        raise AskFailed(f"the disk of {folder}, where dumps go, {trouble}", f"mend that, {other}")
 
 
 def _keys(here: Here, volume: model.Volume, what: list[str]) -> Iterator[str]:
