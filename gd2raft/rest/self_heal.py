@@ -312,14 +312,42 @@ async def settle(call: Call) -> Reply:
     volume = healable(call)
     if volume.kind != "replicate":
         raise Refused("only replicate volumes have split-brain", code="not-replicate")
-    found = await local(call, volume, "heal-settle", {"words": words_of(call, volume, request)})
+    words = words_of(call, volume, request)
+    newest = await newest_copy(call, volume, request) if words[0] == "latest-mtime" else None
+    found = await local(call, volume, "heal-settle", {"words": words})
+    if newest is not None and not found["done"] and "No difference in mtime" in found["message"]:
+        found = await local(call, volume, "heal-settle", {"words": words_of(call, volume, newest)})
     if not found["done"]:
         raise Failed(
             f"not healed: {found['message'][:1000]}",
-            hint=f"gd2 volume heal {volume.name} info split-brain",
+            hint=f"gd2 volume heal {volume.name} info split-brain lists the files; split-brain source-brick PEER:/path FILE says which copy is right",
             code="not-healed",
         )
     return Reply(body=Settled(message=found["message"]))
+
+
+async def newest_copy(
+    call: Call, volume: model.Volume, request: SplitBrainRequest
+) -> SplitBrainRequest | None:
+    """The request with the brick that was written last as its source; None where that isn't sure.
+
+    To be asked before glfsheal runs: its lookup heals the attribute in which features.ctime keeps
+    the times, and then it finds them equal.
+    """
+    answers = await call.api.ask(
+        volume, "modified", {"file": request.filename}, peers=volume.peer_ids(), timeout_s=COUNT_S
+    )
+    times = {i: t for a in answers.values() if not a.error for i, t in a.value.items()}
+    sets = [s for s in volume.subvols if any(b.id in times for b in s.bricks)]
+    copies = [b for s in sets for b in s.bricks if b.type is not model.BrickType.ARBITER]
+    if len(sets) != 1 or any(b.id not in times for b in copies):
+        return None
+    *_, second, last = sorted(copies, key=lambda brick: times[brick.id])
+    if times[second.id] == times[last.id]:
+        return None
+    return msgspec.structs.replace(
+        request, operation="source-brick", hostname=last.peer_id, brickname=last.path
+    )
 
 
 def words_of(call: Call, volume: model.Volume, request: SplitBrainRequest) -> list[str]:
@@ -343,7 +371,7 @@ def words_of(call: Call, volume: model.Volume, request: SplitBrainRequest) -> li
         if peer is not None and (brick.peer_id, brick.path) == (peer.id, request.brickname):
             return [
                 "source-brick",
-                f"{peer.hostname}:{brick.path}",
+                f"{call.view().brick_host(brick)}:{brick.path}",
                 *([request.filename] if request.filename else []),
             ]
     raise Refused(
@@ -360,7 +388,11 @@ async def local(
     me = call.api.peer_id
     answered = (await call.api.ask(volume, ask, arguments, peers=(me,), timeout_s=TOOL_S))[me]
     if answered.error:
-        raise Failed(answered.error, hint=f"gd2 volume status {volume.name}", code="heal-tool")
+        raise Failed(
+            answered.error,
+            hint=answered.value.get("hint") or f"gd2 volume status {volume.name}",
+            code="heal-tool",
+        )
     return answered.value
 
 

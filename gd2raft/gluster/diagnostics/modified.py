@@ -1,0 +1,42 @@
+"""When each copy of a file was last written, as its brick has it."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import stat
+import struct
+from collections.abc import Mapping
+from typing import Any
+
+from gd2raft.core import model
+from gd2raft.gluster.diagnostics.query import Answer, Here
+
+TIMES = "trusted.glusterfs.mdata"
+"""With features.ctime: version, flags, then ctime, mtime and atime in seconds and nanoseconds."""
+_MTIME = struct.Struct(">25xqq")
+
+
+async def times(here: Here, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
+    """Brick id -> nanoseconds since 1970, of those that have `file`: a path, or gfid:ID."""
+    file = str(arguments["file"])
+    if file.startswith("gfid:"):
+        gfid = file.removeprefix("gfid:")
+        file = f".glusterfs/{gfid[:2]}/{gfid[2:4]}/{gfid}"
+    found = {b.id: await asyncio.to_thread(_mtime, b.path, file) for b in here.bricks(volume)}
+    return {brick: mtime for brick, mtime in found.items() if mtime is not None}
+
+
+def _mtime(brick: str, file: str) -> int | None:
+    try:
+        path = os.path.realpath(f"{brick}/{file}")
+        found = os.stat(path)
+        link_file = stat.S_IMODE(found.st_mode) == stat.S_ISVTX  # of DHT: the data is elsewhere
+        if link_file or not path.startswith(f"{os.path.realpath(brick)}/"):
+            return None
+        if TIMES not in os.listxattr(path):
+            return None  # then there is nothing that glfsheal could have made equal
+        seconds, nanoseconds = _MTIME.unpack_from(os.getxattr(path, TIMES))
+    except (OSError, ValueError, struct.error):
+        return None
+    return int(seconds * 10**9 + nanoseconds)
