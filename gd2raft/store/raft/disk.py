@@ -26,6 +26,8 @@ from gd2raft.store.raft.errors import StorageError
 
 T = TypeVar("T")
 FULL = (errno.ENOSPC, errno.EDQUOT)
+NO_WRITES = (*FULL, errno.EROFS)
+"""A disk that became read-only is waited for like a full one: reads and mounts go on meanwhile."""
 
 FAST_S = 0.004
 COUNTED_S_MAX = 0.02
@@ -145,7 +147,7 @@ class RealDisk:
         except BaseException as error:
             with contextlib.suppress(OSError):
                 temporary.unlink()
-            if isinstance(error, OSError) and error.errno in FULL:
+            if isinstance(error, OSError) and error.errno in NO_WRITES:
                 raise DiskFull(str(error)) from error
             raise
         sync_folder(self._folder)
@@ -284,9 +286,10 @@ class RealAppendFile:
         try:
             self._write(data, ahead=often)
         except OSError as error:
-            if error.errno not in FULL:
+            if error.errno not in NO_WRITES:
                 raise
-            self._cut()
+            if error.errno in FULL:  # a read-only disk has taken nothing, and can't be cut
+                self._cut()
             raise DiskFull(str(error)) from error
         if sync:
             os.fdatasync(self._descriptor)
