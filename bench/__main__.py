@@ -19,6 +19,10 @@ BENCHMARKS = {
         "bench.volfiles",
         "random volumes, options and commands: volume info and volfiles equal to the real glusterd's",
     ),
+    "options": (
+        "bench.options.run",
+        "values of every option: does the real glusterd take the same, and can a volume be used with them?",
+    ),
     "sim": (
         "bench.sim",
         "the store on a simulated clock, network and disk: thousands of lives, and bugs planted to be found",

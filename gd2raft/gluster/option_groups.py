@@ -15,6 +15,8 @@ from gd2raft.core.text_file import NotText, decoded
 FOLDER = "groups"
 """Beside the folder of the hook scripts."""
 BYTES_MAX = 64 * 1024
+_COMMENT = re.compile(r"\s+#\s.*")
+_QUOTED = re.compile(r"""^(["'])(.*)\1$""")
 _NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.-]{0,254}")
 
 
@@ -45,10 +47,10 @@ def read(hooks_folder: str, name: str) -> dict[str, str] | None:
     for number, line in enumerate(text.splitlines(), 1):
         if not line.strip() or line.lstrip().startswith("#"):
             continue
-        key, equals, value = (part.strip() for part in line.partition("="))
+        key, equals, value = (part.strip() for part in _COMMENT.sub("", line).partition("="))
         if not (key and equals and value):
             raise _unread(path, f"line {number}, {line.strip()[:80]!r}, is not KEY=VALUE")
-        found[key] = value
+        found[key] = _QUOTED.sub(r"\2", value)
     if not found:
         raise _unread(path, "has no option")
     return found

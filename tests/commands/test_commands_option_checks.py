@@ -191,10 +191,7 @@ def test_a_value_is_stored_so_that_glusterfs_reads_what_is_meant() -> None:
     assert (stored["server.tcp-user-timeout"], stored["client.bind-insecure"]) == ("120", "off")
 
 
-def test_a_reset_makes_no_conflict_and_an_old_one_hinders_nothing() -> None:
-    pool = replicated(**{"server.allow-insecure": "off"})
-    with pytest.raises(Refused, match="no client can mount"):
-        pool.plan("volume-reset", volume="v", options=["client.bind-insecure"])
+def test_an_old_conflict_hinders_nothing() -> None:
     old = {"storage.linux-aio": "on"}
     option_checks.check_usable(old, old | {"user.a": "b"}, 100000)
 

@@ -42,3 +42,8 @@ def test_other_names_are_no_files(tmp_path: Path, name: str) -> None:
 def test_a_line_that_is_no_option_is_refused_with_its_number(tmp_path: Path) -> None:
     with pytest.raises(Refused, match=r"groups/webfarm line 2, 'performance\.x 1', is not KEY"):
         option_groups.read(written(tmp_path, b"a=b\nperformance.x 1\n"), "webfarm")
+
+
+def test_comments_and_quotes_are_no_part_of_a_value(tmp_path: Path) -> None:
+    hooks = written(tmp_path, b'a=1MB  # checked\nb = "on"\nc=x#y\n')
+    assert option_groups.read(hooks, "webfarm") == {"a": "1MB", "b": "on", "c": "x#y"}
