@@ -102,6 +102,29 @@ CODES = (
         "see that it is the right machine, and what became of the old one; then replace the peer, as it says (docs/operate/replace.md)",
     ),
     Code(
+        "PEER_UNREACHABLE",
+        Severity.WARNING,
+        "a peer is online, but another one can't connect to it: commands fail, or the quorum is "
+        "lost, when the leader changes ([networks](../operate/networks.md))",
+        "open port 24008 between all peers, in both directions; correct DNS or /etc/hosts where it names them",
+    ),
+    Code(
+        "BRICK_UNREACHABLE",
+        Severity.WARNING,
+        "a peer can't connect to a brick by the name that clients are told: self-heal, rebalance "
+        "and mounts on that peer go without the brick",
+        "make the name resolve to that machine on all peers and clients; open port 24007 and the ports of bricks (baseport to maxport)",
+        "gd2 volume status {volume}",
+    ),
+    Code(
+        "CLIENT_CUT_OFF",
+        Severity.WARNING,
+        "a client has mounted a volume, and is not connected to a brick that runs: it writes fewer "
+        "copies, or misses files",
+        "on the client, make the name resolve; open or forward port 24007 and the brick's port; see that auth.allow and TLS let it in. It connects by itself",
+        "gd2 volume status {volume} clients",
+    ),
+    Code(
         "LOG_LOST",
         Severity.WARNING,
         "a voter did not have any more what it had acknowledged: an old copy of its state folder "
@@ -204,6 +227,14 @@ CODES = (
         "gd2 volume heal {volume} info summary",
     ),
     Code(
+        "MOUNT_FAILED",
+        Severity.INFO,
+        "in the last ten minutes a client fetched a volfile from a peer, and left without asking "
+        "for that peer's bricks",
+        "on the client, make the names of the bricks resolve to addresses that it reaches, and mount again",
+        "gd2 volume info {volume}",
+    ),
+    Code(
         "PLAIN_HTTP",
         Severity.INFO,
         "REST is answered without TLS, too, so that programs of before go on: who reads the network "
@@ -289,8 +320,8 @@ class Seen(msgspec.Struct, frozen=True, kw_only=True):
     failing: Sequence[FailingPart] = ()
 
 
-def findings(view: model.View, seen: Seen) -> list[Finding]:
-    """All that is wrong, the worst first."""
+def findings(view: model.View, seen: Seen, unreachable: Iterable[Finding] = ()) -> list[Finding]:
+    """All that is wrong, the worst first. `unreachable`: of core/reachability.py."""
     said = {
         (condition.code, whose, condition.name): condition
         for whose, conditions in of_peers(view).items()
@@ -302,6 +333,7 @@ def findings(view: model.View, seen: Seen) -> list[Finding]:
     found = [
         *_of_pool(view, seen),
         *_of_peers(view, seen),
+        *unreachable,
         *_of_devices(view),
         *_of_jobs(view, seen.failing),
         *_of_transactions(view),

@@ -20,6 +20,7 @@ from gd2raft.commands.peer_replace import PeerReplace
 from gd2raft.commands.peers_add import Newcomer, PeersAdd, all_of
 from gd2raft.commands.quota_limit import QuotaSetLimit
 from gd2raft.commands.quota_remove import QuotaRemove
+from gd2raft.commands.volume_create import VolumeCreate
 from gd2raft.commands.volume_set import VolumeSet
 from gd2raft.config import Config, join_address
 from gd2raft.core import model
@@ -28,7 +29,7 @@ from gd2raft.core.kv import ABSENT, Commit, Expect, Put
 from gd2raft.core.plan import CommandError, Failed, NotFound, Refused, Request, Unavailable, View
 from gd2raft.daemon.volume_queries import VolumeQueries
 from gd2raft.gluster import option_groups
-from gd2raft.peers.address_change import Movers, local_address_towards
+from gd2raft.peers.address_change import Movers, local_addresses_towards
 from gd2raft.peers.names import Names
 from gd2raft.peers.pool_membership import PoolMembership
 from gd2raft.peers.probe import Prober
@@ -78,9 +79,20 @@ class RequestFacts:
         return request if find is None else await find(request)
 
     async def looked_up_hosts(self, request: Request) -> Mapping[str, tuple[str, ...]]:
-        """What the names in the request stand for here by which nobody in the pool is known."""
+        """What the names in the request stand for here. A new volume needs them all, for its
+        address family.
+        """
+        hosts, view = lookup.hosts_in(request), self._pool.view()
+        if isinstance(request, VolumeCreate):
+            return await self._names.addresses(h for h in hosts[:HOSTS_MAX] if not view.peer(h))
+        return await self.look_up(hosts)
+
+    async def look_up(self, hosts: Sequence[str]) -> Mapping[str, tuple[str, ...]]:
+        """Addresses of those names by which no single peer is known."""
         view = self._pool.view()
-        unknown = [host for host in lookup.hosts_in(request) if len(view.find_peers(host)) != 1]
+        unknown = [
+            model.host_of(host) for host in hosts if host and len(view.find_peers(host)) != 1
+        ]
         return await self._names.addresses(unknown[:HOSTS_MAX]) if unknown else {}
 
     async def found(self, request: PeerAdd | PeerReplace) -> Request:
@@ -90,7 +102,7 @@ class RequestFacts:
             self._check_probing()
         answered = await self._find(request.addresses)
         if answered.id != self._pool.peer_id:
-            await self._know_own_address(answered.address)
+            await self._know_own_address(answered)
         return msgspec.structs.replace(request, found=answered)
 
     async def all_found(self, request: PeersAdd) -> Request:
@@ -111,7 +123,7 @@ class RequestFacts:
             raise all_of(problems, len(request.peers))
         answered = [answer for answer in answers if isinstance(answer, FoundPeer)]
         if others := [found for found in answered if found.id != self._pool.peer_id]:
-            await self._know_own_address(others[0].address)
+            await self._know_own_address(others[0])
         return msgspec.structs.replace(request, found=answered)
 
     async def _find(self, addresses: Sequence[str]) -> FoundPeer:
@@ -141,7 +153,11 @@ class RequestFacts:
 
     async def placed(self, request: PeerEdit) -> Request:
         """Ask the peer itself at its new address."""
-        return await self._movers.placed(request) if request.address else request
+        if not request.address:
+            return request
+        view = self._pool.view()
+        view.resolved = await self.look_up([request.peer])
+        return await self._movers.placed(lookup.peer(view, request.peer), request)
 
     async def with_group(self, request: VolumeSet) -> Request:
         """The group's options, if it is a file of this machine."""
@@ -169,9 +185,9 @@ class RequestFacts:
             )
         return msgspec.structs.replace(request, gfid=gfid)
 
-    async def _know_own_address(self, other: str) -> None:
+    async def _know_own_address(self, other: FoundPeer) -> None:
         """A peer that listens everywhere is known by its host name until it meets another one: then by
-        the address used for that.
+        the address used for that. Where the other's name has both, IPv4 comes first, as for volumes.
         """
         if self._config.peer_host:
             return
@@ -179,8 +195,12 @@ class RequestFacts:
         item, peer = self._pool.store.get(key), self._pool.view().peer(self._pool.peer_id)
         if item is None or peer is None or len(self._pool.view().peers()) > 1:
             return
-        host = await asyncio.to_thread(local_address_towards, other)
-        addresses = (join_address(host, self._config.peer_port),)
+        ways = (*other.other_addresses, *self._names.remembered(other.address), other.address)
+        hosts = sorted(local_addresses_towards(ways), key=lambda ip: ":" in ip)
+        if not hosts:
+            return
+        host = hosts[0]
+        addresses = tuple(join_address(ip, self._config.peer_port) for ip in hosts)
         if peer.addresses != addresses:
             known = msgspec.structs.replace(
                 peer,

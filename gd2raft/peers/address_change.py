@@ -10,9 +10,10 @@ machine (names, address translation). The record is changed by a command like an
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import random
 import socket
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterable
 from typing import NamedTuple, Protocol
 
 import msgspec
@@ -22,9 +23,10 @@ from gd2raft.commands.peer_add import FoundPeer
 from gd2raft.commands.peer_edit import PeerEdit
 from gd2raft.config import join_address
 from gd2raft.core import model
-from gd2raft.core.addresses import canonical, hosts_of, is_any
+from gd2raft.core.addresses import canonical, hosts_of, ip_address, is_any, port_of
 from gd2raft.core.plan import Conflict, Failed
 from gd2raft.peers.duplicate_identity import RUNS_TWICE, message
+from gd2raft.peers.names import LOOKUP_S
 from gd2raft.peers.pool_membership import PoolMembership
 from gd2raft.peers.probe import found_peer, parse_address
 from gd2raft.rpc import methods
@@ -91,24 +93,18 @@ class Movers:
             raise RpcRefusal("unknown-peer", f"peer {peer_id} is not in the pool")
         known = await self._reached(peer)
         if known is not None and known.instance == instance:
-            if (
-                known.found.client_address.rpartition(":")[2]
-                == peer.client_addresses[0].rpartition(":")[2]
-            ):
+            if port_of(known.found.client_address) == port_of(peer.client_addresses[0]):
                 return  # it is where it was
             address = peer.addresses[0]
-        request = await self.placed(PeerEdit(peer=peer_id, address=address), instance)
+        request = await self.placed(peer, PeerEdit(peer=peer_id, address=address), instance)
         log.info("a peer has moved", peer=peer_id, address=address, was=peer.addresses[0])
         await self._pool.run("peer-edit", request, timeout_s=RUN_S)
 
-    async def placed(self, request: PeerEdit, instance: str = "") -> PeerEdit:
+    async def placed(self, peer: model.Peer, request: PeerEdit, instance: str = "") -> PeerEdit:
         """The request with what the peer says of itself at its new address. Raises CommandError.
 
         `instance`: the process that must answer there, "" for any of that peer.
         """
-        peer = self._pool.view().find_peer(request.peer)
-        if peer is None:
-            return request  # the plan says so
         host, port = parse_address(request.address)
         address = join_address(host, port)
         try:
@@ -182,13 +178,12 @@ def unseen(peer: model.Peer, host: str, address: str, force: bool, error: Except
             hint="start its daemon there first; with force the address is changed all the same",
             code="unreachable",
         ) from error
-    _, _, client_port = peer.client_addresses[0].rpartition(":")
     return FoundPeer(
         id=peer.id,
         pool="",
         address=address,
         hostname=host,
-        client_address=join_address(host, int(client_port)),
+        client_address=join_address(host, port_of(peer.client_addresses[0])),
     )
 
 
@@ -235,6 +230,7 @@ class Mover:
         self._chance = chance
         self._at = ""  # where it listens, when it is known by another address
         self._recorded = asyncio.Event()
+        self._looking: asyncio.Task[str] | None = None
 
     def misplaced(self) -> bool:
         """Whether the pool knows another peer by the address at which this one is: clients would
@@ -278,9 +274,15 @@ class Mover:
             self._at = ""
         else:
             towards = next((other.addresses[0] for other in self._pool.others()), "")
-            self._at = await asyncio.to_thread(
-                address_now, own, self._host, self._port, self._client_port, towards
+            self._looking = self._looking or asyncio.create_task(
+                asyncio.to_thread(
+                    address_now, own, self._host, self._port, self._client_port, towards
+                )
             )
+            # bricks start after the first look: they must not wait for a silent DNS
+            await asyncio.wait([self._looking], timeout=LOOKUP_S)
+            if self._looking.done():
+                self._at, self._looking = self._looking.result(), None
         if self._at != was:
             self._changed()
         return self._at
@@ -336,8 +338,7 @@ def address_now(known: model.Peer, host: str, port: int, client_port: int, towar
     `host`: that it listens on, empty for all; `towards`: HOST:PORT of another peer, "" for none.
     """
     recorded, recorded_port = split_address(known.addresses[0])
-    _, _, recorded_client_port = known.client_addresses[0].rpartition(":")
-    same_ports = (recorded_port, recorded_client_port) == (port, str(client_port))
+    same_ports = (recorded_port, port_of(known.client_addresses[0])) == (port, client_port)
     try:
         ips = lookup(recorded)
         here = bool(ips & lookup(host)) if not is_any(host) else any(map(is_local, ips))
@@ -364,6 +365,16 @@ def is_local(ip: str) -> bool:
         except OSError:
             return False
     return True
+
+
+def local_addresses_towards(addresses: Iterable[str]) -> list[str]:
+    """Of those HOST:PORT to which there is a route. Names are passed over, so it never waits."""
+    found = []
+    for address in addresses:
+        if ip_address(model.host_of(address)) is not None:
+            with contextlib.suppress(OSError):
+                found.append(local_address_towards(address))
+    return list(dict.fromkeys(found))
 
 
 def local_address_towards(address: str) -> str:

@@ -15,7 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import structlog
 
-from gd2raft.core.addresses import canonical, identifies, ip_address
+from gd2raft.core.addresses import canonical, host_of, identifies, ip_address, join_address, port_of
 
 LOOKUP_S = 2.0
 THREADS_MAX = 8
@@ -24,6 +24,10 @@ OWN_NAMES_MAX = 64
 LOOK_EVERY_S = 15.0
 
 log = structlog.get_logger("names")
+
+
+class LookupFailed(Exception):
+    """The text says which name, and whether it is unknown or DNS is silent."""
 
 
 class Names:
@@ -42,15 +46,36 @@ class Names:
         found = await asyncio.gather(*(self._addresses(host) for host in wanted))
         return {host: ips for host, ips in zip(wanted, found, strict=True) if ips}
 
+    async def resolve(self, host: str, timeout_s: float = LOOKUP_S) -> tuple[str, ...]:
+        """What a name or address stands for now, as other programs find it. Raises LookupFailed."""
+        name = canonical(host)
+        if ip_address(name) is not None:
+            return (name,)
+        future = self._begin(name)
+        await asyncio.wait([future], timeout=timeout_s)
+        if not future.done():
+            raise LookupFailed(f"DNS does not answer for {host} within {timeout_s:g} s")
+        if not future.result():
+            raise LookupFailed(f"the name {host} can't be looked up")
+        return future.result()
+
+    def remembered(self, address: str) -> list[str]:
+        """NAME:PORT with each address that the name stood for last. Asks nobody."""
+        ips = self._found.get(canonical(host_of(address)), ())
+        return [join_address(ip, port_of(address)) for ip in ips]
+
     async def _addresses(self, host: str) -> tuple[str, ...]:
+        await asyncio.wait([self._begin(host)], timeout=LOOKUP_S)
+        return self._found.get(host, ())
+
+    def _begin(self, host: str) -> asyncio.Future[tuple[str, ...]]:
         future = self._under_way.get(host)
         if future is None:
             loop = asyncio.get_running_loop()
             future = loop.run_in_executor(self._threads, self._lookup, host)
             self._under_way[host] = future
             future.add_done_callback(lambda done: self._ended(host, done))
-        await asyncio.wait([future], timeout=LOOKUP_S)
-        return self._found.get(host, ())
+        return future
 
     def _ended(self, host: str, done: asyncio.Future[tuple[str, ...]]) -> None:
         self._under_way.pop(host, None)

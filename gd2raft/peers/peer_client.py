@@ -13,6 +13,7 @@ import msgspec
 from gd2raft.core import jobs, model, plan
 from gd2raft.core.phases import StepOutcome, StepProblem
 from gd2raft.core.plan import CommandError
+from gd2raft.core.reachability import VolumeClients
 from gd2raft.membership import Membership
 from gd2raft.rest.backend import Answered
 from gd2raft.rpc import methods
@@ -246,6 +247,26 @@ class PeerClient:
         except RpcError:
             return []
         return state.notices
+
+    async def reach(self, peer_id: str, query: methods.ReachQuery, timeout_s: float) -> list[str]:
+        """Why each check fails on that peer; nothing when it can't be asked."""
+        try:
+            answer: methods.ReachAnswer = await self._call(
+                peer_id, methods.PEER_REACH, query, timeout_s
+            )
+        except RpcError:
+            return []
+        return answer.problems
+
+    async def clients(self, peer_id: str, volume: str) -> VolumeClients:
+        """What that peer knows of the volume's clients; nothing when it can't be asked."""
+        try:
+            reply = await self._call(
+                peer_id, methods.VOLUME_CLIENTS, methods.VolumeQuery(volume), ALIVE_S
+            )
+        except RpcError:
+            return VolumeClients()
+        return msgspec.json.decode(reply.payload, type=VolumeClients)
 
     async def answers(self, peer: model.Peer) -> bool:
         """Whether the peer's daemon is there now, asked on a connection of its own."""

@@ -336,6 +336,27 @@ class Volfile(Message, frozen=True, array_like=True):
     volfile: Payload
 
 
+class ReachCheck(Message, frozen=True, array_like=True):
+    """`kind`: peer (connect to the daemon of peer `target` at one of `addresses`), name (look up
+    that peer's name), brick (connect to brick `target` of `volume`).
+    """
+
+    kind: Name
+    target: Name
+    volume: Name
+    addresses: Annotated[list[Name], Meta(max_length=32)]
+
+
+class ReachQuery(Message, frozen=True, array_like=True):
+    checks: Annotated[list[ReachCheck], Meta(max_length=1024)]
+
+
+class ReachAnswer(Message, frozen=True, array_like=True):
+    """For each check why it failed, "" when it passed."""
+
+    problems: Annotated[list[Text], Meta(max_length=1024)]
+
+
 class JobQuery(Message, frozen=True, array_like=True):
     job: Name
 
@@ -365,4 +386,6 @@ BRICKS_STATUS = Method(40, "bricks.status", VolumeQuery, Answer, guest=True)
 VOLUME_ASK = Method(41, "volume.ask", VolumeAsk, VolumeAnswer, guest=True)
 VOLUME_VOLFILE = Method(42, "volume.volfile", VolfileQuery, Volfile, guest=True)
 JOB_PROGRESS = Method(50, "job.progress", JobQuery, Answer, guest=True)
+PEER_REACH = Method(60, "peer.reach", ReachQuery, ReachAnswer)
+VOLUME_CLIENTS = Method(61, "volume.clients", VolumeQuery, Answer)
 PartMethod = Method[Revocation, Empty]

@@ -20,7 +20,7 @@ from gd2raft.rpc import opening
 from gd2raft.rpc.connection import Connection, OnClose
 from gd2raft.rpc.dispatch import Endpoint, Explain, Handlers, Standing
 from gd2raft.rpc.errors import DialFailed, HelloRefused, RpcClosed, RpcError, RpcTimeout
-from gd2raft.rpc.hello import H_TLS, HelloPolicy, JoinDial
+from gd2raft.rpc.hello import H_TLS, H_WRONG_PEER, HelloPolicy, JoinDial
 from gd2raft.rpc.limits import RpcLimits
 from gd2raft.rpc.link import DialerTls
 from gd2raft.rpc.service import Method, Rep, Req
@@ -109,7 +109,7 @@ class ConnectionPool:
         """
         connection = self._open.get(address)
         if connection is None or connection.closed:
-            connection = await self._dial_once(address)
+            connection = await self._dial_once(address, expect_peer_id)
         opening.check_peer(connection, expect_peer_id, address)
         self._touch(address)
         return connection
@@ -220,21 +220,26 @@ class ConnectionPool:
         await asyncio.gather(*dials.values(), return_exceptions=True)
         await asyncio.gather(*(connection.close(why) for connection in opened.values()))
 
-    async def _dial_once(self, address: str) -> Connection:
+    async def _dial_once(self, address: str, peer_id: str | None) -> Connection:
         if self._closed:
             raise RpcClosed(f"peer RPC at {address}: this peer is stopping")
         task = self._dials.get(address)
         if task is None:
             self._check_pause(address)
             task = asyncio.get_running_loop().create_task(
-                self._dial_shared(address), name=f"dial {address}"
+                self._dial_shared(address, peer_id), name=f"dial {address}"
             )
             self._dials[address] = task
             task.add_done_callback(lambda done: self._dialled(address, done))
         return await asyncio.shield(task)  # one caller's deadline must not end the others' dial
 
-    async def _dial_shared(self, address: str) -> Connection:
-        return await self.dial(address, on_close=lambda connection: self._lost(address, connection))
+    async def _dial_shared(self, address: str, peer_id: str | None) -> Connection:
+        """Where a name leads to another peer, the expected one's other addresses are tried."""
+        return await self.dial(
+            address,
+            expect_peer_id=peer_id,
+            on_close=lambda connection: self._lost(address, connection),
+        )
 
     def _dialled(self, address: str, task: asyncio.Task[Connection]) -> None:
         given_up = self._dials.get(address) is not task
@@ -247,6 +252,8 @@ class ConnectionPool:
             if error is None:
                 task.result().abort("it was dialled before this peer changed or stopped")
             return
+        if isinstance(error, HelloRefused) and error.code == H_WRONG_PEER:
+            return  # no pause: the next caller may want the peer that is there
         if isinstance(error, (DialFailed, HelloRefused)):
             self._remember(address, error)
         elif error is None:

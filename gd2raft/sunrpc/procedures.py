@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import errno
 import hashlib
+import time
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Any, NamedTuple
 
@@ -27,6 +28,7 @@ from gd2raft.sunrpc.oncrpc import (
     encode_rpc_mismatch,
     encode_success,
 )
+from gd2raft.sunrpc.recent_clients import RecentClients
 from gd2raft.sunrpc.xdr import Reader, XdrError, printable
 
 CALLBACK_PROGRAM, CALLBACK_VERSION, CALLBACK_FETCHSPEC = 52743234, 1, 1
@@ -52,6 +54,7 @@ class Procedures:
         self, backend: Backend, limits: Limits, log: Log, others: Sequence[OtherProgram] = ()
     ) -> None:
         self.backend = backend
+        self.recent = RecentClients()
         self._others = {program.number: program for program in others}
         self._limits = limits
         self._log = log
@@ -150,6 +153,7 @@ class Procedures:
         return m.volume_info_result(volume_id)
 
     async def port_by_brick(self, connection: Connection, args: m.PortByBrickArgs) -> bytes:
+        self.recent.note_asked(connection.info.peer_host, args.brick, time.time())
         return m.port_result(self.backend.port_of_brick(args.brick, connection.info.local_address))
 
     async def sign_in(self, connection: Connection, args: m.SigninArgs) -> bytes:

@@ -41,6 +41,7 @@ class SunRpcServer:
     ) -> None:
         self._limits = limits or Limits()
         self._procedures = Procedures(backend, self._limits, log, programs)
+        self.recent = self._procedures.recent
         self._log = log
         self._is_local = is_local
         self._clock = clock
@@ -160,6 +161,9 @@ class SunRpcServer:
         if self._closing:
             connection.abort()
             return
+        if (watch := connection.watch) is not None and watch.given and not connection.info.is_local:
+            host, came = connection.info.peer_host, connection.connected_at
+            self.recent.note_left(host, watch.group, came, self._clock())
         self._log.debug("disconnected", connection=connection.info.id, peer=_peer(connection))
         try:
             self._procedures.backend.disconnected(connection.info)

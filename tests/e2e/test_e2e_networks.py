@@ -5,58 +5,14 @@ Each machine has a network, and an /etc/hosts, of its own; daemons have their de
 
 from __future__ import annotations
 
-import contextlib
 import shutil
-from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 
-from kit.machine import Machine, run_well
-from kit.peer import BIN, PEER_PORT, REST_PORT, Peer
-from kit.pool import MakePool, Pool
+from kit.machine import run_well
+from kit.network import brick, defaults, knows, mounted, reaches_all
+from kit.peer import BIN, PEER_PORT, REST_PORT
+from kit.pool import MakePool
 from kit.waiting import until
-
-LOCALHOST = "127.0.0.1 localhost\n"
-
-
-def defaults(pool: Pool, **settings: object) -> Pool:
-    """Daemons that listen on all addresses of their machine."""
-    usual = {"peeraddress": f":{PEER_PORT}", "clientaddress": f":{REST_PORT}"}
-    for peer in pool.peers:
-        peer.configure(**{**usual, **settings})
-    return pool
-
-
-def knows(machine: Machine, *lines: str) -> None:
-    """The machine's /etc/hosts."""
-    (machine.folder / "hosts").write_text(LOCALHOST + "".join(f"{line}\n" for line in lines))
-
-
-@contextlib.contextmanager
-def mounted(machine: Machine, source: str, *options: str) -> Iterator[Path]:
-    """A volume on a machine that is no peer. Gives where the test sees it."""
-    target = machine.folder / "mnt"
-    target.mkdir(exist_ok=True)
-    log = machine.folder / "client.log"
-    words = ",".join((f"log-file={log}", *options))
-    run_well(machine, ["mount", "-t", "glusterfs", "-o", words, source, target], 40)
-    try:
-        yield machine.seen(target)
-    finally:
-        machine.run(["umount", "-l", target])
-
-
-def reaches_all(path: Path, name: str, bricks: Sequence[Path]) -> None:
-    """What the client writes is in every copy."""
-    (path / name).write_text(name)
-    until(
-        lambda: all((brick / name).exists() for brick in bricks),
-        f"{name} is in all of {len(bricks)} bricks",
-    )
-
-
-def brick(peer: Peer, host: str, name: str) -> str:
-    return f"{host}:{peer.brick_folder(name)}"
 
 
 def test_clients_have_another_network_than_servers_and_reach_every_brick(

@@ -1208,6 +1208,96 @@ size_t gd2_write_job_query(uint8_t *out, size_t room, struct gd2_job_query *mess
 	return made;
 }
 
+/* Left out: the default. `strict`: a known field after one that is left out, or an unknown one, is not this message. */
+static bool complete_reach_check(struct gd2_reach_check *m, bool strict)
+{
+	if (gd2_characters(&m->kind) > 255)
+		return false;
+	if (gd2_characters(&m->target) > 255)
+		return false;
+	if (gd2_characters(&m->volume) > 255)
+		return false;
+	for (size_t i = 0; i < m->addresses.items_count; i++)
+		if (gd2_characters(&m->addresses.items[i]) > 255)
+			return false;
+	(void)strict;
+	m->unknown_count = 0;
+	return true;
+}
+
+bool gd2_read_reach_check(const uint8_t *data, size_t bytes, struct gd2_reach_check *message)
+{
+	size_t taken = 0;
+
+	return gd2_sound(data, bytes, GD2_DEPTH_MAX) && !cbor_decode_gd2_reach_check(data, bytes, message, &taken) && taken == bytes &&
+	       complete_reach_check(message, true);
+}
+
+size_t gd2_write_reach_check(uint8_t *out, size_t room, struct gd2_reach_check *message)
+{
+	size_t made = 0;
+
+	if (!complete_reach_check(message, false) || cbor_encode_gd2_reach_check(out, room, message, &made))
+		return 0;
+	return made;
+}
+
+/* Left out: the default. `strict`: a known field after one that is left out, or an unknown one, is not this message. */
+static bool complete_reach_query(struct gd2_reach_query *m, bool strict)
+{
+	for (size_t i = 0; i < m->checks.items_count; i++)
+		if (!complete_reach_check(&m->checks.items[i], strict))
+			return false;
+	(void)strict;
+	m->unknown_count = 0;
+	return true;
+}
+
+bool gd2_read_reach_query(const uint8_t *data, size_t bytes, struct gd2_reach_query *message)
+{
+	size_t taken = 0;
+
+	return gd2_sound(data, bytes, GD2_DEPTH_MAX) && !cbor_decode_gd2_reach_query(data, bytes, message, &taken) && taken == bytes &&
+	       complete_reach_query(message, true);
+}
+
+size_t gd2_write_reach_query(uint8_t *out, size_t room, struct gd2_reach_query *message)
+{
+	size_t made = 0;
+
+	if (!complete_reach_query(message, false) || cbor_encode_gd2_reach_query(out, room, message, &made))
+		return 0;
+	return made;
+}
+
+/* Left out: the default. `strict`: a known field after one that is left out, or an unknown one, is not this message. */
+static bool complete_reach_answer(struct gd2_reach_answer *m, bool strict)
+{
+	for (size_t i = 0; i < m->problems.items_count; i++)
+		if (gd2_characters(&m->problems.items[i]) > 8192)
+			return false;
+	(void)strict;
+	m->unknown_count = 0;
+	return true;
+}
+
+bool gd2_read_reach_answer(const uint8_t *data, size_t bytes, struct gd2_reach_answer *message)
+{
+	size_t taken = 0;
+
+	return gd2_sound(data, bytes, GD2_DEPTH_MAX) && !cbor_decode_gd2_reach_answer(data, bytes, message, &taken) && taken == bytes &&
+	       complete_reach_answer(message, true);
+}
+
+size_t gd2_write_reach_answer(uint8_t *out, size_t room, struct gd2_reach_answer *message)
+{
+	size_t made = 0;
+
+	if (!complete_reach_answer(message, false) || cbor_encode_gd2_reach_answer(out, room, message, &made))
+		return 0;
+	return made;
+}
+
 /* Called by way of a table: with the type that the table's users know. */
 static bool read_hello_info(const uint8_t *data, size_t bytes, void *message)
 {
@@ -1559,6 +1649,36 @@ static size_t write_job_query(uint8_t *out, size_t room, void *message)
 	return gd2_write_job_query(out, room, message);
 }
 
+static bool read_reach_check(const uint8_t *data, size_t bytes, void *message)
+{
+	return gd2_read_reach_check(data, bytes, message);
+}
+
+static size_t write_reach_check(uint8_t *out, size_t room, void *message)
+{
+	return gd2_write_reach_check(out, room, message);
+}
+
+static bool read_reach_query(const uint8_t *data, size_t bytes, void *message)
+{
+	return gd2_read_reach_query(data, bytes, message);
+}
+
+static size_t write_reach_query(uint8_t *out, size_t room, void *message)
+{
+	return gd2_write_reach_query(out, room, message);
+}
+
+static bool read_reach_answer(const uint8_t *data, size_t bytes, void *message)
+{
+	return gd2_read_reach_answer(data, bytes, message);
+}
+
+static size_t write_reach_answer(uint8_t *out, size_t room, void *message)
+{
+	return gd2_write_reach_answer(out, room, message);
+}
+
 const struct gd2_message gd2_messages[GD2_MESSAGES] = {
 	{"hello-info", sizeof(struct gd2_hello_info), read_hello_info, write_hello_info},
 	{"raft-message", sizeof(struct gd2_raft_message), read_raft_message, write_raft_message},
@@ -1595,4 +1715,7 @@ const struct gd2_message gd2_messages[GD2_MESSAGES] = {
 	{"volfile-query", sizeof(struct gd2_volfile_query), read_volfile_query, write_volfile_query},
 	{"volfile", sizeof(struct gd2_volfile), read_volfile, write_volfile},
 	{"job-query", sizeof(struct gd2_job_query), read_job_query, write_job_query},
+	{"reach-check", sizeof(struct gd2_reach_check), read_reach_check, write_reach_check},
+	{"reach-query", sizeof(struct gd2_reach_query), read_reach_query, write_reach_query},
+	{"reach-answer", sizeof(struct gd2_reach_answer), read_reach_answer, write_reach_answer},
 };

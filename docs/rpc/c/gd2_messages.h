@@ -83,6 +83,12 @@ bool gd2_read_volfile(const uint8_t *data, size_t bytes, struct gd2_volfile *mes
 size_t gd2_write_volfile(uint8_t *out, size_t room, struct gd2_volfile *message);
 bool gd2_read_job_query(const uint8_t *data, size_t bytes, struct gd2_job_query *message);
 size_t gd2_write_job_query(uint8_t *out, size_t room, struct gd2_job_query *message);
+bool gd2_read_reach_check(const uint8_t *data, size_t bytes, struct gd2_reach_check *message);
+size_t gd2_write_reach_check(uint8_t *out, size_t room, struct gd2_reach_check *message);
+bool gd2_read_reach_query(const uint8_t *data, size_t bytes, struct gd2_reach_query *message);
+size_t gd2_write_reach_query(uint8_t *out, size_t room, struct gd2_reach_query *message);
+bool gd2_read_reach_answer(const uint8_t *data, size_t bytes, struct gd2_reach_answer *message);
+size_t gd2_write_reach_answer(uint8_t *out, size_t room, struct gd2_reach_answer *message);
 
 typedef bool (*gd2_reader)(const uint8_t *data, size_t bytes, void *message);
 typedef size_t (*gd2_writer)(uint8_t *out, size_t room, void *message);
@@ -131,9 +137,12 @@ enum gd2_message_number {
 	GD2_N_VOLFILE_QUERY,
 	GD2_N_VOLFILE,
 	GD2_N_JOB_QUERY,
+	GD2_N_REACH_CHECK,
+	GD2_N_REACH_QUERY,
+	GD2_N_REACH_ANSWER,
 };
 
-#define GD2_MESSAGES 35
+#define GD2_MESSAGES 38
 extern const struct gd2_message gd2_messages[GD2_MESSAGES];
 
 /* Room for any of them. */
@@ -173,6 +182,9 @@ union gd2_any_message {
 	struct gd2_volfile_query volfile_query_message;
 	struct gd2_volfile volfile_message;
 	struct gd2_job_query job_query_message;
+	struct gd2_reach_check reach_check_message;
+	struct gd2_reach_query reach_query_message;
+	struct gd2_reach_answer reach_answer_message;
 };
 
 #endif

@@ -66,11 +66,19 @@ static bool decode_gd2_ask_reply_hooks(zcbor_state_t *state, struct gd2_ask_repl
 static bool decode_repeated_gd2_invitation_seeds_items(zcbor_state_t *state, struct zcbor_string *result);
 static bool decode_gd2_invitation_seeds(zcbor_state_t *state, struct gd2_invitation_seeds *result);
 static bool decode_repeated_gd2_invitation_store(zcbor_state_t *state, struct zcbor_string *result);
+static bool decode_repeated_gd2_reach_check_addresses_items(zcbor_state_t *state, struct zcbor_string *result);
+static bool decode_gd2_reach_check_addresses(zcbor_state_t *state, struct gd2_reach_check_addresses *result);
+static bool decode_repeated_gd2_reach_answer_problems_items(zcbor_state_t *state, struct zcbor_string *result);
+static bool decode_gd2_reach_answer_problems(zcbor_state_t *state, struct gd2_reach_answer_problems *result);
 static bool decode_gd2_frames_frames(zcbor_state_t *state, struct gd2_frames_frames *result);
 static bool decode_gd2_step_message_frames(zcbor_state_t *state, struct gd2_step_message_frames *result);
 static bool decode_gd2_peer_state_notices(zcbor_state_t *state, struct gd2_peer_state_notices *result);
 static bool decode_gd2_command_message_expect(zcbor_state_t *state, struct gd2_command_message_expect *result);
 static bool decode_gd2_command_message_resolved(zcbor_state_t *state, struct gd2_command_message_resolved *result);
+static bool decode_gd2_reach_query_checks(zcbor_state_t *state, struct gd2_reach_query_checks *result);
+static bool decode_gd2_reach_answer(zcbor_state_t *state, struct gd2_reach_answer *result);
+static bool decode_gd2_reach_query(zcbor_state_t *state, struct gd2_reach_query *result);
+static bool decode_gd2_reach_check(zcbor_state_t *state, struct gd2_reach_check *result);
 static bool decode_gd2_job_query(zcbor_state_t *state, struct gd2_job_query *result);
 static bool decode_gd2_volfile(zcbor_state_t *state, struct gd2_volfile *result);
 static bool decode_gd2_volfile_query(zcbor_state_t *state, struct gd2_volfile_query *result);
@@ -694,6 +702,68 @@ static bool decode_repeated_gd2_invitation_store(
 	return res;
 }
 
+static bool decode_repeated_gd2_reach_check_addresses_items(
+		zcbor_state_t *state, struct zcbor_string *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_tstr_decode(state, (&(*result))))
+	&& ((((*result).len >= 0)
+	&& ((*result).len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool decode_gd2_reach_check_addresses(
+		zcbor_state_t *state, struct gd2_reach_check_addresses *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_list_start_decode(state) && ((zcbor_multi_decode(0, 32, &(*result).items_count, (zcbor_decoder_t *)decode_repeated_gd2_reach_check_addresses_items, state, (*&(*result).items), sizeof(struct zcbor_string))) || (zcbor_list_map_end_force_decode(state), false)) && zcbor_list_end_decode(state))));
+
+	if (false) {
+		/* For testing that the types of the arguments are correct.
+		 * A compiler error here means a bug in zcbor.
+		 */
+		decode_repeated_gd2_reach_check_addresses_items(state, (*&(*result).items));
+	}
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool decode_repeated_gd2_reach_answer_problems_items(
+		zcbor_state_t *state, struct zcbor_string *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_tstr_decode(state, (&(*result))))
+	&& ((((*result).len >= 0)
+	&& ((*result).len <= 32768)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool decode_gd2_reach_answer_problems(
+		zcbor_state_t *state, struct gd2_reach_answer_problems *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_list_start_decode(state) && ((zcbor_multi_decode(0, 1024, &(*result).items_count, (zcbor_decoder_t *)decode_repeated_gd2_reach_answer_problems_items, state, (*&(*result).items), sizeof(struct zcbor_string))) || (zcbor_list_map_end_force_decode(state), false)) && zcbor_list_end_decode(state))));
+
+	if (false) {
+		/* For testing that the types of the arguments are correct.
+		 * A compiler error here means a bug in zcbor.
+		 */
+		decode_repeated_gd2_reach_answer_problems_items(state, (*&(*result).items));
+	}
+
+	log_result(state, res, __func__);
+	return res;
+}
+
 static bool decode_gd2_frames_frames(
 		zcbor_state_t *state, struct gd2_frames_frames *result)
 {
@@ -778,6 +848,90 @@ static bool decode_gd2_command_message_resolved(
 		 * A compiler error here means a bug in zcbor.
 		 */
 		decode_gd2_host_message(state, (*&(*result).items));
+	}
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool decode_gd2_reach_query_checks(
+		zcbor_state_t *state, struct gd2_reach_query_checks *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_list_start_decode(state) && ((zcbor_multi_decode(0, 1024, &(*result).items_count, (zcbor_decoder_t *)decode_gd2_reach_check, state, (*&(*result).items), sizeof(struct gd2_reach_check))) || (zcbor_list_map_end_force_decode(state), false)) && zcbor_list_end_decode(state))));
+
+	if (false) {
+		/* For testing that the types of the arguments are correct.
+		 * A compiler error here means a bug in zcbor.
+		 */
+		decode_gd2_reach_check(state, (*&(*result).items));
+	}
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool decode_gd2_reach_answer(
+		zcbor_state_t *state, struct gd2_reach_answer *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_list_start_decode(state) && ((((decode_gd2_reach_answer_problems(state, (&(*result).problems))))
+	&& zcbor_multi_decode(0, 64, &(*result).unknown_count, (zcbor_decoder_t *)zcbor_any_skip, state, NULL, 0)) || (zcbor_list_map_end_force_decode(state), false)) && zcbor_list_end_decode(state))));
+
+	if (false) {
+		/* For testing that the types of the arguments are correct.
+		 * A compiler error here means a bug in zcbor.
+		 */
+		zcbor_any_skip(state, NULL);
+	}
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool decode_gd2_reach_query(
+		zcbor_state_t *state, struct gd2_reach_query *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_list_start_decode(state) && ((((decode_gd2_reach_query_checks(state, (&(*result).checks))))
+	&& zcbor_multi_decode(0, 64, &(*result).unknown_count, (zcbor_decoder_t *)zcbor_any_skip, state, NULL, 0)) || (zcbor_list_map_end_force_decode(state), false)) && zcbor_list_end_decode(state))));
+
+	if (false) {
+		/* For testing that the types of the arguments are correct.
+		 * A compiler error here means a bug in zcbor.
+		 */
+		zcbor_any_skip(state, NULL);
+	}
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool decode_gd2_reach_check(
+		zcbor_state_t *state, struct gd2_reach_check *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_list_start_decode(state) && ((((zcbor_tstr_decode(state, (&(*result).kind)))
+	&& ((((*result).kind.len >= 0)
+	&& ((*result).kind.len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false)))
+	&& ((zcbor_tstr_decode(state, (&(*result).target)))
+	&& ((((*result).target.len >= 0)
+	&& ((*result).target.len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false)))
+	&& ((zcbor_tstr_decode(state, (&(*result).volume)))
+	&& ((((*result).volume.len >= 0)
+	&& ((*result).volume.len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false)))
+	&& ((decode_gd2_reach_check_addresses(state, (&(*result).addresses))))
+	&& zcbor_multi_decode(0, 64, &(*result).unknown_count, (zcbor_decoder_t *)zcbor_any_skip, state, NULL, 0)) || (zcbor_list_map_end_force_decode(state), false)) && zcbor_list_end_decode(state))));
+
+	if (false) {
+		/* For testing that the types of the arguments are correct.
+		 * A compiler error here means a bug in zcbor.
+		 */
+		zcbor_any_skip(state, NULL);
 	}
 
 	log_result(state, res, __func__);
@@ -2109,4 +2263,40 @@ int cbor_decode_gd2_job_query(
 
 	return zcbor_entry_function(payload, payload_len, (void *)result, payload_len_out, states,
 		(zcbor_decoder_t *)decode_gd2_job_query, sizeof(states) / sizeof(zcbor_state_t), 1);
+}
+
+
+int cbor_decode_gd2_reach_check(
+		const uint8_t *payload, size_t payload_len,
+		struct gd2_reach_check *result,
+		size_t *payload_len_out)
+{
+	zcbor_state_t states[4];
+
+	return zcbor_entry_function(payload, payload_len, (void *)result, payload_len_out, states,
+		(zcbor_decoder_t *)decode_gd2_reach_check, sizeof(states) / sizeof(zcbor_state_t), 1);
+}
+
+
+int cbor_decode_gd2_reach_query(
+		const uint8_t *payload, size_t payload_len,
+		struct gd2_reach_query *result,
+		size_t *payload_len_out)
+{
+	zcbor_state_t states[6];
+
+	return zcbor_entry_function(payload, payload_len, (void *)result, payload_len_out, states,
+		(zcbor_decoder_t *)decode_gd2_reach_query, sizeof(states) / sizeof(zcbor_state_t), 1);
+}
+
+
+int cbor_decode_gd2_reach_answer(
+		const uint8_t *payload, size_t payload_len,
+		struct gd2_reach_answer *result,
+		size_t *payload_len_out)
+{
+	zcbor_state_t states[4];
+
+	return zcbor_entry_function(payload, payload_len, (void *)result, payload_len_out, states,
+		(zcbor_decoder_t *)decode_gd2_reach_answer, sizeof(states) / sizeof(zcbor_state_t), 1);
 }

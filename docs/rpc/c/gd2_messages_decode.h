@@ -232,6 +232,24 @@ int cbor_decode_gd2_job_query(
 		size_t *payload_len_out);
 
 
+int cbor_decode_gd2_reach_check(
+		const uint8_t *payload, size_t payload_len,
+		struct gd2_reach_check *result,
+		size_t *payload_len_out);
+
+
+int cbor_decode_gd2_reach_query(
+		const uint8_t *payload, size_t payload_len,
+		struct gd2_reach_query *result,
+		size_t *payload_len_out);
+
+
+int cbor_decode_gd2_reach_answer(
+		const uint8_t *payload, size_t payload_len,
+		struct gd2_reach_answer *result,
+		size_t *payload_len_out);
+
+
 #ifdef __cplusplus
 }
 #endif

@@ -66,11 +66,19 @@ static bool encode_gd2_ask_reply_hooks(zcbor_state_t *state, const struct gd2_as
 static bool encode_repeated_gd2_invitation_seeds_items(zcbor_state_t *state, const struct zcbor_string *input);
 static bool encode_gd2_invitation_seeds(zcbor_state_t *state, const struct gd2_invitation_seeds *input);
 static bool encode_repeated_gd2_invitation_store(zcbor_state_t *state, const struct zcbor_string *input);
+static bool encode_repeated_gd2_reach_check_addresses_items(zcbor_state_t *state, const struct zcbor_string *input);
+static bool encode_gd2_reach_check_addresses(zcbor_state_t *state, const struct gd2_reach_check_addresses *input);
+static bool encode_repeated_gd2_reach_answer_problems_items(zcbor_state_t *state, const struct zcbor_string *input);
+static bool encode_gd2_reach_answer_problems(zcbor_state_t *state, const struct gd2_reach_answer_problems *input);
 static bool encode_gd2_frames_frames(zcbor_state_t *state, const struct gd2_frames_frames *input);
 static bool encode_gd2_step_message_frames(zcbor_state_t *state, const struct gd2_step_message_frames *input);
 static bool encode_gd2_peer_state_notices(zcbor_state_t *state, const struct gd2_peer_state_notices *input);
 static bool encode_gd2_command_message_expect(zcbor_state_t *state, const struct gd2_command_message_expect *input);
 static bool encode_gd2_command_message_resolved(zcbor_state_t *state, const struct gd2_command_message_resolved *input);
+static bool encode_gd2_reach_query_checks(zcbor_state_t *state, const struct gd2_reach_query_checks *input);
+static bool encode_gd2_reach_answer(zcbor_state_t *state, const struct gd2_reach_answer *input);
+static bool encode_gd2_reach_query(zcbor_state_t *state, const struct gd2_reach_query *input);
+static bool encode_gd2_reach_check(zcbor_state_t *state, const struct gd2_reach_check *input);
 static bool encode_gd2_job_query(zcbor_state_t *state, const struct gd2_job_query *input);
 static bool encode_gd2_volfile(zcbor_state_t *state, const struct gd2_volfile *input);
 static bool encode_gd2_volfile_query(zcbor_state_t *state, const struct gd2_volfile_query *input);
@@ -610,6 +618,54 @@ static bool encode_repeated_gd2_invitation_store(
 	return res;
 }
 
+static bool encode_repeated_gd2_reach_check_addresses_items(
+		zcbor_state_t *state, const struct zcbor_string *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = ((((((*input).len >= 0)
+	&& ((*input).len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
+	&& (zcbor_tstr_encode(state, (&(*input))))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool encode_gd2_reach_check_addresses(
+		zcbor_state_t *state, const struct gd2_reach_check_addresses *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_list_start_encode(state, 32) && ((zcbor_multi_encode_minmax(0, 32, &(*input).items_count, (zcbor_encoder_t *)encode_repeated_gd2_reach_check_addresses_items, state, (*&(*input).items), sizeof(struct zcbor_string))) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 32))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool encode_repeated_gd2_reach_answer_problems_items(
+		zcbor_state_t *state, const struct zcbor_string *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = ((((((*input).len >= 0)
+	&& ((*input).len <= 32768)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
+	&& (zcbor_tstr_encode(state, (&(*input))))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool encode_gd2_reach_answer_problems(
+		zcbor_state_t *state, const struct gd2_reach_answer_problems *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_list_start_encode(state, 1024) && ((zcbor_multi_encode_minmax(0, 1024, &(*input).items_count, (zcbor_encoder_t *)encode_repeated_gd2_reach_answer_problems_items, state, (*&(*input).items), sizeof(struct zcbor_string))) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 1024))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
 static bool encode_gd2_frames_frames(
 		zcbor_state_t *state, const struct gd2_frames_frames *input)
 {
@@ -660,6 +716,62 @@ static bool encode_gd2_command_message_resolved(
 	zcbor_log("%s\r\n", __func__);
 
 	bool res = (((zcbor_list_start_encode(state, 1024) && ((zcbor_multi_encode_minmax(0, 1024, &(*input).items_count, (zcbor_encoder_t *)encode_gd2_host_message, state, (*&(*input).items), sizeof(struct gd2_host_message))) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 1024))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool encode_gd2_reach_query_checks(
+		zcbor_state_t *state, const struct gd2_reach_query_checks *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_list_start_encode(state, 1024) && ((zcbor_multi_encode_minmax(0, 1024, &(*input).items_count, (zcbor_encoder_t *)encode_gd2_reach_check, state, (*&(*input).items), sizeof(struct gd2_reach_check))) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 1024))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool encode_gd2_reach_answer(
+		zcbor_state_t *state, const struct gd2_reach_answer *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_list_start_encode(state, 65) && ((((encode_gd2_reach_answer_problems(state, (&(*input).problems))))
+	&& zcbor_multi_encode_minmax(0, 64, &(*input).unknown_count, (zcbor_encoder_t *)zcbor_nil_put, state, NULL, 0)) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 65))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool encode_gd2_reach_query(
+		zcbor_state_t *state, const struct gd2_reach_query *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_list_start_encode(state, 65) && ((((encode_gd2_reach_query_checks(state, (&(*input).checks))))
+	&& zcbor_multi_encode_minmax(0, 64, &(*input).unknown_count, (zcbor_encoder_t *)zcbor_nil_put, state, NULL, 0)) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 65))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool encode_gd2_reach_check(
+		zcbor_state_t *state, const struct gd2_reach_check *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_list_start_encode(state, 68) && (((((((*input).kind.len >= 0)
+	&& ((*input).kind.len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
+	&& (zcbor_tstr_encode(state, (&(*input).kind))))
+	&& (((((*input).target.len >= 0)
+	&& ((*input).target.len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
+	&& (zcbor_tstr_encode(state, (&(*input).target))))
+	&& (((((*input).volume.len >= 0)
+	&& ((*input).volume.len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
+	&& (zcbor_tstr_encode(state, (&(*input).volume))))
+	&& ((encode_gd2_reach_check_addresses(state, (&(*input).addresses))))
+	&& zcbor_multi_encode_minmax(0, 64, &(*input).unknown_count, (zcbor_encoder_t *)zcbor_nil_put, state, NULL, 0)) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 68))));
 
 	log_result(state, res, __func__);
 	return res;
@@ -1728,4 +1840,40 @@ int cbor_encode_gd2_job_query(
 
 	return zcbor_entry_function(payload, payload_len, (void *)input, payload_len_out, states,
 		(zcbor_decoder_t *)encode_gd2_job_query, sizeof(states) / sizeof(zcbor_state_t), 1);
+}
+
+
+int cbor_encode_gd2_reach_check(
+		uint8_t *payload, size_t payload_len,
+		const struct gd2_reach_check *input,
+		size_t *payload_len_out)
+{
+	zcbor_state_t states[4];
+
+	return zcbor_entry_function(payload, payload_len, (void *)input, payload_len_out, states,
+		(zcbor_decoder_t *)encode_gd2_reach_check, sizeof(states) / sizeof(zcbor_state_t), 1);
+}
+
+
+int cbor_encode_gd2_reach_query(
+		uint8_t *payload, size_t payload_len,
+		const struct gd2_reach_query *input,
+		size_t *payload_len_out)
+{
+	zcbor_state_t states[6];
+
+	return zcbor_entry_function(payload, payload_len, (void *)input, payload_len_out, states,
+		(zcbor_decoder_t *)encode_gd2_reach_query, sizeof(states) / sizeof(zcbor_state_t), 1);
+}
+
+
+int cbor_encode_gd2_reach_answer(
+		uint8_t *payload, size_t payload_len,
+		const struct gd2_reach_answer *input,
+		size_t *payload_len_out)
+{
+	zcbor_state_t states[4];
+
+	return zcbor_entry_function(payload, payload_len, (void *)input, payload_len_out, states,
+		(zcbor_decoder_t *)encode_gd2_reach_answer, sizeof(states) / sizeof(zcbor_state_t), 1);
 }

@@ -232,6 +232,24 @@ int cbor_encode_gd2_job_query(
 		size_t *payload_len_out);
 
 
+int cbor_encode_gd2_reach_check(
+		uint8_t *payload, size_t payload_len,
+		const struct gd2_reach_check *input,
+		size_t *payload_len_out);
+
+
+int cbor_encode_gd2_reach_query(
+		uint8_t *payload, size_t payload_len,
+		const struct gd2_reach_query *input,
+		size_t *payload_len_out);
+
+
+int cbor_encode_gd2_reach_answer(
+		uint8_t *payload, size_t payload_len,
+		const struct gd2_reach_answer *input,
+		size_t *payload_len_out);
+
+
 #ifdef __cplusplus
 }
 #endif

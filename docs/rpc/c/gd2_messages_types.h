@@ -340,6 +340,29 @@ struct gd2_invitation {
 	size_t unknown_count;
 };
 
+struct gd2_reach_check_addresses {
+	struct zcbor_string items[32];
+	size_t items_count;
+};
+
+struct gd2_reach_check {
+	struct zcbor_string kind;
+	struct zcbor_string target;
+	struct zcbor_string volume;
+	struct gd2_reach_check_addresses addresses;
+	size_t unknown_count;
+};
+
+struct gd2_reach_answer_problems {
+	struct zcbor_string items[1024];
+	size_t items_count;
+};
+
+struct gd2_reach_answer {
+	struct gd2_reach_answer_problems problems;
+	size_t unknown_count;
+};
+
 struct gd2_frames_frames {
 	struct gd2_frame_message items[65536];
 	size_t items_count;
@@ -408,6 +431,16 @@ struct gd2_command_message {
 	bool expect_present;
 	struct gd2_command_message_resolved resolved;
 	bool resolved_present;
+	size_t unknown_count;
+};
+
+struct gd2_reach_query_checks {
+	struct gd2_reach_check items[1024];
+	size_t items_count;
+};
+
+struct gd2_reach_query {
+	struct gd2_reach_query_checks checks;
 	size_t unknown_count;
 };
 

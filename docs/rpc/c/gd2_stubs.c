@@ -149,6 +149,18 @@ enum gd2_status gd2_call_job_progress(struct gd2_conn *conn, struct gd2_job_quer
 	return gd2_call(conn, GD2_M_JOB_PROGRESS, deadline_ms, gd2_messages[GD2_N_JOB_QUERY].write, request, gd2_messages[GD2_N_ANSWER].read, reply, error);
 }
 
+enum gd2_status gd2_call_peer_reach(struct gd2_conn *conn, struct gd2_reach_query *request, struct gd2_reach_answer *reply,
+                                   int deadline_ms, struct gd2_error *error)
+{
+	return gd2_call(conn, GD2_M_PEER_REACH, deadline_ms, gd2_messages[GD2_N_REACH_QUERY].write, request, gd2_messages[GD2_N_REACH_ANSWER].read, reply, error);
+}
+
+enum gd2_status gd2_call_volume_clients(struct gd2_conn *conn, struct gd2_volume_query *request, struct gd2_answer *reply,
+                                   int deadline_ms, struct gd2_error *error)
+{
+	return gd2_call(conn, GD2_M_VOLUME_CLIENTS, deadline_ms, gd2_messages[GD2_N_VOLUME_QUERY].write, request, gd2_messages[GD2_N_ANSWER].read, reply, error);
+}
+
 static enum gd2_status refuse(struct gd2_conn *conn, const struct gd2_frame *frame, const char *code, const char *why, struct gd2_error *error)
 {
 	return gd2_send_error(conn, frame->call_id, code, why, error);
@@ -617,6 +629,46 @@ static enum gd2_status serve_job_progress(struct gd2_conn *conn, const struct gd
 	return answer(conn, frame, no, deadline, gd2_messages[GD2_N_ANSWER].write, reply, &said, error);
 }
 
+static enum gd2_status serve_peer_reach(struct gd2_conn *conn, const struct gd2_frame *frame, const struct gd2_handlers *handlers, void *user,
+                                       struct gd2_error *error)
+{
+	struct gd2_reach_query *request = &conn->asked->reach_query_message;
+	struct gd2_reach_answer *reply = &conn->answered->reach_answer_message;
+	struct gd2_error said = {0};
+	int64_t deadline = gd2_now_ms() + frame->deadline_ms;
+	int no;
+
+	if (!handlers->peer_reach)
+		return unknown(conn, frame, error);
+	if (conn->mode == GD2_MODE_JOIN)
+		return refuse(conn, frame, GD2_E_JOIN_ONLY, "peer.reach can't be used before the peer is a member of the pool", error);
+	if (!gd2_read_reach_query(frame->body.value, frame->body.len, request))
+		return refuse(conn, frame, GD2_E_BAD_REQUEST, "peer.reach: the body is not its request", error);
+	memset(reply, 0, sizeof(*reply));
+	no = handlers->peer_reach(user, deadline, request, reply, &said);
+	return answer(conn, frame, no, deadline, gd2_messages[GD2_N_REACH_ANSWER].write, reply, &said, error);
+}
+
+static enum gd2_status serve_volume_clients(struct gd2_conn *conn, const struct gd2_frame *frame, const struct gd2_handlers *handlers, void *user,
+                                       struct gd2_error *error)
+{
+	struct gd2_volume_query *request = &conn->asked->volume_query_message;
+	struct gd2_answer *reply = &conn->answered->answer_message;
+	struct gd2_error said = {0};
+	int64_t deadline = gd2_now_ms() + frame->deadline_ms;
+	int no;
+
+	if (!handlers->volume_clients)
+		return unknown(conn, frame, error);
+	if (conn->mode == GD2_MODE_JOIN)
+		return refuse(conn, frame, GD2_E_JOIN_ONLY, "volume.clients can't be used before the peer is a member of the pool", error);
+	if (!gd2_read_volume_query(frame->body.value, frame->body.len, request))
+		return refuse(conn, frame, GD2_E_BAD_REQUEST, "volume.clients: the body is not its request", error);
+	memset(reply, 0, sizeof(*reply));
+	no = handlers->volume_clients(user, deadline, request, reply, &said);
+	return answer(conn, frame, no, deadline, gd2_messages[GD2_N_ANSWER].write, reply, &said, error);
+}
+
 enum gd2_status gd2_dispatch(struct gd2_conn *conn, const struct gd2_frame *frame, const struct gd2_handlers *handlers, void *user,
                              struct gd2_error *error)
 {
@@ -733,6 +785,14 @@ enum gd2_status gd2_dispatch(struct gd2_conn *conn, const struct gd2_frame *fram
 		case GD2_M_JOB_PROGRESS:
 			if (frame->kind == GD2_CALL)
 				return serve_job_progress(conn, frame, handlers, user, error);
+			break;
+		case GD2_M_PEER_REACH:
+			if (frame->kind == GD2_CALL)
+				return serve_peer_reach(conn, frame, handlers, user, error);
+			break;
+		case GD2_M_VOLUME_CLIENTS:
+			if (frame->kind == GD2_CALL)
+				return serve_volume_clients(conn, frame, handlers, user, error);
 			break;
 		default:
 			break;

@@ -33,6 +33,8 @@ enum gd2_method {
 	GD2_M_VOLUME_ASK = 41,
 	GD2_M_VOLUME_VOLFILE = 42,
 	GD2_M_JOB_PROGRESS = 50,
+	GD2_M_PEER_REACH = 60,
+	GD2_M_VOLUME_CLIENTS = 61,
 };
 
 enum gd2_status gd2_notify_raft_message(struct gd2_conn *conn, struct gd2_raft_message *message, int timeout_ms, struct gd2_error *error);
@@ -79,6 +81,10 @@ enum gd2_status gd2_call_volume_ask(struct gd2_conn *conn, struct gd2_volume_ask
 enum gd2_status gd2_call_volume_volfile(struct gd2_conn *conn, struct gd2_volfile_query *request, struct gd2_volfile *reply,
                                    int deadline_ms, struct gd2_error *error);
 enum gd2_status gd2_call_job_progress(struct gd2_conn *conn, struct gd2_job_query *request, struct gd2_answer *reply,
+                                   int deadline_ms, struct gd2_error *error);
+enum gd2_status gd2_call_peer_reach(struct gd2_conn *conn, struct gd2_reach_query *request, struct gd2_reach_answer *reply,
+                                   int deadline_ms, struct gd2_error *error);
+enum gd2_status gd2_call_volume_clients(struct gd2_conn *conn, struct gd2_volume_query *request, struct gd2_answer *reply,
                                    int deadline_ms, struct gd2_error *error);
 
 /* What serves the methods; NULL: unknown-method. A handler fills the reply (zero before) and returns 0, or says in *error why not and
@@ -129,6 +135,10 @@ struct gd2_handlers {
 	int (*volume_volfile)(void *user, int64_t deadline, const struct gd2_volfile_query *request, struct gd2_volfile *reply,
 	                 struct gd2_error *error);
 	int (*job_progress)(void *user, int64_t deadline, const struct gd2_job_query *request, struct gd2_answer *reply,
+	                 struct gd2_error *error);
+	int (*peer_reach)(void *user, int64_t deadline, const struct gd2_reach_query *request, struct gd2_reach_answer *reply,
+	                 struct gd2_error *error);
+	int (*volume_clients)(void *user, int64_t deadline, const struct gd2_volume_query *request, struct gd2_answer *reply,
 	                 struct gd2_error *error);
 };
 

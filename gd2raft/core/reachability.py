@@ -1,0 +1,174 @@
+"""Which peer should try to reach what, and what the results mean. PURE.
+
+A small pool is checked completely. A large one is sampled, so that the cost has a limit whatever
+its size: the voters always, other peers and volumes in the order that the caller has shuffled.
+"""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Literal, NamedTuple
+
+import msgspec
+
+from gd2raft.core import model
+from gd2raft.core.addresses import ip_address, is_loopback
+from gd2raft.core.findings import About, Finding, brick_name
+
+GROUP_MAX = 12
+"""So many peers of the pool, or of a volume, all try each other."""
+NEWCOMERS_MAX, MEMBERS_MAX = 4, 6
+"""Of a probe: so many newcomers and members try each other."""
+VOLUMES_MAX, VOLUME_PEERS_MAX, BRICK_CHECKS_MAX = 32, 32, 256
+NAMED_MAX = 5
+
+
+class Check(NamedTuple):
+    """The peer `by` connects to the daemon of a peer, looks up the name of a peer, or connects to a
+    brick of `volume` as a client would. `by` and `target` are ids.
+    """
+
+    by: str
+    kind: Literal["peer", "name", "brick"]
+    target: str
+    volume: str = ""
+
+
+class BrickClients(msgspec.Struct, frozen=True):
+    """Addresses of the clients that are `connected` to a brick, and of those that have lately
+    `asked` for its port.
+    """
+
+    port: int
+    connected: frozenset[str]
+    asked: frozenset[str]
+
+
+class VolumeClients(msgspec.Struct, frozen=True):
+    """What one peer knows of a volume's clients. `bricks`: its running ones, by id. `mounted`: who
+    has the volfile from it. `gave_up`: who fetched the volfile, and left without asking for a brick.
+    """
+
+    bricks: dict[str, BrickClients] = {}
+    mounted: frozenset[str] = frozenset()
+    gave_up: frozenset[str] = frozenset()
+
+
+def peer_checks(peers: Iterable[str]) -> list[Check]:
+    """Among the first of these peers, in both directions."""
+    group = list(dict.fromkeys(peers))[:GROUP_MAX]
+    return [Check(by, "peer", target) for by, target in itertools.permutations(group, 2)]
+
+
+def probe_checks(view: model.View, newcomers: Sequence[str], members: Iterable[str]) -> list[Check]:
+    """Between the first newcomers and the first members, in both directions."""
+    new = newcomers[:NEWCOMERS_MAX]
+    old = [peer for peer in dict.fromkeys(members) if peer not in newcomers][:MEMBERS_MAX]
+    pairs = [(a, b) for a, b in itertools.permutations((*new, *old), 2) if a in new or b in new]
+    return [
+        *(Check(a, "peer", b) for a, b in pairs),
+        *(Check(a, "name", b) for a, b in pairs if ip_address(view.host(b)) is None),
+    ]
+
+
+def sample_volumes(volumes: Iterable[model.Volume], online: Sequence[str]) -> dict[str, list[str]]:
+    """The first started volumes, each with those of its peers that come first in `online`."""
+    rank = {peer: number for number, peer in enumerate(online)}
+    started = (volume for volume in volumes if volume.state is model.VolumeState.STARTED)
+    sample: dict[str, list[str]] = {}
+    involved: set[str] = set()
+    for volume in itertools.islice(started, VOLUMES_MAX):
+        peers = sorted(rank.keys() & volume.peer_ids(), key=rank.__getitem__)[:GROUP_MAX]
+        if len(involved.union(peers)) <= VOLUME_PEERS_MAX:
+            involved.update(peers)
+            sample[volume.name] = peers
+    return sample
+
+
+def brick_checks(view: model.View, sample: Mapping[str, Sequence[str]]) -> list[Check]:
+    """Each host name is tried by every peer of a volume, and each further brick by one other peer."""
+    checks = []
+    tried: set[tuple[str, str]] = set()
+    for volume in filter(None, map(view.volume, sorted(sample))):
+        peers = sample[volume.name]
+        for brick in (b for b in volume.bricks() if b.peer_id in peers):
+            host = view.brick_host(brick)
+            neighbour = peers[peers.index(brick.peer_id) - 1]
+            for by in peers:
+                if by == neighbour or (by, host) not in tried:
+                    tried.add((by, host))
+                    checks.append(Check(by, "brick", brick.id, volume.name))
+    return checks[:BRICK_CHECKS_MAX]
+
+
+def find_brick(view: model.View, volume: str, brick_id: str) -> model.Brick | None:
+    found = view.volume(volume)
+    return next((b for b in found.bricks() if b.id == brick_id), None) if found else None
+
+
+def of_checks(view: model.View, failed: Mapping[Check, str]) -> Iterator[Finding]:
+    """One finding for each peer or brick: who doesn't reach it, and why."""
+    causes: dict[Check, dict[str, list[str]]] = {}
+    for check, why in sorted(failed.items()):
+        causes.setdefault(check._replace(by=""), {}).setdefault(why, []).append(view.host(check.by))
+    for (_, kind, target, volume), by_cause in causes.items():
+        who = "; ".join(f"from {_listed(peers)}: {why}" for why, peers in by_cause.items())
+        if kind != "brick":
+            name = view.host(target)
+            thing = f"peer {name}" if kind == "peer" else f"bricks named {name}:/PATH"
+            what = f"{thing} can't be reached {who}"
+            yield Finding("PEER_UNREACHABLE", what, About.PEER, name, target)
+        elif (brick := find_brick(view, volume, target)) is not None:
+            name = brick_name(view, brick)
+            what = f"volume {volume}: brick {name} can't be reached {who}"
+            yield Finding("BRICK_UNREACHABLE", what, About.BRICK, name, brick.peer_id, volume)
+
+
+def of_clients(
+    view: model.View, volume: model.Volume, reports: Sequence[VolumeClients]
+) -> Iterator[Finding]:
+    """Clients that lack a running brick, and mounts that failed.
+
+    A client may come from another address to each peer (NAT, several interfaces). So a brick lacks
+    somebody only if it has fewer clients than are seen elsewhere.
+    """
+
+    def outside(hosts: Iterable[str]) -> set[str]:
+        return {host for host in hosts if not is_loopback(host) and not view.find_peers(host)}
+
+    bricks = {brick: seen for report in reports for brick, seen in report.bricks.items()}
+    connected = {brick: outside(seen.connected) for brick, seen in bricks.items()}
+    most = max([set(), *connected.values(), *(outside(r.mounted) for r in reports)], key=len)
+    for brick in volume.bricks():
+        if brick.id in bricks and len(connected[brick.id]) < len(most):
+            name = brick_name(view, brick)
+            why = _why_missing(view.brick_host(brick), bricks[brick.id], most - connected[brick.id])
+            what = f"volume {volume.name}: brick {name} runs, but {why}"
+            yield Finding("CLIENT_CUT_OFF", what, About.BRICK, name, brick.peer_id, volume.name)
+    if gave_up := outside(host for report in reports for host in report.gave_up) - most:
+        hosts = _listed({view.brick_host(brick) for brick in volume.bricks()})
+        what = (
+            f"volume {volume.name}: client {_listed(gave_up)} fetched the volfile and left without "
+            f"finding the bricks: it has to reach {hosts}"
+        )
+        yield Finding("MOUNT_FAILED", what, About.VOLUME, volume.name, volume=volume.name)
+
+
+def _why_missing(host: str, seen: BrickClients, missing: set[str]) -> str:
+    unknown = "" if ip_address(host) else f"can't look up {host}, or "
+    causes = (
+        (missing - seen.asked, f"it {unknown}doesn't reach port 24007 of {host}"),
+        (missing & seen.asked, f"it finds {host}, but doesn't get in at port {seen.port}"),
+    )
+    return "; ".join(f"client {_listed(who)} is not connected: {why}" for who, why in causes if who)
+
+
+def _listed(names: Iterable[str]) -> str:
+    """
+    >>> _listed("gfedcba")
+    'a, b, c, d, e and 2 more'
+    """
+    ordered = sorted(names)
+    more = f" and {len(ordered) - NAMED_MAX} more" if len(ordered) > NAMED_MAX else ""
+    return ", ".join(ordered[:NAMED_MAX]) + more

@@ -1,0 +1,187 @@
+"""Asks the peers whether they and the clients reach what they need: for `health`, after a probe, and
+after bricks were started. Also answers these questions for this peer.
+
+Nothing runs unless somebody asks. A peer that can't be asked, or is too old, reports nothing.
+core/reachability.py chooses the checks, peers/reach.py makes them.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import random
+import time
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+
+import msgspec
+
+from gd2raft.commands.peer_add import PeerAdd
+from gd2raft.commands.peer_edit import PeerEdit
+from gd2raft.commands.peer_replace import PeerReplace
+from gd2raft.commands.peers_add import PeersAdd
+from gd2raft.commands.volume_expand import VolumeExpand
+from gd2raft.commands.volume_replace_brick import VolumeReplaceBrick
+from gd2raft.commands.volume_reset_brick_commit import VolumeResetBrickCommit
+from gd2raft.commands.volume_start import VolumeStart
+from gd2raft.core import model, reachability
+from gd2raft.core.findings import Finding
+from gd2raft.core.plan import Request
+from gd2raft.core.reachability import Check, VolumeClients
+from gd2raft.peers.peer_client import PeerClient
+from gd2raft.peers.pool_membership import PoolMembership
+from gd2raft.peers.reach import CHECK_S, Reach
+from gd2raft.rpc import methods
+from gd2raft.rpc.connection import Connection
+from gd2raft.rpc.dispatch import Handlers
+from gd2raft.rpc.fields import cut
+
+FREE_CHECKS = 80
+"""So many are made for every `health`. Each further one puts off the next sample by PAUSE_S, in
+which only what has failed is tried again: a dashboard asks all the time.
+"""
+PAUSE_S = 0.5
+CONFIRM_S = 0.5
+"""A client that is just mounting or unmounting lacks bricks for a moment."""
+START_BRICKS = (VolumeStart, VolumeExpand, VolumeReplaceBrick, VolumeResetBrickCommit)
+
+
+class NetworkChecks:
+    """`own_clients`: what this peer knows of a volume's clients."""
+
+    def __init__(
+        self,
+        pool: PoolMembership,
+        peers: PeerClient,
+        reach: Reach,
+        own_clients: Callable[[model.Volume], Awaitable[VolumeClients]],
+    ) -> None:
+        self._pool = pool
+        self._peers = peers
+        self._reach = reach
+        self._own_clients = own_clients
+        self._failed: dict[Check, str] = {}
+        self._troubled: dict[str, list[str]] = {}  # volume -> the peers that told of its clients
+        self._next_sample = 0.0
+        self._running: asyncio.Task[list[Finding]] | None = None
+
+    async def close(self) -> None:
+        if self._running is not None:
+            self._running.cancel()
+
+    async def findings(self) -> list[Finding]:
+        """For `health`. Those who ask at the same time share the work."""
+        if self._running is None or self._running.done():
+            self._running = asyncio.create_task(self._find())
+        return await asyncio.shield(self._running)
+
+    async def warnings(self, request: Request) -> list[str]:
+        """For a command that has succeeded: what it has added, and can't be reached."""
+        if not (checks := self._checks_after(request)):
+            return []
+        failed = await self._run(checks)
+        self._failed |= {check: why for check, why in failed.items() if check.kind != "name"}
+        return [found.what for found in reachability.of_checks(self._pool.view(), failed)]
+
+    def _checks_after(self, request: Request) -> list[Check]:
+        """Bricks, the last ones of the volume, are tried by this peer alone."""
+        view = self._pool.view()
+        if isinstance(request, PeersAdd):
+            return reachability.probe_checks(view, [f.id for f in request.found], self._online())
+        if isinstance(request, PeerAdd | PeerReplace | PeerEdit) and request.found is not None:
+            return reachability.probe_checks(view, [request.found.id], self._online())
+        if isinstance(request, START_BRICKS) and (volume := view.volume(request.volume)):
+            bricks = list(volume.bricks())[-reachability.GROUP_MAX :]
+            checks = (Check(self._pool.peer_id, "brick", b.id, volume.name) for b in bricks)
+            return list(filter(self._is_possible, checks))
+        return []
+
+    def _online(self) -> list[str]:
+        """This peer, the voters, and the others in any order."""
+        online = self._pool.online()
+        voters = [peer for peer in self._pool.member.known_voters() if peer in online]
+        others = random.sample(list(online), len(online))
+        return list(dict.fromkeys((self._pool.peer_id, *voters, *others)))
+
+    async def _find(self) -> list[Finding]:
+        checks, volumes = self._sample() if time.monotonic() >= self._next_sample else ([], {})
+        checks += list(filter(self._is_possible, self._failed))[: reachability.BRICK_CHECKS_MAX]
+        volumes |= self._troubled
+        self._failed, of_clients = await asyncio.gather(self._run(checks), self._clients(volumes))
+        if of_clients:
+            await asyncio.sleep(CONFIRM_S)
+            of_clients = await self._clients({f.volume: volumes[f.volume] for f in of_clients})
+        troubled = list(dict.fromkeys(f.volume for f in of_clients))[: reachability.VOLUMES_MAX]
+        self._troubled = {name: volumes[name] for name in troubled}
+        failed = {check: why for check, why in self._failed.items() if self._is_possible(check)}
+        return [*reachability.of_checks(self._pool.view(), failed), *of_clients]
+
+    def _sample(self) -> tuple[list[Check], dict[str, list[str]]]:
+        view, online = self._pool.view(), self._online()
+        every = view.volumes()
+        volumes = reachability.sample_volumes(random.sample(every, len(every)), online)
+        checks = reachability.peer_checks(online) + reachability.brick_checks(view, volumes)
+        cost = len(checks) + sum(map(len, volumes.values()))
+        self._next_sample = time.monotonic() + (cost - FREE_CHECKS) * PAUSE_S
+        return checks, volumes
+
+    def _is_possible(self, check: Check) -> bool:
+        """Whether both ends are there: what is offline or stopped is reported as that."""
+        view, target = self._pool.view(), check.target
+        if check.kind == "brick":
+            volume = view.volume(check.volume)
+            brick = reachability.find_brick(view, check.volume, check.target)
+            if volume is None or brick is None or volume.state is not model.VolumeState.STARTED:
+                return False
+            target = brick.peer_id
+        return {check.by, target} <= self._pool.online()
+
+    async def _run(self, checks: Iterable[Check]) -> dict[Check, str]:
+        """Those that fail, and why. One message to each peer."""
+        by_peer: dict[str, list[Check]] = {}
+        for check in dict.fromkeys(checks):
+            by_peer.setdefault(check.by, []).append(check)
+        answers = await asyncio.gather(*(self._ask(peer, own) for peer, own in by_peer.items()))
+        return {check: why for answer in answers for check, why in answer if why}
+
+    async def _ask(self, peer_id: str, checks: Sequence[Check]) -> Iterable[tuple[Check, str]]:
+        query = methods.ReachQuery([self._message(check) for check in checks])
+        if peer_id == self._pool.peer_id:
+            problems = await self._problems(query)
+        else:
+            problems = await self._peers.reach(peer_id, query, CHECK_S)
+        return zip(checks, problems, strict=False)
+
+    def _message(self, check: Check) -> methods.ReachCheck:
+        peer = self._pool.view().peer(check.target)
+        addresses = list(peer.addresses) if peer is not None else []
+        return methods.ReachCheck(check.kind, check.target, check.volume, addresses)
+
+    async def _clients(self, volumes: Mapping[str, Sequence[str]]) -> list[Finding]:
+        view, online = self._pool.view(), self._pool.online()
+
+        async def of_volume(volume: model.Volume) -> Iterable[Finding]:
+            asked = (self._report(p, volume) for p in volumes[volume.name] if p in online)
+            return reachability.of_clients(view, volume, await asyncio.gather(*asked))
+
+        there = filter(None, map(view.volume, sorted(volumes)))
+        return [one for found in await asyncio.gather(*map(of_volume, there)) for one in found]
+
+    async def _report(self, peer_id: str, volume: model.Volume) -> VolumeClients:
+        if peer_id == self._pool.peer_id:
+            return await self._own_clients(volume)
+        return await self._peers.clients(peer_id, volume.name)
+
+    # this peer's part
+
+    def handlers(self) -> Handlers:
+        return {methods.PEER_REACH: self.on_reach, methods.VOLUME_CLIENTS: self.on_clients}
+
+    async def on_reach(self, _: Connection, query: methods.ReachQuery) -> methods.ReachAnswer:
+        return methods.ReachAnswer(await self._problems(query))
+
+    async def on_clients(self, _: Connection, query: methods.VolumeQuery) -> methods.Answer:
+        volume = self._pool.view().volume(query.volume)
+        found = VolumeClients() if volume is None else await self._own_clients(volume)
+        return methods.Answer(msgspec.json.encode(found))
+
+    async def _problems(self, query: methods.ReachQuery) -> list[str]:
+        return list(map(cut, await asyncio.gather(*map(self._reach.problem, query.checks))))

@@ -1,0 +1,116 @@
+"""Tries from this machine whether another peer or a brick can be reached, and says why not.
+
+Only the network is judged: a daemon that is slow, or a brick that doesn't run, is no failure here.
+It must not know who else is asked (core/reachability.py).
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+from collections.abc import Sequence
+
+from gd2raft.core import model
+from gd2raft.core.addresses import host_of, ip_address, join_address, port_of
+from gd2raft.core.options import ADDRESS_FAMILY
+from gd2raft.core.reachability import find_brick
+from gd2raft.membership import Membership
+from gd2raft.peers.names import LOOKUP_S, LookupFailed, Names
+from gd2raft.rpc import methods
+from gd2raft.rpc.errors import HelloRefused, RpcError
+from gd2raft.rpc.hello import H_NOT_GD2R, H_WRONG_KEY, H_WRONG_PEER
+from gd2raft.rpc.pool import ConnectionPool
+from gd2raft.sunrpc.portmap import port_of_brick
+
+ANSWER_S = 1.0
+CONNECT_S = 1.5
+"""Long enough for a second SYN."""
+CHECK_S = LOOKUP_S + ANSWER_S + CONNECT_S + 0.5
+SOMEBODY_ELSE = (H_WRONG_PEER, H_WRONG_KEY, H_NOT_GD2R)
+
+
+class Reach:
+    def __init__(self, membership: Membership, connections: ConnectionPool, names: Names) -> None:
+        self._membership = membership
+        self._connections = connections
+        self._names = names
+
+    async def problem(self, check: methods.ReachCheck) -> str:
+        """Why the check fails; "" when it passes, or is of a kind that this daemon doesn't know."""
+        try:
+            if check.kind == "peer":
+                return await self._peer(check.target, check.addresses)
+            if check.kind == "brick":
+                return await self._brick(check.volume, check.target)
+            if check.kind == "name" and (peer := self._membership.view().peer(check.target)):
+                await self._addresses(peer, peer.hostname)
+        except LookupFailed as error:
+            return str(error)
+        return ""
+
+    async def _peer(self, peer_id: str, addresses: Sequence[str]) -> str:
+        if not addresses:
+            return ""
+        with contextlib.suppress(RpcError, OSError, TimeoutError):
+            try:
+                async with asyncio.timeout(ANSWER_S):
+                    connection = await self._connections.dial(addresses[0], expect_peer_id=peer_id)
+                    await connection.close("asked")
+                return ""
+            except HelloRefused as error:
+                return error.message if error.code in SOMEBODY_ELSE else ""
+        return _unless_one_works(await asyncio.gather(*map(self._port, addresses)))
+
+    async def _port(self, address: str) -> str:
+        try:
+            ips = await self._names.resolve(host_of(address))
+        except LookupFailed as error:
+            return str(error)
+        port = port_of(address)
+        return _unless_one_works(await asyncio.gather(*(_connect(ip, port) for ip in ips)))
+
+    async def _brick(self, name: str, brick_id: str) -> str:
+        """As GlusterFS does it: a name is looked up in the volume's address family only."""
+        view = self._membership.view()
+        volume, brick = view.volume(name), find_brick(view, name, brick_id)
+        if volume is None or brick is None or (peer := view.peer(brick.peer_id)) is None:
+            return ""
+        host, family = view.brick_host(brick), volume.options.get(ADDRESS_FAMILY, "inet")
+        ips = [ip for ip in await self._addresses(peer, host) if (":" in ip) == (family == "inet6")]
+        if not ips:
+            version = "IPv6" if family == "inet6" else "IPv4"
+            return f"{host} has no {version} address, and the volume's {ADDRESS_FAMILY} is {family}"
+        port = port_of(peer.client_addresses[0])
+        tries = (_connect_brick(ip, port, brick.path) for ip in ips)
+        return _unless_one_works(await asyncio.gather(*tries))
+
+    async def _addresses(self, peer: model.Peer, host: str) -> tuple[str, ...]:
+        """Raises LookupFailed, also when the name leads to another peer."""
+        ips = await self._names.resolve(host)
+        for ip in ips if ip_address(host) is None else ():
+            found = self._membership.view().find_peers(ip)
+            if found and peer.id not in {other.id for other in found}:
+                raise LookupFailed(f"{host} resolves to {ip}, which is peer {found[0].hostname}")
+        return ips
+
+
+async def _connect_brick(ip: str, daemon_port: int, path: str) -> str:
+    port = await port_of_brick(ip, path, ANSWER_S, daemon_port)
+    return await _connect(ip, port or daemon_port)
+
+
+async def _connect(ip: str, port: int) -> str:
+    try:
+        async with asyncio.timeout(CONNECT_S):
+            _, writer = await asyncio.open_connection(ip, port)
+    except TimeoutError:
+        return f"{join_address(ip, port)} does not answer (a firewall, or a wrong address)"
+    except OSError as error:
+        return f"{join_address(ip, port)}: {os.strerror(error.errno) if error.errno else error}"
+    writer.close()
+    return ""
+
+
+def _unless_one_works(problems: Sequence[str]) -> str:
+    return ", and ".join(dict.fromkeys(problems)) if all(problems) else ""

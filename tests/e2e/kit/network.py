@@ -1,0 +1,133 @@
+"""Names, firewalls and clients for machines that are network namespaces."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import sys
+from collections.abc import Callable, Iterator, Sequence
+from pathlib import Path
+
+from .machine import Machine, run_well
+from .peer import PEER_PORT, REST_PORT, Peer
+from .pool import Pool
+from .waiting import until
+
+LOCALHOST = "127.0.0.1 localhost\n"
+
+
+def defaults(pool: Pool, **settings: object) -> Pool:
+    """Daemons that listen on all addresses of their machine."""
+    usual = {"peeraddress": f":{PEER_PORT}", "clientaddress": f":{REST_PORT}"}
+    for peer in pool.peers:
+        peer.configure(**{**usual, **settings})
+    return pool
+
+
+def knows(machine: Machine, *lines: str) -> None:
+    """The machine's /etc/hosts."""
+    (machine.folder / "hosts").write_text(LOCALHOST + "".join(f"{line}\n" for line in lines))
+
+
+@contextlib.contextmanager
+def mounted(machine: Machine, source: str, *options: str) -> Iterator[Path]:
+    """A volume on a machine that is no peer. Gives where the test sees it."""
+    target = machine.folder / "mnt"
+    target.mkdir(exist_ok=True)
+    log = machine.folder / "client.log"
+    words = ",".join((f"log-file={log}", *options))
+    run_well(machine, ["mount", "-t", "glusterfs", "-o", words, source, target], 40)
+    try:
+        yield machine.seen(target)
+    finally:
+        machine.run(["umount", "-l", target])
+
+
+def reaches_all(path: Path, name: str, bricks: Sequence[Path]) -> None:
+    """What the client writes is in every copy."""
+    (path / name).write_text(name)
+    until(
+        lambda: all((brick / name).exists() for brick in bricks),
+        f"{name} is in all of {len(bricks)} bricks",
+    )
+
+
+def brick(peer: Peer, host: str, name: str) -> str:
+    return f"{host}:{peer.brick_folder(name)}"
+
+
+def ip(machine: Machine, *commands: str) -> None:
+    for command in commands:
+        run_well(machine, ["ip", *command.split()])
+
+
+@contextlib.contextmanager
+def firewall(machine: Machine, rule: str) -> Iterator[None]:
+    """A rule of nftables for the packets that arrive."""
+    chain = f"chain arriving {{ type filter hook input priority 0; {rule}; }}"
+    run_well(machine, ["nft", f"table inet firewall {{ {chain}; }}"])
+    yield
+    run_well(machine, ["nft", "delete table inet firewall"])
+
+
+@contextlib.contextmanager
+def dns(server: Machine, users: Sequence[Machine]) -> Iterator[Callable[..., None]]:
+    """The only source of names for `users`. Gives what sets its answers: (names, delay_s=0)."""
+    zone, resolver, log = (server.folder / name for name in ("zone", "resolv.conf", "dns.log"))
+
+    def answers(names: dict[str, str], delay_s: float = 0.0) -> None:
+        zone.with_suffix(".new").write_text(json.dumps({"names": names, "delay_s": delay_s}))
+        zone.with_suffix(".new").replace(zone)
+
+    answers({})
+    resolver.write_text(f"nameserver {server.address}\noptions timeout:10 attempts:1\n")
+    for machine in users:
+        knows(machine)
+        run_well(machine, ["mount", "--bind", resolver, "/etc/resolv.conf"])
+    script = Path(__file__).with_name("dns_server.py")
+    with server.start([sys.executable, "-I", script, server.address, zone], log) as process:
+        try:
+            until(lambda: "ready" in log.read_text(), "the name server listens")
+            yield answers
+        finally:
+            process.kill()
+
+
+def warnings_of(peer: Peer, path: str, body: object = None) -> str:
+    """Of a POST that must succeed."""
+    answer = peer.call("POST", path, body)
+    assert answer.status in (200, 201), answer.message
+    return "\n".join(answer.headers.get_all("X-Gluster-Warning") or ())
+
+
+def probe(peer: Peer, host: str) -> str:
+    """Gives the warnings."""
+    return warnings_of(peer, "/v1/peers", {"addresses": [host]})
+
+
+def replicated(pool: Pool, name: str, hosts: Sequence[str]) -> str:
+    """A started volume with a copy on each peer, by these names. Gives the start's warnings."""
+    bricks = [brick(peer, host, name) for peer, host in zip(pool.peers, hosts, strict=True)]
+    body = {"name": name, "replica": len(bricks), "bricks": bricks, "force": True}
+    pool[0].must("POST", "/v1/volumes", body)
+    return warnings_of(pool[0], f"/v1/volumes/{name}/start")
+
+
+def health_says(peer: Peer, code: str, *words: str) -> None:
+    """Wait for a finding with all these words."""
+
+    def said() -> bool:
+        found = [(f["code"], f["what"]) for f in peer.get("/v1/health")["findings"]]
+        assert any(c == code and all(word in what for word in words) for c, what in found), found
+        return True
+
+    until(said, f"health has {code} with {words}", every=0.5)
+
+
+def healthy(peer: Peer) -> None:
+    def said() -> bool:
+        health = peer.get("/v1/health")
+        assert health["healthy"], [f["what"] for f in health["findings"]]
+        return True
+
+    until(said, "the pool is healthy", every=0.5)
