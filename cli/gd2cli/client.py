@@ -19,6 +19,7 @@ from urllib.parse import quote, urlencode
 from gd2cli import token
 from gd2cli.problems import OutcomeUnknown, Problem, of_answer
 from gd2cli.settings import Settings
+from gd2cli.tls_problems import OLD_AUTHORITY, UNTRUSTED
 from gd2cli.wire import HANGS, Endpoint, Lost, NotSent, RawAnswer, Request, exchange, look_alive
 
 PREFIX = "/v1"
@@ -154,7 +155,9 @@ class _Attempt:
                     endpoint, self.settings.tls, min(deadline, time.monotonic() + patience_s)
                 )
                 patience_s = SENT_S if alone else OTHERS_S
-            return exchange(endpoint, self._request(), self.settings.tls, deadline, patience_s)
+            return exchange(
+                endpoint, self._request(endpoint), self.settings.tls, deadline, patience_s
+            )
         except NotSent as error:
             self._note(endpoint, error)
         except Lost as error:
@@ -169,7 +172,7 @@ class _Attempt:
         if error.timed_out:
             self.client.silent.add(endpoint)
 
-    def _request(self) -> Request:
+    def _request(self, endpoint: Endpoint) -> Request:
         headers = {
             "Accept": "application/json",
             "X-Request-Id": self.client.request_id,
@@ -178,7 +181,15 @@ class _Attempt:
         }
         if self.settings.secret:
             signed = token.bearer(
-                self.settings.user, self.settings.secret, self.method, self.path, int(time.time())
+                self.settings.user,
+                self.settings.secret_now(),
+                self.method,
+                self.path,
+                int(time.time()),
+                rsh=token.request_hash(
+                    self._query()[1:], self.key if self.write else "", self.body or b""
+                ),
+                plain=endpoint.scheme == "http",
             )
             headers["Authorization"] = f"Bearer {signed}"
         if self.body is not None:
@@ -201,6 +212,8 @@ class _Attempt:
             tuple(raw.headers.get_all("X-Gluster-Warning") or ()),
             bool(raw.headers.get("X-Gluster-Stale")),
         )
+        if raw.old_authority:
+            warnings += (OLD_AUTHORITY,)
         if stale:
             warnings += (
                 f"this is what {endpoint.url} knows, at revision {raw.headers.get('X-Gluster-Revision')}, and may be old: it sees no quorum, "
@@ -246,6 +259,8 @@ class _Attempt:
         hint = "is gd2raft running there? --endpoints (or GD2_ENDPOINTS) names other peers"
         if any(text == HANGS for _, text in lines):
             hint = "the daemon there hangs: is it stopped, or its disk stuck? --endpoints (or GD2_ENDPOINTS) names other peers"
+        if lines and all(text.startswith(UNTRUSTED) for _, text in lines):
+            hint = "nothing was sent; bricks and clients are not affected"
         return Problem(NOBODY, hint=hint, lines=lines, trail=trail)
 
 

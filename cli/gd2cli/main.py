@@ -33,7 +33,7 @@ OPTIONS: list[click.Parameter] = [
         metavar="URL[,URL...]",
         envvar="GD2_ENDPOINTS",
         show_envvar=True,
-        help="Peers to ask, in turn. [http://127.0.0.1:24007]",
+        help="Peers to ask, in turn; a bare HOST by https with --cacert, and on a peer. [127.0.0.1:24007]",
     ),
     click.Option(
         ["--user"],
@@ -103,8 +103,11 @@ def settings_of(given: dict[str, Any]) -> Settings:
         raise click.UsageError("give --secret or --secret-file, not both")
     if given["timeout"] != given["timeout"]:
         raise click.UsageError("--timeout is not a number")
+    tls = Tls(given["cacert"] or "", given["insecure"], settings.POOL_CA)
     try:
-        endpoints = settings.read_endpoints(given["endpoints"] or settings.default_endpoints())
+        endpoints = settings.read_endpoints(
+            given["endpoints"] or settings.DEFAULT_ENDPOINT, settings.schemes(tls)
+        )
     except BadEndpoint as error:
         raise click.UsageError(str(error)) from None
     secret, source = settings.find_secret(given["secret"], given["secret_file"], os.environ)
@@ -115,7 +118,10 @@ def settings_of(given: dict[str, Any]) -> Settings:
         secret_source=source,
         timeout_s=given["timeout"] or 0.0,
         output="json" if given["as_json"] else given["output"],
-        tls=Tls(given["cacert"] or "", given["insecure"], settings.POOL_CA),
+        tls=tls,
+        secret_file=source
+        if source == settings.DEFAULT_SECRET_FILE
+        else given["secret_file"] or "",
         script=given["yes"] or given["mode"] == "script",
     )
 

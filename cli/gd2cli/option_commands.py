@@ -35,6 +35,11 @@ def set_options(session: Session, words: Parsed) -> None:
     session.show(answer, lambda _: "volume set: success")
 
 
+def set_pool(session: Session, words: Parsed) -> None:
+    answer = session.write("POST", "cluster", "options", body={"options": pairs(words.rest)})
+    session.show(answer, lambda _: "cluster set: success")
+
+
 def set_group(session: Session, name: str, rest: Sequence[str]) -> None:
     if len(rest) != 1 or name == POOL:
         raise WordError("a volume and one group are needed", "gd2 volume set VOLUME group NAME")
@@ -204,6 +209,11 @@ COMMANDS = {
         SET_GRAMMAR,
         "Set options of a volume, all or nothing; `all` instead of a volume: of the whole pool. help: list them.",
         set_options,
+    ),
+    "set-pool": Spec(
+        Grammar("KEY VALUE [KEY VALUE ...]", rest="KEY VALUE"),
+        "Set options of the whole pool: in gluster's words, `volume set all`.",
+        set_pool,
     ),
     "get": Spec(
         Grammar("VOLUME|all KEY|all", names=("VOLUME", "KEY")),

@@ -5,6 +5,7 @@ Made once from options and environment, then trusted.
 
 from __future__ import annotations
 
+import contextlib
 import os
 from collections.abc import Mapping
 from pathlib import Path
@@ -13,7 +14,7 @@ from typing import NamedTuple
 from gd2cli.problems import Problem
 from gd2cli.wire import BadEndpoint, Endpoint, Tls, parse_endpoint
 
-DEFAULT_ENDPOINT = "http://127.0.0.1:24007"
+DEFAULT_ENDPOINT = "127.0.0.1:24007"
 DEFAULT_SECRET_FILE = "/var/lib/gd2raft/auth"
 POOL_CA = "/var/lib/gd2raft/tls/services/ca.pem"
 """On a peer, for who may read it."""
@@ -35,23 +36,33 @@ class Settings(NamedTuple):
     output: str = "table"
     tls: Tls = Tls()
     script: bool = False
+    secret_file: str = ""
+
+    def secret_now(self) -> bytes:
+        """A command may run longer than the secret in its file lasts: a detach changes it."""
+        if os.path.isfile(self.secret_file):  # a pipe is read once
+            with contextlib.suppress(Problem):
+                return _read(self.secret_file).strip() or self.secret
+        return self.secret
 
 
-def default_endpoints() -> str:
-    """The daemon of this machine: by HTTPS where it has it, else as ever."""
-    if os.access(POOL_CA, os.R_OK):
-        return f"{DEFAULT_ENDPOINT.replace('http:', 'https:')},{DEFAULT_ENDPOINT}"
-    return DEFAULT_ENDPOINT
+def schemes(tls: Tls) -> tuple[str, ...]:
+    """For an endpoint that names none: HTTPS where it can be checked. A peer goes on to HTTP for
+    daemons that are older, or in no pool yet.
+    """
+    if tls.cacert:
+        return ("https",)
+    return ("https", "http") if tls.insecure or os.access(tls.pool_ca, os.R_OK) else ("http",)
 
 
-def read_endpoints(text: str) -> tuple[Endpoint, ...]:
-    """A list with commas; raises BadEndpoint."""
+def read_endpoints(text: str, tried: tuple[str, ...] = ("http",)) -> tuple[Endpoint, ...]:
+    """A list with commas; `tried`: see `schemes`. Raises BadEndpoint."""
     parts = [p for p in (part.strip() for part in text.split(",")) if p]
     if not parts:
         raise BadEndpoint("no endpoint is given")
     if len(parts) > ENDPOINTS_MAX:
         raise BadEndpoint(f"{len(parts)} endpoints, at most {ENDPOINTS_MAX} are possible")
-    return tuple(dict.fromkeys(parse_endpoint(p) for p in parts))
+    return tuple(dict.fromkeys(parse_endpoint(p, scheme) for scheme in tried for p in parts))
 
 
 def find_secret(

@@ -1,4 +1,6 @@
-"""gd2 volume tls, gd2 client certificate: GlusterFS's own TLS, between clients and bricks."""
+"""gd2 volume tls, gd2 client certificate: GlusterFS's own TLS, between clients and bricks. And new
+keys for a volume or the pool.
+"""
 
 from __future__ import annotations
 
@@ -123,7 +125,32 @@ def certificate(session: Session, words: Parsed) -> None:
     )
 
 
+def rekey_volume(session: Session, words: Parsed) -> None:
+    volume = words.name(0)
+    session.confirm(
+        f"Mounts of {volume} on peers have to be made anew. If it talks TLS, all mounts have, with new files of `gd2 client certificate`."
+    )
+    answer = session.write("POST", "volumes", volume, "rekey", body={})
+    session.show(answer, lambda _: f"volume rekey: success: {volume}")
+
+
+def rekey_pool(session: Session, words: Parsed) -> None:
+    session.confirm("Copies of the pool's secret will be worthless.")
+    answer = session.write("POST", "cluster", "rekey", body={})
+    session.show(answer, lambda _: "cluster rekey: success")
+
+
 COMMANDS = {
+    "rekey-volume": Spec(
+        Grammar("VOLUME", names=("VOLUME",)),
+        "Give a stopped volume a password and certificates that no former peer knows.",
+        rekey_volume,
+    ),
+    "rekey-pool": Spec(
+        Grammar(""),
+        "Change the pool's secret, as a detach does: when a copy is in other hands. Peers and users go on.",
+        rekey_pool,
+    ),
     "tls": Spec(
         Grammar("VOLUME on|off|status", names=("VOLUME", "on|off|status")),
         "Let bricks and clients talk TLS, with certificates that the pool makes. Clients go on writing while a volume with copies changes over, "

@@ -1,4 +1,5 @@
-"""The token that every request carries: a JWT (HS256) bound to one method and path.
+"""The token that every request carries: a JWT bound to that request, signed with a user's key
+(EdDSA) or a shared secret (HS256).
 
 By hand: importing a library takes longer than all the rest.
 """
@@ -9,21 +10,36 @@ import base64
 import hashlib
 import hmac
 import json
+import re
 from collections.abc import Mapping
 
 LIFE_S = 300
-HEADER = {"alg": "HS256", "typ": "JWT"}
+USER_KEY = re.compile(rb"gd2key-([0-9a-f]{64})")
 
 
-def bearer(user: str, secret: bytes, method: str, path: str, now_s: int) -> str:
-    """`path`: as on the wire, without the query.
+def bearer(user: str, secret: bytes, method: str, path: str, now_s: int, **more: object) -> str:
+    """`path`: as on the wire, without the query. `more`: claims.
 
     RFC 7519; qsh as in GlusterD2: hex(sha256(METHOD + "&" + path)).
     """
     qsh = hashlib.sha256(f"{method}&{path}".encode()).hexdigest()
-    claims = {"iss": user, "iat": now_s, "exp": now_s + LIFE_S, "qsh": qsh}
-    signed = f"{_part(HEADER)}.{_part(claims)}"
-    return f"{signed}.{_base64(hmac.new(secret, signed.encode(), hashlib.sha256).digest())}"
+    claims = {"iss": user, "iat": now_s, "exp": now_s + LIFE_S, "qsh": qsh, **more}
+    key = USER_KEY.fullmatch(secret)
+    header = {"alg": "EdDSA" if key else "HS256", "typ": "JWT"}
+    signed = f"{_part(header)}.{_part(claims)}".encode()
+    signature = _ed25519(key[1], signed) if key else hmac.digest(secret, signed, "sha256")
+    return f"{signed.decode()}.{_base64(signature)}"
+
+
+def request_hash(query: str, idempotency_key: str, body: bytes) -> str:
+    """The claim rsh: with it a token that somebody has read is good for nothing else."""
+    return hashlib.sha256(f"{query}\n{idempotency_key}\n".encode() + body).hexdigest()
+
+
+def _ed25519(digits: bytes, signed: bytes) -> bytes:
+    from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+
+    return Ed25519PrivateKey.from_private_bytes(bytes.fromhex(digits.decode())).sign(signed)
 
 
 def _part(claims: Mapping[str, object]) -> str:

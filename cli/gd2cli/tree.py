@@ -95,6 +95,7 @@ TREE = {
             "quota": Leaf("quota_commands:quota", "Limits of directories."),
             "inode-quota": Leaf("quota_commands:inode-quota", "Count files and directories too."),
             "tls": Leaf("tls_commands:tls", "Encrypt what clients and bricks say."),
+            "rekey": Leaf("tls_commands:rekey-volume", "Keys that no former peer knows."),
             "set": Leaf("option_commands:set", "Set options."),
             "get": Leaf("option_commands:get", "Show options."),
             "reset": Leaf("option_commands:reset", "Give options their defaults again."),
@@ -170,6 +171,8 @@ TREE = {
             "upgrade": Leaf(
                 "upgrade_commands:upgrade", "Versions of all peers; hold or finish an upgrade."
             ),
+            "set": Leaf("option_commands:set-pool", "Set options of the whole pool."),
+            "rekey": Leaf("tls_commands:rekey-pool", "Change the pool's secret."),
             "export": Leaf("recovery_commands:export", "The pool's state in a file."),
             "verify": Leaf("recovery_commands:verify", "Check such a file."),
             "restore": Leaf("recovery_commands:restore", "A new pool of one from such a file."),

@@ -15,11 +15,14 @@ from __future__ import annotations
 import contextlib
 import http.client
 import socket
+import ssl
 import threading
 import time
 from collections.abc import Mapping
 from typing import NamedTuple
 from urllib.parse import urlsplit
+
+from gd2cli import tls_problems
 
 PORT = 24007
 CONNECT_S = 5.0
@@ -85,9 +88,10 @@ class RawAnswer(NamedTuple):
     status: int
     headers: http.client.HTTPMessage
     body: bytes
+    old_authority: bool = False
 
 
-def parse_endpoint(text: str) -> Endpoint:
+def parse_endpoint(text: str, scheme: str = "http") -> Endpoint:
     """
     >>> parse_endpoint("node1").url, parse_endpoint("https://[fd00::1]:7").url, parse_endpoint("::1").url
     ('http://node1:24007', 'https://[fd00::1]:7', 'http://[::1]:24007')
@@ -95,9 +99,9 @@ def parse_endpoint(text: str) -> Endpoint:
     given = text.strip()
     if "://" not in given:
         given = (
-            f"http://[{given}]"
+            f"{scheme}://[{given}]"
             if given.count(":") > 1 and not given.startswith("[")
-            else f"http://{given}"
+            else f"{scheme}://{given}"
         )
     try:
         parts = urlsplit(given)
@@ -129,9 +133,10 @@ def exchange(
         min(deadline, time.monotonic() + (patience_s + QUIET_S if patience_s else CONNECT_S)),
     )
     watch = _Watch(connection.sock, endpoint, tls, deadline, patience_s)
+    old = tls_problems.by_old_authority(connection.sock)
     try:
         with watch:
-            return _converse(connection, request, deadline)
+            return _converse(connection, request, deadline)._replace(old_authority=old)
     except (NotSent, Lost):
         if watch.hangs:
             raise Lost(HANGS, timed_out=True) from None
@@ -160,6 +165,9 @@ def connect(endpoint: Endpoint, tls: Tls, deadline: float) -> http.client.HTTPCo
     connection = _connection(endpoint, tls, min(CONNECT_S, left_s))
     try:
         connection.connect()
+    except ssl.SSLCertVerificationError as error:
+        connection.close()
+        raise NotSent(tls_problems.untrusted(error, endpoint.host)) from None
     except (OSError, UnicodeError, ValueError) as error:
         connection.close()
         raise NotSent(reason_of(error), isinstance(error, TimeoutError)) from None
@@ -169,8 +177,6 @@ def connect(endpoint: Endpoint, tls: Tls, deadline: float) -> http.client.HTTPCo
 def _connection(endpoint: Endpoint, tls: Tls, timeout_s: float) -> http.client.HTTPConnection:
     if endpoint.scheme == "http":
         return http.client.HTTPConnection(endpoint.host, endpoint.port, timeout=timeout_s)
-    import ssl
-
     try:
         context = ssl.create_default_context(cafile=tls.cacert or None)
     except (OSError, ValueError) as error:
@@ -178,6 +184,7 @@ def _connection(endpoint: Endpoint, tls: Tls, timeout_s: float) -> http.client.H
     if tls.pool_ca and not tls.cacert:
         with contextlib.suppress(OSError):
             context.load_verify_locations(tls.pool_ca)
+    context.set_alpn_protocols(["http/1.1"])  # the port speaks more than HTTP within TLS
     if tls.insecure:
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     return http.client.HTTPSConnection(

@@ -39,7 +39,7 @@ class Authority:
         number = int.from_bytes(drawn, "big") % (CURVE_ORDER - 1) + 1
         self._key = ec.derive_private_key(number, CURVE)
         self._name = _name(f"gd2raft {purpose} {pool_id}")
-        self.certificate = self._certificate()
+        self.certificate = self.vouch_for(self)
 
     def issue(
         self,
@@ -60,8 +60,11 @@ class Authority:
             builder = builder.add_extension(names, critical=False)
         return builder.sign(self._key, hashes.SHA256())
 
-    def _certificate(self) -> x509.Certificate:
-        """The same on every peer, byte for byte: its signature draws no random number either."""
+    def vouch_for(self, other: Authority) -> x509.Certificate:
+        """For itself, or for its successor ("new with old", RFC 4210, 4.4).
+
+        The same on every peer, byte for byte: its signature draws no random number either.
+        """
         usage = x509.KeyUsage(
             digital_signature=False,
             content_commitment=False,
@@ -73,9 +76,14 @@ class Authority:
             encipher_only=False,
             decipher_only=False,
         )
-        own = self._key.public_key()
+        key = other._key.public_key()
+        serial = (
+            1
+            if other is self
+            else int.from_bytes(x509.SubjectKeyIdentifier.from_public_key(key).digest[:16], "big")
+        )
         builder = (
-            self._builder(self._name, own, ALWAYS, serial=1)
+            self._builder(self._name, key, ALWAYS, serial=serial)
             .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
             .add_extension(usage, critical=True)
         )

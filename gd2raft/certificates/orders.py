@@ -18,14 +18,11 @@ EARLIER_S = 24 * 3600.0
 Purpose = Literal["peers", "services"]
 
 
-class CannotIssue(Exception):
-    """No certificate was made: says why."""
-
-
 class Order(NamedTuple):
     """`secrets`: what the authority's key follows from. `key`: PEM, "" for a new one.
 
     `valid_s`: 0 for a certificate without an end. `now`: seconds since 1970.
+    `successor`: secrets of the next authority; the certificate is for that one, and has no key.
     """
 
     pool_id: str
@@ -36,6 +33,7 @@ class Order(NamedTuple):
     key: str = ""
     valid_s: float = 0.0
     now: float = 0.0
+    successor: tuple[str, ...] = ()
 
 
 class Issued(NamedTuple):
@@ -53,6 +51,11 @@ def fill(order: Order) -> Issued:
     authority = ca.Authority(
         order.pool_id, order.purpose, [secret.encode() for secret in order.secrets]
     )
+    if order.successor:
+        following = ca.Authority(
+            order.pool_id, order.purpose, [s.encode() for s in order.successor]
+        )
+        return Issued("", ca.pem(authority.vouch_for(following)), ca.pem(authority.certificate))
     key = ca.load_key(order.key) if order.key else ca.new_key()
     dates = ca.ALWAYS
     if order.valid_s:

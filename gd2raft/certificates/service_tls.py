@@ -1,4 +1,4 @@
-"""What this peer shows to clients: HTTPS, and GlusterFS with secure-access, on port 24007.
+"""What this peer shows to clients: its certificate for HTTPS on port 24007.
 
 In the folder `tls/services` of the state folder: ca.pem, the certificate that clients trust (the
 same on all peers of the pool); own.pem, this peer's key and certificate, mode 0600, renewed by
@@ -33,12 +33,16 @@ log = structlog.get_logger("certificates")
 
 
 class Shown(NamedTuple):
-    """For whom: `secrets` are the pool's, `hosts` the names and addresses of this peer."""
+    """For whom: `secrets` are the pool's, `hosts` the names and addresses of this peer.
+
+    `chain`: PEM, by which earlier authorities of the pool vouch for the present one.
+    """
 
     pool_id: str
     secrets: tuple[str, ...]
     name: str
     hosts: tuple[str, ...]
+    chain: str = ""
 
     def digest(self) -> str:
         return hashlib.sha256(json.dumps(self).encode()).hexdigest()
@@ -57,12 +61,16 @@ class ServiceTls:
         self.context: ssl.SSLContext | None = None
 
     def wake(self) -> None:
-        """This peer is in another pool, or has another name."""
+        """This peer is in another pool, has another name, or its clock may have been set."""
         self._wake.set()
+
+    def hosts(self) -> tuple[str, ...]:
+        return self._shown().hosts
 
     async def run(self) -> None:
         while True:
             pause_s = LOOK_EVERY_S
+            self._wake.clear()  # first: what changes while a certificate is made needs another
             try:
                 await self.renew()
             except (CannotIssue, OSError, ValueError) as error:
@@ -70,7 +78,6 @@ class ServiceTls:
                     "no certificate for clients: port 24007 may be without TLS", why=str(error)
                 )
                 pause_s = RETRY_S
-            self._wake.clear()
             try:
                 async with asyncio.timeout(pause_s):
                     await self._wake.wait()
@@ -93,7 +100,9 @@ class ServiceTls:
             issued = await issue(order)
             self._folder.mkdir(mode=0o700, parents=True, exist_ok=True)
             write_durably(self._folder / "ca.pem", issued.authority.encode(), 0o644)
-            write_durably(self._folder / "own.pem", (issued.key + issued.certificate).encode())
+            write_durably(
+                self._folder / "own.pem", (issued.key + issued.certificate + shown.chain).encode()
+            )
             made = {"for": shown.digest(), "until": order.now + VALID_S}
             write_durably(self._folder / "made.json", json.dumps(made).encode())
             log.info("a new certificate for clients", hosts=list(shown.hosts))
@@ -108,6 +117,7 @@ class ServiceTls:
         try:
             made = json.loads((self._folder / "made.json").read_bytes())
             left_s = float(made["until"]) - self._clock()
-            return made["for"] == shown.digest() and RENEW_BEFORE_S < left_s <= VALID_S
+            there = all((self._folder / name).exists() for name in ("ca.pem", "own.pem"))
+            return there and made["for"] == shown.digest() and RENEW_BEFORE_S < left_s <= VALID_S
         except (OSError, ValueError, KeyError, TypeError):
             return False

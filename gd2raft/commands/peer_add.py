@@ -109,12 +109,8 @@ def plan_add(view: View, request: PeerAdd, ids: Ids) -> Plan:
         )
     check_found(view, view.peers(), found)
     joined = plan_join(view, [found.record(request.zone, request.metadata)], {"peer": found.id})
-    if not request.invitation:
-        return joined
-    invitation = invitations.check(invitations.find(view, request.invitation), ids.now)
-    used = msgspec.structs.replace(invitation, used_by=found.hostname)
-    key = invitations.key_of(request.invitation)
-    return msgspec.structs.replace(joined, changes=(*joined.changes, plan.put(view, key, used)))
+    used = invitations.used(view, request.invitation, found.hostname, ids.now)
+    return msgspec.structs.replace(joined, changes=(*joined.changes, *used))
 
 
 def plan_join(view: View, newcomers: Sequence[model.Peer], result: dict[str, Any]) -> Plan:

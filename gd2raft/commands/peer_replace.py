@@ -30,23 +30,24 @@ from gd2raft.commands.step_kinds import (
     MarkReplica,
     PrepareBrick,
 )
-from gd2raft.core import model, plan
+from gd2raft.core import invitations, model, plan
 from gd2raft.core.addresses import canonical, hosts_of
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
-from gd2raft.core.requests import FOUND
+from gd2raft.core.requests import ADDED, FOUND
 
 
 class PeerReplace(Request, frozen=True, kw_only=True):
     """`peer`: the lost one; `addresses`: of the fresh daemon, may be those of the lost one.
     `force`: bricks that are gone are made anew.
 
-    `found` is filled in by the daemon that took the request.
+    `found` is filled in by the daemon that took the request. `invitation`: as in PeerAdd.
     """
 
     peer: str
     addresses: list[str]
     force: bool = False
     found: Annotated[FoundPeer | None, FOUND] = None
+    invitation: Annotated[str, ADDED] = ""
 
 
 def plan_replace(view: View, request: PeerReplace, ids: Ids) -> Plan:
@@ -91,6 +92,7 @@ def plan_replace(view: View, request: PeerReplace, ids: Ids) -> Plan:
             *(plan.delete(model.brick_key(old.id, path)) for path in claims),
             *(plan.delete(key) for key, _ in left),
             plan.delete(model.peer_key(old.id)),
+            *invitations.used(view, request.invitation, found.hostname, ids.now),
         ),
         after=(
             *(
@@ -245,6 +247,6 @@ COMMAND = Command(
     request=PeerReplace,
     role="admin",
     plan=plan_replace,
-    route=Route("POST", "/v1/peers/{peer}/replace", 200, "peer", internal=("found",)),
+    route=Route("POST", "/v1/peers/{peer}/replace", 200, "peer", internal=("found", "invitation")),
     summary="Let a fresh daemon take the place and the bricks of a lost peer.",
 )

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import re
+from typing import Annotated
 
 from gd2raft.commands import lookup
 from gd2raft.core import features, plan, users
 from gd2raft.core.plan import Command, Conflict, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.requests import ADDED, FOUND
 
 NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._@-]{0,63}")
-RESERVED = ("gd2", "glustercli", "gluster", "anonymous", "admin", "user", "root")
+RESERVED = ("gd2", "glustercli", "gluster", "anonymous", "admin", "user", "root", "token")
 """Names that tokens, logs and events have for others."""
 USERS_MAX = 1000
 
@@ -20,6 +22,8 @@ class UserAdd(Request, frozen=True, kw_only=True):
     name: str
     role: users.Role
     volume: str = ""
+    public_key: Annotated[str, ADDED, FOUND] = ""
+    wrapped: Annotated[str, ADDED, FOUND] = ""
 
 
 def plan_add(view: View, request: UserAdd, ids: Ids) -> Plan:
@@ -46,7 +50,14 @@ def plan_add(view: View, request: UserAdd, ids: Ids) -> Plan:
     if len(users.all_users(view.glance)) >= USERS_MAX:
         raise Refused(f"there are {USERS_MAX} users, no more are possible", code="too-many")
     volume = lookup.volume(view, request.volume).id if request.volume else ""
-    user = users.User(name=name, role=request.role, volume=volume, salt=ids.uuid())
+    user = users.User(
+        name=name,
+        role=request.role,
+        volume=volume,
+        salt=ids.uuid(),
+        public_key=request.public_key,
+        wrapped=request.wrapped,
+    )
     return Plan(changes=(plan.put(view, users.key_of(name), user),), result={"user": name})
 
 
@@ -55,6 +66,6 @@ COMMAND = Command(
     request=UserAdd,
     role="admin",
     plan=plan_add,
-    route=Route("POST", "/v1/users", 201, "user"),
+    route=Route("POST", "/v1/users", 201, "user", internal=("public_key", "wrapped")),
     summary="Give somebody a secret of their own and a role. The secret is in this answer only.",
 )

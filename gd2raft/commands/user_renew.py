@@ -2,14 +2,19 @@
 
 from __future__ import annotations
 
+from typing import Annotated
+
 import msgspec
 
 from gd2raft.core import plan, users
 from gd2raft.core.plan import Command, Ids, NotFound, Plan, Request, Route, View
+from gd2raft.core.requests import ADDED, FOUND
 
 
 class UserRenew(Request, frozen=True, kw_only=True):
     name: str
+    public_key: Annotated[str, ADDED, FOUND] = ""
+    wrapped: Annotated[str, ADDED, FOUND] = ""
 
 
 def user_named(view: View, name: str) -> users.User:
@@ -24,7 +29,12 @@ def user_named(view: View, name: str) -> users.User:
 
 
 def plan_renew(view: View, request: UserRenew, ids: Ids) -> Plan:
-    user = msgspec.structs.replace(user_named(view, request.name), salt=ids.uuid())
+    user = msgspec.structs.replace(
+        user_named(view, request.name),
+        salt=ids.uuid(),
+        public_key=request.public_key,
+        wrapped=request.wrapped,
+    )
     change = plan.put(view, users.key_of(user.name), user)
     return Plan(changes=(change,), result={"user": user.name})
 
@@ -34,6 +44,6 @@ COMMAND = Command(
     request=UserRenew,
     role="admin",
     plan=plan_renew,
-    route=Route("POST", "/v1/users/{name}/renew", 200, "user"),
+    route=Route("POST", "/v1/users/{name}/renew", 200, "user", internal=("public_key", "wrapped")),
     summary="Give a user another secret, which is in this answer only. The old one ends.",
 )

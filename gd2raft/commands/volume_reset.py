@@ -6,7 +6,7 @@ import msgspec
 
 from gd2raft.commands import bitrot, lookup
 from gd2raft.commands.hooked import around
-from gd2raft.core import model, options, plan, quotas
+from gd2raft.core import model, options, plan, quotas, volume_tls
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 
 
@@ -31,7 +31,9 @@ def plan_reset(view: View, request: VolumeReset, ids: Ids) -> Plan:
     chosen = [named(view, volume, name, request) for name in request.options]
     if request.all:
         chosen = [key for key in volume.options if resettable(view, key, request.force)]
+        chosen = [key for key in chosen if key not in volume_tls.fixed_options(volume)]
     updated = msgspec.structs.replace(volume, options=without(volume, set(chosen)))
+    volume_tls.check_options(volume, updated.options)
     return Plan(
         locks=(f"volume/{volume.name}",),
         changes=(plan.put(view, model.volume_key(volume.name), updated),),

@@ -7,7 +7,7 @@ import msgspec
 from gd2raft.commands import lookup, option_checks
 from gd2raft.commands.hooked import around, pairs
 from gd2raft.commands.volume_create import with_options
-from gd2raft.core import model, plan
+from gd2raft.core import model, plan, volume_tls
 from gd2raft.core.plan import Command, Ids, NotFound, Plan, Refused, Request, Route, View
 
 
@@ -39,6 +39,7 @@ def plan_set(view: View, request: VolumeSet, ids: Ids) -> Plan:
         volume,
         {name: value for name, value in changed.items() if volume.options.get(name) != value},
     )
+    volume_tls.check_options(volume, changed)
     updated = msgspec.structs.replace(volume, options=changed)
     return Plan(
         locks=(f"volume/{volume.name}",),

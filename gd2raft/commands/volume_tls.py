@@ -18,10 +18,9 @@ from gd2raft.commands.step_kinds import BRICK_ONLINE, BrickOnline
 from gd2raft.core import features, model, plan
 from gd2raft.core.option_values import truth
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
-from gd2raft.core.volume_tls import KEY, Authority, current
+from gd2raft.core.volume_tls import KEY, OPTIONS, Authority, current
 
 Spoken = Literal["on", "off"]
-OPTIONS = ("client.ssl", "server.ssl")
 
 
 class VolumeTls(Request, frozen=True, kw_only=True):

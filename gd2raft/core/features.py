@@ -47,6 +47,7 @@ Feature = Literal[
     "secret-changes",
     "volume-tls",
     "user-keys",
+    "seed-keys",
     "replace-tokens",
 ]
 FEATURES: Mapping[Feature, int] = {
@@ -67,6 +68,8 @@ FEATURES: Mapping[Feature, int] = {
     "volume-tls": 2,
     # A user is known by a public key: an older daemon would expect another secret.
     "user-keys": 3,
+    # A newcomer keeps the keys of its first peers in peer.json, which an older daemon then refuses.
+    "seed-keys": 3,
     # A token names the peer whose place is taken: an older daemon would just let the machine join.
     "replace-tokens": 3,
 }

@@ -10,11 +10,11 @@ names it without telling it. An invitation stays for a while after its end, to s
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
 import msgspec
 
-from gd2raft.core import model, pasted
+from gd2raft.core import model, pasted, plan
 from gd2raft.core.plan import Conflict, Refused
 
 INVITATIONS = "invitations/"
@@ -30,12 +30,18 @@ HINT = "make a new one on a peer of the pool: gd2 peer invite"
 class Invitation(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     """`secret`: hex. `host`: HOST or HOST:PORT by which the machine will be known, "" for the
     address that it comes from. `until`: epoch seconds. `used_by`: the name of who joined with it.
+    `replaces`: id of the lost peer whose place it takes, with `force` as in `peer replace`.
+    `user`: who invited. `withdrawn`: ended early, since somebody outside the pool may know it.
     """
 
     secret: str
     until: float
     host: str = ""
     used_by: str = ""
+    replaces: str = ""
+    force: bool = False
+    user: str = ""
+    withdrawn: bool = False
 
 
 class Token(msgspec.Struct, frozen=True, array_like=True):
@@ -87,6 +93,12 @@ def check(invitation: Invitation | None, now: float) -> Invitation:
             hint=f"each token is for one machine; {HINT}",
             code="token-used",
         )
+    if invitation.withdrawn:
+        raise Refused(
+            "the token ended when the pool's secret changed: a peer that was detached knows it",
+            hint=HINT,
+            code="token-ended",
+        )
     if now > invitation.until:
         minutes = (now - invitation.until) / 60
         raise Refused(
@@ -95,6 +107,23 @@ def check(invitation: Invitation | None, now: float) -> Invitation:
             code="token-ended",
         )
     return invitation
+
+
+def used(view: model.View, invitation_id: str, host: str, now: float) -> tuple[plan.Change, ...]:
+    """For the plan by which `host` joins; nothing without an id. Raises Refused, Conflict."""
+    if not invitation_id:
+        return ()
+    invitation = msgspec.structs.replace(check(find(view, invitation_id), now), used_by=host)
+    return (plan.put(view, key_of(invitation_id), invitation),)
+
+
+def withdrawn(view: plan.View) -> Iterator[plan.Change]:
+    """Ends those that are open. (A daemon of 0.2.0 goes by `until` alone.)"""
+    for key, item in view.glance.reader.list(INVITATIONS):
+        found = model.load(key, item.value, Invitation)
+        if not (found.used_by or found.withdrawn):
+            ended = msgspec.structs.replace(found, withdrawn=True, until=found.until - VALID_S)
+            yield plan.put(view, key, ended)
 
 
 def over(view: model.View, now: float) -> Sequence[tuple[str, int]]:

@@ -219,6 +219,8 @@ class Volume(Record, frozen=True, kw_only=True, omit_defaults=True):
     sizing: Sizing | None = None
     origin: str = ""
     tls: str = ""
+    # revision of the last change of the pool's secret that its password is newer than
+    rekeyed: int = 0
 
     def pending_name(self, brick: Brick) -> str:
         """By which the other copies note what this brick lacks (trusted.afr.NAME). A clone's files

@@ -13,19 +13,24 @@ from __future__ import annotations
 import hashlib
 import hmac
 
-from gd2raft.core import model, plan
+from gd2raft.core import invitations, model, plan
 from gd2raft.core.features import enabled
 
 CHANGES = "secret-changes/"
 DUE = "secret-due"
+CHAIN_MAX = 16
+"""So many changes a copy of the authority's certificate outlasts."""
 
 
-class Change(model.Record, frozen=True, kw_only=True):
+class Change(model.Record, frozen=True, kw_only=True, omit_defaults=True):
+    """`certificate`: PEM, of the next authority for HTTPS, signed by the one before it."""
+
     salt: str
+    certificate: str = ""
 
 
 class Due(model.Record, frozen=True, kw_only=True):
-    """`peer`: id of who left."""
+    """`peer`: id of who left, "" when an administrator has asked for it."""
 
     peer: str
 
@@ -37,14 +42,33 @@ def key_of(secret: str) -> str:
 def latest(view: model.View, secret: str) -> str:
     """What became of a secret: itself, if it is still the pool's."""
     while (item := view.reader.get(key := key_of(secret))) is not None:
-        salt = model.load(key, item.value, Change).salt
-        secret = hmac.new(secret.encode(), salt.encode(), hashlib.sha256).hexdigest()
+        secret = following(secret, model.load(key, item.value, Change).salt)
     return secret
 
 
-def due(view: model.View, peer_id: str) -> tuple[plan.Change, ...]:
+def following(secret: str, salt: str) -> str:
+    return hmac.new(secret.encode(), salt.encode(), hashlib.sha256).hexdigest()
+
+
+def changed_at(view: model.View) -> int:
+    """Revision of the last change, 0 for none: what is older may be known outside the pool."""
+    return max((item.created for _, item in view.reader.list(CHANGES)), default=0)
+
+
+def chain(view: model.View, secret: str) -> str:
+    """The certificates that lead from the authority of this secret back to earlier ones."""
+    found = []
+    for key, item in sorted(view.reader.list(CHANGES), key=lambda pair: pair[1].created):
+        if key == key_of(secret):
+            break
+        found.append(model.load(key, item.value, Change).certificate)
+    return "".join(reversed(found[-CHAIN_MAX:]))
+
+
+def due(view: plan.View, peer_id: str) -> tuple[plan.Change, ...]:
     """For a plan by which this peer leaves. An older daemon would not follow, so none while there
     is one.
     """
-    changes = enabled(view, "secret-changes")
-    return (plan.put(view, DUE, Due(peer=peer_id)),) if changes else ()
+    if not enabled(view, "secret-changes"):
+        return ()
+    return (plan.put(view, DUE, Due(peer=peer_id)), *invitations.withdrawn(view))

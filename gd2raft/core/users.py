@@ -28,13 +28,16 @@ one, else `pool`."""
 
 
 class User(model.Record, frozen=True, kw_only=True, omit_defaults=True):
-    """`volume`: id of the only one that it may see, "" for all. `salt`: its secret follows from this
-    and the pool's secret, which is not in the state (rest/accounts.py)."""
+    """`volume`: id of the only one that it may see, "" for all. `public_key`, `wrapped`: what
+    checks its tokens (rest/user_keys.py). `salt`: with the pool's secret it gives the key of its
+    sessions, and the secret of a user of 0.2.0, which has no public key."""
 
     name: str
     role: Role
     salt: str
     volume: str = ""
+    public_key: str = ""
+    wrapped: str = ""
 
 
 class Access(NamedTuple):

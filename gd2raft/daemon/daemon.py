@@ -27,7 +27,7 @@ from gd2raft.certificates.service_tls import ServiceTls, Shown
 from gd2raft.certificates.volume_tls import Member, VolumeTls
 from gd2raft.config import Config
 from gd2raft.core import heketi, model, secret_changes, throughput
-from gd2raft.core.addresses import host_of, is_loopback
+from gd2raft.core.addresses import host_of, hosts_of, is_loopback
 from gd2raft.core.changes import Changes, Listener, tell, volumes_in
 from gd2raft.core.kv import Event
 from gd2raft.core.plan import BadExtension
@@ -276,6 +276,7 @@ class Daemon:
             accept_join=lambda hello: None,
             join_secret=own_info.join_secret,
             token=lambda key_id: tokens.secret_of(key_id),
+            guest_key=pool.guest_key,
         )
         self.rpc = RpcServer(
             config.peer_host,
@@ -477,13 +478,14 @@ class Daemon:
     def _shown(self) -> Shown:
         """For whom this peer's certificate for clients is."""
         identity, record = self.pool.identity, self.pool.own_record()
-        names = (record.hostname, *map(host_of, record.client_addresses)) if record else ()
+        names = (*hosts_of(record), *map(host_of, record.client_addresses)) if record else ()
         hosts = ("localhost", "127.0.0.1", "::1", socket.gethostname(), self.config.client_host)
         return Shown(
             identity.pool_id,
             (identity.pool_key, self.pool.secret),
             identity.peer_id,
-            tuple(dict.fromkeys(host for host in (*hosts, *names) if host)),
+            tuple(dict.fromkeys(host for host in (*hosts, *names) if host and host.isascii())),
+            secret_changes.chain(self.pool.view(), self.pool.secret),
         )
 
     def _member(self) -> Member:

@@ -115,7 +115,7 @@ class PeerRpc:
         arrived = await member.member_list.arrives(connection.peer.peer_id, UNKNOWN_WAIT_S)
         return (
             member.on_follow(connection, request)
-            if arrived and member is self._pool.member
+            if arrived and member is self._pool.member and self._pool.is_member(connection)
             else unknown
         )
 

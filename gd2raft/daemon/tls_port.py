@@ -1,19 +1,32 @@
 """TLS on port 24007: decrypt, look at the first clear bytes as the port does without TLS, and hand
 the stream to HTTP or ONC RPC.
+
+HTTPS is shown the pool's certificate. On a machine with secure-access, GlusterFS's processes are
+shown the machine's glusterfs.pem, which is what they trust: their hello names no protocol (ALPN).
 """
 
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import socket
+import ssl
+import time
 from collections.abc import Callable, Mapping
 from typing import cast
 
+import structlog
+
 from gd2raft.certificates.service_tls import ServiceTls
+from gd2raft.gluster import tls_files
 from gd2raft.port_mux import PEEK_BYTES, classify
+from gd2raft.rpc.opening import alert_of
 
 DECIDE_S = 10.0
+HELLO_BYTES_MAX = 1 << 14
+LOG_EVERY_S = 10.0
+"""For each cause: others decide how often they fail, not how much is logged."""
+
+log = structlog.get_logger("tls")
 
 MakeProtocol = Callable[[], asyncio.Protocol]
 
@@ -24,18 +37,66 @@ class TlsPort:
     def __init__(self, tls: ServiceTls, protocols: Mapping[str, MakeProtocol]) -> None:
         self._tls = tls
         self._protocols = protocols
+        self._logged_at: dict[str, float] = {}
 
     async def adopt(self, sock: socket.socket) -> None:
-        if self._tls.context is None:
+        remote, glusterfs = "", False
+        try:
+            remote = sock.getpeername()[0]
+            glusterfs = tls_files.SECURE_ACCESS.exists() and is_of_glusterfs(
+                sock.recv(HELLO_BYTES_MAX, socket.MSG_PEEK)
+            )
+            context = (
+                await asyncio.to_thread(tls_files.secure_access_context)
+                if glusterfs
+                else self._tls.context
+            )
+        except OSError as error:
+            self._failed(remote, error, glusterfs=glusterfs)
+            context = None
+        if context is None:
             sock.close()
             return
-        with contextlib.suppress(OSError):  # it doesn't like our certificate, or is gone
+        try:
             await asyncio.get_running_loop().connect_accepted_socket(
                 lambda: _FirstBytes(self._protocols),
                 sock,
-                ssl=self._tls.context,
+                ssl=context,
                 ssl_handshake_timeout=DECIDE_S,
             )
+        except OSError as error:
+            self._failed(remote, error, glusterfs=glusterfs)
+
+    def _failed(self, remote: str, error: OSError, *, glusterfs: bool) -> None:
+        if not isinstance(error, ssl.SSLError | FileNotFoundError):
+            return  # the client is gone
+        cause = getattr(error, "verify_message", "") or alert_of(error)
+        now = asyncio.get_running_loop().time()
+        if cause in self._logged_at and now < self._logged_at[cause] + LOG_EVERY_S:
+            return
+        self._logged_at[cause] = now
+        self._tls.wake()  # if this peer's clock was set, it needs another certificate
+        hint = self._hint(cause, glusterfs=glusterfs)
+        log.warning("TLS handshake with a client failed", remote=remote, cause=cause, hint=hint)
+
+    def _hint(self, cause: str, *, glusterfs: bool) -> str:
+        clock = time.strftime("this peer's clock says %Y-%m-%d %H:%M UTC", time.gmtime())
+        if glusterfs:
+            return f"with secure-access each machine needs a valid glusterfs.pem that the other's glusterfs.ca knows; {clock}"
+        if "expired" in cause:
+            return f"for the client the certificate has expired: compare the clocks, {clock}"
+        if "bad certificate" in cause:  # one alert for both
+            hosts = ", ".join(self._tls.hosts())
+            return f"the client uses another name than {hosts}; or its clock is behind, {clock}"
+        if "unknown" in cause:
+            return "the client doesn't trust the pool's authority: give it tls/services/ca.pem. GlusterFS with secure-access needs that on this peer too"
+        return "the client has to speak TLS 1.3, and trust tls/services/ca.pem"
+
+
+def is_of_glusterfs(hello: bytes) -> bool:
+    """A hello that doesn't come in one piece is a browser's: GlusterFS's has some hundred bytes."""
+    whole = len(hello) >= 5 + int.from_bytes(hello[3:5], "big")
+    return whole and b"\x08http/1." not in hello
 
 
 class _FirstBytes(asyncio.Protocol):

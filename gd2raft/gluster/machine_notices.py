@@ -60,6 +60,8 @@ def unwritable(path: str) -> str:
 
 
 def _tls(view: model.View, peer: model.Peer | None) -> Iterator[str]:
+    if trouble := tls_files.secure_access_trouble():
+        yield trouble
     for volume in view.volumes():
         if volume.state is not model.VolumeState.STARTED or peer is None:
             continue

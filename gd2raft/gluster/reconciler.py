@@ -395,7 +395,9 @@ class Reconciler:
 
         It may be shown: the volume's credentials are not in it.
         """
-        shown = msgspec.structs.replace(volume, username=HIDDEN, password=HIDDEN)
+        shown = msgspec.structs.replace(
+            volume, username=HIDDEN, password=HIDDEN, tls=volume.tls and HIDDEN
+        )
         described = Describer(
             self._membership.view(), self._membership.peer_id, str(self._workdir)
         ).describe(shown)

@@ -21,6 +21,8 @@ FILES = {"ssl.own-cert": "pem", "ssl.private-key": "key", "ssl.ca-list": "ca"}
 USUAL_FOLDER = "/etc/ssl"
 """Where guides put them."""
 ASK_S = 10.0
+SECURE_ACCESS = Path("/var/lib/glusterd/secure-access")
+"""Where it exists, GlusterFS's processes talk TLS to port 24007, with the machine's own files."""
 
 
 def trouble(options: Mapping[str, str]) -> str:
@@ -35,6 +37,25 @@ def trouble(options: Mapping[str, str]) -> str:
             return f"{path} is not there{_elsewhere(path, name)}"
     certificate, key, authority = paths.values()
     return _unusable(certificate, key, authority) if all(paths.values()) else ""
+
+
+def secure_access_trouble() -> str:
+    """Why no brick or client of this machine can reach a daemon; "" when they can."""
+    if SECURE_ACCESS.exists() and (why := trouble({SERVER: "on"})):
+        return f"{SECURE_ACCESS} makes GlusterFS talk TLS to the daemon, but {why}: no brick can start until that is mended, or secure-access is removed"
+    return ""
+
+
+def secure_access_context() -> ssl.SSLContext:
+    """What glusterd would show to GlusterFS's processes, and ask of them. Raises OSError."""
+    certificate, key, authority = map(_default, FILES.values())
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.minimum_version = ssl.TLSVersion.TLSv1_3
+    context.num_tickets = 0
+    context.verify_mode = ssl.CERT_REQUIRED
+    context.load_cert_chain(certificate, key, password="")
+    context.load_verify_locations(authority)
+    return context
 
 
 def certificate_ends(options: Mapping[str, str]) -> float:

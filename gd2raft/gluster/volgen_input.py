@@ -12,6 +12,7 @@ from pathlib import Path
 import gd2volgen
 from gd2raft.certificates import volume_tls
 from gd2raft.core import model
+from gd2raft.core.volume_tls import with_peers_allowed
 from gd2volgen.description import BrickDescription, Description, Subvol, ThinArbiter
 
 GLUSTER_TYPES = {
@@ -65,7 +66,7 @@ class Describer:
             certificates=str(volume_tls.folder(Path(self._workdir), volume.tls))
             if volume.tls
             else None,
-            options={**self._pool_options(), **volume.options},
+            options={**self._pool_options(), **with_peers_allowed(volume)},
             subvols=tuple(self._subvol(s) for s in volume.subvols),
         )
 

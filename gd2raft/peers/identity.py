@@ -55,6 +55,8 @@ class Identity(msgspec.Struct, frozen=True, kw_only=True):
     # of the log entry after which this peer has seen itself in the pool; 0: not yet
     joined_index: int = 0
     former: tuple[Former, ...] | msgspec.UnsetType = msgspec.UNSET  # not written when there is none
+    # digests of the public keys of members, to begin with
+    seed_keys: tuple[str, ...] | msgspec.UnsetType = msgspec.UNSET
     checksum: str = ""  # of the other fields
 
     def key(self) -> bytes:

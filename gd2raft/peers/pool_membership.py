@@ -10,6 +10,7 @@ from __future__ import annotations
 import uuid
 from collections.abc import Sequence
 from pathlib import Path
+from typing import Any
 
 from gd2raft.certificates.peer_tls import PeerTls, forget_others, open_tls
 from gd2raft.config import Config
@@ -22,6 +23,7 @@ from gd2raft.peers.store_backend import PoolStore
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.hello import HelloInfo, Verdict
 from gd2raft.rpc.link import Link
+from gd2raft.rpc.service import Method
 
 
 class OrphanedLog(Exception):
@@ -136,6 +138,12 @@ class PoolMembership:
 
     async def arrives(self, connection: Connection) -> bool:
         return await self.member.standing.arrives(connection)
+
+    def guest_key(self) -> bytes:
+        return bytes.fromhex(self.secret)
+
+    def admits_guest(self, connection: Connection, method: Method[Any, Any]) -> bool:
+        return self.member.standing.admits_guest(connection, method, self.guest_key())
 
     def is_guest(self, peer_id: str) -> bool:
         """Whether this peer's state knows nobody of that id."""

@@ -14,6 +14,8 @@ from typing import Any
 
 import structlog
 
+from gd2raft.certificates.issuing import CannotIssue, issue
+from gd2raft.certificates.orders import Order
 from gd2raft.core import secret_changes
 from gd2raft.core.kv import Commit, Event, Expect, Put
 from gd2raft.core.model import dump
@@ -61,7 +63,7 @@ class SecretChange:
             pool.other_secrets = tuple(s for s in pool.other_secrets if s != new)
             return  # this peer has left, or the next change is here
         pool.change_secret(new)
-        log.info("the pool's secret has changed, because a peer has left")
+        log.info("the pool's secret has changed")
         self._changed()
         await asyncio.sleep(OLD_TAKEN_S)
         pool.other_secrets = tuple(s for s in pool.other_secrets if s not in (old, new))
@@ -81,7 +83,19 @@ class SecretChange:
 
     async def _commit(self, due: int) -> None:
         current = secret_changes.latest(self._pool.view(), self._pool.secret)
-        change = secret_changes.Change(salt=secrets.token_hex(32))
+        salt = secrets.token_hex(32)
+        vouched = await self._vouch(current, secret_changes.following(current, salt))
+        change = secret_changes.Change(salt=salt, certificate=vouched)
         put = Put(secret_changes.key_of(current), dump(change))
         commit = Commit((Expect(secret_changes.DUE, due),), (put,), (secret_changes.DUE,))
         await self._pool.store.commit(commit, timeout_s=COMMIT_TIMEOUT_S)
+
+    async def _vouch(self, old: str, new: str) -> str:
+        """So that HTTPS goes on for who trusts the old authority. The secret changes without it, too."""
+        pool_id, key = self._pool.identity.pool_id, self._pool.identity.pool_key
+        try:
+            issued = await issue(Order(pool_id, "services", (key, old), "", successor=(key, new)))
+        except CannotIssue as error:
+            log.warning("copies of tls/services/ca.pem have to be replaced at once", why=str(error))
+            return ""
+        return issued.certificate

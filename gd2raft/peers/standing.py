@@ -3,7 +3,8 @@
 The pool's key, or a certificate that it signed, isn't enough: a peer that was detached still has
 both. What counts is the peer's record in the replicated state, which has the digest of its public
 key. It is looked at for every message, so that a detach counts at once, also where a connection is
-open. Others with the pool's key are guests: they may read what any client may.
+open. Others are guests, who may read: with the pool's secret of now, or with its key as long as
+nobody has left with that.
 
 While a pool is upgraded, clear text goes on beside TLS for the older daemons (core/features.py).
 """
@@ -12,14 +13,17 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Iterable
+from typing import Any
 
-from gd2raft.core import model
+from gd2raft.core import model, secret_changes
 from gd2raft.core.features import enabled
 from gd2raft.peers.identity import Identity
 from gd2raft.peers.member_list import MemberList
+from gd2raft.rpc import methods
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.hello import HelloInfo, Refusal, Verdict
 from gd2raft.rpc.link import Link
+from gd2raft.rpc.service import Method
 
 OTHER_KEY = "other-key"
 CLEAR_TEXT = "clear-text"
@@ -39,21 +43,43 @@ class Standing:
     def fits(self, peer: HelloInfo, link: Link) -> Verdict:
         """At the handshake: who says that it is a member has to prove it."""
         record = self._view().peer(peer.peer_id)
-        if record is None or self._proves(record, link):
+        if record is None:
+            return self._fits_invitation(link)
+        if self._proves(record, link):
             return None
         if not link.tls:
             return Refusal(CLEAR_TEXT, _clear_text(record))
         return Refusal(OTHER_KEY, _other_key(record, link.key))
 
+    def _fits_invitation(self, link: Link) -> Verdict:
+        """Until it has the state, a newcomer talks to the peers that its invitation named."""
+        identity = self._identity()
+        if identity.joined_index or not identity.seed_keys or link.key in identity.seed_keys:
+            return None
+        return Refusal(
+            OTHER_KEY, "a peer that is joining talks only to those that its invitation names"
+        )
+
+    def admits_guest(self, connection: Connection, method: Method[Any, Any], key: bytes) -> bool:
+        """`key`: the pool's secret. A detached peer may still ask whether it is a member."""
+        view = self._view()
+        if view.peer(connection.peer.peer_id) is not None:
+            return False  # it came under this id before its owner joined
+        if method in (methods.FOLLOW_OPEN, methods.JOIN_ASK) or connection.link.guest_key == key:
+            return True
+        return not secret_changes.changed_at(view)
+
     def is_member(self, connection: Connection) -> bool:
         peer_id, link = connection.peer.peer_id, connection.link
         record = self._view().peer(peer_id)
         if record is None:
-            return self._is_named(peer_id)
+            return not link.guest_key and self._is_named(peer_id)
         return self._proves(record, link)
 
     def _proves(self, record: model.Peer, link: Link) -> bool:
         """A record is without a key until its peer has written it: after an upgrade or a recovery."""
+        if link.guest_key:
+            return False
         if not link.key:
             return not link.tls and self.clear_text()
         return link.key == record.tls_key or not record.tls_key

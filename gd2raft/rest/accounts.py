@@ -1,9 +1,8 @@
 """Who a request is from, and whether it may do what it asks for.
 
 The pool's secret makes an admin (`gd2`, `glustercli`). Other users have a secret of their own,
-which is stored nowhere: it follows (HMAC-SHA256) from the pool's secret, which stands in the file
-`auth` of each peer, and from the salt in the user's record. So any peer can check a token, a copy
-of the state gives no secret away, and all users need new ones after the pool's secret has changed.
+of which the pool keeps the public key (user_keys.py). That of a user of 0.2.0 follows from the
+pool's secret, and ends with it.
 """
 
 from __future__ import annotations
@@ -15,6 +14,7 @@ from collections.abc import Mapping
 from typing import NamedTuple
 
 from gd2raft.core import model, users
+from gd2raft.core.features import enabled
 from gd2raft.core.plan import CommandError, NotFound
 from gd2raft.core.users import EVERYTHING, NOTHING, Access, Role, User
 from gd2raft.rest import auth
@@ -33,10 +33,34 @@ class Forbidden(CommandError):
 
 
 class Account(NamedTuple):
-    """`secret`: signs the user's tokens and sessions."""
+    """`secret`: signs the user's sessions, and the tokens of one without a public key."""
 
     secret: bytes
     access: Access
+    public_key: str = ""
+    wrapped: str = ""
+
+    def has_secret(self, secret: str) -> bool:
+        if not self.public_key:
+            return hmac.compare_digest(secret.encode(), self.secret.strip())
+        from gd2raft.rest import user_keys
+
+        return user_keys.public_key(secret) == self.public_key
+
+    def token_key(self, header: str | None, pool_secret: bytes) -> auth.Key:
+        """What checks the token in this header. Raises Unauthorized."""
+        if not self.public_key:
+            return self.secret
+        if auth.claims_eddsa(header):
+            return auth.PublicKey(self.public_key)
+        from gd2raft.rest import user_keys
+
+        if (key := user_keys.unwrap(pool_secret, self.wrapped)) is None:
+            raise auth.refusal(
+                "HS256 has ended for this user: the pool's secret has changed, as it does when a peer is detached",
+                "sign with EdDSA and the same secret, as gd2 does; or get a new one: gd2 user renew",
+            )
+        return key
 
 
 def account_of(api: Api, name: str, pool_secret: bytes = b"") -> Account | None:
@@ -47,7 +71,9 @@ def account_of(api: Api, name: str, pool_secret: bytes = b"") -> Account | None:
     user = users.find(api.view(), name) if name else None
     if user is None:
         return None
-    return Account(secret_of(pool_secret, user), Access(user.role, user.volume))
+    return Account(
+        secret_of(pool_secret, user), Access(user.role, user.volume), user.public_key, user.wrapped
+    )
 
 
 def secret_of(pool_secret: bytes, user: User) -> bytes:
@@ -70,9 +96,22 @@ def _authenticate(call: Call, pool_secret: bytes) -> None:
     name = auth.claimed_user(header)
     account = account_of(call.api, name, pool_secret)
     known = auth.USERS if account is None else (name,)
-    secret = pool_secret if account is None else account.secret
-    call.user = auth.authenticate(header, secret, call.method, call.raw_path, known)
+    secret = pool_secret if account is None else account.token_key(header, pool_secret)
+    call.claims = auth.authenticate(header, secret, call.method, call.raw_path, known)
+    call.user = str(call.claims["iss"])
     call.access = NOTHING if account is None else account.access
+
+
+async def check_unchanged(call: Call) -> None:
+    """A token that is bound to its request is good for no other. Raises Unauthorized."""
+    if (bound := call.claims.get("rsh")) is None:
+        return
+    body = await call.body(any_type=True)
+    if bound != auth.request_hash(call.raw_query, call.idempotency_key(), body):
+        raise auth.refusal(
+            "the token was made for another body, query or Idempotency-Key",
+            "make a token for each request; does something on the way change requests?",
+        )
 
 
 def authorize(call: Call, endpoint: Endpoint) -> None:
@@ -106,8 +145,10 @@ def _forbidden(call: Call, role: Role, why: str) -> Forbidden:
 
 
 def check_private(call: Call) -> None:
-    """Before a secret is made that the answer would show to others on the network."""
-    if not call.private:
+    """Before a secret is made that the answer would show to others on the network. Who has read a
+    token there can't fetch the secret with it over TLS either.
+    """
+    if not call.private or (call.encrypted and call.claims.get("plain")):
         raise Forbidden(
             "a new secret is not sent over plain HTTP",
             hint="use an endpoint that begins with https://, or type it on a peer",
@@ -133,12 +174,35 @@ def user_info(view: model.View, user: User, secret: str = "") -> UserInfo:
     return UserInfo(name=user.name, role=user.role, volume=name, secret=secret)
 
 
+def make_secret(call: Call) -> dict[str, str]:
+    """What the command is told of a user's new secret, which itself stays with this request."""
+    check_private(call)
+    if not enabled(call.api.view(), "user-keys"):
+        return {}
+    from gd2raft.rest import user_keys
+
+    call.new_secret = user_keys.new_secret()
+    return {
+        "public-key": user_keys.public_key(call.new_secret),
+        "wrapped": user_keys.wrap(call.api.secret(), call.new_secret),
+    }
+
+
 def with_secret(call: Call, view: model.View, done: Done) -> tuple[UserInfo, str, int]:
     """Body of the answer to the command that made the secret."""
     name = str(done.result.get("user", ""))
     if (user := users.find(view, name)) is None:
         raise NotFound(f"user {name} is gone since", code="gone-since", http=410)
-    return user_info(view, user, secret_of(call.api.secret(), user).decode()), name, 0
+    secret = call.new_secret if user.public_key else secret_of(call.api.secret(), user).decode()
+    account = account_of(call.api, name)
+    if account is None or not account.has_secret(secret):
+        raise NotFound(
+            f"it was done, but the secret of {name} was in an earlier answer, and is stored nowhere",
+            hint=f"gd2 user renew {name}",
+            code="gone-since",
+            http=410,
+        )
+    return user_info(view, user, secret), name, 0
 
 
 async def list_users(call: Call) -> Reply:

@@ -44,13 +44,16 @@ class Call:
         self.method = method
         self.headers = headers
         self.remote = remote
-        self.raw_path, _, self._raw_query = origin_form(target).partition("?")
+        self.raw_path, _, self.raw_query = origin_form(target).partition("?")
         self.request_id = request_id(headers.get("X-Request-Id"))
         self.received = asyncio.get_running_loop().time()
         self.user = ""
         self.access = EVERYTHING
         """What the user may; nobody else reads it than accounts.py, and lists that leave out what isn't
         the user's."""
+        self.claims: Mapping[str, object] = {}  # of its token
+        self.new_secret = ""  # of a user, for the answer only
+        self.refusal = ""  # why the user was not let in, for the log
         self.endpoint: Endpoint | None = None
         self.fields: dict[str, str] = {}
         self.query: dict[str, str] = {}
@@ -106,7 +109,7 @@ class Call:
         known = [p.name for p in endpoint.parameters]
         try:
             pairs = parse_qsl(
-                self._raw_query,
+                self.raw_query,
                 keep_blank_values=True,
                 max_num_fields=QUERY_FIELDS_MAX,
                 errors="strict",

@@ -83,8 +83,6 @@ def encoded_name(command: Command[Any], field: str) -> str:
 async def run(
     call: Call, command: Command[Any], in_path: Mapping[str, str], internal: tuple[str, ...]
 ) -> Reply:
-    if command.route.reply == "user":
-        accounts.check_private(call)
     given = body.decode_object(await call.body())
     for name in (*in_path.values(), *internal):
         if name in given:
@@ -93,6 +91,8 @@ async def run(
                 f"unable to use the request: field {name!r} {where}", fields={"field": name}
             )
     given.update({in_path[name]: value for name, value in call.fields.items()})
+    if command.route.reply == "user":
+        given |= accounts.make_secret(call)
     request = body.to_request(command.request, given)
     context = RequestContext(
         request_id=call.request_id,

@@ -28,6 +28,7 @@ class HttpCall(Call):
             remote=request.remote,
         )
         self.request = request
+        self._body: bytes | None = None
 
     @property
     def private(self) -> bool:
@@ -55,10 +56,13 @@ class HttpCall(Call):
             return b""
         if not any_type:
             self._check_media_type()
+        if self._body is not None:
+            return self._body
         await self._continue()
         try:
             async with asyncio.timeout(self.limits.body_s):
-                return await self._read()
+                self._body = await self._read()
+                return self._body
         except TimeoutError:
             raise TooSlow(f"the body did not arrive within {self.limits.body_s:g} s") from None
         except web.RequestPayloadError:

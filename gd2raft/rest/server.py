@@ -215,6 +215,8 @@ class RestServer:
         try:
             return await self._answer(call)
         except CommandError as error:
+            if error.http in (401, 403):
+                call.refusal = f"{error.message}; {error.hint}"[:WARNING_CHARS_MAX]
             return self._error_reply(call, error)
         except (ConnectionError, asyncio.CancelledError):
             raise
@@ -245,6 +247,7 @@ class RestServer:
         if self._heketi.owns(call.raw_path):
             return await self._answer_heketi(call)
         self._authenticate(call)
+        await accounts.check_unchanged(call)
         if call.method == "OPTIONS":
             return Reply(status=204, headers={"Allow": self._router.allow(call.raw_path)})
         endpoint, call.fields = self._router.find(call.method, call.raw_path)
@@ -358,6 +361,7 @@ class RestServer:
             status=reply.status,
             ms=round(seconds * 1000, 1),
             remote=call.remote,
+            **({"refused": call.refusal} if call.refusal else {}),
         )
 
 

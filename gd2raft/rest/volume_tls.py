@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import secrets
+from fnmatch import fnmatchcase
 from typing import Literal
 
 import msgspec
@@ -11,7 +12,7 @@ import msgspec
 from gd2raft.commands import lookup
 from gd2raft.commands.volume_tls import spoken
 from gd2raft.core.plan import Refused
-from gd2raft.core.volume_tls import KEY, Authority, current
+from gd2raft.core.volume_tls import KEY, PEER_NAMES, Authority, current
 from gd2raft.rest import accounts
 from gd2raft.rest.body import decode_object, to_request
 from gd2raft.rest.call import Call
@@ -72,10 +73,10 @@ async def get_tls(call: Call) -> Reply:
 async def make_certificate(call: Call) -> Reply:
     accounts.check_private(call)
     name = to_request(CertificateWish, decode_object(await call.body())).name
-    if not NAME.fullmatch(name):
+    if not NAME.fullmatch(name) or fnmatchcase(name, PEER_NAMES):
         raise Refused(
             f"{name[:80]!r} can't be the name in a certificate",
-            hint="1 to 64 of A-Z a-z 0-9 . _ @ -, the first one a letter or digit",
+            hint="1 to 64 of A-Z a-z 0-9 . _ @ -, the first one a letter or digit; no UUID, which peers have",
             code="bad-name",
         )
     signer = current(call.view())

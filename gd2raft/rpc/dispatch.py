@@ -47,6 +47,10 @@ def _everybody(_: Connection) -> bool:
     return True
 
 
+def _every_guest(_: Connection, __: Method[Any, Any]) -> bool:
+    return True
+
+
 async def _nobody(_: Connection) -> bool:
     return False
 
@@ -57,6 +61,8 @@ class Standing(Protocol):
     def is_member(self, connection: Connection, /) -> bool: ...
 
     async def arrives(self, connection: Connection, /) -> bool: ...
+
+    def admits_guest(self, connection: Connection, method: Method[Any, Any], /) -> bool: ...
 
 
 class Deferred:
@@ -98,7 +104,7 @@ class Endpoint:
 
     `explain` turns an exception of the daemon's own families into what the caller shall see; None
     means 'internal'. `is_member`: whether the other end is one now; who isn't may only use methods
-    for guests. Asked for every message, so it must be quick. `arrives`: the same for a call, which can wait
+    for guests, as far as `admits_guest`. Asked for every message, so it must be quick. `arrives`: the same for a call, which can wait
     until news of a newcomer are here.
     """
 
@@ -108,6 +114,7 @@ class Endpoint:
     explain: Explain = _no_explanation
     is_member: IsMember = _everybody
     arrives: Arrives = _nobody
+    admits_guest: Callable[[Connection, Method[Any, Any]], bool] = _every_guest
 
     def __post_init__(self) -> None:
         self._table = ServiceTable()
@@ -137,6 +144,7 @@ class Endpoint:
             explain or _no_explanation,
             standing.is_member if standing else _everybody,
             standing.arrives if standing else _nobody,
+            standing.admits_guest if standing else _every_guest,
         )
 
 
@@ -244,7 +252,9 @@ class IncomingCalls:
 
     def _is_stranger(self, method: Method[Any, Any]) -> bool:
         return not (
-            method.guest or self._connection.join_mode or self._endpoint.is_member(self._connection)
+            self._connection.join_mode
+            or self._endpoint.is_member(self._connection)
+            or (method.guest and self._endpoint.admits_guest(self._connection, method))
         )
 
     def _no_member(self, method: Method[Any, Any]) -> RpcRefusal:

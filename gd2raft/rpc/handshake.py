@@ -27,7 +27,7 @@ import hashlib
 import hmac
 import struct
 from collections.abc import Callable, Generator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from gd2raft.rpc import hello, wire
 from gd2raft.rpc.errors import FrameError, HelloRefused
@@ -232,6 +232,9 @@ def _listener_steps(
     join, key, mine = _listener_answer(policy, theirs, nonce)
     link = link_now()
     proof = yield mine, PROOF_BYTES
+    guest = None if join else policy.guest_key()
+    if guest and hmac.compare_digest(proof, prove(guest, b"dialer", theirs, mine, link.binding)):
+        key, link = guest, replace(link, guest_key=guest)
     if not hmac.compare_digest(proof, prove(key, b"dialer", theirs, mine, link.binding)):
         raise HelloRefused(
             hello.H_WRONG_KEY,

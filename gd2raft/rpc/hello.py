@@ -113,6 +113,7 @@ class HelloPolicy:
     accept_join  may this prober take us into its pool? asked on the listener only
     join_secret  the configured join secret of a listener, None for trust on first use
     token        key id -> secret of the token that it names, None for one that we don't know
+    guest_key    what a program that is no peer may prove in place of the pool key
     """
 
     own_info: Callable[[], HelloInfo]
@@ -122,6 +123,7 @@ class HelloPolicy:
     accept_join: Callable[[HelloInfo], Verdict] = _no_join
     join_secret: Callable[[], bytes | None] = _no_secret
     token: KeyFor = _no_token
+    guest_key: Callable[[], bytes | None] = _no_secret
 
 
 @dataclass(frozen=True)

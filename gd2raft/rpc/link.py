@@ -11,7 +11,7 @@ import asyncio
 import hashlib
 import ssl
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 VERSION_TAG = 0xA0
 PUBLIC_KEY_FIELD = 5  # of a tbsCertificate, behind its version (RFC 5280, 4.1)
@@ -22,12 +22,13 @@ class Link:
     """`key`: digest of the other end's public key, "" when it showed no certificate.
 
     `binding`: digest of the listener's certificate (RFC 5929, tls-server-end-point); empty without
-    TLS.
+    TLS. `guest_key`: what the dialer proved in place of the pool's key, if it did.
     """
 
     tls: bool = False
     key: str = ""
     binding: bytes = b""
+    guest_key: bytes = field(default=b"", repr=False)
 
 
 CLEAR = Link()

@@ -28,6 +28,7 @@ from gd2raft.rpc.link import CLEAR, Link, link_of
 log = structlog.get_logger("gd2raft.rpc")
 
 PORT_MAX = 65535
+OTHER_AUTHORITY = "was one of the two machines detached, or installed anew? `gd2 peer replace` gives a new one its old place"
 BROKEN_OFF = (ssl.SSLError, ConnectionResetError, ConnectionAbortedError, BrokenPipeError)
 """What a dial ends with when the other end takes the connection and does not like the TLS hello."""
 
@@ -187,7 +188,9 @@ async def dial(
 def tls_refused(error: Exception) -> HelloRefused:
     """TLS broke off: why, and what to do."""
     if isinstance(error, ssl.SSLCertVerificationError):
-        why = f"the other end's certificate is not of this pool ({error.verify_message})"
+        why = f"the other end's certificate is not of this pool ({error.verify_message}): {OTHER_AUTHORITY}"
+    elif "unknown ca" in alert_of(error):
+        why = f"the other end does not know this pool's authority ({alert_of(error)}): {OTHER_AUTHORITY}"
     else:
         why = f"the other end does not speak TLS as a gd2raft does ({alert_of(error)})"
     return HelloRefused(hello.H_TLS, why)

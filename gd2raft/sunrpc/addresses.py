@@ -56,11 +56,14 @@ def is_of_root(info: ConnectionInfo) -> bool:
     if info.is_unix:
         return True
     wanted = {f"{address}:{info.peer_port:04X}" for address in _in_proc(info.peer_host)}
-    for table in ("/proc/net/tcp", "/proc/net/tcp6"):
+    ours = {f"{address}:{info.local_port:04X}" for address in _in_proc(info.local_address)}
+    # again: the kernel may skip a line while other sockets come and go
+    for table in ("/proc/net/tcp", "/proc/net/tcp6") * 3:
         with contextlib.suppress(OSError), open(table) as lines:
             for line in lines:
                 fields = line.split()
-                if fields[1] in wanted and fields[9] != "0":  # the inode; 0: nobody's any more
+                # the last is the inode; 0: nobody's any more
+                if fields[1] in wanted and fields[2] in ours and fields[9] != "0":
                     return int(fields[7]) in (0, os.geteuid())
     return False
 
@@ -86,7 +89,12 @@ def describe(
     peer, local = sock.getpeername(), sock.getsockname()
     host, here = normalised(peer[0]), normalised(local[0])
     return ConnectionInfo(
-        connection_id, host, peer[1], here, is_local=host == here or is_local(host)
+        connection_id,
+        host,
+        peer[1],
+        here,
+        is_local=host == here or is_local(host),
+        local_port=local[1],
     )
 
 

@@ -43,6 +43,7 @@ class ConnectionInfo(msgspec.Struct, frozen=True):
     local_address: str
     is_local: bool
     is_unix: bool = False
+    local_port: int = 0
 
 
 class GetspecRequest(msgspec.Struct, frozen=True):

@@ -7,16 +7,27 @@ from pathlib import Path
 import pytest
 
 from gd2cli import settings
+from gd2cli.wire import Tls
 
 pytestmark = pytest.mark.fast
 
 
-def test_the_daemon_of_this_machine_is_asked_by_https_first_if_its_authority_is_here(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_a_bare_host_is_asked_by_https_where_that_can_be_checked(tmp_path: Path) -> None:
     authority = tmp_path / "ca.pem"
-    monkeypatch.setattr(settings, "POOL_CA", str(authority))
-    assert settings.default_endpoints() == "http://127.0.0.1:24007"
+
+    def asked(text: str, cacert: str = "") -> list[str]:
+        tried = settings.schemes(Tls(cacert, pool_ca=str(authority)))
+        return [endpoint.scheme for endpoint in settings.read_endpoints(text, tried)]
+
+    assert asked(settings.DEFAULT_ENDPOINT) == ["http"]
+    assert asked("node1", "a copy") == ["https"]
     authority.touch()
-    found = settings.read_endpoints(settings.default_endpoints())
-    assert [e.url for e in found] == ["https://127.0.0.1:24007", "http://127.0.0.1:24007"]
+    assert asked(settings.DEFAULT_ENDPOINT) == ["https", "http"]
+    assert asked("http://node1", "a copy") == ["http"]
+
+
+def test_a_long_command_follows_the_secret_in_its_file(tmp_path: Path) -> None:
+    given = settings.Settings((), secret=b"old", secret_file=str(tmp_path / "auth"))
+    assert given.secret_now() == b"old"
+    (tmp_path / "auth").write_text("new\n")
+    assert given.secret_now() == b"new"

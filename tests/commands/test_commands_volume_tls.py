@@ -67,3 +67,17 @@ def test_certificates_of_ones_own_are_left_alone() -> None:
 def test_old_daemons_in_the_pool_keep_it_away() -> None:
     with pytest.raises(Refused, match="not all peers"):
         made(replica=3, feature_level=1).plan("volume-tls", volume="v", tls="on")
+
+
+def test_tls_options_do_not_change_under_running_clients() -> None:
+    pool = made(replica=3)
+    with pytest.raises(Refused, match="its clients would lose it"):
+        pool.plan("volume-set", volume="v", options={"client.ssl": "on", "server.ssl": "on"})
+    pool.plan("volume-set", volume="v", options={"client.ssl": "off"})
+    for _ in range(4):
+        change(pool, "on")
+    with pytest.raises(Refused, match="from the pool"):
+        pool.plan("volume-reset", volume="v", options=["server.ssl"])
+    assert pool.do("volume-reset", None, volume="v", all=True).outcome == "done"
+    volume = pool.view().volume("v")
+    assert volume is not None and volume.options["server.ssl"] == "on"

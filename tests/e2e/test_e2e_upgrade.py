@@ -1,13 +1,14 @@
 """A pool is upgraded one peer at a time, from every release, while clients write and commands come
 to old and new peers.
 
-Here in one order, drawn anew each time; `pytest tests/e2e/test_e2e_upgrade.py --every-order` goes
-through all of three peers, and as many of five.
+Here from one release and in one order, drawn anew each time; `pytest tests/e2e/test_e2e_upgrade.py --every-order` goes
+through all of three peers, and as many of five, from each.
 """
 
 from __future__ import annotations
 
 import itertools
+import os
 import random
 import shutil
 import signal
@@ -21,6 +22,8 @@ from kit.traffic import Writer
 from kit.volfile import volfile
 from kit.waiting import until
 from releases import RELEASES, NoHistory, Release
+
+from gd2raft import __version__
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
@@ -65,6 +68,7 @@ class Upgrade:
         for peer in self.members:
             peer.ready()
         pool.form(len(self.members))
+        self.level = pool[0].status.get("upgrade", {}).get("feature-level", 1)
         pool.made("v", peers=(0, 1, 2), replica=3)
         pool.online("v")
 
@@ -103,7 +107,7 @@ class Upgrade:
         leader = self.pool.leader(self.members)
         asked = [p for p in self.members if p.program == self.new]
         if leader.program == self.old and asked:
-            answer = asked[0].call("POST", "/v1/health/mutes/BRICK_FULL", {})
+            answer = asked[0].call("POST", "/v1/volumes/v/rekey", {})
             assert answer.code == "old-peer" and f"peer {leader}" in answer.message, answer
 
     def administer(self, program: Program, *, guest: Program, volume: bool) -> None:
@@ -184,7 +188,7 @@ def upgraded(pool: Pool, old: Program, order: Sequence[int], *, thorough: bool =
             for place in back:
                 upgrade.change(pool[place], program)
         status = pool[0].status["upgrade"]
-        assert (status["feature-level"], status["mode"]) == (1, "hold")
+        assert (status["feature-level"], status["mode"]) == (upgrade.level, "hold")
         pool[0].gd2_done("cluster", "upgrade", "finish")
         until(lambda: not pool[0].status["upgrade"]["waiting-for"], "the upgrade is finished")
         upgrade.set_option(pool[order[0]])
@@ -193,15 +197,15 @@ def upgraded(pool: Pool, old: Program, order: Sequence[int], *, thorough: bool =
             writer.ending.set()
     for writer in writers:
         writer.end()
-    assert {peer["version"] for peer in pool[0].status["peers"]} != {"0.1.0"}
+    assert {peer["version"] for peer in pool[0].status["peers"]} == {__version__}
 
 
-@pytest.mark.parametrize("release", RELEASES, ids=str)
 def test_peers_are_upgraded_in_any_order_go_back_and_come_again(
-    release: Release, make_pool: MakePool, program_of: Callable[[Release], Program]
+    make_pool: MakePool, program_of: Callable[[Release], Program]
 ) -> None:
     order = random.sample(range(3), 3)
-    print(f"order: {order}")
+    release = Release(os.environ.get("GD2_RELEASE") or random.choice(RELEASES).name)
+    print(f"GD2_RELEASE={release}, order: {order}")
     pool = make_pool(3 + 1)
     upgraded(pool, program_of(release), order)
     late = pool[order[0]]

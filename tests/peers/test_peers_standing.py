@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from dataclasses import dataclass
+from types import SimpleNamespace
 
 import msgspec
 import pytest
@@ -14,6 +15,7 @@ from gd2raft.core.kv import Commit, KeyValueState, Operation, Put
 from gd2raft.peers.identity import new_identity
 from gd2raft.peers.member_list import MemberList
 from gd2raft.peers.standing import CLEAR_TEXT, OTHER_KEY, Standing
+from gd2raft.rpc import methods
 from gd2raft.rpc.hello import HelloInfo, Refusal
 from gd2raft.rpc.link import CLEAR, Link
 
@@ -29,6 +31,7 @@ class Known:
     level: int = FEATURE_LEVEL
     key: str = "ours"
     joined_index: int = 1
+    seed_keys: tuple[str, ...] = ()
 
     def standing(self) -> Standing:
         state = KeyValueState()
@@ -38,7 +41,9 @@ class Known:
         cluster = model.Cluster(id="c", feature_level=self.level)
         puts = (Put("cluster", model.dump(cluster)), Put("peers/p", model.dump(peer)))
         state.apply(Operation(commit=Commit(put=(*puts, Put("peers", b"1")))))
-        identity = msgspec.structs.replace(new_identity(), joined_index=self.joined_index)
+        identity = msgspec.structs.replace(
+            new_identity(), joined_index=self.joined_index, seed_keys=self.seed_keys
+        )
         return Standing(lambda: identity, lambda: model.View(state), MemberList(state))
 
     def verdict(self, link: Link, peer_id: str = "p") -> tuple[str, bool]:
@@ -77,3 +82,14 @@ def test_who_has_the_pools_key_alone_is_a_guest_until_a_member_names_it() -> Non
         assert Known(joined_index=0).verdict(THEIRS, "stranger") == ("", True)
 
     asyncio.run(main())
+
+
+def test_a_newcomer_takes_only_those_for_members_whom_its_invitation_names() -> None:
+    newcomer = Known(joined_index=0, seed_keys=("ours",))
+    assert newcomer.verdict(OURS, "seed") == ("", True)
+    assert newcomer.verdict(THEIRS, "seed")[0] == newcomer.verdict(CLEAR, "seed")[0] == OTHER_KEY
+
+
+def test_who_connected_under_an_id_before_its_owner_joined_is_not_fed() -> None:
+    early = SimpleNamespace(peer=HelloInfo("p", "c"), link=THEIRS)
+    assert not Known().standing().admits_guest(early, methods.FOLLOW_OPEN, b"k")  # type: ignore[arg-type]

@@ -19,7 +19,9 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).parents[2]))
 sys.path.insert(0, str(Path(__file__).parents[1] / "e2e"))
 
+from kit.peer import Peer
 from kit.pool import Pool, open_pool
+from kit.waiting import until
 from promises import promises
 from releases import git
 
@@ -44,7 +46,10 @@ def main() -> int:
     target.mkdir(exist_ok=True)
     (target / "commit").write_text(git("rev-parse", "HEAD").stdout.decode())
     (target / "promises.txt").write_text("\n".join(sorted(promises())) + "\n")
-    with tempfile.TemporaryDirectory(prefix="gd2-") as folder, open_pool(3, Path(folder)) as pool:
+    with (
+        tempfile.TemporaryDirectory(prefix="gd2-") as folder,
+        open_pool(3, Path(folder), spare=1) as pool,
+    ):
         fill(pool.start().form())
         answers = {route: pool[0].get(route) for route in routes(pool)}
         (target / "answers.json.gz").write_bytes(
@@ -65,6 +70,14 @@ def main() -> int:
 def fill(pool: Pool) -> None:
     """Something of everything that a pool stores."""
     first = pool[0]
+    secret = (first.state / "auth").read_text()
+    leaver = Peer(pool.spare[0]).start()
+    try:
+        first.gd2_done("peer", "probe", leaver.ready())
+        first.gd2_done("peer", "detach", leaver)
+    finally:
+        leaver.kill()
+    until(lambda: (first.state / "auth").read_text() != secret, "the secret has changed")
     for name, words in VOLUMES.items():
         bricks = [peer.brick(name) for peer in pool.peers]
         first.gd2_done("volume", "create", name, *words, *bricks, "force")
@@ -78,11 +91,15 @@ def fill(pool: Pool) -> None:
         place.mkdir()
         first.gd2_done("device", "add", peer, place, "provisioner", "loop", "size", "2GiB")
     first.gd2_done("volume", "create", "sized", "size", "1GiB", "replica", 3)
+    first.gd2_done("user", "add", "ann", "role", "operator", "volume", "rep")
+    first.gd2_done("volume", "tls", "sized", "on")
+    first.gd2_done("peer", "invite")
+    first.must("POST", "/v1/health/mutes/BRICK_FULL", {})
     pool.settled()
 
 
 def routes(pool: Pool) -> Iterator[str]:
-    yield from ("/v1/peers", "/v1/volumes", "/v1/devices", "/v1/cluster/voters")
+    yield from ("/v1/peers", "/v1/volumes", "/v1/devices", "/v1/cluster/voters", "/v1/users")
     yield from (f"/v1/volumes/{name}/options" for name in pool[0].volumes())
 
 

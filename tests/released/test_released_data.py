@@ -12,7 +12,21 @@ from typing import Any
 import pytest
 from releases import HERE, RELEASES, Release
 
-from gd2raft.core import devices, events, jobs, kv, model, quotas, transaction
+from gd2raft.core import (
+    conditions,
+    devices,
+    events,
+    invitations,
+    jobs,
+    kv,
+    model,
+    mutes,
+    quotas,
+    secret_changes,
+    transaction,
+    users,
+    volume_tls,
+)
 from gd2raft.peers import identity
 from gd2raft.store.raft import wal
 from gd2raft.store.raft.errors import StorageError
@@ -40,6 +54,12 @@ RECORDS: dict[str, type[model.Record]] = {
     model.DEVICES: devices.Device,
     model.SPACES: devices.Space,
     model.EVENTS: events.Event,
+    users.USERS: users.User,
+    invitations.INVITATIONS: invitations.Invitation,
+    secret_changes.CHANGES: secret_changes.Change,
+    volume_tls.KEY: volume_tls.Authority,
+    mutes.MUTES: mutes.Mute,
+    conditions.key_of(""): conditions.Conditions,
     "jobs/": jobs.Job,
     "job-results/": jobs.Progress,
 }

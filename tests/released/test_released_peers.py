@@ -42,13 +42,20 @@ def structs_in(type_: Any) -> Iterator[type[msgspec.Struct]]:
         yield from structs_in(part)
 
 
-@pytest.mark.parametrize("release", RELEASES, ids=str)
-def test_a_request_has_for_an_old_leader_just_the_fields_that_it_knows(release: Release) -> None:
-    """All of them, and in its order, so that the digest of an Idempotency-Key is the same."""
+def request_fields(release: Release) -> dict[str, dict[int, str]]:
     known: dict[str, dict[int, str]] = {}
     for line in release.promises():
         if found := re.fullmatch(r"peers: request (\w+)\[(\d+)\] (\S+)", line):
             known.setdefault(found[1], {})[int(found[2])] = found[3]
+    return known
+
+
+@pytest.mark.parametrize("release", RELEASES, ids=str)
+def test_a_request_has_for_an_old_leader_just_the_fields_that_it_knows(release: Release) -> None:
+    """All of them, and in its order, so that the digest of an Idempotency-Key is the same."""
+    known = request_fields(release)
+    for other in map(request_fields, RELEASES):  # what came after the first one is marked ADDED
+        known = {name: min(own, other.get(name, own), key=len) for name, own in known.items()}
     for name, command in commands().items():
         if f"peers: command {name}({command.request.__name__})" not in release.promises():
             continue

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable
 from typing import Any
 
 import pytest
 from rest_kit import SECRET, Answer, Rest, make_token
 
-from gd2raft.core import model
+from gd2cli.token import bearer, request_hash
+from gd2raft.core import model, users
 from gd2raft.core.users import ROLES
 
 pytestmark = pytest.mark.fast
@@ -144,3 +146,52 @@ def test_the_dashboard_knows_what_its_user_may(pool: Rest) -> None:
     assert pool.ask("DELETE", "/ui/session", token=None, headers=cookie).status == 204
     pool.ask("POST", "/v1/users/ann/renew", {})
     assert pool.get("/v1/volumes/v1", token=None, headers=cookie).status == 401
+
+
+def signed(name: str, secret: str, ago_s: int = 0) -> str:
+    """As gd2 does it."""
+    return bearer(name, secret.encode(), "GET", "/v1/volumes", int(time.time()) - ago_s)
+
+
+def test_a_users_key_outlasts_the_pools_secret_and_what_peers_could_sign_with_does_not(
+    rest: Rest, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    ann, bob = (
+        rest.ask("POST", "/v1/users", {"name": name, "role": "viewer"}).json["secret"]
+        for name in ("ann", "bob")
+    )
+    record = users.find(rest.api.view(), "ann")
+    assert record is not None
+    assert asking(rest, "ann", record.public_key)("GET", "/v1/volumes").status == 401
+    monkeypatch.setattr(rest.api, "secret", lambda: b"0" * 64)
+    assert rest.get("/v1/volumes", token=signed("ann", ann)).status == 200
+    assert rest.ask("POST", "/ui/session", {"user": "ann", "secret": ann}, token=None).status == 200
+    assert "HS256 has ended" in asking(rest, "ann", ann)("GET", "/v1/volumes").error["message"]
+    for token in (
+        signed("ann", bob),
+        signed("gd2", ann),
+        signed("ann", ann, 400),
+        signed("ann", ann, -400),
+        signed("ann", ann)[:-9],
+    ):
+        assert rest.get("/v1/volumes", token=token).status == 401
+
+
+def test_a_user_of_the_release_before_goes_on(rest: Rest) -> None:
+    rest.do(lambda: rest.api.put(model.CLUSTER, model.Cluster(id="c", feature_level=2)))
+    secret = rest.ask("POST", "/v1/users", {"name": "ann", "role": "viewer"}).json["secret"]
+    rest.do(lambda: rest.api.put(model.CLUSTER, model.Cluster(id="c", feature_level=3)))
+    assert len(secret) == 64 and rest.get("/v1/volumes", token=signed("ann", secret)).status == 200
+
+
+def test_a_bound_token_is_good_for_its_own_request_only(pool: Rest) -> None:
+    path, body = "/v1/volumes/v1/options", b'{"options": {"features.shard": "on"}}'
+    token = bearer("gd2", SECRET, "POST", path, int(time.time()), rsh=request_hash("", "k", body))
+
+    def sent(target: str, data: bytes, key: str) -> int:
+        return pool.ask("POST", target, data, token=token, headers={"Idempotency-Key": key}).status
+
+    assert sent(path, body.replace(b"shard", b"worm"), "k") == 401
+    assert sent(path, body, "again") == sent(f"{path}?timeout=1", body, "k") == 401
+    assert "another body" in pool.log.lines[-1]["refused"]
+    assert sent(path, body, "k") == 200

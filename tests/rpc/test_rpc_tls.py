@@ -128,6 +128,9 @@ def test_who_is_no_member_may_only_do_what_guests_may(tmp_path: Path) -> None:
             def is_member(self, connection: Connection) -> bool:
                 return connection.peer.peer_id in members
 
+            def admits_guest(self, connection: Connection, method: object) -> bool:
+                return True
+
             async def arrives(self, connection: Connection) -> bool:
                 return self.is_member(connection)
 

@@ -11,7 +11,6 @@ cookie with the requests of other ports of this machine, too.
 from __future__ import annotations
 
 import contextlib
-import hmac
 import time
 from collections.abc import Mapping
 from http.cookies import CookieError, SimpleCookie
@@ -62,15 +61,14 @@ class Sessions:
         check_same_origin(call.headers)
         wish = to_request(LogIn, decode_object(await call.body()))
         account = accounts.account_of(call.api, wish.user)
-        secret = wish.secret.strip().encode()
-        if account is None or not hmac.compare_digest(secret, account.secret.strip()):
+        if account is None or not account.has_secret(wish.secret.strip()):
             raise auth.Unauthorized(
                 "wrong user or secret",
                 hint="the secret is in the file `auth` of the state folder: cat /var/lib/gd2raft/auth",
                 fields={"reason": "wrong user or secret"},
             )
         call.user, call.access = wish.user, account.access
-        cookie = _cookie(wish.user, account.secret)
+        cookie = _cookie(wish.user, account.secret) + ("; Secure" if call.encrypted else "")
         return Reply(body=self._info(call), headers={"Set-Cookie": cookie})
 
     async def who(self, call: Call) -> Reply:

@@ -1,0 +1,45 @@
+"""Why a daemon's certificate isn't trusted, each cause with its way out."""
+
+from __future__ import annotations
+
+import re
+import ssl
+import time
+
+UNTRUSTED = "its certificate "
+CA_FILE = "tls/services/ca.pem from the state folder of a peer"
+OLD_AUTHORITY = (
+    "the pool has a new certificate authority, and a detached machine may have the key of the one "
+    f"that you trust: replace your copy with {CA_FILE}"
+)
+NOT_YET_VALID, EXPIRED, OTHER_HOST, OTHER_ADDRESS = 9, 10, 62, 64  # OpenSSL's X509_V_ERR_*
+_SIGNER = re.compile(rb"\x06\x03\x55\x1d\x23\x04\x18\x30\x16\x80\x14(.{20})", re.DOTALL)
+"""The authority key identifier in DER (RFC 5280, 4.2.1.1), which `ssl` doesn't decode."""
+
+
+def untrusted(error: ssl.SSLCertVerificationError, host: str) -> str:
+    now = time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime())
+    if error.verify_code == NOT_YET_VALID:
+        why = (
+            f"is not valid yet: a clock is wrong. This machine's says {now}; set it, or the peer's"
+        )
+    elif error.verify_code == EXPIRED:
+        why = (
+            f"has expired by this machine's clock ({now}). The daemon renews it by itself: "
+            "compare the peer's clock, and look for `certificate` in its log"
+        )
+    elif error.verify_code in (OTHER_HOST, OTHER_ADDRESS):
+        why = f"is not for {host}: use a name or address that `gd2 peer list` shows for the peer"
+    else:
+        why = f"is of an authority that is not trusted here ({error.verify_message}): give --cacert a copy of {CA_FILE}"
+    return UNTRUSTED + why
+
+
+def by_old_authority(sock: object) -> bool:
+    """Whether the daemon was trusted only because an earlier authority of its pool vouches for it."""
+    if not isinstance(sock, ssl.SSLSocket) or sock.context.verify_mode == ssl.CERT_NONE:
+        return False
+    shown = sock.getpeercert(binary_form=True) or b""
+    if b"gd2raft services" not in shown or (signer := _SIGNER.search(shown)) is None:
+        return False
+    return not any(signer[1] in known for known in sock.context.get_ca_certs(binary_form=True))

@@ -1,0 +1,30 @@
+"""cluster rekey: the pool's secret changes as it does at a detach, because a copy is in other hands."""
+
+from __future__ import annotations
+
+from gd2raft.core import secret_changes
+from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
+
+
+class ClusterRekey(Request, frozen=True, kw_only=True):
+    pass
+
+
+def plan_rekey(view: View, request: ClusterRekey, ids: Ids) -> Plan:
+    if not (changes := secret_changes.due(view, "")):
+        raise Refused(
+            "the secret can't change yet: not all peers have a daemon that would follow",
+            hint="gd2 cluster upgrade shows what is waited for",
+            code="old-peer",
+        )
+    return Plan(changes=changes)
+
+
+COMMAND = Command(
+    name="cluster-rekey",
+    request=ClusterRekey,
+    role="admin",
+    plan=plan_rekey,
+    route=Route("POST", "/v1/cluster/rekey", 204, "none"),
+    summary="Change the pool's secret within seconds, as a detach does.",
+)
