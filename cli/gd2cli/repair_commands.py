@@ -56,9 +56,10 @@ def reset_brick(session: Session, words: Parsed) -> None:
             "reset-brick VOLUME BRICK start | reset-brick VOLUME BRICK BRICK commit [force]",
         )
     peer, path = brick_of(words.name(1))
-    if words.name(2) and words.name(2) != words.name(1):
+    new_peer, new_path = brick_of(words.name(2) or words.name(1))
+    if new_path != path:
         raise WordError(
-            "a brick is reset where it is: both bricks are the same",
+            "a brick is reset where it is: both bricks have the same path",
             "replace-brick puts another one in its place",
         )
     if words.flag("start"):
@@ -71,6 +72,8 @@ def reset_brick(session: Session, words: Parsed) -> None:
         )
         return
     body = {"peerid": peer, "path": path, "force": words.flag("force")}
+    if new_peer != peer:
+        body["hostname"] = new_peer
     answer = session.write("POST", "volumes", name, "resetbrick", "commit", body=body)
     session.show(answer, lambda _: f"volume reset-brick: {name}: success")
 

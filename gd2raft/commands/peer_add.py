@@ -18,6 +18,7 @@ from gd2raft.commands.peer_names import is_new, named_too
 from gd2raft.commands.step_kinds import INVITE_PEER, WELCOME_PEER, InvitePeer
 from gd2raft.commands.volume_create import check_metadata
 from gd2raft.core import invitations, model, plan
+from gd2raft.core.addresses import canonical_address, present_addresses
 from gd2raft.core.plan import Command, Conflict, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.requests import ADDED, FOUND
 
@@ -165,8 +166,9 @@ def check_found(
             hint="only a peer without volumes and without another pool can join",
             code="peer-refuses",
         )
+    wanted = set(map(canonical_address, (found.address, *found.other_addresses)))
     for peer in peers:
-        same = {found.address, *found.other_addresses} & set(peer.addresses)
+        same = wanted.intersection(map(canonical_address, present_addresses(peer)))
         if same and peer.id != replaces:
             raise Conflict(
                 f"address {found.address} belongs to peer {peer.id} of this pool, but another daemon ({found.id}) answers there",

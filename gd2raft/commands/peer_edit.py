@@ -19,7 +19,7 @@ from gd2raft.commands.layout import check_host
 from gd2raft.commands.peer_add import FoundPeer
 from gd2raft.commands.volume_create import check_metadata
 from gd2raft.core import model, plan
-from gd2raft.core.addresses import given_names
+from gd2raft.core.addresses import canonical, canonical_address, given_names, present_addresses
 from gd2raft.core.devices import State
 from gd2raft.core.plan import Command, Conflict, Ids, Plan, Request, Route, View
 from gd2raft.core.requests import FOUND
@@ -124,7 +124,8 @@ def check_free(view: View, peer: model.Peer, edited: dict[str, model.Peer]) -> N
 
 
 def names_of(peer: model.Peer) -> set[str]:
-    return {*given_names(peer), *peer.addresses, *peer.client_addresses}
+    addresses = (*present_addresses(peer), *peer.client_addresses)
+    return {*map(canonical, given_names(peer)), *map(canonical_address, addresses)}
 
 
 COMMAND = Command(

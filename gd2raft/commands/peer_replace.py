@@ -32,6 +32,7 @@ from gd2raft.commands.step_kinds import (
 )
 from gd2raft.core import invitations, model, plan
 from gd2raft.core.addresses import canonical, hosts_of
+from gd2raft.core.heketi import STORAGE
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.requests import ADDED, FOUND
 
@@ -56,7 +57,7 @@ def plan_replace(view: View, request: PeerReplace, ids: Ids) -> Plan:
     old = lookup.peer(view, request.peer)
     check_lost(view, old)
     check_found(view, view.peers(), found, replaces=old.id)
-    new = found.record(old.zone, old.metadata)
+    new = found.record(old.zone, {k: v for k, v in old.metadata.items() if k != STORAGE})
     volumes = [v for v in view.volumes() if old.id in v.peer_ids() or has_thin_arbiter(v, old.id)]
     for volume in volumes:
         check_volume(view, volume, old, request.force)

@@ -13,9 +13,10 @@ from typing import Annotated
 import msgspec
 
 from gd2raft.commands.peer_add import PEERS_MAX, FoundPeer, check_addresses, check_found, plan_join
+from gd2raft.commands.peer_names import is_new, named_too
 from gd2raft.commands.volume_create import check_metadata
 from gd2raft.core import model
-from gd2raft.core.plan import Command, CommandError, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.plan import Command, CommandError, Ids, Plan, Refused, Request, Route, View, put
 from gd2raft.core.requests import FOUND
 
 AT_ONCE_MAX = 100
@@ -59,12 +60,15 @@ def plan_add(view: View, request: PeersAdd, ids: Ids) -> Plan:
     )
     request.check_body()
     peers = view.peers()
-    members = {peer.id for peer in peers}
+    members = {peer.id: peer for peer in peers}
+    named: dict[str, model.Peer] = {}
     problems: list[CommandError] = []
     joining: dict[str, model.Peer] = {}
     at: dict[str, str] = {}  # address -> who was found there
     for newcomer, found in zip(request.peers, request.found, strict=True):
         if found.id in members:
+            if is_new(view, known := named.get(found.id, members[found.id]), found):
+                named[found.id] = named_too(view, known, found)
             continue
         try:
             check_found(view, peers, found)
@@ -82,10 +86,15 @@ def plan_add(view: View, request: PeersAdd, ids: Ids) -> Plan:
         raise Refused(
             f"with these, the pool would have more than {PEERS_MAX} peers", code="too-many-peers"
         )
-    return plan_join(
+    joined = plan_join(
         view,
         list(joining.values()),
         {"peers": list(dict.fromkeys(found.id for found in request.found))},
+    )
+    return msgspec.structs.replace(
+        joined,
+        locks=(*joined.locks, *(f"peer/{peer}" for peer in named)),
+        changes=(*joined.changes, *(put(view, model.peer_key(p), named[p]) for p in named)),
     )
 
 

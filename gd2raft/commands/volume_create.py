@@ -18,6 +18,7 @@ from gd2raft.commands.step_kinds import PREPARE_BRICK, PrepareBrick
 from gd2raft.core import devices, model, options, plan
 from gd2raft.core.addresses import canonical, hosts_of, ip_address, is_loopback, only_ipv6
 from gd2raft.core.features import enabled
+from gd2raft.core.heketi import STORAGE
 from gd2raft.core.kv import VALUE_BYTES_MAX
 from gd2raft.core.option_conflicts import implied
 from gd2raft.core.paths import overlap, within
@@ -244,10 +245,10 @@ def resolve(view: View, brick: layout.BrickPlace) -> Placed:
 
 
 def chosen_host(view: View, peer: model.Peer, text: str) -> str:
-    """The name that a user gave a peer for clients; "" when it was found by its id, or
-    when older daemons would tell them another one.
+    """The name that a user gave a peer for clients, here or in heketi's topology; "" when there is
+    none, or when older daemons would tell them another one.
     """
-    if text == peer.id:
+    if text == peer.id and not (text := peer.metadata.get(STORAGE, "")):
         return ""
     host = model.host_of(text).rstrip(".")
     host = canonical(host) if ip_address(host) is not None else host
@@ -464,7 +465,7 @@ def options_of(
 ) -> dict[str, str]:
     """What glusterd stores on create, then what the request says (validated)."""
     stored = options.defaults_on_create(shape.type.value)
-    if any(only_ipv6(b.peer, b.host or b.peer.hostname) for b in bricks):
+    if any(only_ipv6(b.peer, b.host or b.peer.hostname, view.resolved) for b in bricks):
         stored[options.ADDRESS_FAMILY] = "inet6"  # its bricks listen on IPv4, too
     return with_options(view, stored, request.options, shape.type.value, replicas=shape.set_size)
 

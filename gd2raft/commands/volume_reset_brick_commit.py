@@ -4,21 +4,44 @@ self-heal brings what it lacks.
 
 from __future__ import annotations
 
+from typing import Annotated
+
 import msgspec
 
 from gd2raft.commands import brick_change, lookup
+from gd2raft.commands.layout import BrickPlace
 from gd2raft.commands.step_kinds import PREPARE_BRICK, PrepareBrick
+from gd2raft.commands.volume_create import resolve
 from gd2raft.core import model, plan
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.requests import ADDED
 
 
 class VolumeResetBrickCommit(Request, frozen=True, kw_only=True):
-    """`force`: the folder may still have the brick's data, and may be anywhere."""
+    """`force`: the folder may still have the brick's data, and may be anywhere.
+
+    `hostname`: another name of the same peer, which clients are told from now on.
+    """
 
     volume: str
     peerid: str
     path: str
     force: bool = False
+    hostname: Annotated[str, ADDED] = ""
+
+
+def new_host(view: View, brick: model.Brick, hostname: str) -> str:
+    """Raises Refused."""
+    if not hostname:
+        return brick.host
+    placed = resolve(view, BrickPlace(hostname, brick.path))
+    if placed.peer.id != brick.peer_id:
+        raise Refused(
+            f"{hostname} is not peer {view.host(brick.peer_id)}: a brick is reset where it is",
+            hint="replace-brick puts another one in its place",
+            code="bad-brick",
+        )
+    return placed.host
 
 
 def plan_commit(view: View, request: VolumeResetBrickCommit, ids: Ids) -> Plan:
@@ -40,7 +63,8 @@ def plan_commit(view: View, request: VolumeResetBrickCommit, ids: Ids) -> Plan:
             http=500,
         )
     brick_change.check_sources(view, volume, position)
-    changed = brick_change.with_brick(volume, brick, msgspec.structs.replace(brick, reset=False))
+    back = msgspec.structs.replace(brick, reset=False, host=new_host(view, brick, request.hostname))
+    changed = brick_change.with_brick(volume, brick, back)
     claim = model.BrickClaim(volume=volume.name, brick=brick.id)
     return Plan(
         locks=(f"volume/{volume.name}",),

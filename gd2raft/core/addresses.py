@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import functools
 import ipaddress
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -125,23 +125,48 @@ def hosts_of(peer: Peer) -> Iterable[str]:
     yield from peer.own_names
 
 
+def present_addresses(peer: Peer) -> list[str]:
+    """Without those that its name once stood for and its machine has no longer: another machine may
+    have them by now.
+    """
+    if len(peer.addresses) == 1 or not peer.own_names:
+        return list(peer.addresses)
+    has = set(map(canonical, (*given_names(peer), *peer.own_names)))
+    return [*peer.addresses[:1], *(a for a in peer.addresses[1:] if canonical(host_of(a)) in has)]
+
+
+@functools.lru_cache(maxsize=16384)
+def canonical_address(address: str) -> str:
+    """
+    >>> canonical_address("Node1.:24008"), canonical_address("[FD00:0::1]:1")
+    ('node1:24008', '[fd00::1]:1')
+    """
+    return join_address(canonical(host_of(address)), port_of(address))
+
+
+def former_names(peer: Peer) -> set[str]:
+    """Those that it has moved away from, and wasn't given again."""
+    return set(map(canonical, peer.former)) - {canonical(peer.hostname)}
+
+
 def told_host(peer: Peer, chosen: str) -> str:
     """What clients are told as the host of a brick: the name that its volume was made with, while
     the peer has it.
     """
-    if not chosen or chosen in peer.former:
+    if not chosen or canonical(chosen) in former_names(peer):
         return peer.hostname
     is_there = ip_address(chosen) is None or canonical(chosen) in map(canonical, hosts_of(peer))
     return chosen if is_there else peer.hostname
 
 
-def only_ipv6(peer: Peer, host: str) -> bool:
+def only_ipv6(peer: Peer, host: str, resolved: Mapping[str, Sequence[str]]) -> bool:
     """Whether clients that are told this host reach the peer by IPv6 alone.
 
-    Of a name that is what the peer has, as far as it is known.
+    A name that isn't `resolved` is taken to stand for all addresses of the peer.
     """
     chosen = ip_address(host)
-    found = [chosen] if chosen is not None else list(map(ip_address, hosts_of(peer)))
+    ips = list(filter(identifies, resolved.get(canonical(host), ()))) or hosts_of(peer)
+    found = [chosen] if chosen is not None else list(map(ip_address, ips))
     versions = {address.version for address in found if address is not None}
     return versions == {6}
 
@@ -158,9 +183,10 @@ class PeerIndex:
         for peer in peers:
             names = given_names(peer)
             self._add(0, names, peer)
-            self._add(1, map(host_of, (*peer.addresses, *peer.client_addresses)), peer)
+            self._add(1, map(host_of, (*present_addresses(peer), *peer.client_addresses)), peer)
             self._add(2, peer.own_names, peer)
             self._add(3, map(short, (*names, *peer.own_names)), peer)
+            self._add(3, map(host_of, peer.addresses), peer)
 
     def _add(self, sense: int, hosts: Iterable[str], peer: Peer) -> None:
         for host in hosts:

@@ -22,6 +22,8 @@ from gd2raft.core.model import Record
 
 SETTINGS = "heketi/settings"
 OPERATIONS = "heketi/operations/"
+STORAGE = "heketi.storage"
+"""In a peer's metadata: the host that its topology gives for clients."""
 KEPT_S = 3600.0
 """How long the outcome of an operation can be asked for."""
 KEPT_MAX = 1000

@@ -590,12 +590,18 @@ class View:
 
     def find_owner(self, text: str) -> Peer | None:
         """The peer of a brick that is there already: also by a name that it had before it moved,
-        when nobody has that now.
+        or that only its bricks still bear, when nobody has that now.
         """
         if found := self.find_peers(text):
             return found[0] if len(found) == 1 else None
-        had = [p for p in self.peers() if text in p.former]
-        return had[0] if len(had) == 1 else None
+        name = addresses.canonical(text)
+        had = {p.id for p in self.peers() if name in addresses.former_names(p)} or {
+            brick.peer_id
+            for volume in self.volumes()
+            for brick in volume.bricks()
+            if brick.host and addresses.canonical(brick.host) == name
+        }
+        return self.peer(had.pop()) if len(had) == 1 else None
 
     def _record(self, key: str, type_: type[R]) -> R | None:
         item = self.reader.get(key)

@@ -26,6 +26,8 @@ from gd2raft.sunrpc.portmap import port_of_brick
 ANSWER_S = 1.0
 CONNECT_S = 1.5
 """Long enough for a second SYN."""
+SLICES = 10
+"""CONNECT_S is waited in parts, so that a stall of this process is not blamed on the network."""
 CHECK_S = LOOKUP_S + ANSWER_S + CONNECT_S + 0.5
 SOMEBODY_ELSE = (H_WRONG_PEER, H_WRONG_KEY, H_NOT_GD2R)
 
@@ -101,14 +103,19 @@ async def _connect_brick(ip: str, daemon_port: int, path: str) -> str:
 
 
 async def _connect(ip: str, port: int) -> str:
+    connecting = asyncio.ensure_future(asyncio.open_connection(ip, port))
     try:
-        async with asyncio.timeout(CONNECT_S):
-            _, writer = await asyncio.open_connection(ip, port)
-    except TimeoutError:
-        return f"{join_address(ip, port)} does not answer (a firewall, or a wrong address)"
+        for _ in range(SLICES):
+            await asyncio.wait([connecting], timeout=CONNECT_S / SLICES)
+            if connecting.done():
+                break
+        else:
+            return f"{join_address(ip, port)} does not answer (a firewall, or a wrong address)"
+        connecting.result()[1].close()
     except OSError as error:
         return f"{join_address(ip, port)}: {os.strerror(error.errno) if error.errno else error}"
-    writer.close()
+    finally:
+        connecting.cancel()
     return ""
 
 

@@ -23,6 +23,7 @@ from pathlib import Path
 import msgspec
 
 from gd2raft.core import model
+from gd2raft.core.addresses import PeerIndex, hosts_of
 from gd2raft.core.kv import Commit, Frozen, Items, KeyValueState, Operation, Put
 from gd2raft.durable_files import write_durably
 from gd2raft.peers import identity as identities
@@ -47,6 +48,7 @@ class Known(msgspec.Struct, frozen=True, kw_only=True):
     id: str
     name: str
     address: str
+    hosts: tuple[str, ...] = ()
 
 
 class PoolInvitation(msgspec.Struct, frozen=True, kw_only=True):
@@ -352,7 +354,7 @@ def read_invitation(file: Path) -> PoolInvitation:
 
 def peers_of(frozen: Frozen) -> tuple[Known, ...]:
     return tuple(
-        Known(id=p.id, name=p.name, address=p.addresses[0])
+        Known(id=p.id, name=p.name, address=p.addresses[0], hosts=tuple(dict.fromkeys(hosts_of(p))))
         for p in model.View(Items(frozen.items)).peers()
     )
 
@@ -362,7 +364,19 @@ def volumes_of(frozen: Frozen) -> list[str]:
 
 
 def _named(peers: tuple[Known, ...], text: str) -> Known:
-    found = [p for p in peers if text in (p.id, p.name, p.address, p.address.rpartition(":")[0])]
+    records = [
+        model.Peer(
+            id=p.id,
+            name=p.name,
+            hostname=p.name,
+            addresses=(p.address,),
+            client_addresses=(),
+            own_names=p.hosts,
+        )
+        for p in peers
+    ]
+    meant = {text, *(peer.id for peer in PeerIndex(records).find(text))}
+    found = [p for p in peers if p.id in meant]
     if len(found) != 1:
         names = ", ".join(p.name for p in peers[:10])
         raise RecoveryRefused(

@@ -111,3 +111,16 @@ def test_clients_are_told_the_chosen_name_while_the_peer_has_it() -> None:
         "192.168.7.1": "192.168.7.1",
         "10.9.9.9": "node1",
     }
+
+
+def test_an_address_that_a_name_once_stood_for_belongs_to_who_has_it_now() -> None:
+    made = pool()
+    made.store(model.peer_key(peer_id(3)), peer_record(3, own_names=("fd00::2",)))
+    assert [peer.id for peer in View(made.state).find_peers("fd00::2")] == [peer_id(3)]
+
+
+def test_a_former_name_is_known_in_any_spelling() -> None:
+    made, moved = pool(), peer_record(3, former=("Old.example.org",))
+    made.store(model.peer_key(moved.id), moved)
+    assert View(made.state).find_owner("OLD.example.org.") == moved
+    assert told_host(moved, "old.example.org") == moved.hostname

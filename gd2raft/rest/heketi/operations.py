@@ -64,7 +64,7 @@ async def node_add(work: Work) -> str:
 
 async def _joined(work: Work) -> str:
     request = msgspec.convert(work.request["add"], PeerAdd)
-    known = [peer for address in request.addresses for peer in work.view().find_peers(address)]
+    known = list(filter(None, map(work.view().find_peer, request.addresses)))
     if known:
         return known[0].id  # it has joined before this was interrupted
     try:

@@ -225,7 +225,10 @@ def volume_ids(view: model.View) -> list[str]:
 def node(view: model.View, peer: model.Peer, cluster_id: str) -> Node:
     return Node(
         zone=heketi.zones({p.id: p.zone or p.id for p in view.peers()})[peer.id],
-        hostnames=Hostnames(manage=[managed(peer) or peer.hostname], storage=[peer.hostname]),
+        hostnames=Hostnames(
+            manage=[managed(peer) or peer.hostname],
+            storage=[view.told_host(peer.id, peer.metadata.get(heketi.STORAGE, ""))],
+        ),
         cluster=hex_of(cluster_id),
         tags=peer.tags,
         id=hex_of(peer.id),
@@ -280,7 +283,7 @@ def brick(volume: model.Volume, found: model.Brick) -> Brick:
 
 def volume(view: model.View, found: model.Volume, cluster_id: str) -> Volume:
     sizing = found.sizing or model.Sizing()
-    hosts = [view.host(peer_id) for peer_id in found.peer_ids()]
+    hosts = list(dict.fromkeys(map(view.brick_host, found.bricks())))
     return Volume(
         size=found.capacity // GIB,
         name=found.name,
