@@ -109,6 +109,7 @@ class Description(_Record, frozen=True):
     password: Word
     transport: Literal["tcp"] = "tcp"
     op_version: Annotated[int, Meta(ge=1)] = 100000
+    """The highest of the GlusterFS that the volfiles are for: 100000 for 10, 110000 for 11."""
     quota_version: Count = 0
     origin: Annotated[
         str, Meta(max_length=NAME_MAX, pattern=r"^([A-Za-z0-9_][A-Za-z0-9_-]*)?$")

@@ -20,6 +20,7 @@ from gd2volgen.tables import Layer, graph_table, option_table, targets
 PARALLEL_READDIR = "performance.parallel-readdir"
 RDA_CACHE_LIMIT = "performance.rda-cache-limit"
 USER_XLATOR = "user.xlator."
+GLUSTERFS_11 = 110000
 
 Facts = frozenset[str]
 NO_FACTS: Facts = frozenset()
@@ -51,6 +52,8 @@ class _Maker:
         self.graph = graph
         certified = description.certificates and (graph != "client" or "trusted" in facts)
         self.facts = facts | {"certificates"} if certified else facts
+        if description.op_version >= GLUSTERFS_11:
+            self.facts |= {"glusterfs-11"}
         self.words = {
             "volume": description.name,
             "origin": description.origin or description.name,
@@ -313,6 +316,8 @@ def brick_graph(description: Description, subvol: Subvol, brick: BrickDescriptio
     facts: set[str] = {subvol.type, *tls_facts(brick)}
     if brick.type == "arbiter":
         facts.add("arbiter")
+    if len(description.subvols) > 1 or (subvol.type == "distribute" and len(subvol.bricks) > 1):
+        facts.add("distributed")
     words = {
         "path": brick.path,
         "host": brick.host,

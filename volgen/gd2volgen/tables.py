@@ -67,7 +67,7 @@ def _read(name: str) -> dict[str, object]:
 
 @cache
 def option_table() -> OptionTable:
-    """Every option of GlusterFS 10.3 that a volume or a pool can have."""
+    """Every option of GlusterFS 10.3 and 11.1 that a volume or a pool can have."""
     rows = _read("options.toml")
     return OptionTable(
         {
