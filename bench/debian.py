@@ -61,6 +61,14 @@ class DebianError(RuntimeError):
     """The release could not be made; the text says why."""
 
 
+def running() -> int:
+    """The release that this process sees; 0 for a system that is none."""
+    try:
+        return int(Path("/etc/debian_version").read_text().partition(".")[0])
+    except (OSError, ValueError):
+        return 0
+
+
 def switch(release: int) -> list[str]:
     """The command that turns the mount namespace in which it runs into that release.
 

@@ -212,6 +212,10 @@ def sets_more(words: Words) -> bool:
     return truth(_set_to(words, "server.allow-insecure") or "") is False
 
 
+def _is_nfs(name: str) -> bool:
+    return f"nfs.{name.removeprefix('nfs.')}" in option_table().options
+
+
 INTENDED: tuple[Deviation, ...] = (
     Deviation(
         "a value that GlusterFS misreads, or with which the volume can't be used, is refused (bench options); glusterd takes it",
@@ -295,6 +299,13 @@ INTENDED: tuple[Deviation, ...] = (
             and ours.accepted
             and "cluster.rebal-throttle should be within" in theirs.text
         ),
+    ),
+    Deviation(
+        "nfs.* options are stored and do nothing, as with glusterd 10.3; glusterd 11.1 of Debian doesn't know them",
+        lambda words, theirs, ours, before: (
+            ours.accepted and "does not exist" in theirs.text and any(map(_is_nfs, words[2::2]))
+        ),
+        parts=True,
     ),
     Deviation(
         "a user.* option can be reset alone; glusterd sets it, and then says that it does not exist",

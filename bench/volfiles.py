@@ -14,6 +14,7 @@ import contextlib
 import datetime
 import http.client
 import json
+import os
 import sys
 import time
 from collections import Counter
@@ -21,7 +22,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from bench import arguments, ours, report, theirs
+from bench import arguments, debian, ours, report, theirs
 from bench.glusterd_rpc import GlusterdBroken
 from bench.namespaces import why_not as why_no_rig
 from bench.volfile_cases import VOLUME, Case, Seen, Words
@@ -285,6 +286,9 @@ def parser() -> argparse.ArgumentParser:
         default=1,
         help="seed of the first case; the next ones count up from it [1]",
     )
+    options.add_argument(
+        "--debian", type=int, choices=(12, 13), help="with that release's GlusterFS: 10.3, 11.1"
+    )
     options.add_argument("--case", type=int, help="one case, by its seed")
     options.add_argument(
         "--no-shrink", action="store_true", help="show a case that differs as it was"
@@ -303,6 +307,9 @@ def main(words: list[str]) -> int:
         print(f"bench volfiles: can't run: {'; '.join(blocked)}", file=sys.stderr)
         return 2
     try:
+        if options.debian and options.debian != debian.running():
+            again = [sys.executable, "-m", "bench", "volfiles", *words]
+            os.execvp("unshare", debian.command(options.debian, again))
         return _run(options)
     except (RuntimeError, OSError, http.client.HTTPException) as error:
         print(f"bench volfiles: failed: {type(error).__name__}: {error}", file=sys.stderr)
