@@ -28,6 +28,7 @@ BELOW_A_USERS_XLATOR = (
         "bitrot-stub",
         "access-control",
         "locks",
+        "simple-quota",
         "worm",
         "read-only",
         "leases",

@@ -14,12 +14,13 @@ from gd2raft.sunrpc.xdr import Reader, Writer, XdrError
 
 CALL, REPLY = 0, 1
 RPC_VERSION = 2
-AUTH_NONE, AUTH_GLUSTERFS_V2 = 0, 390039
+AUTH_NONE, AUTH_GLUSTERFS_V3 = 0, 390040
+"""GlusterFS 11 has dropped v1 and v2; v3 exists since 4.0."""
 CREDENTIAL_BYTES_MAX = 2048
 """RFC 5531 says 400; GlusterFS puts up to 2 KiB of groups and lock owner there."""
 
-_ROOT_CREDENTIAL = bytes(16) + b"\0\0\0\4" + bytes(4)
-"""v2 body: pid, uid, gid 0, no groups, a lock owner of four zero bytes."""
+_ROOT_CREDENTIAL = bytes(32) + b"\0\0\0\4" + bytes(4)
+"""pid, uid, gid, flags and ctime 0, no groups, a lock owner of four zero bytes."""
 
 
 class AcceptStat(IntEnum):
@@ -88,7 +89,7 @@ def encode_call(
     """A callback goes without a credential, a request to a brick with root's."""
     writer = Writer().u32(xid).u32(CALL).u32(RPC_VERSION).u32(program).u32(version).u32(procedure)
     if credential:
-        writer.u32(AUTH_GLUSTERFS_V2).opaque(_ROOT_CREDENTIAL)
+        writer.u32(AUTH_GLUSTERFS_V3).opaque(_ROOT_CREDENTIAL)
     else:
         writer.u32(AUTH_NONE).opaque(b"")
     return bytes(writer.u32(AUTH_NONE).opaque(b"").raw(args))

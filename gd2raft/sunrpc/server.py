@@ -199,7 +199,10 @@ class SunRpcServer:
         try:
             async with asyncio.timeout(self._limits.backend_s):
                 reply = await self._procedures.backend.getspec(watch.request)
-            if reply is None or (digest := spec_hash(reply)) in (watch.given, watch.told):
+            # a mounted client that asks again and is refused (ENOTSUP) exits
+            if reply is None or reply.op_errno:
+                return False
+            if (digest := spec_hash(reply)) in (watch.given, watch.told):
                 return False
             connection.call_back(fetchspec)
             watch.told = digest

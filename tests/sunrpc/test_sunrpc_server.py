@@ -16,7 +16,7 @@ from sunrpc_kit import DUMP, HANDSHAKE, PORTMAP, Client, getspec_args, house, op
 from waiting import until
 
 from gd2raft.sunrpc.addresses import is_local_address, normalised
-from gd2raft.sunrpc.backend import Limits
+from gd2raft.sunrpc.backend import GetspecReply, GetspecRequest, Limits
 from gd2raft.sunrpc.oncrpc import encode_call
 from gd2raft.sunrpc.procedures import fetchspec
 from gd2raft.sunrpc.records import frame
@@ -553,3 +553,20 @@ def test_addresses_of_this_machine_are_local_and_others_are_not() -> None:
     assert not is_local_address("192.0.2.1") and not is_local_address("not an address")
     assert normalised("::ffff:10.0.0.1") == "10.0.0.1"
     assert normalised("fe80::1%eth0") == "fe80::1"
+
+
+def test_a_client_is_not_sent_for_a_volfile_that_it_is_too_old_for() -> None:
+    """It would exit, and its mount with it."""
+
+    async def too_old(request: GetspecRequest) -> GetspecReply:
+        return GetspecReply("", op_errno=errno.ENOTSUP)
+
+    async def main() -> None:
+        async with house() as h:
+            h.backend.specs = {"v1": "one"}
+            client = await h.client()
+            await client.getspec("v1")
+            h.backend.getspec = too_old  # type: ignore[method-assign]
+            assert await h.server.refresh(lambda group: True) == 0
+
+    asyncio.run(main())

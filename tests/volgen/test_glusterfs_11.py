@@ -38,7 +38,9 @@ def test_bricks_have_simple_quota_above_locks(case: str, one_subvolume: bool) ->
         ({"client.send-gids": "on", "server.manage-gids": "on"}, "false", "false"),
     ],
 )
-def test_send_gids_is_the_users_choice(options: dict[str, str], of_10: str, of_11: str | None) -> None:
+def test_send_gids_is_the_users_choice(
+    options: dict[str, str], of_10: str, of_11: str | None
+) -> None:
     for op_version, wanted in ((100000, of_10), (110000, of_11)):
         client = graph.client_graph(described("dist1", op_version, options), trusted=False)[0]
         assert client.options.get("send-gids") == wanted
