@@ -1,7 +1,8 @@
 """Whether two outputs of `gluster` say the same. PURE.
 
 Ids, ports, pids, times and the width of columns don't count, nor does the order of options and of
-peers. Commands whose numbers never come twice (LOOSE) are compared without their numbers.
+peers. Commands whose numbers never come twice (LOOSE) are compared without their numbers; of
+those that list what a brick happened to do (SAMPLED) only the kinds of lines are compared.
 """
 
 from __future__ import annotations
@@ -15,13 +16,23 @@ LOOSE = re.compile(
     r" (profile|top|mem|inode|fd|callpool|detail|clients|client-list|statistics"
     r"|(rebalance|remove-brick) .*(status|stop))( |$)"
 )
+SAMPLED = re.compile(r" (profile|top|inode|fd|callpool|statistics(?! heal-count))( |$)")
+SAMPLE = re.compile(r".*ns .*|N\t\t/.*| N /.*|Count\t.*|MBps .*|[= ]+|.*/(fop|block|file)(/.*)?")
+"""A row of operations or files, or the head of such rows."""
 NUMBERS = {"pid", "port", "tcp", "size", "free", "sizeTotal", "sizeFree", "runtime", "lookups"}
 """XML elements; their 0 and N/A stay."""
 KEPT = {"opRet", "opErrno", "status", "type", "nodeCount", "volumeCount", "brickCount", "count"}
 """Elements that keep their numbers in LOOSE commands too."""
 UNORDERED = {"options": "name", "peerStatus": "hostname"}
 """Elements with children in any order, and what of a child sorts them."""
-UNORDERED_FROM = ("Options Reconfigured", "UUID\t", "Self-heal Daemon on")
+UNORDERED_FROM = (
+    "Options Reconfigured",
+    "UUID\t",
+    "Self-heal Daemon on",
+    "Bitrot Daemon on",
+    "Quota Daemon on",
+    "Scrubber Daemon on",
+)
 """Lines that begin so, and those that follow up to an empty one, too."""
 TIME = (
     r"\d{4}[-.]\d\d[-.]\d\d[ -_]\d\d[:_]\d\d[:_]\d\d(\.\d+)?( [+-]\d{4}| UTC)?"
@@ -32,6 +43,7 @@ WORDS = (
     (r"\b[0-9a-f]{32}\b", "ID"),
     (TIME, "TIME"),
     (r"_\d{8}_\d{6}\b|_\d{9,10}\b", "_TIME"),
+    (r"(\.(port|spacefree|Client\d+\.(hostname|bytes\w+))): [1-9].*", r"\1: N"),  # get-state
 )
 PROCESS = re.compile(r"^(Brick|\S+ Daemon|Self-heal Daemon) .*\s[YN]\s")
 
@@ -50,6 +62,8 @@ def differences(command: str, theirs: Output, ours: Output) -> Iterator[str]:
     for stream in ("out", "err"):
         lines = xml_lines if "--xml" in command and stream == "out" else text_lines
         old, new = (lines(getattr(side, stream), loose) for side in (theirs, ours))
+        if SAMPLED.search(command):
+            old, new = _kinds(old), _kinds(new)
         yield from (f"- {line}" for line in _without(old, new))
         yield from (f"+ {line}" for line in _without(new, old))
         if old != new and sorted(old) == sorted(new):
@@ -88,7 +102,9 @@ def xml_lines(text: str, loose: bool = False) -> list[str]:
 def _elements(element: ET.Element, above: str, loose: bool) -> Iterator[str]:
     path = f"{above}/{element.tag}"
     value = _plain((element.text or "").strip())
-    if element.tag in NUMBERS or (loose and element.tag not in KEPT):
+    if loose and element.tag not in KEPT:
+        value = re.sub(r"\d+(\.\d+)?", "N", value)
+    elif element.tag in NUMBERS:
         value = re.sub(r"[1-9]\d*(\.\d+)?", "N", value)
     attributes = (f"{key}={_plain(value)}" for key, value in sorted(element.attrib.items()))
     yield " ".join([path, *attributes, value]).strip()
@@ -99,6 +115,10 @@ def _elements(element: ET.Element, above: str, loose: bool) -> Iterator[str]:
         children.sort(key=_service)
     for child in children:
         yield from _elements(child, path, loose)
+
+
+def _kinds(lines: Iterable[str]) -> list[str]:
+    return sorted({line for line in lines if not SAMPLE.fullmatch(line)})
 
 
 def _service(node: ET.Element) -> tuple[str, str]:
@@ -118,12 +138,15 @@ def _sorted_parts(lines: list[str]) -> Iterator[str]:
         yield lines[0]
         yield from sorted(part.strip("\n") for part in "\n".join(lines[1:]).split("\n\n"))
         return
+    if any(line.startswith("State of scrub") for line in lines):
+        yield from sorted(lines)
+        return
     group: list[str] = []
     for line in lines:
         if group and (not line or line.startswith(("Volume Name", "Task Status"))):
             yield from sorted(group)
             group = []
-        if group or line.startswith(UNORDERED_FROM):
+        if group or line.startswith(UNORDERED_FROM) or ".options." in line:
             group.append(line)
         else:
             yield line

@@ -32,12 +32,7 @@ def plan_rebalance(view: View, request: RebalanceStart, ids: Ids) -> Plan:
             hint="fix-layout or force, or none",
             code="bad-option",
         )
-    if leaves(volume) < 2:
-        raise Refused(
-            f"volume {volume.name} is not distributed: there is nothing to balance",
-            hint="add bricks to it first",
-            code="not-distributed",
-        )
+    check_distributed(volume)
     shrink.check_nothing_pending(view, volume)
     volume, job, changes = new_job(
         view, volume, ids, kind=jobs.Kind.REBALANCE, how=how, peers=volume.peer_ids(), bricks=[]
@@ -48,6 +43,15 @@ def plan_rebalance(view: View, request: RebalanceStart, ids: Ids) -> Plan:
         after=(follow(volume, []),),
         result={"volume": volume.name, "job": job.id},
     )
+
+
+def check_distributed(volume: model.Volume) -> None:
+    if leaves(volume) < 2:
+        raise Refused(
+            f"volume {volume.name} is not distributed: there is nothing to balance",
+            hint="add bricks to it first",
+            code="not-distributed",
+        )
 
 
 def leaves(volume: model.Volume) -> int:

@@ -14,6 +14,7 @@ SETTINGS = {
     FREQUENCY: ("scrub-frequency", "scrub-frequency-value"),
     SCRUB: ("scrub", "scrub-value"),
 }
+NUMBERS = {6: ("signing-time", "expiry-time"), 9: ("signer-threads", "signer-threads")}
 
 
 async def bitrot(call: Call) -> Values:
@@ -23,6 +24,9 @@ async def bitrot(call: Call) -> Values:
     if what in SETTINGS:
         name, key = SETTINGS[what]
         return await change(call, "bitrot/settings", {name: call.text(key)})
+    if what in NUMBERS:
+        name, key = NUMBERS[what]
+        return await change(call, "bitrot/settings", {name: call.number(key)})
     if what == ON_DEMAND:
         path = "/v1/volumes/{volume}/bitrot/scrubondemand"
         await call.change("POST", path, volume=call.text("volname"))
@@ -38,15 +42,16 @@ async def scrub_status(call: Call) -> Values:
     found: ScrubStatus = await call.get(path, volume=call.text("volname"))
     me = call.api.peer_id
     order = [me, *(peer.id for peer in by_age(call.view()) if peer.id != me)]
+    nodes = [node for node in found.nodes if node.node in call.api.online()]
     rows = {
         "features.scrub": found.state,
         "features.scrub-freq": found.frequency,
         "features.scrub-throttle": found.throttle,
         "bitrot_log_file": "/var/log/glusterfs/bitd.log",
         "scrub_log_file": "/var/log/glusterfs/scrub.log",
-        "count": str(len(found.nodes)),
+        "count": str(len(nodes)),
     }
-    for number, node in enumerate(sorted(found.nodes, key=lambda n: order.index(n.node)), 1):
+    for number, node in enumerate(sorted(nodes, key=lambda n: order.index(n.node)), 1):
         name = "localhost" if node.node == me else node.name
         rows |= {f"node-name-{number}": name, f"node-uuid-{number}": node.node}
         rows |= {f"{key}-{number}": value for key, value in counted(node).items()}
@@ -61,4 +66,8 @@ def counted(node: ScrubNode) -> Values:
         "last-scrub-time": node.last_scrub_completed_time,
         "scrub-duration": str(node.last_scrub_duration or 0),
         "error-count": str(node.error_count or 0),
+        **{
+            f"quarantine-{n}": f"{bad.gfid} ==> BRICK: {bad.brick}\n path: {bad.path}"
+            for n, bad in enumerate(node.corrupted_objects)
+        },
     }

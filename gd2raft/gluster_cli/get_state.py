@@ -10,19 +10,20 @@ from pathlib import Path
 
 import msgspec
 
-from gd2raft.core import jobs, model
+from gd2raft.core import jobs, model, server_quorum
 from gd2raft.core.option_values import truth
 from gd2raft.core.plan import CommandError
 from gd2raft.gluster_cli.call import Call, Refusal
+from gd2raft.gluster_cli.options import all_options, numbered
 from gd2raft.gluster_cli.peers import by_age
-from gd2raft.gluster_cli.rebalance import status_of
+from gd2raft.gluster_cli.rebalance import is_task, status_of
 from gd2raft.gluster_cli.wire import Values
 from gd2raft.rest.diagnostics import BrickAnswer, ServiceStatus
 from gd2raft.rest.jobs import JobInfo
 from gd2raft.rest.schemas import BrickStatus, VolumeInfo
 
 FOLDER = "/var/run/gluster"
-DETAIL = 1
+DETAIL, VOLUME_OPTIONS = 1, 2
 NO_JOB = "00000000-0000-0000-0000-000000000000"
 REBALANCED = (
     "not_started",
@@ -30,10 +31,10 @@ REBALANCED = (
     "stopped",
     "completed",
     "failed",
-    "fix_layout_started",
-    "fix_layout_stopped",
-    "fix_layout_complete",
-    "fix_layout_failed",
+    "layout_fix_started",
+    "layout_fix_stopped",
+    "layout_fix_complete",
+    "layout_fix_failed",
 )
 SERVICES = {
     "bitd": "Bitrot Daemon",
@@ -50,24 +51,46 @@ class VolumeState(msgspec.Struct, frozen=True, kw_only=True):
     services: list[ServiceStatus]
     clients: Mapping[str, BrickAnswer]
     job: JobInfo | None
+    quorum: str
 
 
 async def get_state(call: Call) -> Values:
     folder = Path(call.values.get("odir") or FOLDER)
     if folder == Path(FOLDER):
         folder.mkdir(parents=True, exist_ok=True)
+    if folder.is_file():
+        raise Refusal(f"Output directory does not exist. {folder} points to a file.", 0)
     if not folder.is_dir():
         raise Refusal(f"Output directory {folder} does not exist.", 0)
     name = call.values.get("filename") or time.strftime("glusterd_state_%Y%m%d_%H%M%S")
-    detail = call.number("getstate-cmd") == DETAIL
-    known = [await ask(call, volume, detail=detail) for volume in call.view().volumes()]
-    path = folder / Path(name).name
-    lines = list(state_lines(call, known))
+    path, what = folder / Path(name).name, call.number("getstate-cmd")
+    if what == VOLUME_OPTIONS:
+        lines = await option_lines(call)
+    else:
+        known = [await ask(call, one, detail=what == DETAIL) for one in call.view().volumes()]
+        lines = list(state_lines(call, known))
     try:
         await asyncio.to_thread(write, path, lines)
     except OSError as error:
         raise Refusal(f"{path} can't be written: {error.strerror}", 0) from error
     return {"daemon": call.values.get("daemon", "glusterd"), "ofilepath": str(path)}
+
+
+async def option_lines(call: Call) -> list[str]:
+    lines = ["[Volume Options]"]
+    for number, volume in enumerate(call.view().volumes(), 1):
+        (_, count), *pairs = numbered(await all_options(call, volume.name)).items()
+        lines.append(f"Volume{number}.name: {volume.name}")
+        lines += prefixed(f"Volume{number}.options.", {"count": count, **dict(reversed(pairs))})
+    return lines
+
+
+def quorum_status(call: Call, volume: model.Volume) -> str:
+    if not server_quorum.asks(volume) or volume.state is not model.VolumeState.STARTED:
+        return "not_applicable"
+    view = call.view()
+    least = server_quorum.needed(len(view.peers()), view.global_options().get(server_quorum.RATIO))
+    return "meets" if len(call.api.online()) >= least else "does_not_meet"
 
 
 async def ask(call: Call, volume: model.Volume, *, detail: bool) -> VolumeState:
@@ -87,7 +110,8 @@ async def ask(call: Call, volume: model.Volume, *, detail: bool) -> VolumeState:
         bricks=await call.get(f"{path}/bricks", volume=volume.name),
         services=await call.get(f"{path}/services", volume=volume.name),
         clients=clients,
-        job=job,
+        job=job if job and is_task(job) else None,
+        quorum=quorum_status(call, volume),
     )
 
 
@@ -161,10 +185,10 @@ def volume_lines(volume: VolumeState, me: str) -> Mapping[str, object]:
         "arbiter_count": info.arbiter_count,
         "disperse_count": info.disperse_count,
         "redundancy_count": info.disperse_redundancy_count,
-        "quorum_status": "not_applicable",
+        "quorum_status": volume.quorum,
         "snapd_svc.online_status": "Offline",
         "snapd_svc.inited": started,
-        **job_lines(volume.job),
+        **job_lines(volume.job, me),
         "shd_svc.online_status": online_status(
             [one for one in volume.services if one.peer_id == me], "Self-heal Daemon"
         ),
@@ -183,6 +207,8 @@ def brick_lines(brick: BrickStatus, told: BrickAnswer | None, me: str) -> Mappin
         "path": f"{brick.info.host}:{brick.info.path}",
         "hostname": brick.info.host,
     }
+    if brick.info.type is model.BrickType.ARBITER:
+        found["is_arbiter"] = 1
     if brick.info.peer_id == me:
         found |= {
             "port": brick.port,
@@ -192,28 +218,37 @@ def brick_lines(brick: BrickStatus, told: BrickAnswer | None, me: str) -> Mappin
             "spacefree": f"{brick.size.capacity - brick.size.used}Bytes",
             "spacetotal": f"{brick.size.capacity}Bytes",
         }
-        if told is not None:
+        if told is not None and brick.online:
             clients = told.details.get("client", [])
             found["client_count"] = len(clients)
             for number, client in enumerate(clients, 1):
                 names = ("hostname", "bytesread", "byteswrite", "opversion")
                 found |= {f"Client{number}.{name}": client.get(name, "") for name in names}
-    if brick.info.type is model.BrickType.ARBITER:
-        found["is_arbiter"] = 1
     return found
 
 
-def job_lines(job: JobInfo | None) -> Mapping[str, object]:
+def job_lines(job: JobInfo | None, me: str) -> Mapping[str, object]:
+    """This peer's part: exporters add up those of all peers."""
+    part = next((part for part in job.parts if part.peer_id == me), None) if job else None
     return {
         "rebalance.id": job.id if job else NO_JOB,
-        "rebalance.status": REBALANCED[status_of(job.status, job.option) if job else 0],
-        "rebalance.failures": job.failures if job else 0,
-        "rebalance.skipped": job.skipped if job else 0,
-        "rebalance.lookedup": sum(part.lookups for part in job.parts) if job else 0,
-        "rebalance.files": job.files if job else 0,
-        "rebalance.data": f"{job.size if job else 0}Bytes",
-        "time_left": max((part.time_left_s for part in job.parts), default=0) if job else 0,
+        "rebalance.status": REBALANCED[status_of(part.status, job.option) if job and part else 0],
+        "rebalance.failures": part.failures if part else 0,
+        "rebalance.skipped": part.skipped if part else 0,
+        "rebalance.lookedup": part.lookups if part else 0,
+        "rebalance.files": part.files if part else 0,
+        "rebalance.data": size_text(part.size if part else 0),
+        "time_left": part.time_left_s if part else 0,
     }
+
+
+def size_text(size: int) -> str:
+    """
+    >>> size_text(1023), size_text(800_000)
+    ('1023Bytes', '781.2KB')
+    """
+    power = min((size.bit_length() - 1) // 10, 5)
+    return f"{size / 1024**power:.1f}{'KMGTP'[power - 1]}B" if power > 0 else f"{size}Bytes"
 
 
 def online_status(services: Iterable[ServiceStatus], name: str) -> str:

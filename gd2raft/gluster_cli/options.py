@@ -2,25 +2,36 @@
 
 from __future__ import annotations
 
+import errno
 import itertools
 from collections import Counter
 from collections.abc import Mapping
 from typing import Any
-from xml.sax.saxutils import escape
 
+from gd2raft.commands import lookup
 from gd2raft.core import options
 from gd2raft.core.plan import CommandError
-from gd2raft.gluster_cli import option_order
+from gd2raft.gluster_cli import option_order, option_words
 from gd2raft.gluster_cli.call import Call, Refusal
+from gd2raft.gluster_cli.option_help import help_text
 from gd2raft.gluster_cli.suggest import did_you_mean
 from gd2raft.gluster_cli.wire import Values
-from gd2raft.rest.schemas import GlobalOptionInfo, OptionHelp, OptionInfo, VolumeInfo
+from gd2raft.rest.schemas import GlobalOptionInfo, OptionInfo, VolumeInfo
 
 ALL = "all"
 OF_VOLUME, OF_POOL = "/v1/volumes/{volume}/options", "/v1/cluster/options"
 BAD_OPTION, OP_VERSION = "bad-option", "cluster.op-version"
 QUORUM = ("cluster.quorum-type", "auto")
 """It follows from the replica count, and is shown as if it were set."""
+USE_GET_ALL = (" " * 42).join(
+    (
+        "Warning: support to get",
+        "global option value using volume get",
+        "<volname>` will be deprecated from",
+        "next release. Consider using `volume",
+        "get all` instead for global options",
+    )
+)
 HELP, HELP_XML = "help", "help-xml"
 
 
@@ -36,7 +47,9 @@ async def set_options(call: Call) -> Values:
         return await change(call, wanted)
     except CommandError as error:
         if error.code == BAD_OPTION:
-            raise wrong_option(call, wanted, error) from error
+            for name in wanted:
+                if words := wrong_option(call, name, wanted):
+                    raise Refusal(words) from error
         raise
 
 
@@ -50,19 +63,23 @@ async def change(call: Call, wanted: dict[str, str]) -> Values:
     return {"vol-id": volume.id}
 
 
-def wrong_option(call: Call, wanted: Mapping[str, str], error: CommandError) -> Refusal:
-    """In glusterd's words; they don't tell what is wrong with a value, so ours are added."""
-    for name in wanted:
-        if unknown(call, name):
-            return Refusal(f"option : {name} does not exist\n{suggestion(call, name)}")
-    if OP_VERSION in wanted:
-        cluster = call.view().cluster()
-        current = cluster.op_version if cluster is not None else ""
-        return Refusal(
-            f"Required op-version ({wanted[OP_VERSION]}) should not be equal or lower than current "
-            f"cluster op-version ({current})."
-        )
-    return Refusal(f"Error, Validation Failed: {error.message}")
+def wrong_option(call: Call, name: str, wanted: Mapping[str, str]) -> str:
+    """What glusterd has against this one of the wanted options, in the order in which it looks."""
+    if options.is_user_option(name):
+        return ""
+    if unknown(call, name):
+        return f"option : {name} does not exist\n{suggestion(call, name)}"
+    view, value = call.view(), wanted[name]
+    option, volume = options.find(call.api.option_table, name), view.volume(call.text("volname"))
+    if option.name == OP_VERSION:
+        return option_words.wrong_op_version(view, value, of_pool=volume is None)
+    have = {**view.global_options(), **(volume.options if volume else {}), **wanted}
+    return (
+        option_words.wrong_command(option, value)
+        or option_words.wrong_volume(option, volume, have)
+        or option_words.wrong_scope(option, of_pool=volume is None)
+        or option_words.wrong_value(option, value, volume)
+    )
 
 
 def unknown(call: Call, name: str) -> bool:
@@ -79,50 +96,54 @@ def suggestion(call: Call, name: str) -> str:
     return did_you_mean(call.api.option_table.options, name)
 
 
-async def help_text(call: Call, *, as_xml: bool) -> str:
-    known: list[OptionHelp] = await call.get("/v1/options")
-    shown = [option for option in known if option.documented]
-    if not as_xml:
-        return "\n".join(
-            f"Option: {o.name}\nDefault Value: {o.default_value}\nDescription: {o.help}\n"
-            for o in shown
-        )
-    options = "".join(
-        f"<option><defaultValue>{escape(o.default_value)}</defaultValue>"
-        f"<description>{escape(o.help)}</description><name>{escape(o.name)}</name></option>"
-        for o in shown
-    )
-    head = '<?xml version="1.0" encoding="UTF-8" standalone="yes"?>'
-    return f"{head}\n<options>{options}</options>\n"
-
-
 async def get_options(call: Call) -> Values:
     name, key = call.text("volname"), call.text("key")
-    if key != ALL:
-        if unknown(call, key):
-            raise Refusal(suggestion(call, key), 0)
-        key = options.find(call.api.option_table, key).name if "." not in key else key
-    if name == ALL:
-        pool: list[GlobalOptionInfo] = await call.get(OF_POOL)
-        known = {o.key: o.value if o.modified else f"{o.value} (DEFAULT)" for o in pool}
-        wanted = [option for option in option_order.OF_POOL if option in known]
-    else:
-        known = await of_volume(call, name)
-        wanted = list(option_order.LISTED)
-    if key != ALL:
-        wanted = [key]
-    if missing := [option for option in wanted if option not in known]:
-        raise Refusal(f"Option {missing[0]} is not one of {name}", 0)
-    found = {"count": str(len(wanted))}
-    times: Counter[str] = Counter()
-    volume = call.view().volume(name)
-    for number, option in enumerate(wanted, 1):
-        times[option] += 1
-        value = known[option]
-        if key == ALL and volume is not None and option not in volume.options:
-            value = option_order.AGAIN.get((option, times[option]), value)
-        found |= {f"key{number}": option, f"value{number}": value}
+    if key == ALL:
+        return numbered(await all_options(call, name))
+    known = await of_pool(call) if name == ALL else await of_volume(call, name)
+    if options.is_user_option(key):
+        if key not in known:
+            raise Refusal("", 0, ret=-errno.ENOENT)
+        return numbered([(key, known[key])])
+    if unknown(call, key):
+        raise Refusal(suggestion(call, key), 0)
+    option = options.find(call.api.option_table, key)
+    if option.name not in known:
+        raise Refusal(option_words.wrong_scope(option, of_pool=True), 0)
+    if name == ALL or option.scope != "pool":
+        return numbered([(option.name, known[option.name])])
+    if option.name.endswith("op-version"):
+        known = await of_pool(call)
+    return {**numbered([(option.name, known[option.name])]), "warning": USE_GET_ALL}
+
+
+def numbered(pairs: list[tuple[str, str]]) -> Values:
+    found = {"count": str(len(pairs))}
+    for number, (name, value) in enumerate(pairs, 1):
+        found |= {f"key{number}": name, f"value{number}": value}
     return found
+
+
+async def all_options(call: Call, name: str) -> list[tuple[str, str]]:
+    """What glusterd lists, in its order; then what it lists only when it is set."""
+    if name == ALL:
+        known = await of_pool(call)
+        return [(option, known[option]) for option in option_order.OF_POOL if option in known]
+    known, view = await of_volume(call, name), call.view()
+    given = {**view.global_options(), **lookup.volume(view, name).options}
+    times: Counter[str] = Counter()
+    found = []
+    for option in filter(known.__contains__, option_order.LISTED):
+        times[option] += 1
+        again = None if option in given else option_order.AGAIN.get((option, times[option]))
+        found.append((option, again or known[option]))
+    table = call.api.option_table.options
+    return found + [pair for pair in given.items() if pair[0] in table and pair[0] not in times]
+
+
+async def of_pool(call: Call) -> dict[str, str]:
+    found: list[GlobalOptionInfo] = await call.get(OF_POOL)
+    return {o.key: o.value if o.modified else f"{o.value} (DEFAULT)" for o in found}
 
 
 async def of_volume(call: Call, name: str) -> dict[str, str]:

@@ -1,4 +1,4 @@
-"""`gluster volume quota`. A list it makes itself, of files that quota_files.py writes."""
+"""`gluster volume quota`. A list it makes itself, of files that quota_list.py writes."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from gd2raft.commands import quota as quotas
 from gd2raft.core import plan
 from gd2raft.core.quotas import limits
 from gd2raft.gluster_cli.call import Call, Refusal
+from gd2raft.gluster_cli.option_words import wrong_value
 from gd2raft.gluster_cli.wire import Values
 from gd2raft.process.mount import MountFailed
 from gd2raft.rest.schemas import VolumeInfo
@@ -34,6 +35,10 @@ async def change(call: Call, method: str, path: str, body: Mapping[str, Any]) ->
 
 async def enable(call: Call) -> Values:
     return await change(call, "POST", OF_VOLUME, {})
+
+
+async def enable_objects(call: Call) -> Values:
+    return await change(call, "POST", f"{OF_VOLUME}/inodes", {})
 
 
 async def disable(call: Call) -> Values:
@@ -64,7 +69,15 @@ def remove(*, objects: bool) -> Callable[[Call], Awaitable[Values]]:
 
 def setting(name: str) -> Callable[[Call], Awaitable[Values]]:
     async def run(call: Call) -> Values:
-        return await change(call, "POST", SETTINGS, {name: call.text("value")})
+        value = call.text("value")
+        try:
+            return await change(call, "POST", SETTINGS, {name: value})
+        except plan.CommandError as error:
+            option = call.api.option_table.options[f"features.{name}"]
+            volume = call.view().volume(call.text("volname"))
+            if error.code == "bad-option" and (words := wrong_value(option, value, volume)):
+                raise Refusal(words) from error
+            raise
 
     return run
 
@@ -79,6 +92,8 @@ async def listed(call: Call) -> Values:
         )
     try:
         await call.quota_list.prepare(volume.name, limits(view, volume.name))
+        if call.number("count"):
+            await call.quota_list.mount(volume.name)
     except (MountFailed, OSError) as error:
         raise Refusal(str(error)) from error
     return {"default-soft-limit": f"{quotas.default_soft_limit(volume):g}%"}
@@ -97,4 +112,5 @@ OPERATIONS: Mapping[int, Callable[[Call], Awaitable[Values]]] = {
     12: limit_objects,
     13: listed,
     14: remove(objects=True),
+    15: enable_objects,
 }

@@ -23,7 +23,7 @@ HEADER = b"GlusterFS Quota conf | version: v1.2\n"
 USAGE, OBJECTS = b"\1", b"\2"
 CLIENT_PID = -5
 """What glusterfs calls a client that may read limits."""
-MOUNT_S, READ_S, POLL_S = 12.0, 60.0, 0.2
+MOUNT_S, READ_S, POLL_S = 12.0, 30.0, 0.02
 
 log = structlog.get_logger("gluster-cli")
 
@@ -35,6 +35,7 @@ class QuotaList:
         self._mounts = mounts
         self._quotad = quotad
         self._held: dict[str, asyncio.Task[None]] = {}
+        self._writing = asyncio.Lock()
 
     def link(self) -> None:
         """`gluster` talks to quotad only if it finds this file when it starts: while quotad doesn't
@@ -50,30 +51,40 @@ class QuotaList:
             log.warning("`gluster volume quota ... list` won't find quotad", cause=str(error))
 
     async def prepare(self, volume: str, limits: list[QuotaLimit]) -> None:
-        """Raises MountFailed, OSError."""
-        await asyncio.to_thread(write, Path(WORKDIR) / "vols" / volume / "quota.conf", limits)
-        folder = RUN.resolve() / f"{volume}_quota_list"
-        if folder_is_mounted(folder):
-            return
+        """Raises OSError."""
+        async with self._writing:
+            await asyncio.to_thread(write, Path(WORKDIR) / "vols" / volume / "quota.conf", limits)
+
+    async def mount(self, volume: str) -> None:
+        """When the last mount is gone: each `gluster` unmounts the one folder and removes it.
+
+        Raises MountFailed, OSError."""
+        while (last := self._held.get(volume)) is not None:
+            await asyncio.wait([last])
         mounted = asyncio.get_running_loop().create_future()
+        folder = RUN.resolve() / f"{volume}_quota_list"
         self._held[volume] = asyncio.create_task(self._hold(volume, folder, mounted))
-        await mounted
+        await asyncio.shield(mounted)
 
     async def _hold(self, volume: str, folder: Path, mounted: asyncio.Future[None]) -> None:
         """Until `gluster` has unmounted it; not for ever if it never does."""
         try:
+            if folder_is_mounted(folder):  # by an earlier daemon
+                mounted.set_result(None)
+                return
             async with self._mounts.mounted(
                 volume, client_pid=CLIENT_PID, timeout_s=MOUNT_S, folder=folder
             ):
                 mounted.set_result(None)
                 for _ in range(int(READ_S / POLL_S)):
-                    if not folder_is_mounted(folder):
+                    if folder.name not in os.listdir(folder.parent):
                         break
                     await asyncio.sleep(POLL_S)
-        except MountFailed as error:
-            mounted.set_exception(error)
+        except (MountFailed, OSError) as error:
+            if not mounted.done():
+                mounted.set_exception(error)
         finally:
-            self._held.pop(volume, None)
+            del self._held[volume]
 
 
 def write(path: Path, limits: list[QuotaLimit]) -> None:

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import Any
 
+from gd2raft.commands import lookup
+from gd2raft.commands.rebalance_start import check_distributed
 from gd2raft.core import jobs
 from gd2raft.core.plan import CommandError
+from gd2raft.gluster_cli.brick_words import named, place
 from gd2raft.gluster_cli.call import Call, Refusal
 from gd2raft.gluster_cli.peers import by_age
 from gd2raft.gluster_cli.wire import Values
@@ -31,6 +34,8 @@ FIXED_LAYOUT = 4
 
 async def rebalance(call: Call) -> Values:
     name, what = call.text("volname"), call.number("rebalance-command")
+    if what == STATUS or not call.values.get("command"):
+        check_distributed(lookup.started_volume(call.view(), name))
     if call.values.get("command"):
         return await emptying(call, name, what)
     path = "/v1/volumes/{volume}/rebalance"
@@ -55,7 +60,18 @@ async def emptying(call: Call, name: str, what: int) -> Values:
         job = await stop(call, path, {"bricks": bricks})
     else:
         job = await call.get(path, volume=name)
+        if not owned(call, named(call)) <= owned(call, map(place, job.bricks)):
+            raise Refusal(f"Incorrect brick for volume {name}")
     return {**progress(call, job), "remove-brick-id": job.id}
+
+
+def owned(call: Call, bricks: Iterable[tuple[str, str]]) -> set[tuple[str, str]]:
+    """With the ids of their peers, which may have several names."""
+    view = call.view()
+    return {
+        (peer.id if (peer := view.find_owner(host)) else host, path.rstrip("/"))
+        for host, path in bricks
+    }
 
 
 async def stop(call: Call, path: str, body: Mapping[str, Any]) -> JobInfo:
@@ -109,3 +125,8 @@ def status_of(status: jobs.Status, option: str) -> int:
     """
     number = STATUSES[status]
     return number + FIXED_LAYOUT if number and option == "fix-layout" else number
+
+
+def is_task(job: JobInfo) -> bool:
+    """glusterd forgets what was stopped or committed."""
+    return job.status not in (jobs.Status.STOPPED, jobs.Status.COMMITTED)

@@ -8,14 +8,16 @@ from typing import Any
 
 from gd2raft.commands import lookup
 from gd2raft.core import jobs, model
-from gd2raft.gluster_cli.call import Call, Refusal
+from gd2raft.core.option_values import truth
+from gd2raft.gluster_cli.brick_words import place
+from gd2raft.gluster_cli.call import NOT_SUPPORTED, Call, Refusal
 from gd2raft.gluster_cli.peers import by_age
-from gd2raft.gluster_cli.rebalance import status_of
-from gd2raft.gluster_cli.volume_changes import place
+from gd2raft.gluster_cli.rebalance import is_task, status_of
 from gd2raft.gluster_cli.wire import Values
 from gd2raft.rest.diagnostics import BrickAnswer, ServiceStatus
 from gd2raft.rest.jobs import JobInfo
 from gd2raft.rest.schemas import BrickStatus
+from gd2raft.rest.self_heal import SHD_OPTIONS
 
 DETAIL, TASKS, CLIENT_LIST = 32, 64, 128
 TOLD = {1: "mem", 2: "clients", 4: "inode", 8: "fd", 16: "callpool"}
@@ -27,8 +29,18 @@ SERVICES = {
     0x2000: "Quota Daemon",
     0x8000: "Bitrot Daemon",
     0x10000: "Scrubber Daemon",
+    0x4000: "Snapshot Daemon",
 }
-MISSING = {0x800: "NFS server", 0x4000: "Snapshot Daemon"}
+NO_CLIENTS = "the brick refused it"
+"""A brick without a client refuses to list its clients."""
+NFS = 0x800
+FEATURES = {
+    "Quota Daemon": "quota",
+    "Bitrot Daemon": "bitrot",
+    "Scrubber Daemon": "bitrot",
+    "Snapshot Daemon": "uss",
+}
+SCRUBBER_FOLLOWS = ". Scrubber will be enabled automatically if bitrot is enabled"
 TASK_NAMES = {jobs.Kind.REBALANCE: "Rebalance", jobs.Kind.REMOVE_BRICK: "Remove brick"}
 
 
@@ -43,11 +55,11 @@ async def volume_status(call: Call) -> Values:
         raise Refusal(f"Volume {volume.name} is not started")
     if cmd & TASKS:
         return await tasks(call, volume)
-    if (missing := next((name for flag, name in MISSING.items() if cmd & flag), "")) != "":
-        raise Refusal(f"{missing}s are not supported by gd2raft")
+    if cmd & NFS:
+        raise Refusal("NFS servers are not supported by gd2raft", NOT_SUPPORTED)
     service = next((name for flag, name in SERVICES.items() if cmd & flag), "")
-    if service == HEALS and volume.kind == "distribute":
-        raise Refusal(f"Volume {volume.name} is not Self-heal compatible")
+    if service and (why := why_not(service, volume)):
+        raise Refusal(why)
     bricks = {} if service else await brick_rows(call, volume, cmd)
     last = max(bricks, default=-1)
     plain = not cmd & (0xFF | ONE_BRICK)
@@ -65,6 +77,20 @@ async def volume_status(call: Call) -> Values:
     return {**found, **await tasks(call, volume)} if plain and not service else found
 
 
+def why_not(service: str, volume: model.Volume) -> str:
+    """Why the volume doesn't have this service, or ""."""
+    if service == HEALS:
+        if (option := SHD_OPTIONS.get(volume.kind)) is None:
+            return f"Volume {volume.name} is not Self-heal compatible"
+        on = truth(volume.options.get(option, "on"))
+        return "" if on else f"Self-heal Daemon is disabled for volume {volume.name}"
+    feature = FEATURES[service]
+    if not truth(volume.options.get(f"features.{feature}", "off")):
+        more = SCRUBBER_FOLLOWS if service == "Scrubber Daemon" else ""
+        return f"Volume {volume.name} does not have {feature} enabled{more}"
+    return "snapshots are not supported by gd2raft" if feature == "uss" else ""
+
+
 def numbered(rows: Mapping[int, Values]) -> Values:
     return {f"brick{n}.{key}": value for n, row in rows.items() for key, value in row.items()}
 
@@ -80,7 +106,7 @@ async def brick_rows(call: Call, volume: model.Volume, cmd: int) -> dict[int, di
     if what := next((what for flag, what in TOLD.items() if cmd & flag), ""):
         path = "/v1/volumes/{volume}/status/{what}"
         told: list[BrickAnswer] = await call.get(path, volume=volume.name, what=what)
-        rows = {number: {**row, **flat(told[number].details)} for number, row in rows.items()}
+        rows = {number: {**row, **details(told[number], row, what)} for number, row in rows.items()}
     if not cmd & ONE_BRICK:
         return rows
     host, path = place(call.text("brick"))
@@ -88,8 +114,17 @@ async def brick_rows(call: Call, volume: model.Volume, cmd: int) -> dict[int, di
     wanted = (owner.id if owner else "", path)
     chosen = [row for row in rows.values() if (row["peerid"], row["path"]) == wanted]
     if not chosen:
-        raise Refusal(f"No brick {host}:{path} in volume {volume.name}")
+        raise Refusal(f"No brick {call.text('brick')} in volume {volume.name}")
     return {0: chosen[0]}
+
+
+def details(told: BrickAnswer, row: Values, what: str) -> Values:
+    """`gluster --xml` prints nothing at all when those of a brick that is online are missing."""
+    if not told.error or row["status"] == "0":
+        return flat(told.details)
+    if what == "clients" and told.error == NO_CLIENTS:
+        return {"clientcount": "0"}
+    raise Refusal(f"Commit failed on {told.info.host}. Error: {told.error}")
 
 
 def brick_row(brick: BrickStatus, *, detail: bool) -> dict[str, str]:
@@ -141,6 +176,7 @@ async def service_rows(call: Call, volume: model.Volume, only: str) -> list[dict
     me = call.api.peer_id
     order = [me, *(peer.id for peer in reversed(by_age(call.view())) if peer.id != me)]
     found = [one for one in found if one.name and not one.error and only in ("", one.name)]
+    found = [one for one in found if one.name != HEALS or not why_not(HEALS, volume)]
     found.sort(key=lambda one: order.index(one.peer_id) if one.peer_id in order else len(order))
     return [service_row(one, me) for one in found]
 
@@ -163,7 +199,7 @@ async def tasks(call: Call, volume: model.Volume) -> Values:
     if jobs.of_volume(call.view(), volume) is None:
         return none
     job: JobInfo = await call.get("/v1/jobs/{job}", job=volume.job)
-    if job.status is jobs.Status.COMMITTED:
+    if not is_task(job):
         return none
     found = {
         "tasks": "1",

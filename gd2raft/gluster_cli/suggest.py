@@ -6,6 +6,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+COMPARED_MAX = 100
+"""Letters: no name is longer, and each costs time."""
+
 
 def did_you_mean(options: Iterable[str], given: str) -> str:
     """A question, or "".
@@ -26,7 +29,9 @@ def did_you_mean(options: Iterable[str], given: str) -> str:
 
 
 def nearest(words: Iterable[str], given: str, count: int) -> list[str]:
-    return sorted(words, key=lambda word: (distance(word, given), word))[:count]
+    """Several only if they are equally near."""
+    found = sorted((distance(word, given[:COMPARED_MAX]), word) for word in words)[:count]
+    return [word for far, word in found if far == found[0][0]]
 
 
 def distance(one: str, other: str) -> int:

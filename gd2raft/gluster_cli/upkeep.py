@@ -37,7 +37,7 @@ async def log_rotate(call: Call) -> Values:
 
 async def clear_locks(call: Call) -> Values:
     kind, only = call.text("type"), call.values.get("opts", "")
-    body = {"path": call.text("path"), "kind": call.text("kind"), "type": kind}
+    body = {"path": "/" + call.text("path").lstrip("/"), "kind": call.text("kind"), "type": kind}
     if only:
         body["basename" if kind == "entry" else "range"] = only
     path = "/v1/volumes/{volume}/clear-locks"

@@ -6,6 +6,9 @@ from __future__ import annotations
 
 from typing import Any
 
+from gd2raft.core.option_values import truth
+from gd2raft.core.plan import CommandError
+from gd2raft.gluster_cli.brick_words import place, said_by
 from gd2raft.gluster_cli.call import Call, Refusal
 from gd2raft.gluster_cli.wire import Values
 from gd2raft.rest.jobs import JobInfo
@@ -111,17 +114,23 @@ async def reset_brick(call: Call) -> Values:
     host, path = place(call.text("src-brick"))
     body: dict[str, Any] = {"peerid": host, "path": path}
     if operation == "GF_RESET_OP_START":
-        return await change(call, "resetbrick/start", body)
+        try:
+            return await change(call, "resetbrick/start", body)
+        except CommandError as error:
+            if error.code != "already-reset":
+                raise
+            return {}
     if call.text("dst-brick") != call.text("src-brick"):
-        raise Refusal(
-            "When destination brick is new, please use replace-brick instead of reset-brick"
-        )
+        use = "gluster volume replace-brick <volname> <src-brick> <dst-brick> commit force"
+        raise Refusal(said_by(call, host, f"When destination brick is new, please use {use}"), 0)
     body["force"] = operation == "GF_RESET_OP_COMMIT_FORCE"
     return await change(call, "resetbrick/commit", body)
 
 
 async def barrier(call: Call) -> Values:
-    return await change(call, "barrier", {"enable": is_on(call.text("barrier"))})
+    if (enable := truth(call.text("barrier"))) is None:
+        raise Refusal("Failed to reconfigure barrier.")
+    return await change(call, "barrier", {"enable": enable})
 
 
 async def change(call: Call, what: str, body: dict[str, Any]) -> Values:
@@ -133,16 +142,3 @@ async def change(call: Call, what: str, body: dict[str, Any]) -> Values:
 
 def forced(call: Call) -> bool:
     return bool(call.number("flags") & FORCE)
-
-
-def is_on(word: str) -> bool:
-    return word in ("enable", "on", "yes", "true", "1")
-
-
-def place(brick: str) -> tuple[str, str]:
-    """
-    >>> place("node1:/bricks/b")
-    ('node1', '/bricks/b')
-    """
-    host, _, path = brick.partition(":/")
-    return host, f"/{path}"

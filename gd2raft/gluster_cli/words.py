@@ -7,161 +7,206 @@ is said as REST says it, with its hint.
 from __future__ import annotations
 
 import errno
+from collections import defaultdict
 from collections.abc import Callable, Mapping
+from typing import NamedTuple
 
-from gd2raft.core.plan import CommandError
+from gd2raft.core.plan import CommandError, Failed
+from gd2raft.gluster_cli import brick_words as bricks
 from gd2raft.gluster_cli.call import FAILED, Call, Refusal
 
 PROBE, DETACH, CREATE, DELETE, STOP, REBALANCE = 1, 2, 4, 7, 9, 11
-ADD_BRICK, REMOVE_BRICK, REPLACE_BRICK, LOG_ROTATE = 13, 14, 15, 16
-PROFILE, QUOTA, HEAL, CLEAR_LOCKS, BITROT, RESET_BRICK = 23, 24, 31, 34, 43, 47
+ADD_BRICK, REMOVE_BRICK, REPLACE_BRICK, LOG_ROTATE, SYNC, RESET = 13, 14, 15, 16, 19, 20
+PROFILE, QUOTA, HEAL, STATEDUMP, CLEAR_LOCKS = 23, 24, 31, 32, 34
+BARRIER, GET, BITROT, RESET_BRICK = 40, 41, 43, 47
 
-WORDS: Mapping[str, str] = {
-    "volume-not-found": "Volume {volname} does not exist",
-    "volume-exists": "Volume {volname} already exists",
+Words = str | Callable[[Call, CommandError], str]
+"""A text has keys of the request in braces."""
+
+
+class Said(NamedTuple):
+    """Words with other numbers than usual, which are in the XML and in the exit code."""
+
+    words: Words
+    errno: int = FAILED
+    ret: int = -1
+
+
+Table = Mapping[str, Words | Said]
+
+
+def scrub_unchanged(call: Call, _error: CommandError) -> str:
+    if (value := call.values.get("scrub-value")) is not None:
+        return f"Scrub is already {value}d for volume {call.text('volname')}"
+    return "Bitrot is already enabled"
+
+
+def quota_unchanged(call: Call, _error: CommandError) -> str:
+    return f"{'Quota' if call.number('type') == 1 else 'Inode Quota'} is already enabled"
+
+
+def not_migrated(_call: Call, error: CommandError) -> str:
+    how = "has failed" if error.fields.get("status") == "failed" else "is in progress"
+    return f"use 'force' option as migration {how}"
+
+
+NO_VOLUME = "Volume {volname} does not exist"
+NOT_STARTED = "Volume {volname} is not in the started state"
+NO_QUORUM = "Quorum not met. Volume operation not allowed."
+NO_QUORUM_FOR_PEERS = "Cluster quorum is not met. Changing peers is not allowed in this state"
+REBALANCING = "Volume name {volname} rebalance is in progress. Please retry after completion"
+OF_ALL: Table = {
+    "volume-not-found": NO_VOLUME,
     "not-started": "Volume {volname} is not started",
     "already-started": "Volume {volname} already started",
-    "started": "Volume {volname} has been started.Volume needs to be stopped before deletion.",
-    "no-rebalance": "Rebalance not started for volume {volname}.",
-    "no-remove-brick": "remove-brick not started for volume {volname}.",
-    "not-distributed": "Volume {volname} is not a distribute volume or contains only 1 brick.\n"
-    "Not performing rebalance",
-    "profile-not-started": "Profile on Volume {volname} is not started",
-    "shd-off": "Self-heal-daemon is disabled. Heal will not be triggered on volume {volname}",
-    "quota-disabled": "Quota is disabled, please enable quota",
-    "bitrot-disabled": "Bitrot is not enabled on volume {volname}",
-    "no-directory": "Failed to get trusted.gfid attribute on path {path}. "
-    "Reason : No such file or directory\nplease enter the path relative to the volume",
+    "no-quorum": NO_QUORUM,
+    "no-server-quorum": NO_QUORUM,
     "outcome-unknown": "It did not end in time, and may or may not happen: "
     "the same command again tells how it ended",
 }
-SAME_PEER = (
-    "Multiple bricks of a {kind} volume are present on the same server. This setup is not optimal. "
-    "Bricks should be on different nodes to have best fault tolerant configuration. "
-    "Use 'force' at the end of the command if you want to override this behavior. "
-)
-HAS_BRICKS = (
-    "Peer {hostname} hosts one or more bricks. If the peer is in not recoverable state then use "
-    "either replace-brick or remove-brick command with force to remove all bricks from the peer "
-    "and attempt the peer detach again."
-)
-STOPPED = "Volume is stopped, start volume before executing {what} command."
-NO_BRICK = "brick: {src-brick} does not exist in volume: {volname}"
-OF_PROCEDURE: Mapping[tuple[int, str], str] = {
-    (PROBE, "unreachable"): "Probe returned with Transport endpoint is not connected",
-    (DETACH, "peer-not-found"): "{hostname} is not part of cluster",
-    (DETACH, "is-self"): "{hostname} is localhost",
-    (DETACH, "has-bricks"): HAS_BRICKS,
-    (DETACH, "peer-offline"): "One of the peers is probably down. Check with 'peer status'",
-    (DELETE, "peer-offline"): "Some of the peers are down",
-    (STOP, "not-started"): "Volume {volname} is not in the started state",
-    (REMOVE_BRICK, "no-such-brick"): "Incorrect brick {brick1} for volume {volname}",
-    (REMOVE_BRICK, "not-decommissioned"): "Brick {brick1} is not decommissioned. "
-    "Use start or force option",
-    (REPLACE_BRICK, "no-such-brick"): NO_BRICK,
-    (RESET_BRICK, "no-such-brick"): NO_BRICK,
-    (RESET_BRICK, "not-reset"): "Source brick must be stopped. "
-    "Please use gluster volume reset-brick <volname> <dst-brick> start.",
-    (LOG_ROTATE, "no-such-brick"): "Incorrect brick {brick} for volume {volname}",
-    (PROFILE, "already-started"): "Profile on Volume {volname} is already started",
-    (QUOTA, "not-started"): STOPPED.replace("{what}", "quota"),
-    (QUOTA, "already-so"): "Quota is already enabled",
-    (BITROT, "not-started"): STOPPED.replace("{what}", "bit rot"),
-    (HEAL, "not-started"): "Volume {volname} is not started.",
-    (CLEAR_LOCKS, "no-such-path"): "clear-locks getxattr command failed. "
-    "Reason: No such file or directory",
+NEW_BRICKS: Table = {
+    "peer-not-found": "Pre-validation failed on localhost. Please check log file for details",
+    "brick-in-use": bricks.taken,
+    "same-peer": bricks.same_peer,
+    "peer-offline": bricks.offline,
+    "job-under-way": REBALANCING,
+    Failed.code: bricks.bad_path,
 }
-ERRNOS: Mapping[tuple[int, str], int] = {
-    (CREATE, "volume-exists"): 0,
-    (ADD_BRICK, "bad-layout"): 0,
-    (DETACH, "peer-not-found"): errno.ENOENT,
-    (DETACH, "is-self"): 1,
-    (DETACH, "has-bricks"): 3,
-    (PROBE, "unreachable"): errno.ENOTCONN,
+ONE_BRICK: Table = {
+    **NEW_BRICKS,
+    "not-started": "volume: {volname} is not started",
+    "no-such-brick": "brick: {src-brick} does not exist in volume: {volname}",
 }
-UNUSUAL = {(DETACH, "has-bricks"): 1}
-"""glusterd answers 1 here, not -1: `gluster` ends with 255."""
+OF_PROCEDURE: Mapping[int, Table] = {
+    PROBE: {
+        "unreachable": Said(
+            "Probe returned with Transport endpoint is not connected", errno.ENOTCONN
+        ),
+        "no-quorum": NO_QUORUM_FOR_PEERS,
+    },
+    DETACH: {
+        "peer-not-found": Said("{hostname} is not part of cluster", 2),
+        "is-self": Said("{hostname} is localhost", 1),
+        "has-bricks": Said(
+            "Peer {hostname} hosts one or more bricks. If the peer is in not recoverable state "
+            "then use either replace-brick or remove-brick command with force to remove all bricks "
+            "from the peer and attempt the peer detach again.",
+            3,
+            ret=1,
+        ),
+        "peer-offline": "One of the peers is probably down. Check with 'peer status'",
+        "no-quorum": NO_QUORUM_FOR_PEERS,
+    },
+    CREATE: {
+        **NEW_BRICKS,
+        "peer-not-found": bricks.unknown_host,
+        "volume-exists": Said("Volume {volname} already exists", 0),
+    },
+    DELETE: {
+        "started": "Volume {volname} has been started.Volume needs to be stopped before deletion.",
+        "peer-offline": "Some of the peers are down",
+    },
+    STOP: {
+        "not-started": NOT_STARTED,
+        "job-under-way": "rebalance session is in progress for the volume '{volname}'",
+    },
+    REBALANCE: {
+        "not-started": "Volume {volname} needs to be started to perform rebalance",
+        "no-rebalance": "Rebalance not started for volume {volname}.",
+        "no-remove-brick": "remove-brick not started for volume {volname}.",
+        "not-distributed": "Volume {volname} is not a distribute volume or contains only 1 brick.\n"
+        "Not performing rebalance",
+        "job-under-way": "Rebalance on {volname} is already started",
+        "remove-brick-pending": "A remove-brick task on volume {volname} is not yet committed. "
+        "Either commit or stop the remove-brick task.",
+    },
+    ADD_BRICK: {
+        **NEW_BRICKS,
+        "volume-not-found": Said("Unable to get volinfo for volume name {volname}", 0),
+        "bad-layout": Said(bricks.count_to_add, 0),
+        "stopped": " Volume must not be in stopped state when replica-count needs to  be increased.",
+    },
+    REMOVE_BRICK: {
+        "volume-not-found": Said(NO_VOLUME, 0),
+        "no-such-brick": Said(bricks.not_of_volume, 0),
+        "bad-layout": Said(bricks.count_to_remove, 0),
+        "peer-offline": bricks.offline,
+        "last-bricks": "Deleting all the bricks of the volume is not allowed",
+        "not-decommissioned": "Brick {brick1} is not decommissioned. Use start or force option",
+        "not-needed": "Migration of data is not needed when reducing replica count. "
+        "Use the 'force' option",
+        "not-started": "Volume {volname} needs to be started before remove-brick "
+        "(you can use 'force' or 'commit' to override this behavior)",
+        "remove-brick-pending": "An earlier remove-brick task exists for volume {volname}. "
+        "Either commit it or stop it before starting a new task.",
+        "job-under-way": "Rebalance is in progress. Please retry after completion",
+        "not-migrated": not_migrated,
+        "files-left": "use 'force' option as migration of some files might have been skipped "
+        "or has failed",
+    },
+    REPLACE_BRICK: {
+        **ONE_BRICK,
+        "same-brick": bricks.taken,
+        "not-redundant": "replace-brick is not permitted on distribute only volumes. "
+        "Please use add-brick and remove-brick operations instead.",
+    },
+    RESET_BRICK: {
+        **ONE_BRICK,
+        "not-reset": bricks.still_running,
+        Failed.code: bricks.not_emptied,
+    },
+    LOG_ROTATE: {
+        "not-started": "Volume {volname} needs to be started before log rotate.",
+        "no-such-brick": "Incorrect brick {brick} for volume {volname}",
+    },
+    SYNC: {"peer-not-found": "{hostname}, is not a friend"},
+    RESET: {"needs-force": "'{key}' is protected. To reset use 'force'."},
+    PROFILE: {
+        "not-started": "Volume {volname} is not started.",
+        "already-started": "Profile on Volume {volname} is already started",
+        "profile-not-started": "Profile on Volume {volname} is not started",
+        "no-such-brick": "Brick ops failed on localhost. Please check log file for details",
+    },
+    QUOTA: {
+        "not-started": "Volume is stopped, start volume before executing quota command.",
+        "already-so": quota_unchanged,
+        "quota-disabled": "Quota is disabled, please enable quota",
+        "no-directory": Said(
+            "Failed to get trusted.gfid attribute on path {path}. "
+            "Reason : No such file or directory",
+            ret=-errno.ENOENT,
+        ),
+        "no-limit": "removexattr failed on /var/run/gluster/{volname}_quota_limit{path}. "
+        "Reason : No data available",
+    },
+    HEAL: {
+        "not-started": "Volume {volname} is not started.",
+        "not-redundant": "Volume {volname} is not of type replicate or disperse",
+        "shd-off": "Self-heal-daemon is disabled. Heal will not be triggered on volume {volname}",
+    },
+    STATEDUMP: {"not-started": NOT_STARTED},
+    CLEAR_LOCKS: {
+        "not-started": "Couldn't get port numbers of local bricks",
+        "no-such-path": "clear-locks getxattr command failed. Reason: No such file or directory",
+    },
+    BARRIER: {"already-so": "Failed to reconfigure barrier."},
+    BITROT: {
+        "not-started": "Volume is stopped, start volume before executing bit rot command.",
+        "bitrot-disabled": "Bitrot is not enabled on volume {volname}",
+        "already-so": scrub_unchanged,
+    },
+}
+WITHOUT_ERRNO = (REPLACE_BRICK, RESET_BRICK, GET)
 
 
 def refusal_of(call: Call, procedure: int, error: CommandError) -> Refusal:
     """What glusterd would say, or what REST says with its hint."""
-    number = ERRNOS.get((procedure, error.code), FAILED)
-    words = OF_PROCEDURE.get((procedure, error.code)) or WORDS.get(error.code)
-    if words is not None:
-        text = words.format_map(_Values(call.values))
-        values = {"count": "0"} if procedure in (PROFILE, QUOTA) else None
-        return Refusal(text, number, values, ret=UNUSUAL.get((procedure, error.code), -1))
-    if (say := SAID.get(error.code)) is not None and (text := say(call)):
-        return Refusal(text, number)
-    hint = f" ({error.hint})" if error.hint else ""
-    return Refusal(f"{error.message[:1].upper()}{error.message[1:]}{hint}", number)
-
-
-class _Values(dict[str, str]):
-    def __missing__(self, key: str) -> str:
-        return ""
-
-
-def bricks(call: Call) -> list[tuple[str, str]]:
-    """Those that the command names, with their hosts."""
-    texts = (call.values.get(name, "") for name in ("bricks", "ta-brick", "dst-brick"))
-    return [(brick.partition(":/")[0], brick) for text in texts for brick in text.split()]
-
-
-def stranger(call: Call) -> str:
-    """The first host that is no peer."""
-    hosts = [host for host, _ in bricks(call) if not call.view().find_peers(host)]
-    return f"Host {hosts[0]} is not in 'Peer in Cluster' state" if hosts else ""
-
-
-def taken(call: Call) -> str:
-    """The first brick that is one already, or is in one, or around one."""
-    view = call.view()
-    for host, brick in bricks(call):
-        path = brick.partition(":")[2].rstrip("/")
-        if any(view.bricks_near(peer.id, path) for peer in view.find_peers(host)):
-            return (
-                f"Brick: {brick} not available. "
-                "Brick may be containing or be contained by an existing brick."
-            )
-    return ""
-
-
-def offline(call: Call) -> str:
-    """The first host whose peer is down."""
-    view, online = call.view(), call.api.online()
-    for host, _ in bricks(call):
-        if any(peer.id not in online for peer in view.find_peers(host)):
-            return f"Host {host} not connected"
-    return ""
-
-
-def layout(call: Call) -> str:
-    """Bricks that don't make whole sets."""
-    volume = call.view().volume(call.values.get("volname", ""))
-    size = len(volume.subvols[0].bricks) if volume is not None else 0
-    count = call.number("count")
-    if volume is None or call.number("replica-count") or not count % size:
-        return ""
-    return f"Incorrect number of bricks supplied {count} with count {size}"
-
-
-def enabled_already(call: Call) -> str:
-    if (value := call.values.get("scrub-value")) is not None:
-        return f"Scrub is already {value}d for volume {call.values.get('volname', '')}"
-    return "Bitrot is already enabled"
-
-
-def same_peer(call: Call) -> str:
-    kind = "disperse" if call.number("disperse-count") else "replicate"
-    return SAME_PEER.format(kind=kind)
-
-
-SAID: Mapping[str, Callable[[Call], str]] = {
-    "peer-not-found": stranger,
-    "brick-in-use": taken,
-    "same-peer": same_peer,
-    "peer-offline": offline,
-    "bad-layout": layout,
-    "already-so": enabled_already,
-}
+    found = OF_PROCEDURE.get(procedure, {}).get(error.code) or OF_ALL.get(error.code, "")
+    usual = 0 if procedure in WITHOUT_ERRNO else FAILED
+    words, number, ret = found if isinstance(found, Said) else Said(found, usual)
+    text = (
+        words(call, error) if callable(words) else words.format_map(defaultdict(str, call.values))
+    )
+    ours = f"{error.message} ({error.hint})" if error.hint else error.message
+    values = {"count": "0"} if procedure in (PROFILE, QUOTA) else None
+    return Refusal(text or ours, number, values, ret=ret)

@@ -1,0 +1,85 @@
+"""Four machines with glusterd or with gd2raft on them, which a scene is played on."""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import shutil
+from collections.abc import Iterator
+from pathlib import Path
+
+from bench import ours
+from bench.gluster.output import Output
+from bench.namespaces import Host, Process, Rig
+from bench.sides import wait_for
+from bench.theirs import INSTALLED_STATE
+
+GLUSTERD, GD2RAFT = "glusterd", "gd2raft"
+MACHINES, MEMBERS = 4, 3
+COMMAND_S = 150.0
+HIDE = "mkdir /run/hide; mknod /run/hide/$2 c 0 0; mount -t overlay -o lowerdir=/run/hide:$1 o $1"
+"""File $2 of folder $1 is gone, on this machine only."""
+
+
+class Machines:
+    """Peers are numbered from 1. `program`: the command line that runs `gluster`."""
+
+    def __init__(self, daemon: str, hosts: list[Host], program: str) -> None:
+        self.hosts = hosts
+        self._daemon = daemon
+        self._program = program
+        self._running: dict[int, Process] = {}
+
+    def up(self, *peers: int) -> None:
+        for peer in peers:
+            host = self.hosts[peer - 1]
+            self._running[peer] = host.popen(self._command(host))
+        for peer in peers:
+            self._until_it_sees(peer, 1)
+
+    def down(self, peer: int) -> None:
+        """The daemon ends; its bricks go on."""
+        process = self._running.pop(peer)
+        process.terminate()
+        process.wait(COMMAND_S)
+
+    def form_pool(self) -> None:
+        for host in self.hosts[1:MEMBERS]:
+            self.gluster(1, f"peer probe {host.name}")
+        for peer in range(1, MEMBERS + 1):
+            self._until_it_sees(peer, MEMBERS)
+        self.gluster(2, f"peer probe {self.hosts[0].name}")
+
+    def gluster(self, peer: int, words: str) -> Output:
+        return self.shell(peer, f"set -f; exec {self._program} --mode=script {words}")
+
+    def shell(self, peer: int, line: str) -> Output:
+        done = self.hosts[peer - 1].run(["sh", "-c", line], timeout_s=COMMAND_S, check=False)
+        return Output(done.returncode, done.stdout, done.stderr)
+
+    def _command(self, host: Host) -> list[str]:
+        if self._daemon == GLUSTERD:
+            return [GLUSTERD, "--no-daemon"]
+        config = host.folder / "gd2raft.toml"
+        config.write_text(ours.settings(host.folder / "gd2", host.address))
+        return [str(ours.binary()), "--config", str(config)]
+
+    def _until_it_sees(self, peer: int, count: int) -> None:
+        sees = functools.partial(self._sees, peer, count)
+        wait_for(f"{self._daemon} on peer{peer} sees {count} peers", sees, COMMAND_S, every=0.5)
+
+    def _sees(self, peer: int, count: int) -> bool:
+        return self.gluster(peer, "pool list").out.count("Connected") >= count
+
+
+@contextlib.contextmanager
+def machines(daemon: str, program: str = "gluster", *, georep: bool = False) -> Iterator[Machines]:
+    """No daemon runs yet. Without `georep` they are machines without geo-replication: where it is
+    installed, each `gluster` starts Python to ask for its version."""
+    with Rig(MACHINES) as rig:
+        for host in rig.hosts:
+            shutil.copytree(INSTALLED_STATE / "groups", host.folder / "lib" / "groups")
+            host.run(["mkdir", "/run/b", "/run/m"])
+            for gsyncd in () if georep else Path("/usr/lib").glob("*/glusterfs/gsyncd"):
+                host.run(["sh", "-ec", HIDE, "hide", gsyncd.parent, gsyncd.name])
+        yield Machines(daemon, rig.hosts, program)

@@ -1,0 +1,182 @@
+"""What glusterd says of bricks that REST has refused, where the words depend on which brick it is,
+or on how many. "" means that glusterd has no words for it."""
+
+from __future__ import annotations
+
+import re
+
+from gd2raft.core import model
+from gd2raft.core.plan import CommandError
+from gd2raft.gluster_cli.call import Call
+
+OVERRIDE = "'force' at the end of the command if you want to override this behavior."
+OF_PATH = {
+    r"brick path (?P<path>\S+) is a mount point": "The brick {host}:{path} is a mount point. "
+    "Please create a sub-directory under the mount point and use that as the brick directory. "
+    f"Or use {OVERRIDE}",
+    r"brick path (?P<path>\S+) is on the root partition": "The brick {host}:{path} is being created "
+    "in the root partition. It is recommended that you don't use the system's root partition for "
+    f"storage backend. Or use {OVERRIDE}",
+    r"brick path (?P<path>\S+) is not a directory": "The provided path {path} which is already "
+    "present, is not a directory",
+    r"brick path (?P<path>\S+): its parent folder": "Failed to create brick directory for brick "
+    "{host}:{path}. Reason : No such file or directory ",
+    r"^brick path (?P<path>\S+) is already part of a volume": "{path} is already part of a volume",
+    r"^parent directory (?P<path>\S+) is already part": "parent directory {path} is already part "
+    "of a volume",
+}
+"""What a brick's peer has found -> glusterd's words."""
+
+
+def named(call: Call) -> list[tuple[str, str]]:
+    """Host and path of each brick that the command adds or removes."""
+    keys = ("bricks", "ta-brick", "dst-brick")
+    texts = [call.values.get(key, "") for key in keys]
+    while text := call.values.get(f"brick{len(texts) - len(keys) + 1}"):
+        texts.append(text)
+    return [place(brick) for text in texts for brick in text.split()]
+
+
+def place(brick: str) -> tuple[str, str]:
+    """
+    >>> place("node1:/bricks/b")
+    ('node1', '/bricks/b')
+    """
+    host, _, path = brick.partition(":/")
+    return host, f"/{path}"
+
+
+def is_here(call: Call, host: str) -> bool:
+    return any(peer.id == call.api.peer_id for peer in call.view().find_peers(host))
+
+
+def said_by(call: Call, host: str, words: str) -> str:
+    """glusterd tells when it is another peer that refuses."""
+    if is_here(call, host):
+        return words
+    if call.values.get("cmd-str", "").startswith("volume create"):
+        return f"Staging failed on {host}. Error: {words}"
+    return f"Pre Validation failed on {host}. {words}"
+
+
+def bad_path(call: Call, error: CommandError) -> str:
+    host = error.fields.get("peer", "")
+    for pattern, words in OF_PATH.items():
+        if found := re.search(pattern, error.fields.get("error", "")):
+            return said_by(call, host, words.format(host=host, path=found["path"]))
+    return ""
+
+
+def still_running(call: Call, _error: CommandError) -> str:
+    use = "Please use gluster volume reset-brick <volname> <dst-brick> start."
+    return said_by(call, named(call)[0][0], f"Source brick must be stopped. {use}")
+
+
+def not_emptied(call: Call, error: CommandError) -> str:
+    if " is not empty " not in error.message:
+        return bad_path(call, error)
+    words = (
+        "Brick not available.It may be containing or be contained by an existing brick."
+        "Use 'force' option to override this."
+    )
+    return said_by(call, named(call)[0][0], words)
+
+
+def unknown_host(call: Call, _error: CommandError) -> str:
+    hosts = [host for host, _ in named(call) if not call.view().find_peers(host)]
+    return f"Host {hosts[0]} is not in 'Peer in Cluster' state" if hosts else ""
+
+
+def taken(call: Call, _error: CommandError) -> str:
+    """The first brick that is one already, or is in one, or around one."""
+    view = call.view()
+    for host, path in named(call):
+        if any(view.bricks_near(peer.id, path.rstrip("/")) for peer in view.find_peers(host)):
+            words = "not available. Brick may be containing or be contained by an existing brick."
+            return said_by(call, host, f"Brick: {host}:{path} {words}")
+    return ""
+
+
+def offline(call: Call, _error: CommandError) -> str:
+    view, online = call.view(), call.api.online()
+    for host, path in named(call):
+        if any(peer.id not in online for peer in view.find_peers(host)):
+            if "brick1" in call.values:
+                return f"Host node of the brick {host}:{path} is down"
+            return f"Host {host} not connected"
+    return ""
+
+
+def not_of_volume(call: Call, error: CommandError) -> str:
+    """glusterd looks at the counts first."""
+    if words := count_to_remove(call, error):
+        return words
+    view, name = call.view(), call.text("volname")
+    volume = view.volume(name)
+    have = {(b.peer_id, b.path) for s in volume.subvols for b in s.bricks} if volume else set()
+    for host, path in named(call):
+        if (owner := view.find_owner(host)) is None or (owner.id, path) not in have:
+            return f"Incorrect brick {host}:{path} for volume {name}"
+    return ""
+
+
+def same_peer(call: Call, _error: CommandError) -> str:
+    volume = call.view().volume(call.text("volname"))
+    dispersed = call.number("disperse-count") or (volume and volume.kind == "disperse")
+    return (
+        f"Multiple bricks of a {'disperse' if dispersed else 'replicate'} volume are present on "
+        "the same server. This setup is not optimal. Bricks should be on different nodes to have "
+        f"best fault tolerant configuration. Use {OVERRIDE} "
+    )
+
+
+def count_to_add(call: Call, _error: CommandError) -> str:
+    if (volume := call.view().volume(call.text("volname"))) is None:
+        return ""
+    count, wanted = call.number("count"), call.number("replica-count")
+    size = set_size(volume)
+    sets = sum(len(subvol.bricks) for subvol in volume.subvols) // size
+    if wanted and volume.kind == "disperse":
+        return f"Volume {volume.name} cannot be converted from dispersed to replicated-dispersed"
+    if wanted in (0, size) and count % size:
+        return f"Incorrect number of bricks supplied {count} with count {size}"
+    if 0 < wanted < size:
+        return f"Incorrect replica count ({wanted}) supplied. Volume already has ({size})"
+    if wanted > size and count != sets * (wanted - size):
+        return f"Incorrect number of bricks ({count}) supplied for replica count ({wanted})."
+    return ""
+
+
+def count_to_remove(call: Call, error: CommandError) -> str:
+    if (volume := call.view().volume(call.text("volname"))) is None:
+        return ""
+    count, wanted = call.number("count"), call.number("replica-count")
+    size, sets, name = set_size(volume), len(volume.subvols), volume.name
+    kind = "replica" if volume.kind == "replicate" else volume.kind
+    if wanted and volume.kind != "replicate":
+        return f"replica count ({wanted}) option given for non replicate volume {name}"
+    if wanted > size:
+        return (
+            f"given replica count ({wanted}) option is more than volume {name}'s "
+            f"replica count ({size})"
+        )
+    if wanted == size and count % size:
+        return (
+            f"number of bricks provided ({count}) is not valid. need at least {size} (or {size}xN)"
+        )
+    if 0 < wanted < size:
+        least = sets * (size - wanted)
+        words = f"need {least}(xN) bricks for reducing replica count of the volume"
+        return f"{words} from {size} to {wanted}" if count % least else ""
+    if not wanted and sets == 1 and volume.kind == "replicate":
+        return (
+            "Removing bricks from replicate configuration is not allowed without reducing "
+            "replica count explicitly."
+        )
+    if count % size:
+        return f"Remove brick incorrect brick count of {count} for {kind} {size}"
+    return f"Bricks not from same subvol for {kind}" if error.code == "bad-layout" else ""
+
+
+def set_size(volume: model.Volume) -> int:
+    return 1 if volume.kind == "distribute" else len(volume.subvols[0].bricks)

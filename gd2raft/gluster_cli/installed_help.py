@@ -1,0 +1,82 @@
+"""Prints, as JSON, [name, default, description] of each option that the installed GlusterFS
+documents. The texts are GlusterFS's own, in the libraries of glusterfs-common.
+
+A program of its own, of the standard library only: it follows pointers of C, and a GlusterFS that
+is laid out otherwise than 10 and 11 may crash it.
+"""
+
+from __future__ import annotations
+
+import ctypes
+import itertools
+import json
+import subprocess
+import sys
+from collections.abc import Iterator
+from ctypes import byref, c_char_p, c_uint32, c_void_p
+from pathlib import Path
+
+FIRST = b"cluster.lookup-unhashed\0"
+UNDOCUMENTED = (1, 3)
+XLATOR_KEYS = {b"auth.allow": b"auth.addr.*.allow", b"auth.reject": b"auth.addr.*.reject"}
+
+
+class Entry(ctypes.Structure):
+    """`struct volopt_map_entry`."""
+
+    _fields_ = (
+        *((name, c_char_p) for name in ("key", "xlator", "option", "value")),
+        *((name, c_uint32) for name in ("type", "flags", "op_version")),
+        ("description", c_char_p),
+        ("validate", c_void_p),
+    )
+
+
+def entries(library: Path) -> Iterator[Entry]:
+    """The table has no symbol: it begins where a pointer to the name of its first option is."""
+    ctypes.CDLL(str(library))
+    name = address_of(FIRST, library, "r")
+    table = address_of(bytes(c_void_p(name)), library, "rw")
+    found = map(Entry.from_address, itertools.count(table, ctypes.sizeof(Entry)))
+    return itertools.takewhile(lambda entry: entry.key, found)
+
+
+def address_of(wanted: bytes, library: Path, access: str) -> int:
+    for line in Path("/proc/self/maps").read_text().splitlines():
+        span, mode, *_, path = line.split()
+        if path == str(library) and mode.startswith(access):
+            start, end = (int(number, 16) for number in span.split("-"))
+            if (offset := ctypes.string_at(start, end - start).find(wanted)) >= 0:
+                return start + offset
+    raise SystemExit(f"{library} has no table of options")
+
+
+def described(core: ctypes.CDLL, entry: Entry) -> tuple[bytes | None, bytes | None] | None:
+    """Default and description: the entry's own, or those of its xlator if that is installed."""
+    if entry.description:
+        return entry.value, entry.description
+    key = XLATOR_KEYS.get(entry.key) or entry.option or entry.key.partition(b".")[2]
+    options = (c_void_p * 3)()  # volume_opt_list_t: next, previous, options
+    options[0] = options[1] = ctypes.addressof(options)
+    default, text = c_char_p(), c_char_p()
+    if core.xlator_volopt_dynload(entry.xlator, byref(c_void_p()), options):
+        return None
+    if core.xlator_option_info_list(options, key.lstrip(b"!"), byref(default), byref(text)):
+        return None
+    return default.value, text.value
+
+
+def main() -> None:
+    folder = subprocess.check_output(["glusterfsd", "--print-xlatordir"], text=True).strip()
+    core = ctypes.CDLL("libglusterfs.so.0", ctypes.RTLD_GLOBAL)
+    ctypes.CDLL("libgfapi.so.0").glfs_new(b"help")  # sets up the allocator; connects to nothing
+    found = [
+        ["(null)" if text is None else text.decode() for text in (entry.key, *texts)]
+        for entry in entries(Path(folder, "mgmt", "glusterd.so").resolve())
+        if entry.type not in UNDOCUMENTED and (texts := described(core, entry))
+    ]
+    json.dump(found, sys.stdout)
+
+
+if __name__ == "__main__":
+    main()

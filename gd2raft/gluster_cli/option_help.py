@@ -1,0 +1,53 @@
+"""`gluster volume set help` and `help-xml`."""
+
+from __future__ import annotations
+
+import asyncio
+import functools
+import subprocess
+import sys
+from pathlib import Path
+
+import msgspec
+import structlog
+
+from gd2raft.gluster_cli.call import Call
+from gd2raft.rest.schemas import OptionHelp
+
+READER = Path(__file__).with_name("installed_help.py")
+READ_S = 30.0
+XML_HEAD = '<?xml version="1.0" encoding="UTF-8" standalone="yes"?>'
+XML_ESCAPES = str.maketrans({"&": "&amp;", "<": "&lt;", ">": "&gt;", '"': "&quot;"})
+
+Described = list[tuple[str, str, str]]
+"""Name, default, description."""
+
+log = structlog.get_logger("gluster-cli")
+
+
+async def help_text(call: Call, *, as_xml: bool) -> str:
+    """With the descriptions of the installed GlusterFS, or ours when those can't be read."""
+    try:
+        options = await asyncio.to_thread(installed)
+    except (OSError, subprocess.SubprocessError, msgspec.DecodeError) as error:
+        log.warning("GlusterFS's descriptions of options can't be read", cause=str(error))
+        known: list[OptionHelp] = await call.get("/v1/options")
+        options = [(o.name, o.default_value, o.help) for o in known if o.documented]
+    if not as_xml:
+        return "".join(
+            f"Option: {name}\nDefault Value: {default}\nDescription: {text}\n\n"
+            for name, default, text in options
+        )
+    elements = "".join(
+        f"<option><defaultValue>{default.translate(XML_ESCAPES)}</defaultValue>"
+        f"<description>{text.translate(XML_ESCAPES)}</description><name>{name}</name></option>"
+        for name, default, text in options
+    )
+    return f"{XML_HEAD}\n<options>{elements}</options>\n"
+
+
+@functools.cache
+def installed() -> Described:
+    command = [sys.executable, "-I", "-S", str(READER)]
+    done = subprocess.run(command, capture_output=True, check=True, timeout=READ_S)
+    return msgspec.json.decode(done.stdout, type=Described)
