@@ -40,14 +40,21 @@ def probed_text(peer: dict[str, Any]) -> str:
 
 def invite(session: Session, words: Parsed) -> None:
     """The token goes to stdout, what is said of it to stderr."""
-    answer = session.write("POST", "cluster", "invitations", body={"host": words.name(0)})
+    body: dict[str, object] = {"host": words.name(0)}
+    if old := words.text("replace"):
+        session.confirm(
+            f"The machine that joins will take the place and the bricks of peer {old}, which can never come back."
+        )
+        body |= {"replace": old, "force": words.flag("force")}
+    answer = session.write("POST", "cluster", "invitations", body=body)
     if session.settings.output == "table":
         print("Type this on the new machine, within an hour; it is good for one:", file=sys.stderr)
     session.show(answer, lambda made: f"gd2 peer join {made['token']}")
 
 
 def join(session: Session, words: Parsed) -> None:
-    answer = session.write("POST", "cluster", "join", body={"token": words.name(0)})
+    token = sys.stdin.readline().strip() if words.name(0) == "-" else words.name(0)
+    answer = session.write("POST", "cluster", "join", body={"token": token})
     session.show(
         answer,
         lambda peer: (
@@ -255,13 +262,18 @@ PROBE = Spec(
     probe,
 )
 INVITE = Spec(
-    Grammar("[HOST[:PORT]]", optional=("HOST",)),
-    "Print the line with which one new machine joins the pool, safely on any network. HOST: the name that clients will be told; without it, the address that the machine comes from.",
+    Grammar(
+        "[HOST[:PORT]] [replace OLD [force]]",
+        optional=("HOST",),
+        words=(Word("replace", "text"), Word("force")),
+    ),
+    "Print the line with which one new machine joins the pool, safely on any network. HOST: the name that clients will be told; without it, the address that the machine comes from. "
+    "replace: it takes the place of a lost peer, as by `peer replace`.",
     invite,
 )
 JOIN = Spec(
     Grammar("TOKEN", names=("TOKEN",)),
-    "Typed on the new machine: join the pool whose peer has printed the token.",
+    "Typed on the new machine: join the pool whose peer has printed the token. With - for TOKEN it is read from standard input, where other users don't see it.",
     join,
 )
 DETACH = Spec(

@@ -18,6 +18,7 @@ import msgspec
 from gd2raft.core import devices, jobs, model
 from gd2raft.core.availability import usable
 from gd2raft.core.conditions import POOL, Condition, of_peers
+from gd2raft.core.exposure import exposed_volumes
 from gd2raft.core.phases import Leftover, Phase, Transaction
 from gd2raft.core.placement import shown
 from gd2raft.core.rest_options import plain_http
@@ -74,7 +75,7 @@ CODES = (
         Severity.ERROR,
         "a started volume has `client.ssl` or `server.ssl` on, and a peer with bricks of it lacks a "
         "certificate where GlusterFS looks for it, or can't use what is there; or only one of the "
-        "two is on. Clients can't use the volume",
+        "two is on; or a peer has `secure-access` without such files. Clients can't use the volume",
         "put the files there, on every peer and client (ssl.own-cert, ssl.private-key and ssl.ca-list name other places), then stop the volume and start it",
     ),
     Code(
@@ -235,12 +236,19 @@ CODES = (
         "gd2 volume info {volume}",
     ),
     Code(
+        "VOLUME_KEYS_KNOWN",
+        Severity.INFO,
+        "a volume lets in some machines only, and a peer that was detached has had its password or "
+        "can make certificates for it",
+        "unless that machine is trusted or wiped: stop the volume, gd2 volume rekey VOLUME, start it",
+    ),
+    Code(
         "PLAIN_HTTP",
         Severity.INFO,
         "REST is answered without TLS, too, so that programs of before go on: who reads the network "
         "reads their requests",
         "once all programs use https, switch it off; `local` leaves it to the peers' own machines",
-        "gd2 volume set all rest.plain-http local",
+        "gd2 cluster set rest.plain-http local",
     ),
 )
 BY_NAME: Mapping[str, Code] = {code.name: code for code in CODES}
@@ -339,6 +347,11 @@ def findings(view: model.View, seen: Seen, unreachable: Iterable[Finding] = ()) 
         *_of_transactions(view),
         *_of_conditions(view, said),
     ]
+    for exposed in exposed_volumes(view):
+        what = f"a former peer knows the keys of volume {exposed.name}"
+        found.append(
+            Finding("VOLUME_KEYS_KNOWN", what, About.VOLUME, exposed.name, volume=exposed.name)
+        )
     if plain_http(view) == "on":
         found.append(
             Finding("PLAIN_HTTP", "REST is open without TLS to the whole network", About.POOL)

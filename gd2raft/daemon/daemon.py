@@ -304,7 +304,7 @@ class Daemon:
         )
         peers = PeerClient(pool, connections, self.rpc)
         prober = Prober(connections, own_info.join_secret, config.store)
-        tokens = TokenJoin(config, pool, prober, lambda request: api.add_peer(request))
+        tokens = TokenJoin(config, pool, prober, lambda request, user: api.add_peer(request, user))
         movers = Movers(pool, connections, config.store)
         self.mover = Mover(
             pool,

@@ -25,6 +25,7 @@ from gd2raft.commands.volume_set import VolumeSet
 from gd2raft.config import Config, join_address
 from gd2raft.core import model
 from gd2raft.core.addresses import identifies
+from gd2raft.core.features import enabled
 from gd2raft.core.kv import ABSENT, Commit, Expect, Put
 from gd2raft.core.plan import CommandError, Failed, NotFound, Refused, Request, Unavailable, View
 from gd2raft.daemon.volume_queries import VolumeQueries
@@ -98,7 +99,8 @@ class RequestFacts:
     async def found(self, request: PeerAdd | PeerReplace) -> Request:
         """Ask the address who answers there."""
         self._check_quorum()
-        if isinstance(request, PeerAdd) and not request.invitation:
+        possible = isinstance(request, PeerAdd) or enabled(self._pool.view(), "replace-tokens")
+        if possible and not request.invitation:
             self._check_probing()
         answered = await self._find(request.addresses)
         if answered.id != self._pool.peer_id:
@@ -140,7 +142,7 @@ class RequestFacts:
         if self._config.joinneedstoken:
             raise Refused(
                 "peers join this pool with a token only (joinneedstoken in this peer's configuration)",
-                hint="gd2 peer invite prints one; type gd2 peer join TOKEN on the new machine",
+                hint="gd2 peer invite prints one (with `replace PEER` for the place of a lost peer); type gd2 peer join TOKEN on the new machine",
                 code="needs-token",
             )
 

@@ -13,12 +13,13 @@ import msgspec
 
 from gd2raft import __version__
 from gd2raft.certificates.issuing import CannotIssue
+from gd2raft.commands.cluster_rekey import ClusterRekey
 from gd2raft.commands.peer_add import PeerAdd
 from gd2raft.commands.peer_remove import PeerRemove
+from gd2raft.commands.peer_replace import PeerReplace
 from gd2raft.commands.peers_add import PeersAdd
 from gd2raft.config import Config
-from gd2raft.core import jobs, model
-from gd2raft.core.features import enabled
+from gd2raft.core import exposure, jobs, model
 from gd2raft.core.kv import ABSENT, Commit, Event, Expect, Put
 from gd2raft.core.options import OptionTable
 from gd2raft.core.plan import Failed, Moved, OutcomeUnknown, Refused, Request, Unavailable
@@ -115,15 +116,17 @@ class DaemonApi:
     async def join(self, token: str) -> None:
         await self._tokens.join(token)
 
-    async def add_peer(self, request: PeerAdd) -> None:
-        """As if an administrator had asked for it. Raises CommandError."""
+    async def add_peer(self, request: PeerAdd | PeerReplace, user: str) -> None:
+        """As if this user had asked for it. Raises CommandError."""
         context = RequestContext(
             request_id=str(uuid.uuid4()),
-            user="token",
+            user=user,
             timeout_s=ADD_PEER_S,
             received=asyncio.get_running_loop().time(),
         )
-        await self.run("peer-add", request, context)
+        await self.run(
+            "peer-add" if isinstance(request, PeerAdd) else "peer-replace", request, context
+        )
 
     def view(self) -> model.View:
         return self._pool.view()
@@ -220,21 +223,13 @@ class DaemonApi:
             await self._come_online({request.found.id})
         if isinstance(request, PeersAdd):
             await self._come_online({found.id for found in request.found})
-        if isinstance(request, PeerRemove):
-            return msgspec.structs.replace(
-                done, warnings=(*done.warnings, self._of_secret(request))
+        if isinstance(request, PeerRemove | PeerReplace | ClusterRekey):
+            kept = isinstance(request, PeerReplace) or (
+                isinstance(request, PeerRemove) and request.keep_secret
             )
+            said = exposure.warnings(self.view(), kept=kept)
+            return msgspec.structs.replace(done, warnings=(*done.warnings, *said))
         return done
-
-    def _of_secret(self, request: PeerRemove) -> str:
-        if request.keep_secret:
-            return "the pool's secret stays: whoever has a copy from that peer can still command this pool"
-        if not enabled(self.view(), "secret-changes"):
-            return "the pool's secret stays until all peers are upgraded (gd2 cluster upgrade): whoever has a copy from that peer can still command this pool"
-        return (
-            "the pool's secret changes within seconds, and with it tls/services/ca.pem and the secrets of users: "
-            "peers follow by themselves; renew copies that are elsewhere, such as GD2_AUTH_SECRET, from the file `auth` of a peer"
-        )
 
     async def _come_online(self, peer_ids: Set[str]) -> None:
         """Who has just joined shall not be listed as offline: its first lease is on its way."""

@@ -19,6 +19,7 @@ from gd2raft.commands.step_kinds import (
 )
 from gd2raft.config import Config
 from gd2raft.core import model
+from gd2raft.core.features import enabled
 from gd2raft.core.hooks import Hook
 from gd2raft.core.membership import first_upstreams
 from gd2raft.devices.manager import Storage
@@ -178,6 +179,8 @@ class Context:
         voters = first_upstreams(peer_id, pool.member.voters() & online)
         wanted = dict.fromkeys([*voters, self.peer_id, *itertools.islice(online, SEEDS_MAX)])
         seeds = [peer for peer_id in wanted if (peer := view.peer(peer_id)) is not None]
+        first = [*seeds, *filter(None, map(view.peer, pool.member.voters()))]
+        keys = sorted({peer.tls_key for peer in first})
         invitation = methods.Invitation(
             pool_id=pool.identity.pool_id,
             pool_key=pool.identity.key(),
@@ -186,6 +189,7 @@ class Context:
             address=address,
             peer_id=peer_id,
             store=self._world.config.store,
+            seed_keys=keys if all(keys) and enabled(view, "seed-keys") else [],
         )
         await self._world.prober.invite(address, invitation)
 

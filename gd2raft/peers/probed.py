@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 
+import msgspec
 import structlog
 
 from gd2raft.config import Config
@@ -95,6 +96,7 @@ class Probed:
                 pool_key=invitation.pool_key.hex(),
                 role="invited",
                 seeds=tuple(invitation.seeds),
+                seed_keys=tuple(invitation.seed_keys) or msgspec.UNSET,
                 address=invitation.address,
             )
             await self._switch.switch(joined, invitation.secret.decode())

@@ -11,10 +11,11 @@ from collections.abc import Awaitable, Callable
 import structlog
 
 from gd2raft.commands.peer_add import PeerAdd
+from gd2raft.commands.peer_replace import PeerReplace
 from gd2raft.config import Config, join_address
 from gd2raft.core import invitations
 from gd2raft.core.addresses import host_of
-from gd2raft.core.invitations import Token
+from gd2raft.core.invitations import Invitation, Token
 from gd2raft.core.plan import CommandError, Conflict, Failed, Refused
 from gd2raft.peers.pool_membership import PoolMembership
 from gd2raft.peers.probe import Prober, parse_address
@@ -33,14 +34,14 @@ log = structlog.get_logger("joining")
 
 
 class TokenJoin:
-    """`add`: runs the command that lets a peer join, as if an administrator had asked for it."""
+    """`add`: runs the command that lets a peer join, in the name of the user who invited it."""
 
     def __init__(
         self,
         config: Config,
         pool: PoolMembership,
         prober: Prober,
-        add: Callable[[PeerAdd], Awaitable[object]],
+        add: Callable[[PeerAdd | PeerReplace, str], Awaitable[object]],
     ) -> None:
         self._config = config
         self._pool = pool
@@ -71,7 +72,9 @@ class TokenJoin:
                 address = join_address(host, port)
             log.info("a machine joins with a token", address=address, peer=connection.peer.peer_id)
             with self._prober.knowing(address, bytes.fromhex(invitation.secret)):
-                await self._add(PeerAdd(addresses=[address], invitation=connection.token))
+                await self._add(
+                    _request(invitation, connection.token, address), invitation.user or "token"
+                )
         except CommandError as error:
             said = f"{error.message}\n{error.hint}" if error.hint else error.message
             raise RpcRefusal(error.code, said) from None
@@ -148,6 +151,14 @@ class TokenJoin:
                 hint="`gd2 peer list` shows when it has",
                 code="unreachable",
             )
+
+
+def _request(invitation: Invitation, name: str, address: str) -> PeerAdd | PeerReplace:
+    if invitation.replaces:
+        return PeerReplace(
+            peer=invitation.replaces, force=invitation.force, addresses=[address], invitation=name
+        )
+    return PeerAdd(addresses=[address], invitation=name)
 
 
 def _refused(error: HelloRefused) -> str:

@@ -6,12 +6,13 @@ import itertools
 import secrets
 import time
 
+from gd2raft.commands import lookup
 from gd2raft.commands.layout import check_host
 from gd2raft.core import invitations, model
 from gd2raft.core.features import enabled
 from gd2raft.core.invitations import Invitation, Token
 from gd2raft.core.plan import Refused, Request
-from gd2raft.rest import body, schemas
+from gd2raft.rest import accounts, body, schemas
 from gd2raft.rest.call import Call
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import Endpoint
@@ -19,10 +20,13 @@ from gd2raft.rest.routes import Endpoint
 
 class Invite(Request, frozen=True, kw_only=True):
     """`host`: HOST or HOST:PORT by which the pool and its clients will know the machine; without
-    one, the address that it comes from.
+    one, the address that it comes from. `replace`: a lost peer whose place and bricks it takes;
+    `force`: bricks that are gone are made anew.
     """
 
     host: str = ""
+    replace: str = ""
+    force: bool = False
 
 
 class Join(Request, frozen=True, kw_only=True):
@@ -43,16 +47,18 @@ class TokenInfo(schemas.Shape, frozen=True, kw_only=True):
 
 async def invite(call: Call) -> Reply:
     """Written as a record: a command's request may be kept and shown."""
+    accounts.check_private(call)
     request = body.to_request(Invite, body.decode_object(await call.body()))
     if request.host:
         check_host(request.host)
     view, now = call.view(), time.time()
-    if not enabled(view, "join-tokens"):
+    if not enabled(view, "replace-tokens" if request.replace else "join-tokens"):
         raise Refused(
-            "a peer of this pool has a daemon that knows no tokens",
-            hint="gd2 cluster upgrade shows what is waited for; gd2 peer probe goes on working",
+            "a peer of this pool has a daemon that knows no such tokens",
+            hint="gd2 cluster upgrade shows what is waited for; gd2 peer probe and replace go on working",
             code="old-peer",
         )
+    lost = lookup.peer(view, request.replace).id if request.replace else ""
     for key, revision in invitations.over(view, now):
         await call.api.keep(key, None, revision)
     addresses = _addresses(view, call)
@@ -62,7 +68,14 @@ async def invite(call: Call) -> Reply:
         addresses,
     )
     until = now + invitations.VALID_S
-    invitation = Invitation(secret=token.secret.hex(), until=until, host=request.host)
+    invitation = Invitation(
+        secret=token.secret.hex(),
+        until=until,
+        host=request.host,
+        replaces=lost,
+        force=request.force,
+        user=call.user,
+    )
     name = invitations.id_of(token.secret).hex()
     await call.api.keep(invitations.key_of(name), invitation, revision=0)
     info = TokenInfo(
@@ -101,7 +114,7 @@ def endpoints() -> list[Endpoint]:
             status=201,
             request=Invite,
             reply=TokenInfo,
-            errors=(400, 409, 503),
+            errors=(400, 403, 404, 409, 503),
             role="admin",
         ),
         Endpoint(

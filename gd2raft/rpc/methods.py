@@ -231,7 +231,8 @@ class AskReply(Message, frozen=True, array_like=True):
 class Invitation(Message, frozen=True, array_like=True):
     """`seeds`: addresses of members to follow at first.
 
-    `address`: by which the pool knows the invited peer.
+    `address`: by which the pool knows the invited peer. `seed_keys`: digests of the public keys of
+    those members and the voters; none: whoever has the pool's key is taken for one.
     """
 
     pool_id: Name
@@ -241,6 +242,7 @@ class Invitation(Message, frozen=True, array_like=True):
     address: Name
     peer_id: Name
     store: Name = "raft"
+    seed_keys: PeerNames = []
 
 
 class Revocation(Message, frozen=True, array_like=True):

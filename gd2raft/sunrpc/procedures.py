@@ -13,6 +13,8 @@ import time
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Any, NamedTuple
 
+import msgspec
+
 from gd2raft.sunrpc import messages as m
 from gd2raft.sunrpc import portmap
 from gd2raft.sunrpc.addresses import is_of_root
@@ -124,9 +126,10 @@ class Procedures:
         return m.common_result()
 
     async def getspec(self, connection: Connection, args: m.GetspecArgs) -> bytes:
-        if connection.info.is_local:
-            self._note_user(connection)
-        request = GetspecRequest(args.key, args.flags, args.xdata, connection.info)
+        info = connection.info
+        if info.is_local and not self._note_user(connection):  # passwords are for root
+            info = msgspec.structs.replace(info, is_local=False)
+        request = GetspecRequest(args.key, args.flags, args.xdata, info)
         watch = connection.watch = Watch(request)
         reply = await self.backend.getspec(request)
         watch.answered = True

@@ -1,11 +1,23 @@
-"""A machine joins with a token, which is good for one and for a while."""
+"""A machine joins with a token, which is good for one and for a while; and what it keeps when it leaves."""
 
 from __future__ import annotations
 
+import asyncio
+import shutil
+from pathlib import Path
+
 import pytest
-from kit.peer import BIN, Peer
+from kit.peer import BIN, PEER_PORT, Peer
 from kit.pool import MakePool
 from kit.waiting import until
+
+from gd2raft.certificates.peer_tls import open_tls
+from gd2raft.core.features import FEATURE_LEVEL
+from gd2raft.peers import identity
+from gd2raft.rpc import methods
+from gd2raft.rpc.errors import HelloRefused, RemoteError
+from gd2raft.rpc.hello import HelloInfo, HelloPolicy
+from gd2raft.rpc.pool import ConnectionPool
 
 pytestmark = pytest.mark.real
 
@@ -19,7 +31,7 @@ def test_a_token_brings_one_machine_into_its_pool(make_pool: MakePool) -> None:
     pool = make_pool(3)
     first, second, third = pool.peers
     for peer in (first, second):
-        peer.configure(joinneedstoken=True)
+        peer.configure(**{"join-needs-token" if peer is first else "joinneedstoken": True})
     pool.start()
 
     refused = first.gd2("peer", "probe", third.address)
@@ -45,13 +57,65 @@ def test_a_token_brings_one_machine_into_its_pool(make_pool: MakePool) -> None:
     third.gd2_done(*invited(second, third.address))
     pool.whole()
 
+    pool.made("v", peers=[2], started=False)
+    lost = third.id
+    third.kill()
+    shutil.rmtree(third.state)
+    third.configure(joinneedstoken=True)
+    third.start().ready()
+    until(
+        lambda: not pool.leader([first, second]).get(f"/v1/peers/{lost}")["online"], "it is missed"
+    )
+    refused = first.gd2("peer", "replace", lost, third.address)
+    assert refused.code and "with a token only" in refused.err
+    third.gd2_done(*invited(first, "replace", lost))
+    assert first.volumes()["v"]["subvols"][0]["bricks"][0]["peer-id"] == third.id != lost
+
+
+def heard(files: Path, by: Peer, name: str = "", key: bytes = b"") -> str:
+    """What a peer says to who asks its RPC with the files of a state folder: "yes", or a code."""
+    was = identity.load(files)
+    assert was is not None
+    hello = HelloInfo(name or was.peer_id, was.pool_id, feature_level=FEATURE_LEVEL)
+
+    async def ask() -> str:
+        tls = await open_tls(files, was.peer_id, was.pool_id, was.pool_key)
+        policy = HelloPolicy(lambda: hello, lambda _: key or was.key())
+        connections = ConnectionPool(policy, {}, tls=lambda: tls.dialer)
+        try:
+            await connections.call(f"{by}:{PEER_PORT}", methods.PEER_STATE, methods.Empty(), 20)
+        except (HelloRefused, RemoteError) as error:
+            return error.code
+        finally:
+            await connections.close()
+        return "yes"
+
+    return asyncio.run(ask())
+
 
 def test_what_a_detached_machine_kept_is_worthless_and_no_request_fails_meanwhile(
-    make_pool: MakePool,
+    make_pool: MakePool, tmp_path: Path
 ) -> None:
-    pool = make_pool(3).start().form()
+    pool = make_pool(3, "loopback").start().form()
     first, second, gone = pool.peers
-    kept = (gone.state / "auth").read_text().strip()
+    ca = Path("tls/services/ca.pem")
+    until(lambda: (gone.state / ca).read_text() == (first.state / ca).read_text(), "one authority")
+    files = shutil.copytree(
+        gone.state,
+        tmp_path / "kept",
+        ignore=shutil.ignore_patterns("raft", "own.*", "made.*", ".*"),
+    )
+    kept = (files / "auth").read_text().strip()
+    token = invited(first)
+    (tmp_path / "ann").write_text(
+        first.must("POST", "/v1/users", {"name": "ann", "role": "viewer"})["secret"]
+    )
+    assert heard(files, first, "a-guest") == "yes"
+
+    def ann_is_told(authority: Path) -> str:
+        who = "--user", "ann", "--secret-file", tmp_path / "ann", "--cacert", authority
+        return second.gd2_done(*who, "--endpoints", second, "peer", "list").err
+
     ran = first.gd2_done("peer", "detach", gone.address)
     assert "the pool's secret changes" in ran.err
 
@@ -66,11 +130,29 @@ def test_what_a_detached_machine_kept_is_worthless_and_no_request_fails_meanwhil
         """Meanwhile the file `auth` of each peer opens all of them."""
         now = [(peer.state / "auth").read_text().strip() for peer in (first, second)]
         assert [asked(secret) for secret in now] == [[0, 0], [0, 0]]
+        ann_is_told(files / ca)
         return kept not in now and now[0] == now[1]
 
     until(changed, "both peers have a new secret")
-    until(lambda: 0 not in asked(kept), "the old secret is worthless")
+    until(lambda: 0 not in asked(kept), "the old secret is worthless", every=1)
     assert (gone.state / "auth").read_text().strip() != (first.state / "auth").read_text().strip()
+
+    assert heard(files, first) == heard(files, first, "a-guest") == "no-member"
+    assert heard(files, first, second.id) == "other-key"
+    assert heard(files, first, "a-guest", bytes.fromhex(kept)) == "wrong-key"
+    assert (
+        heard(files, first, "a-guest", bytes.fromhex((first.state / "auth").read_text())) == "yes"
+    )
+    assert "the token ended when" in gone.gd2(*token).err
+
+    once = (second.state / ca).read_text()
+    first.gd2_done("cluster", "rekey")
+    until(
+        lambda: once != (second.state / ca).read_text() == (first.state / ca).read_text(),
+        "a third authority",
+    )
+    assert "replace your copy" in ann_is_told(files / ca)
+    assert ann_is_told(first.state / ca) == ""
 
     gone.kill()
     held = (first.state / "auth").read_text()

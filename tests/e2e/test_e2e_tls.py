@@ -3,21 +3,25 @@
 from __future__ import annotations
 
 import errno
+import http.client
 import json
+import re
 import ssl
 import struct
 import subprocess
 import sys
+import time
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 from kit.peer import BIN, PEER_PORT, REST_PORT, Peer
-from kit.pool import MakePool
+from kit.pool import MakePool, Pool
 from kit.volfile import HANDSHAKE, volfile_ask
 from kit.waiting import until
 from kit.wire import recorded, streams
 
+from gd2cli.token import bearer
 from gd2raft.sunrpc.dict_codec import encode_dict
 from gd2raft.sunrpc.oncrpc import encode_call
 from gd2raft.sunrpc.records import frame
@@ -41,17 +45,43 @@ def test_nothing_secret_is_said_in_clear_when_a_peer_joins_and_is_given_work(
     make_pool: MakePool, tmp_path: Path
 ) -> None:
     pool = make_pool(2, "namespaces")
-    with recorded(pool[1].machine, tmp_path) as record:
+    first, second = pool.peers
+    with recorded(second.machine, tmp_path) as record:
         pool.start().form()
         pool.made("v", replica=2)
+        afar = "--endpoints", first, "--cacert", first.state / "tls/services/ca.pem", "--json"
+        ann = second.gd2_done(*afar, "user", "add", "ann", "role", "admin").json["secret"]
+        token = second.gd2_done(*afar, "peer", "invite").json["token"]
+        refused = second.gd2("--endpoints", f"http://{first}", "peer", "invite")
+        assert "not sent over plain HTTP" in refused.err
     found = streams(record)
     between = {flow: data for flow, data in found.items() if PEER_PORT in (flow[1], flow[3])}
     assert sum(map(len, between.values())) > 10_000, "the daemons' streams were recorded"
-    for what, secret in [*secrets_of(pool[0]), *secrets_of(pool[1])]:
-        for flow, data in between.items():
-            assert secret not in data, f"{what} is readable in {flow}"
+    secrets = [*secrets_of(first), *secrets_of(second)]
+    secrets += [("a user's secret", ann.encode()), ("a token", token.encode())]
+    password = re.findall(rb"option password (\S+)", asked(first, first, [volfile_ask("v")])[0])[0]
+    shown = {
+        str(flow): data
+        for flow, data in found.items()
+        if flow[0] != flow[2] and {PEER_PORT, REST_PORT} & {flow[1], flow[3]}
+    }
+    for peer in pool:
+        shown[f"the log of {peer}"] = peer.log.read_bytes()
+        shown[f"the processes of {peer}"] = str(peer.machine.gluster_processes()).encode()
+        assert peer.state.stat().st_mode & 0o777 == 0o700
+        for name in ("auth", "peer.json", f"tls/{peer.id}.key", "tls/services/own.pem"):
+            assert (peer.state / name).stat().st_mode & 0o777 == 0o600, name
+        for file in (*peer.run_folder.rglob("*"), *(peer.folder / "log").rglob("*")):
+            if file.is_file() and file.stat().st_mode & 0o004:
+                shown[f"{file}, which others may read"] = file.read_bytes()
+    for route in ("events", "transactions", "volumes", "users", "cluster/status"):
+        shown[route] = str(first.get(f"/v1/{route}")).encode()
+    for what, secret in [*secrets, ("the volume's password", password)]:
+        for where, data in shown.items():
+            assert secret not in data, f"{what} is readable in {where}"
     for data in between.values():
         assert data[:2] == b"\x16\x03", "a stream that does not begin with TLS"
+    others_get_no_password_and_end_nothing(pool)
 
 
 ASK = """
@@ -78,18 +108,20 @@ def asked(by: Peer, of: Peer, asks: list[tuple[int, int, int, bytes]], uid: int 
     return [bytes.fromhex(line) for line in done.stdout.split()]
 
 
-def test_other_machines_get_no_password_and_other_users_end_nothing(make_pool: MakePool) -> None:
-    pool = make_pool(2, "namespaces").start().form()
-    pool.made("v", replica=2)
+def others_get_no_password_and_end_nothing(pool: Pool) -> None:
+    """Other machines, and other users than root."""
     first, second = pool[0], pool[1]
     brick = f"v.{first.address}.{str(first.brick_folder('v'))[1:].replace('/', '-')}"
     inner = [volfile_ask(key) for key in ("shd/v", "rebalance/v", brick)]
-    for answer in asked(second, first, inner):
-        assert struct.unpack_from(">ii", answer) == (-1, errno.ENOENT)
+    for by, uid in ((first, NOBODY), (second, 0)):
+        client, *answers = asked(by, first, [volfile_ask("v"), *inner], uid)
+        assert b"protocol/client" in client and b"password" not in client
+        assert {struct.unpack_from(">ii", answer) for answer in answers} == {(-1, errno.ENOENT)}
     (there,) = asked(first, first, [volfile_ask(brick)])
     assert b"password" in there, "the brick's own machine gets its volfile"
-    (client,) = asked(second, first, [volfile_ask("v")])
-    assert b"protocol/client" in client and b"password" not in client
+    first.must("POST", "/v1/volumes/v/options", {"options": {"features.shard": "on"}})
+    (too_old,) = asked(second, first, [volfile_ask("v", op_version=30600)])
+    assert struct.unpack_from(">ii", too_old) == (-1, errno.ENOTSUP)
 
     pids = pool.online("v")
     sign_out = PORTMAP, 1, 5, bytes(Writer().string(str(first.brick_folder("v"))).i32(0))
@@ -100,9 +132,24 @@ def test_other_machines_get_no_password_and_other_users_end_nothing(make_pool: M
     assert pool.online("v") == pids
 
 
+CLOCK = """
+import pathlib, time
+from gd2raft.certificates import service_tls
+service_tls.LOOK_EVERY_S = 0.2
+def clock():
+    return time.time() + 86400 * int(pathlib.Path({days!r}).read_text() or 0)
+service_tls.ServiceTls.__init__.__defaults__ = (clock,)
+"""
+"""A daemon that makes its certificates by a clock which is so many days ahead as a file says."""
+
+
 def test_port_24007_answers_https_and_glusterfs_within_tls(make_pool: MakePool) -> None:
-    pool = make_pool(1).start()
+    pool = make_pool(1, "loopback")
     peer = pool[0]
+    days = peer.folder / "days"
+    days.write_text("0")
+    peer.altered(CLOCK.format(days=str(days)))
+    pool.start()
     pool.made("v")
     authority = peer.state / "tls" / "services" / "ca.pem"
     until(authority.exists, "the pool's authority for clients is there")
@@ -117,7 +164,26 @@ def test_port_24007_answers_https_and_glusterfs_within_tls(make_pool: MakePool) 
         "gd2 is answered by HTTPS",
     )
     assert peer.address in done.stdout
-    assert ran().returncode != 0, "whoever doesn't know the pool's authority trusts nobody"
+    pids = pool.online("v")
+
+    def both_say(client: str, daemon: str, *more: str) -> None:
+        until(lambda: client in ran(*more).stderr, f"gd2 says {client!r}", every=0.5)
+        until(lambda: daemon in peer.log.read_text(), f"the daemon says {daemon!r}")
+
+    trusting = "--cacert", str(authority)
+    both_say("give --cacert a copy", "doesn't trust the pool's authority")
+    # another name that needs no name server: the address as one number
+    number = int.from_bytes(bytes(map(int, peer.address.split("."))), "big")
+    both_say(
+        "is not for", "another name", *trusting, "--endpoints", f"https://{number}:{REST_PORT}"
+    )
+    days.write_text("61")
+    both_say("not valid yet: a clock is wrong", "its clock is behind", *trusting)
+    days.write_text("-100")
+    both_say("has expired", "compare the clocks", *trusting)
+    days.write_text("0")
+    until(lambda: ran(*trusting).returncode == 0, "it is renewed once the clock is right")
+    assert pool.online("v") == pids
 
     tls = ssl.create_default_context(cafile=authority)
     with tls.wrap_socket(peer.machine.connect(REST_PORT), server_hostname=peer.address) as stream:
@@ -129,10 +195,16 @@ def test_port_24007_answers_https_and_glusterfs_within_tls(make_pool: MakePool) 
             answer += (piece := stream.recv(65536))
             assert piece, f"closed after {answer!r}"
 
+    path, secret = "/v1/cluster/invitations", (peer.state / "auth").read_bytes().strip()
+    seen = bearer("gd2", secret, "POST", path, int(time.time()), plain=True)
+    again = http.client.HTTPSConnection(peer.address, REST_PORT, context=tls)
+    again.request("POST", path, "{}", {"Authorization": f"Bearer {seen}"})
+    assert again.getresponse().status == 403, "a token of plain HTTP fetched a secret"
+    again.close()
+
     peer.gd2_done("volume", "set", "all", "rest.plain-http", "local")
-    peer.gd2_done("volume", "set", "all", "rest.plain-http", "off")
+    peer.gd2_done("cluster", "set", "rest.plain-http", "off")
     refused = peer.gd2("peer", "list")
     assert refused.code and "use https://" in refused.err
-    trusting = "--cacert", str(authority)
     assert ran(*trusting, what="volume set all rest.plain-http on").returncode == 0
     peer.gd2_done("peer", "list")

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import os
+import random
+import re
 import ssl
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -12,6 +15,11 @@ from kit.machine import Machine, run_well, tmpfs
 from kit.peer import Peer
 from kit.pool import MakePool, Pool
 from kit.traffic import Writer
+from kit.volfile import volfile
+from kit.waiting import until
+
+from gd2raft.certificates.orders import Order, fill
+from gd2raft.gluster.tls_files import SECURE_ACCESS
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
@@ -39,18 +47,22 @@ def client_machine(pool: Pool) -> Iterator[Machine]:
         yield machine
 
 
-def certify(machine: Machine, peer: Peer) -> None:
-    made = machine.folder / "app1"
-    peer.gd2_done("client", "certificate", "app1", "folder", made)
+def certify(machine: Machine, peer: Peer, name: str = "app1") -> None:
+    made = machine.folder / name
+    peer.gd2_done("client", "certificate", name, "folder", made)
     assert (made / "glusterfs.key").stat().st_mode & 0o777 == 0o600
     run_well(machine, ["cp", "-r", f"{made}/.", LOOKED_FOR])
 
 
 def test_a_volume_changes_to_tls_and_back_while_a_client_writes(make_pool: MakePool) -> None:
+    """One kind of volume each time; GD2_TLS_KIND chooses it."""
+    kind = os.environ.get("GD2_TLS_KIND") or random.choice(("replica", "disperse"))
+    print(f"GD2_TLS_KIND={kind}")
     pool = make_pool(4, "namespaces")
     with client_machine(pool) as client:
         pool.start().form()
-        pool.made("v", replica=3)
+        pool[0].gd2_done("volume", "create", "v", kind, 3, *(p.brick("v") for p in pool), "force")
+        pool[0].must("POST", "/v1/volumes/v/start")
         certify(client, pool[0])
         target = client.folder / "mount"
         target.mkdir()
@@ -86,4 +98,53 @@ def test_a_machine_mounts_with_a_certificate_of_the_pool_and_not_without(
         run_well(client, mount)
         run_well(client, ["cp", "/etc/hostname", target / "file"])
         run_well(client, ["umount", target])
+
+        def known() -> bool:
+            return "VOLUME_KEYS_KNOWN" in str(peer.get("/v1/health"))
+
+        password = re.findall(rb"option password (\S+)", volfile(peer, "v"))[0]
+        assert "gd2 volume rekey`: v" in peer.gd2_done("cluster", "rekey").err
+        until(known, "health says that the volume's keys are of before")
+        assert "stop it first" in peer.gd2("volume", "rekey", "v").err
+        for words in (("stop",), ("rekey",), ("set", "auth.ssl-allow", "app1,app3"), ("start",)):
+            peer.gd2_done("volume", words[0], "v", *words[1:])
+        assert not known() and password not in volfile(peer, "v")
+        certify(client, peer, "app2")
+        assert client.run(mount).returncode != 0, "a name that auth.ssl-allow doesn't have"
+        old = client.folder / "app1"
+        run_well(client, ["cp", old / "glusterfs.pem", old / "glusterfs.key", LOOKED_FOR])
+        assert client.run(mount).returncode != 0, "a certificate of the authority of before"
+        certify(client, peer, "app3")
+        run_well(client, mount)
+        run_well(client, ["umount", target])
+        assert (pool.mount("v").path / "file").exists(), "peers need no place in the list"
     assert (peer.brick_folder("v") / "file").exists()
+
+
+def test_bricks_and_clients_with_secure_access_and_certificates_of_ones_own(
+    make_pool: MakePool,
+) -> None:
+    pool = make_pool(2, "namespaces")
+    with client_machine(pool) as client, tmpfs(pool[0].machine, LOOKED_FOR, "size=1m"):
+        peer = pool.start()[0]
+        for machine in (peer.machine, client):
+            run_well(machine, ["touch", SECURE_ACCESS])
+        until(
+            lambda: "secure-access makes" in str(peer.get("/v1/health")), "health names the cause"
+        )
+        for machine in (peer.machine, client):
+            made = fill(Order("a company", "services", ("its own",), machine.address))
+            for end, text in zip(("key", "pem", "ca"), made, strict=True):
+                machine.seen(LOOKED_FOR / f"glusterfs.{end}").write_text(text)
+        pool.made("v", peers=(0, 0), replica=2, started=False)
+        peer.gd2_done("volume", "set", "v", "client.ssl", "on", "server.ssl", "on")
+        peer.gd2_done("volume", "start", "v")
+        target = client.folder / "mount"
+        target.mkdir()
+        run_well(client, ["mount", "-t", "glusterfs", f"{peer.address}:/v", target])
+        run_well(client, ["cp", "/etc/hostname", target / "file"])
+        run_well(client, ["umount", target])
+        https = "--endpoints", peer, "--cacert", peer.state / "tls/services/ca.pem"
+        until(lambda: peer.gd2(*https, "volume", "heal", "v").code == 0, "self-heal runs", every=1)
+        assert "not connected" not in peer.gd2_done(*https, "volume", "heal", "v", "info").out
+        assert "TLS_UNUSABLE" not in str(peer.get("/v1/health"))

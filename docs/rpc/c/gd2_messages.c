@@ -813,15 +813,24 @@ static bool complete_invitation(struct gd2_invitation *m, bool strict)
 	if (gd2_characters(&m->peer_id) > 255)
 		return false;
 	if (!m->store_present) {
-		if (strict && (m->unknown_count))
+		if (strict && (m->seed_keys_present || m->unknown_count))
 			return false;
 		m->store = gd2_text("raft");
 		m->store_present = true;
 	} else if (gd2_characters(&m->store) > 255) {
 		return false;
 	}
+	if (!m->seed_keys_present) {
+		if (strict && (m->unknown_count))
+			return false;
+		m->seed_keys.items_count = 0;
+		m->seed_keys_present = true;
+	}
 	for (size_t i = 0; i < m->seeds.items_count; i++)
 		if (gd2_characters(&m->seeds.items[i]) > 255)
+			return false;
+	for (size_t i = 0; i < m->seed_keys.items_count; i++)
+		if (gd2_characters(&m->seed_keys.items[i]) > 255)
 			return false;
 	(void)strict;
 	m->unknown_count = 0;

@@ -66,6 +66,8 @@ static bool decode_gd2_ask_reply_hooks(zcbor_state_t *state, struct gd2_ask_repl
 static bool decode_repeated_gd2_invitation_seeds_items(zcbor_state_t *state, struct zcbor_string *result);
 static bool decode_gd2_invitation_seeds(zcbor_state_t *state, struct gd2_invitation_seeds *result);
 static bool decode_repeated_gd2_invitation_store(zcbor_state_t *state, struct zcbor_string *result);
+static bool decode_repeated_gd2_invitation_seed_keys_items(zcbor_state_t *state, struct zcbor_string *result);
+static bool decode_gd2_invitation_seed_keys(zcbor_state_t *state, struct gd2_invitation_seed_keys *result);
 static bool decode_repeated_gd2_reach_check_addresses_items(zcbor_state_t *state, struct zcbor_string *result);
 static bool decode_gd2_reach_check_addresses(zcbor_state_t *state, struct gd2_reach_check_addresses *result);
 static bool decode_repeated_gd2_reach_answer_problems_items(zcbor_state_t *state, struct zcbor_string *result);
@@ -702,6 +704,37 @@ static bool decode_repeated_gd2_invitation_store(
 	return res;
 }
 
+static bool decode_repeated_gd2_invitation_seed_keys_items(
+		zcbor_state_t *state, struct zcbor_string *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_tstr_decode(state, (&(*result))))
+	&& ((((*result).len >= 0)
+	&& ((*result).len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool decode_gd2_invitation_seed_keys(
+		zcbor_state_t *state, struct gd2_invitation_seed_keys *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_list_start_decode(state) && ((zcbor_multi_decode(0, 16384, &(*result).items_count, (zcbor_decoder_t *)decode_repeated_gd2_invitation_seed_keys_items, state, (*&(*result).items), sizeof(struct zcbor_string))) || (zcbor_list_map_end_force_decode(state), false)) && zcbor_list_end_decode(state))));
+
+	if (false) {
+		/* For testing that the types of the arguments are correct.
+		 * A compiler error here means a bug in zcbor.
+		 */
+		decode_repeated_gd2_invitation_seed_keys_items(state, (*&(*result).items));
+	}
+
+	log_result(state, res, __func__);
+	return res;
+}
+
 static bool decode_repeated_gd2_reach_check_addresses_items(
 		zcbor_state_t *state, struct zcbor_string *result)
 {
@@ -1252,6 +1285,7 @@ static bool decode_gd2_invitation(
 	&& ((((*result).peer_id.len >= 0)
 	&& ((*result).peer_id.len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false)))
 	&& zcbor_present_decode(&((*result).store_present), (zcbor_decoder_t *)decode_repeated_gd2_invitation_store, state, (&(*result).store))
+	&& ((*result).seed_keys_present = ((decode_gd2_invitation_seed_keys(state, (&(*result).seed_keys)))), 1)
 	&& zcbor_multi_decode(0, 64, &(*result).unknown_count, (zcbor_decoder_t *)zcbor_any_skip, state, NULL, 0)) || (zcbor_list_map_end_force_decode(state), false)) && zcbor_list_end_decode(state))));
 
 	if (false) {

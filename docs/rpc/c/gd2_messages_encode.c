@@ -66,6 +66,8 @@ static bool encode_gd2_ask_reply_hooks(zcbor_state_t *state, const struct gd2_as
 static bool encode_repeated_gd2_invitation_seeds_items(zcbor_state_t *state, const struct zcbor_string *input);
 static bool encode_gd2_invitation_seeds(zcbor_state_t *state, const struct gd2_invitation_seeds *input);
 static bool encode_repeated_gd2_invitation_store(zcbor_state_t *state, const struct zcbor_string *input);
+static bool encode_repeated_gd2_invitation_seed_keys_items(zcbor_state_t *state, const struct zcbor_string *input);
+static bool encode_gd2_invitation_seed_keys(zcbor_state_t *state, const struct gd2_invitation_seed_keys *input);
 static bool encode_repeated_gd2_reach_check_addresses_items(zcbor_state_t *state, const struct zcbor_string *input);
 static bool encode_gd2_reach_check_addresses(zcbor_state_t *state, const struct gd2_reach_check_addresses *input);
 static bool encode_repeated_gd2_reach_answer_problems_items(zcbor_state_t *state, const struct zcbor_string *input);
@@ -618,6 +620,30 @@ static bool encode_repeated_gd2_invitation_store(
 	return res;
 }
 
+static bool encode_repeated_gd2_invitation_seed_keys_items(
+		zcbor_state_t *state, const struct zcbor_string *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = ((((((*input).len >= 0)
+	&& ((*input).len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
+	&& (zcbor_tstr_encode(state, (&(*input))))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool encode_gd2_invitation_seed_keys(
+		zcbor_state_t *state, const struct gd2_invitation_seed_keys *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_list_start_encode(state, 16384) && ((zcbor_multi_encode_minmax(0, 16384, &(*input).items_count, (zcbor_encoder_t *)encode_repeated_gd2_invitation_seed_keys_items, state, (*&(*input).items), sizeof(struct zcbor_string))) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 16384))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
 static bool encode_repeated_gd2_reach_check_addresses_items(
 		zcbor_state_t *state, const struct zcbor_string *input)
 {
@@ -988,7 +1014,7 @@ static bool encode_gd2_invitation(
 {
 	zcbor_log("%s\r\n", __func__);
 
-	bool res = (((zcbor_list_start_encode(state, 71) && (((((((*input).pool_id.len >= 0)
+	bool res = (((zcbor_list_start_encode(state, 72) && (((((((*input).pool_id.len >= 0)
 	&& ((*input).pool_id.len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
 	&& (zcbor_tstr_encode(state, (&(*input).pool_id))))
 	&& (((((*input).pool_key.len >= 0)
@@ -1005,7 +1031,8 @@ static bool encode_gd2_invitation(
 	&& ((*input).peer_id.len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
 	&& (zcbor_tstr_encode(state, (&(*input).peer_id))))
 	&& (!(*input).store_present || encode_repeated_gd2_invitation_store(state, (&(*input).store)))
-	&& zcbor_multi_encode_minmax(0, 64, &(*input).unknown_count, (zcbor_encoder_t *)zcbor_nil_put, state, NULL, 0)) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 71))));
+	&& (!(*input).seed_keys_present || encode_gd2_invitation_seed_keys(state, (&(*input).seed_keys)))
+	&& zcbor_multi_encode_minmax(0, 64, &(*input).unknown_count, (zcbor_encoder_t *)zcbor_nil_put, state, NULL, 0)) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 72))));
 
 	log_result(state, res, __func__);
 	return res;

@@ -328,6 +328,11 @@ struct gd2_invitation_seeds {
 	size_t items_count;
 };
 
+struct gd2_invitation_seed_keys {
+	struct zcbor_string items[16384];
+	size_t items_count;
+};
+
 struct gd2_invitation {
 	struct zcbor_string pool_id;
 	struct zcbor_string pool_key;
@@ -337,6 +342,8 @@ struct gd2_invitation {
 	struct zcbor_string peer_id;
 	struct zcbor_string store;
 	bool store_present;
+	struct gd2_invitation_seed_keys seed_keys;
+	bool seed_keys_present;
 	size_t unknown_count;
 };
 

@@ -20,6 +20,8 @@ export function login(done) {
   },
     h("img", { src: "/ui/icon.svg", alt: "", class: "mark" }),
     h("h1", {}, "Log in to the pool"),
+    ...(window.isSecureContext ? [] : [h("p", { class: "quiet" }, "Others on the network can read a secret that is typed here. ",
+      h("a", { href: location.href.replace(/^http:/, "https:") }, "Use HTTPS"))]),
     h("label", {}, "User", h("input", { name: "user", value: "gd2", required: true, autocomplete: "username" })),
     h("label", {}, "Secret", h("input", { name: "secret", type: "password", required: true, autocomplete: "current-password", autofocus: true })),
     h("p", { class: "quiet" }, "On a peer, as root: ", h("code", {}, "cat /var/lib/gd2raft/auth")),
