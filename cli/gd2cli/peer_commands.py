@@ -166,13 +166,7 @@ def ask_for(
     if not (who or zone or words.flag("online") or words.flag("offline")):
         session.show(answer, lambda peers: render(peers, peers, answer.stale))
         return
-    named = [p for p in answer.data if is_called(p, who)] if who else answer.data
-    if who and not named:
-        raise Problem(
-            f"no peer {who} is in the pool",
-            hint="gd2 peer list shows ids, names and addresses",
-            exit_code=NOT_FOUND,
-        )
+    named = called(session, answer.data, who) if who else answer.data
     wanted = [
         p
         for p in named
@@ -182,14 +176,20 @@ def ask_for(
     session.show_data(wanted, lambda peers: render(peers, answer.data, answer.stale))
 
 
-def is_called(peer: dict[str, Any], who: str) -> bool:
-    """By id, name, or address with or without its port."""
-    addresses = peer["peer-addresses"]
-    return who.lower() == peer["id"] or who in (
-        peer["name"],
-        *addresses,
-        *(address.rpartition(":")[0] for address in addresses),
-    )
+def called(session: Session, peers: list[dict[str, Any]], who: str) -> list[dict[str, Any]]:
+    """By id or name; any other name or address of a machine is left to the daemon."""
+    if found := [p for p in peers if who.lower() == p["id"] or who == p["name"]]:
+        return found
+    try:
+        return [session.get("peers", who).data]
+    except Problem as problem:
+        if problem.exit_code != NOT_FOUND:
+            raise
+        raise Problem(
+            f"no peer {who} is in the pool",
+            hint="gd2 peer list shows ids, names and addresses",
+            exit_code=NOT_FOUND,
+        ) from None
 
 
 def status_text(

@@ -35,6 +35,7 @@ from gd2raft.daemon import glusterd_socket
 from gd2raft.daemon.device_evacuation import Evacuation
 from gd2raft.daemon.machine import Machine
 from gd2raft.daemon.metrics import DaemonMetrics
+from gd2raft.daemon.network_checks import NetworkChecks
 from gd2raft.daemon.peer_rpc import PeerRpc
 from gd2raft.daemon.request_facts import RequestFacts
 from gd2raft.daemon.rest_backend import DaemonApi
@@ -50,6 +51,7 @@ from gd2raft.gluster.hooks import Hooks
 from gd2raft.gluster.reconciler import Reconciler
 from gd2raft.gluster.server_quorum import ServerQuorum
 from gd2raft.gluster.volfile_watch import VolfileWatch
+from gd2raft.gluster.volume_clients import volume_clients
 from gd2raft.gluster_cli.server import GlusterCli
 from gd2raft.observe.observer import Observer
 from gd2raft.peers.address_change import Mover, Movers
@@ -63,6 +65,7 @@ from gd2raft.peers.pool_membership import OrphanedLog, PoolMembership
 from gd2raft.peers.pool_switch import PoolSwitch
 from gd2raft.peers.probe import Prober
 from gd2raft.peers.probed import Probed
+from gd2raft.peers.reach import Reach
 from gd2raft.peers.recovery_notice import RecoveryNotifier
 from gd2raft.peers.secret_change import SecretChange
 from gd2raft.peers.token_join import TokenJoin
@@ -297,13 +300,13 @@ class Daemon:
             explain=explain,
             jitter=random.Random(),
             on_refused=self._refused,
-            others=pool.addresses_beside,
+            others=lambda at: (*pool.addresses_beside(at), *self.names.remembered(at)),
             standing=pool,
             tls=lambda: pool.tls.dialer,
             clear_text=pool.clear_text,
         )
         peers = PeerClient(pool, connections, self.rpc)
-        prober = Prober(connections, own_info.join_secret, config.store)
+        prober = Prober(connections, own_info.join_secret, config.store, self.names)
         tokens = TokenJoin(config, pool, prober, lambda request, user: api.add_peer(request, user))
         movers = Movers(pool, connections, config.store)
         self.mover = Mover(
@@ -404,7 +407,13 @@ class Daemon:
         # REST, and ONC RPC of GlusterFS and its command
         facts = RequestFacts(config, pool, prober, movers, queries, self.names, own_info.instance)
         machine = Machine(config, pool)
-        api = DaemonApi(config, pool, peers, self.gluster, queries, facts, machine, tokens)
+        network = NetworkChecks(
+            pool,
+            peers,
+            Reach(pool, connections, self.names),
+            lambda volume: volume_clients(volume, pool.peer_id, self.processes, self.sunrpc),
+        )
+        api = DaemonApi(config, pool, peers, self.gluster, queries, facts, machine, tokens, network)
         self.rest = RestServer(
             api,
             auth_required=config.restauth,
@@ -431,6 +440,7 @@ class Daemon:
             Probed(config, pool, self.switch, own_info, tokens.is_of_token),
             tokens,
             movers,
+            network,
             queries,
             self.volfiles,
         ):
@@ -451,7 +461,7 @@ class Daemon:
             *(self.gluster, self.hooks, quorum, undo_worker, evacuation, self.observer)
         ]
         self._to_close = [
-            *(self.names, self.rpc, connections, self.processes, self.switch),
+            *(self.names, self.rpc, connections, self.processes, self.switch, network),
             *(self.storage, step_runner, *self._workers, healing, self.sunrpc, self.rest),
         ]
 

@@ -124,6 +124,10 @@ class RequestFacts:
         if problems := [answer for answer in answers if isinstance(answer, CommandError)]:
             raise all_of(problems, len(request.peers))
         answered = [answer for answer in answers if isinstance(answer, FoundPeer)]
+        instances: dict[str, str] = {}
+        for number, found in enumerate(answered):  # newcomers may be clones of each other
+            if instances.setdefault(found.id, found.instance) != found.instance:
+                answered[number] = await self._prober.renew(found)
         if others := [found for found in answered if found.id != self._pool.peer_id]:
             await self._know_own_address(others[0])
         return msgspec.structs.replace(request, found=answered)

@@ -20,10 +20,12 @@ from gd2raft.commands.peer_replace import PeerReplace
 from gd2raft.commands.peers_add import PeersAdd
 from gd2raft.config import Config
 from gd2raft.core import exposure, jobs, model
+from gd2raft.core.findings import Finding
 from gd2raft.core.kv import ABSENT, Commit, Event, Expect, Put
 from gd2raft.core.options import OptionTable
 from gd2raft.core.plan import Failed, Moved, OutcomeUnknown, Refused, Request, Unavailable
 from gd2raft.daemon.machine import Machine
+from gd2raft.daemon.network_checks import NetworkChecks
 from gd2raft.daemon.request_facts import RequestFacts
 from gd2raft.daemon.volume_queries import VolumeQueries
 from gd2raft.gluster import option_groups
@@ -65,6 +67,7 @@ class DaemonApi:
         facts: RequestFacts,
         machine: Machine,
         tokens: TokenJoin,
+        network: NetworkChecks,
     ) -> None:
         self._config = config
         self._pool = pool
@@ -74,6 +77,7 @@ class DaemonApi:
         self._facts = facts
         self._machine = machine
         self._tokens = tokens
+        self._network = network
 
     @property
     def peer_id(self) -> str:
@@ -174,6 +178,12 @@ class DaemonApi:
         found = dict.fromkeys((n.code, n.peer_id, n.what) for ns in (ours, *theirs) for n in ns)
         return [{"code": code, "peer": peer, "what": what} for code, peer, what in found]
 
+    async def unreachable(self) -> Sequence[Finding]:
+        return await self._network.findings()
+
+    async def look_up(self, hosts: Sequence[str]) -> Mapping[str, Sequence[str]]:
+        return await self._facts.look_up(hosts)
+
     def export(self) -> Iterator[bytes]:
         log = self._pool.member.log
         if isinstance(log, NoLog):
@@ -223,6 +233,8 @@ class DaemonApi:
             await self._come_online({request.found.id})
         if isinstance(request, PeersAdd):
             await self._come_online({found.id for found in request.found})
+        if unreachable := await self._network.warnings(request):
+            done = msgspec.structs.replace(done, warnings=(*done.warnings, *unreachable))
         if isinstance(request, PeerRemove | PeerReplace | ClusterRekey):
             kept = isinstance(request, PeerReplace) or (
                 isinstance(request, PeerRemove) and request.keep_secret

@@ -13,6 +13,7 @@ import time
 import structlog
 
 from gd2raft.core import model
+from gd2raft.core.addresses import host_of, port_of
 from gd2raft.core.availability import mountable
 from gd2raft.gluster.brick_readiness import AGAIN_S, ASK_S
 from gd2raft.membership import Membership
@@ -30,6 +31,7 @@ class MountReadiness:
     def __init__(self, membership: Membership) -> None:
         self._membership = membership
         self._began = time.monotonic()
+        self._waits: dict[str, asyncio.Task[None]] = {}  # by volume, for all its clients
 
     async def wait(self, volume: model.Volume) -> None:
         """Return when enough peers and bricks are there, or it has taken too long."""
@@ -38,30 +40,34 @@ class MountReadiness:
             return
         if mountable(volume, self._away(volume)):
             return
-        log.info("a client waits for bricks that are still starting", volume=volume.name)
-        until = now + WAIT_S
+        if volume.name not in self._waits:
+            log.info("a client waits for bricks that are still starting", volume=volume.name)
+            task = self._waits[volume.name] = asyncio.create_task(self._poll(volume, now + WAIT_S))
+            task.add_done_callback(lambda _: self._waits.pop(volume.name))
+        await asyncio.shield(self._waits[volume.name])
+
+    async def _poll(self, volume: model.Volume, until: float) -> None:
         while time.monotonic() < until:
-            await asyncio.sleep(AGAIN_S)
-            away = self._away(volume)
-            if mountable(volume, away) and mountable(
-                volume, away | await self._silent(volume, away)
-            ):
+            if mountable(volume, await self._silent(volume)):
                 return
+            await asyncio.sleep(AGAIN_S)
 
     def _away(self, volume: model.Volume) -> set[str]:
         """Bricks whose peers are not online."""
         online = self._membership.online()
         return {brick.id for brick in volume.bricks() if brick.peer_id not in online}
 
-    async def _silent(self, volume: model.Volume, away: set[str]) -> set[str]:
-        """Bricks of peers online that have no port yet."""
+    async def _silent(self, volume: model.Volume) -> set[str]:
+        """Bricks that have no port yet. Without a quorum, peers that serve may not be seen online."""
         view = self._membership.view()
 
         async def port(brick: model.Brick) -> int:
             peer = view.peer(brick.peer_id)
-            host = model.host_of(peer.client_addresses[0]) if peer is not None else ""
-            return await port_of_brick(host, brick.path, ASK_S) if host else 0
+            if peer is None:
+                return 0
+            at = peer.client_addresses[0]
+            return await port_of_brick(host_of(at), brick.path, ASK_S, port_of(at))
 
-        asked = [brick for brick in volume.bricks() if brick.id not in away]
+        asked = list(volume.bricks())
         ports = await asyncio.gather(*map(port, asked))
         return {brick.id for brick, found in zip(asked, ports, strict=True) if not found}

@@ -22,6 +22,7 @@ import gd2volgen
 from gd2raft.certificates import volume_tls
 from gd2raft.certificates.issuing import CannotIssue
 from gd2raft.core import model
+from gd2raft.core.addresses import port_of
 from gd2raft.core.changes import Changes
 from gd2raft.gluster import node_services
 from gd2raft.gluster.desired_processes import DesiredProcesses
@@ -328,6 +329,12 @@ class Reconciler:
 
     # sunrpc's Backend
 
+    async def await_bricks(self, key: str) -> None:
+        if (
+            volume := self._membership.view().volume(key.lstrip("/").removesuffix(".tcp"))
+        ) is not None:
+            await self._mount_readiness.wait(volume)
+
     async def getspec(self, request: GetspecRequest) -> GetspecReply | None:
         """Other machines get what a client mounts with, and nothing else: bricks, self-heal daemons,
         rebalance and the other services, whose volfiles have passwords, are processes of this one.
@@ -357,8 +364,6 @@ class Reconciler:
         if key.startswith(CRAWLED):
             return self._crawl_reply(view, key, describer)
         if (volume := view.volume(key.removesuffix(".tcp"))) is not None:
-            await self._mount_readiness.wait(volume)
-            volume = self._membership.view().volume(volume.name) or volume
             return self._client_reply(request, volume, describer)
         return self._brick_reply(view, key, describer)
 
@@ -469,7 +474,7 @@ class Reconciler:
 
     def _servers(self, volume: model.Volume) -> str:
         """Up to 16 peers online, those with bricks of the volume first, so that clients fail over
-        by themselves.
+        by themselves. By the names of the bricks, which clients reach; GlusterFS takes no brackets.
         """
         view, online = self._membership.view(), self._membership.online()
         owners = [p for p in volume.peer_ids() if p in online]
@@ -479,7 +484,13 @@ class Reconciler:
             else []
         )
         peers = [view.peer(p) for p in (*owners, *others)[:SERVERS_LISTED_MAX]]
-        return " ".join(p.client_addresses[0] for p in peers if p is not None) + " "
+        chosen = {brick.peer_id: brick.host for brick in volume.bricks() if brick.host}
+        listed = ""
+        for peer in filter(None, peers):
+            own = peer.client_addresses[0]
+            host = view.told_host(peer.id, chosen.get(peer.id) or model.host_of(own))
+            listed += f"{host}:{port_of(own)} "
+        return listed
 
     def port_of_brick(self, brick: str, local_address: str) -> int:
         return self._processes.port_of(brick)

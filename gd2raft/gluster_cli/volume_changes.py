@@ -120,7 +120,11 @@ async def reset_brick(call: Call) -> Values:
             if error.code != "already-reset":
                 raise
             return {}
-    if call.text("dst-brick") != call.text("src-brick"):
+    new_host, new_path = place(call.text("dst-brick"))
+    if new_host != host:
+        body["hostname"] = new_host
+    owner = call.view().find_owner(host)
+    if new_path != path or (call.view().find_peer(new_host) or owner) != owner:
         use = "gluster volume replace-brick <volname> <src-brick> <dst-brick> commit force"
         raise Refusal(said_by(call, host, f"When destination brick is new, please use {use}"), 0)
     body["force"] = operation == "GF_RESET_OP_COMMIT_FORCE"

@@ -17,6 +17,7 @@ from gd2raft.config import CLIENT_PORT, PEER_PORT, join_address
 from gd2raft.core.addresses import canonical, host_of, identifies, ip_address
 from gd2raft.core.invitations import id_of
 from gd2raft.core.plan import Conflict, Failed, Refused
+from gd2raft.peers.names import LookupFailed, Names
 from gd2raft.peers.service_detection import who_answers
 from gd2raft.rpc import methods
 from gd2raft.rpc.connection import Connection
@@ -26,6 +27,8 @@ from gd2raft.rpc.pool import ConnectionPool
 from gd2raft.transaction.step_runner import StepError
 
 ASK_TIMEOUT_S = 5.0
+LOOKUP_S = 12.0
+"""A resolver waits 5 s for each name server that is down."""
 WELCOME_EVERY_S = (0.05, 1.0)
 
 log = structlog.get_logger("joining")
@@ -43,7 +46,9 @@ class Prober:
         connections: ConnectionPool,
         secret: Callable[[], bytes | None],
         store: str,
+        names: Names,
     ) -> None:
+        self._names = names
         self._connections = connections
         self._secret = secret
         self._store = store
@@ -59,21 +64,24 @@ class Prober:
         # all of them before the first is asked
         places = [parse_address(text) for text in addresses]
         problems = []
+        hint = (
+            "add the name to DNS, or to /etc/hosts of all peers and clients; or probe its address"
+        )
         for text, (host, port) in zip(addresses, places, strict=True):
             try:
+                await self._names.resolve(host, LOOKUP_S)  # dials fall back on what this finds
                 reply, connection = await self._asked(host, port, ASK_TIMEOUT_S)
                 self._keys[join_address(host, port)] = connection.link.key
                 found = found_peer(host, port, reply, self._store, connection)
                 return msgspec.structs.replace(found, instance=connection.peer.instance)
+            except LookupFailed as error:
+                problems.append(f"could not connect to host {text}: {error}")
             except (RpcError, OSError, TimeoutError) as error:
+                hint = f"is its gd2raft running, and is port {port} open? Only daemons of one protocol version can talk"
                 problems.append(
                     f"could not connect to host {text}: {await cause_of(error, host, port)}"
                 )
-        raise Failed(
-            "; ".join(problems),
-            hint=f"is its gd2raft running, and is port {PEER_PORT} open? Only daemons of one protocol version can talk",
-            code="unreachable",
-        )
+        raise Failed("; ".join(problems), hint=hint, code="unreachable")
 
     async def ask(self, host: str, port: int, timeout_s: float = ASK_TIMEOUT_S) -> methods.AskReply:
         """Who answers there. Raises RpcError, OSError, TimeoutError."""

@@ -13,6 +13,7 @@ from typing import Any, Protocol
 import msgspec
 
 from gd2raft.core import jobs, model
+from gd2raft.core.findings import Finding
 from gd2raft.core.kv import Event, Expect
 from gd2raft.core.options import OptionTable
 from gd2raft.core.plan import CommandError, Request
@@ -194,6 +195,14 @@ class Api(Protocol):
         should know: code (of `gd2 health`), peer, what. Never raises; none from a peer that is slow
         to answer.
         """
+        ...
+
+    async def unreachable(self) -> Sequence[Finding]:
+        """Peers and bricks that other peers or clients don't reach, tried now. Never raises."""
+        ...
+
+    async def look_up(self, hosts: Sequence[str]) -> Mapping[str, Sequence[str]]:
+        """Addresses of those names by which no single peer is known (`resolved` of model.View)."""
         ...
 
     def export(self) -> Iterator[bytes]:

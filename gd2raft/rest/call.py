@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 import re
 import uuid
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from urllib.parse import parse_qsl, urlencode
 
 from gd2raft.core import model
@@ -58,13 +58,20 @@ class Call:
         self.fields: dict[str, str] = {}
         self.query: dict[str, str] = {}
         self._revision: int | None = None
+        self._resolved: Mapping[str, Sequence[str]] = {}
 
     # the state
 
     def view(self) -> model.View:
         """This peer's state; the reply is labelled with its revision."""
         self._revision = self.api.revision()
-        return self.api.view()
+        view = self.api.view()
+        view.resolved = self._resolved
+        return view
+
+    async def look_up(self, *hosts: str) -> None:
+        """From now on the view finds peers by these names too, where only DNS knows them."""
+        self._resolved = {**self._resolved, **await self.api.look_up(hosts)}
 
     @property
     def revision(self) -> int:
@@ -72,7 +79,7 @@ class Call:
 
     async def catch_up(self) -> None:
         """What ?min-revision= and ?consistency= ask for; and a peer that was started just now
-        doesn't tell what was true before.
+        doesn't tell what was true before. A host in the path or the query is looked up.
         """
         consistency = self.query.get("consistency", "local")
         if consistency not in ("local", "linearizable"):
@@ -86,6 +93,8 @@ class Call:
             await self.reach(self.number("min-revision", text, 0, REVISION_MAX))
         if consistency == "linearizable":
             await self.api.linearizable(self.limits.catch_up_s)
+        if host := self.fields.get("peer") or self.query.get("brick", "").partition(":/")[0]:
+            await self.look_up(host)
 
     async def reach(self, revision: int) -> None:
         """Wait until this peer's state has the revision; raises Late."""

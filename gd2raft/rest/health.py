@@ -73,10 +73,10 @@ class Health(Shape, frozen=True, kw_only=True):
 
 
 async def get_health(call: Call) -> Reply:
-    seen = await look(call)
+    seen, unreachable = await asyncio.gather(look(call), call.api.unreachable())
     view, status = call.view(), call.api.cluster_status()
     volumes = [volume for volume in view.volumes() if call.access.sees(volume.id)]
-    found = findings.findings(view, seen)
+    found = findings.findings(view, seen, unreachable)
     if call.access.volume:
         found = [f for f in found if f.volume in {volume.name for volume in volumes}]
     muted = mutes.holding(view, time.time())

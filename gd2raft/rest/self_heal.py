@@ -312,6 +312,7 @@ async def settle(call: Call) -> Reply:
     volume = healable(call)
     if volume.kind != "replicate":
         raise Refused("only replicate volumes have split-brain", code="not-replicate")
+    await call.look_up(request.hostname)
     words = words_of(call, volume, request)
     newest = await newest_copy(call, volume, request) if words[0] == "latest-mtime" else None
     found = await local(call, volume, "heal-settle", {"words": words})

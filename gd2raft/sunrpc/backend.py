@@ -90,6 +90,9 @@ class ClientInfo(msgspec.Struct, frozen=True):
 class Backend(Protocol):
     """Any of these may raise: the caller on the wire gets an error, the connection goes on."""
 
+    async def await_bricks(self, key: str) -> None:
+        """Before a connection's first volfile. It has a deadline of its own, beyond `backend_s`."""
+
     async def getspec(self, request: GetspecRequest) -> GetspecReply | None:
         """None: no such key (the client is told ENOENT)."""
 

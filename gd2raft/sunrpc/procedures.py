@@ -103,6 +103,8 @@ class Procedures:
         self, connection: Connection, call: Call, procedure: Procedure, args: Any
     ) -> bytes:
         try:
+            if isinstance(args, m.GetspecArgs) and connection.watch is None:
+                await self.backend.await_bricks(args.key)
             async with asyncio.timeout(self._limits.backend_s):
                 return encode_success(call.xid, await procedure.perform(self, connection, args))
         except Exception as error:  # whatever the backend does, this connection goes on

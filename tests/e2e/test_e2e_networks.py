@@ -5,14 +5,29 @@ Each machine has a network, and an /etc/hosts, of its own; daemons have their de
 
 from __future__ import annotations
 
+import contextlib
 import shutil
 from concurrent.futures import ThreadPoolExecutor
 
+from kit.heketi import Heketi
 from kit.machine import run_well
-from kit.network import brick, defaults, knows, mounted, reaches_all
+from kit.network import (
+    brick,
+    defaults,
+    health_says,
+    healthy,
+    ip,
+    knows,
+    mounted,
+    probe,
+    reaches_all,
+    replicated,
+)
 from kit.peer import BIN, PEER_PORT, REST_PORT
 from kit.pool import MakePool
-from kit.waiting import until
+from kit.waiting import pause, until
+
+from gd2raft.sunrpc.backend import Limits
 
 
 def test_clients_have_another_network_than_servers_and_reach_every_brick(
@@ -31,8 +46,9 @@ def test_clients_have_another_network_than_servers_and_reach_every_brick(
 
     # every name and address of a lone machine is that machine
     for n, host in enumerate(("NODE1.", first.address, "::ffff:10.8.0.1", "node1")):
-        first.gd2_done("volume", "create", f"lone{n}", brick(first, host, f"lone{n}"), "force")
-        first.gd2_done("volume", "delete", f"lone{n}")
+        body = {"name": "lone", "bricks": [brick(first, host, f"lone{n}")], "force": True}
+        first.must("POST", "/v1/volumes", body)
+        pool.remove("lone")
 
     for name in ("node2", "node3"):
         first.gd2_done("peer", "probe", name)
@@ -43,6 +59,9 @@ def test_clients_have_another_network_than_servers_and_reach_every_brick(
     assert set(pool.online("d")) == set(bricks), "it is shown as it was typed"
     with mounted(client, "node2:/d") as path:
         reaches_all(path, "before", [peer.brick_folder("d") for peer in pool.peers])
+        fallbacks = "volfile servers: node1:24007 node2:24007 node3:24007"
+        assert fallbacks in (client.folder / "client.log").read_text()
+        healthy(first)
         pids = pool.online("d")
         pool[1].gd2_done("peer", "probe", "node1")  # as users of glusterd do
         assert "node1" in {p["name"] for p in pool[1].peers()}
@@ -82,6 +101,91 @@ def test_machines_with_ipv6_only_need_no_settings(make_pool: MakePool) -> None:
         reaches_all(path, "f", [peer.brick_folder("v") for peer in pool.peers])
 
 
+def test_with_both_families_a_volume_has_that_of_its_names(make_pool: MakePool) -> None:
+    pool = defaults(make_pool(2, "namespaces", spare=1))
+    first, client = pool[0], pool.spare[0]
+    names = [f"fd00::{n} both{n} six{n}" for n in (1, 2)]
+    names += [f"{peer.address} both{n}" for n, peer in enumerate(pool.peers, 1)]
+    for number, machine in enumerate([*(peer.machine for peer in pool.peers), client], 1):
+        ip(machine, f"address add fd00::{number}/16 dev eth0 nodad")
+        knows(machine, *names)
+    pool.start()
+    assert probe(first, "both2") == ""
+    assert first.get("/v1/peers/FD00:0::1")["client-addresses"] == [f"{first.address}:24007"]
+
+    # bricks that name no host, as those placed by size, get the storage names of a topology
+    heketi = Heketi([first], (first.state / "auth").read_text().strip())
+    cluster = heketi.get("/clusters")["clusters"][0]
+    for n in (1, 2):
+        hosts = {"manage": [f"SIX{n}"], "storage": [f"both{n}"]}
+        heketi.do("POST", "/nodes", {"cluster": cluster, "zone": n, "hostnames": hosts})
+    assert replicated(pool, "four", [peer.id for peer in pool.peers]) == ""
+    assert brick(first, "both1", "four") in pool.online("four")
+    with mounted(client, "both1:/four") as path:
+        reaches_all(path, "f", [peer.brick_folder("four") for peer in pool.peers])
+    assert replicated(pool, "six", ("six1", "six2")) == ""
+
+    def gets_in(source: str) -> bool:
+        ip(
+            client,
+            f"address replace {source}/128 dev eth0 nodad",
+            f"route replace fd00::/120 dev eth0 src {source}",
+        )
+        with (
+            contextlib.suppress(AssertionError, OSError),
+            mounted(client, "six1:/six", "xlator-option=*.address-family=inet6") as path,
+        ):
+            (path / source).touch()
+        return (first.brick_folder("six") / source).exists()
+
+    options = {"auth.allow": "fd00:7::/64, FD00:0::9", "auth.reject": "fd00:7::2/128"}
+    first.must("POST", "/v1/volumes/six/options", {"options": options})
+    sources = ("fd00:7::1", "fd00::9", "fd00:7::2", "fd00:7:0:1::1")
+    assert list(filter(gets_in, sources)) == ["fd00:7::1", "fd00::9"]
+
+    assert f"{first.address} has no IPv6 address" in replicated(
+        pool, "mix", (first.address, "six2")
+    )
+
+
+def test_a_machine_is_found_by_an_alias_and_renamed_under_a_client(make_pool: MakePool) -> None:
+    pool = defaults(make_pool(2, "namespaces", spare=1))
+    (first, second), client = pool.peers, pool.spare[0]
+    second.altered("from gd2raft.peers import names; names.LOOK_EVERY_S = 0.5")
+    pool.start()
+    probe(first, second.address)
+    replicated(pool, "v", ("peer1", "peer2"))
+    with mounted(client, "peer1:/v") as path:
+        run_well(second.machine, ["hostname", "store2.example.org"])
+        until(lambda: first.get("/v1/peers/STORE2")["id"] == second.id, "its new name is known")
+        for machine in (first.machine, second.machine, client):
+            knows(machine, f"{first.address} peer1", f"{second.address} store2 alias")
+        health_says(first, "BRICK_UNREACHABLE", "the name peer2 can't be looked up")
+
+        old, new = (brick(second, host, "v") for host in ("peer2", "store2"))
+        first.gd2_done("volume", "reset-brick", "v", old, "start")
+        first.gd2_done("volume", "reset-brick", "v", old, new, "commit", "force")
+        assert new in pool.online("v")
+        healthy(first)
+        reaches_all(path, "f", [peer.brick_folder("v") for peer in pool.peers])
+
+    assert second.id in first.gd2_done("peer", "status", "Alias").out
+    assert first.get("/v1/devices/alias") == []
+    source = {"hostname": "alias", "brickname": str(second.brick_folder("v"))}
+    first.must("POST", "/v1/volumes/v/split-brain/source-brick", source)
+    assert first.must("POST", "/v1/peers/alias", {"address": "store2"})["name"] == "store2"
+
+
+def test_clones_of_each_other_join_in_one_command(make_pool: MakePool) -> None:
+    first, second, third = make_pool(3).peers
+    second.start().ready().kill()
+    shutil.copytree(second.state, third.state)
+    for peer in [peer.start() for peer in (first, second, third)]:
+        peer.ready()
+    first.gd2_done("peer", "probe", second.address, third.address)
+    assert len(first.peers()) == 3
+
+
 def test_clones_that_do_not_know_each_others_names_join_and_go_on_without_the_first(
     make_pool: MakePool,
 ) -> None:
@@ -102,8 +206,8 @@ def test_clones_that_do_not_know_each_others_names_join_and_go_on_without_the_fi
         shutil.copytree(first.state, peer.state)
     pool.start()
     assert {peer.id for peer in pool.peers} == {first.id}, "they are clones"
-    for name in ("node2", "node3"):
-        first.gd2_done("peer", "probe", name)
+    first.gd2_done("peer", "probe", "node2")
+    assert "from node2: the name node3" in first.gd2_done("peer", "probe", "node3").err
     pool.whole()
     assert len({peer.id for peer in pool.peers}) == 3
     ids = {peer.id for peer in others}
@@ -125,6 +229,7 @@ def test_a_mount_at_boot_waits_until_enough_machines_are_up(make_pool: MakePool)
     with ThreadPoolExecutor(1) as at_boot:
         mounting = at_boot.submit(pool.mount, "v")
         until(lambda: "a client waits for bricks" in first.log_tail(), "the client waits")
+        pause(Limits().backend_s + 1)  # longer than any other call may take
         assert not mounting.done()
         for peer in others:
             peer.start()

@@ -100,6 +100,9 @@ class Rig:
 
     # what sunrpc asks
 
+    async def await_bricks(self, key: str) -> None:
+        pass
+
     async def getspec(self, request: GetspecRequest) -> GetspecReply | None:
         if (spec := self.volfiles.get(request.key)) is None:
             return None

@@ -172,6 +172,12 @@ class MemoryApi:
 
     noticed: list[dict[str, str]] = []
 
+    async def unreachable(self) -> list[Any]:
+        return []
+
+    async def look_up(self, hosts: object) -> dict[str, list[str]]:
+        return {}
+
     def export(self) -> Iterator[bytes]:
         yield from (b"a log ", b"snapshot")
 

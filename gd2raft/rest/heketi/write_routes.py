@@ -17,7 +17,9 @@ from gd2raft.commands.peer_edit import PeerEdit
 from gd2raft.commands.volume_expand import VolumeExpand
 from gd2raft.commands.volume_replace_brick import VolumeReplaceBrick
 from gd2raft.core import devices, heketi, model
+from gd2raft.core.addresses import canonical, host_of, identifies
 from gd2raft.core.devices import State, hex_of
+from gd2raft.core.heketi import STORAGE
 from gd2raft.core.kv import Expect
 from gd2raft.core.plan import Conflict, NotFound, Refused, Request
 from gd2raft.rest.backend import RequestContext
@@ -52,12 +54,15 @@ class Writes:
             body.hostnames.manage[0],
             list(dict.fromkeys((*body.hostnames.storage, *body.hostnames.manage))),
         )
+        await call.look_up(*names)
         known = member_of(call.view(), names)
         if known is not None and schemas.managed(known):
             raise Conflict(
                 f"Hostname {names[0]} is already used by node with id {hex_of(known.id)}"
             )
         zone, metadata = str(body.zone), {schemas.MANAGE: manage}
+        if identifies(storage := host_of(names[0])):
+            metadata[STORAGE] = storage
         request = {
             "peer": known.id if known is not None else "",
             "add": requests.as_data(PeerAdd(addresses=names, zone=zone, metadata=metadata)),
@@ -364,9 +369,9 @@ def check_offline_first(now: State, wanted: State, what: str) -> None:
 def member_of(view: model.View, names: Sequence[str]) -> model.Peer | None:
     """The peer of the pool that has one of these names."""
     for peer in view.peers():
-        if schemas.managed(peer) in names:
+        if canonical(schemas.managed(peer)) in map(canonical, names):
             return peer
-    return next((peer for name in names for peer in view.find_peers(name)), None)
+    return next(filter(None, map(view.find_peer, names)), None)
 
 
 def brick_of(view: model.View, text: str) -> tuple[model.Volume, model.Brick] | None:
