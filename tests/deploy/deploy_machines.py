@@ -20,11 +20,11 @@ ROOT = Path(__file__).resolve().parents[2]
 DEPLOY = ROOT / "docs" / "deploy"
 PREPARE_S, PLAY_S = 60.0, 400.0
 
-# Arguments: the host's folder, and whose files it has at first. /tmp and all the rest is the overlay's; bricks are on a file system
-# that has trusted.* attributes.
-ROOT_SCRIPT = """
+# Arguments: the host's folder, whose files it has at first, and the checkout. /tmp and all the
+# rest is the overlay's; bricks are on a file system that has trusted.* attributes.
+_ROOT_SCRIPT = """
 set -e
-folder=$1 base=${2:-/}
+folder=$1 base=$2 checkout=$3
 mkdir "$folder/layer" "$folder/root"
 mount -t tmpfs -o mode=755 tmpfs "$folder/layer"
 mkdir "$folder/layer/upper" "$folder/layer/work"
@@ -37,7 +37,12 @@ rm -f etc/fstab
 [ "$base" != / ] || rm -f var/lib/apt/lists/*_*  # no way to Debian anyway, and apt reads them all again each time
 touch etc/fstab
 cp "$folder/hosts" etc/hosts
-mkdir -p bricks run/sshd
+mkdir -p bricks run/sshd var/cache/compiled "$checkout/.dev/compiled"
+mount --bind "$checkout/.dev/compiled" var/cache/compiled
+for python in etc/python3.*/; do
+  [ ! -d "$python" ] || cp "$checkout/tests/deploy/compile_once.py" "$python/sitecustomize.py"
+done
+[ ! -x usr/bin/python3 ] || env -i "$(command -v chroot)" . /usr/bin/python3 -c ''  # writes its byte code
 mount -t tmpfs -o mode=755 tmpfs bricks
 """
 _SHARE_SCRIPT = 'mkdir -p "$0/root$1" && mount --bind "$1" "$0/root$1"'
@@ -55,6 +60,10 @@ SetEnv PIP_NO_COMPILE=1
 """Byte code is left to the daemon, for what it loads: that of all packages is a good part of an
 installation's time.
 """
+
+
+def make_root(host: Host, system: Path = Path("/")) -> None:
+    host.run(["bash", "-c", _ROOT_SCRIPT, "root", host.folder, system, ROOT], timeout_s=PREPARE_S)
 
 
 class Machines:
@@ -80,7 +89,7 @@ class Machines:
         (self.files / "sshd_config").write_text(_SSHD.format(folder=self.files))
         (self.files / "ansible.cfg").write_text(self._settings())
         for host in self.hosts:
-            host.run(["bash", "-c", ROOT_SCRIPT, "root", host.folder], timeout_s=PREPARE_S)
+            make_root(host)
             host.run(["bash", "-c", _SHARE_SCRIPT, host.folder, self.files], timeout_s=PREPARE_S)
             self.listen(host)
 
@@ -114,7 +123,7 @@ class Machines:
 
     def play(self, playbook: str, *words: str, code: int = 0) -> str:
         """Run a playbook on the controller; what it printed."""
-        command = [ROOT / "dev", "ansible", "ansible-playbook", str(DEPLOY / playbook), *words]
+        command = [ROOT / ".dev/ansible/bin/ansible-playbook", str(DEPLOY / playbook), *words]
         settings = {
             "ANSIBLE_CONFIG": f"{self.files}/ansible.cfg",
             "ANSIBLE_NOCOLOR": "1",

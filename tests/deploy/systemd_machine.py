@@ -17,7 +17,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
 
-from deploy_machines import PREPARE_S, ROOT_SCRIPT
+from deploy_machines import PREPARE_S, make_root
 from waiting import until
 
 from bench.namespaces import Host, Process, Rig
@@ -172,7 +172,7 @@ def systemd_machine(disk_bytes: int, system: Path = Path("/")) -> Iterator[Syste
     assert base is not None
     with Rig(1) as rig:
         host, group = rig.hosts[0], base / f"gd2-test-{os.getpid()}"
-        host.run(["bash", "-c", ROOT_SCRIPT, "root", host.folder, system], timeout_s=PREPARE_S)
+        make_root(host, system)
         host.run(["mkdir", "-p", f"{host.folder}/root{HERE}"])
         with _loop(host.folder / "disk", disk_bytes) as loop:
             words = ["bash", "-c", _BOOT_SCRIPT, "boot", host.folder, group, version, *DEVICES]

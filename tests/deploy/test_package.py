@@ -29,7 +29,7 @@ BRICKS = "pgrep -x glusterfsd"
 def packages(tmp_path: Path) -> Path:
     """A folder with this version and a newer one."""
     folder = tmp_path
-    run(ROOT / "dev", "package", folder / "now.deb")
+    run("env", "DPKG_DEB_COMPRESSOR_TYPE=none", ROOT / "dev", "package", folder / "now.deb")
     run("dpkg-deb", "--raw-extract", folder / "now.deb", folder / "tree")
     control = folder / "tree/DEBIAN/control"
     lines = control.read_text().splitlines()
@@ -55,6 +55,7 @@ def machine(packages: Path) -> Iterator[SystemdMachine]:
         made.done("hostname peer1")  # which /etc/hosts knows
         made.done("rm -f /usr/sbin/policy-rc.d")  # in containers it forbids to start services
         made.done("rm -f /var/lib/man-db/auto-update")  # an index of all pages, three times
+        made.done("rm -f /etc/apt/apt.conf.d/70debconf")  # unpacks each package once more
         made.done("mkfs.xfs -q /dev/sdb && mkdir /bricks && mount /dev/sdb /bricks")
         yield made
 

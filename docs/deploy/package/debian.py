@@ -45,6 +45,8 @@ MOVES = {
     "usr/local/share/": "usr/share/",
 }
 """From where the wheel puts its files for the machine to where Debian's packages have theirs."""
+COMPRESSION = {"DPKG_DEB_COMPRESSOR_TYPE": "xz", "DPKG_DEB_COMPRESSOR_LEVEL": "2"}
+"""Unless the environment says otherwise, as dpkg-deb(1) has it."""
 LIBC = re.compile(r"manylinux_2_(\d+)_")
 
 
@@ -248,8 +250,8 @@ def build(own: Path, here: list[Path], target: Path | None) -> Path:
         control(root, here)
         made = Path(temporary) / "made"
         made.mkdir()
-        words = ["dpkg-deb", "--root-owner-group", "-Zxz", "-z2", "--build", str(root), str(made)]
-        environment = {**os.environ, "SOURCE_DATE_EPOCH": committed("%ct")}
+        words = ["dpkg-deb", "--root-owner-group", "--build", str(root), str(made)]
+        environment = {**COMPRESSION, **os.environ, "SOURCE_DATE_EPOCH": committed("%ct")}
         subprocess.run(words, check=True, env=environment, stdout=subprocess.DEVNULL)
         (file,) = made.iterdir()
         target = target or bundle.ROOT / "dist" / file.name
