@@ -13,6 +13,7 @@ from typing import NamedTuple
 
 from bench.volfile_cases import Seen, Words
 from bench.volfile_sides import Outcome
+from gd2raft.core.option_conflicts import implied
 from gd2raft.core.option_values import truth
 from gd2volgen.tables import option_table
 
@@ -201,15 +202,16 @@ def _set_to(words: Words, option: str) -> str | None:
 
 
 UNUSABLE = re.compile(
-    r"no client c|writes fail|as 100 bytes|takes at most|'-\d+' is out of range, allowed is 0 or more"
+    r"no client c|keep it off|clients hang|as 100 bytes|takes at most|'-\d+' is out of range, allowed is 0 or more"
     r"|cache-priority: |certificate-depth: |network.compression.[a-z-]+: "
 )
-IMPLIED = "server.allow-insecure off sets client.bind-insecure off too; with glusterd no client can mount until that is done"
+IMPLIED = "an option that works only with another sets that one too; glusterd leaves it to the administrator"
 
 
 def sets_more(words: Words) -> bool:
     """See IMPLIED."""
-    return truth(_set_to(words, "server.allow-insecure") or "") is False
+    given = {name: value for name in option_table().options if (value := _set_to(words, name))}
+    return bool(implied(given))
 
 
 def _is_nfs(name: str) -> bool:

@@ -76,9 +76,9 @@ class Trials:
         name, kind = f"v{next(self._numbers)}", kind_of(option)
         (self._host.folder / name).mkdir()
         body = {"name": name, "bricks": bricks(self._host, name, kind), "force": True}
-        self._peer.call(
-            "POST", "/v1/volumes", {**body, **SHAPES[kind], "options": switches(option)}
-        )
+        self._peer.call("POST", "/v1/volumes", {**body, **SHAPES[kind]})
+        for switch, value in switches(option).items():
+            self.refusal(name, switch, value)
         yield name
         self._peer.close()
         with contextlib.suppress(RestFailed):

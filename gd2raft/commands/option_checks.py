@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from gd2raft.core import option_conflicts
 from gd2raft.core.model import Volume
 from gd2raft.core.option_values import ValueRefused, integer
-from gd2raft.core.plan import Refused
+from gd2raft.core.plan import Refused, View
 
 READ_SUBVOLUME = "cluster.read-subvolume"
 READ_INDEX = "cluster.read-subvolume-index"
@@ -127,10 +127,13 @@ def check_reshaped(volume: Volume) -> None:
             ) from None
 
 
-def check_usable(before: Mapping[str, str], after: Mapping[str, str], op_version: int) -> None:
+def check_usable(view: View, before: Mapping[str, str], after: Mapping[str, str]) -> None:
     """Raises Refused for a conflict that is new: one that the volume has already is for `health` to
     tell, and must not stand in the way of other changes.
     """
+    # only that option depends on versions, and a pool may have thousands of peers
+    peers = view.peers() if option_conflicts.COMPRESSION in after else ()
+    op_version = max((peer.op_version_max for peer in peers), default=0)
     known = set(option_conflicts.conflicts(before, op_version))
     for conflict in option_conflicts.conflicts(after, op_version):
         if conflict not in known:

@@ -500,7 +500,7 @@ def with_options(
             str(error), code="bad-option", hint="`gd2 volume set help` lists the options"
         ) from error
     changed |= implied({name: changed[name] for name in names})
-    option_checks.check_usable(stored, changed, op_version)
+    option_checks.check_usable(view, stored, changed)
     return changed
 
 

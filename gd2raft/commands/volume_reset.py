@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
-from gd2raft.commands import bitrot, lookup
+from gd2raft.commands import bitrot, lookup, option_checks
 from gd2raft.commands.hooked import around
 from gd2raft.core import model, options, plan, quotas, volume_tls
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
@@ -34,6 +34,7 @@ def plan_reset(view: View, request: VolumeReset, ids: Ids) -> Plan:
         chosen = [key for key in chosen if key not in volume_tls.fixed_options(volume)]
     updated = msgspec.structs.replace(volume, options=without(volume, set(chosen)))
     volume_tls.check_options(volume, updated.options)
+    option_checks.check_usable(view, volume.options, updated.options)
     return Plan(
         locks=(f"volume/{volume.name}",),
         changes=(plan.put(view, model.volume_key(volume.name), updated),),

@@ -61,7 +61,7 @@ CODES = (
         "the disk that holds the pool's state is full on the peer that was asked, or on a voter "
         "(these are asked, for a second at most): it neither leads nor acknowledges before there "
         "is space again",
-        "free space on the disk of that peer's state folder (localstatedir); it goes on by itself",
+        "free space on the disk of that peer's state folder (localstatedir); it goes on by itself. One that is read-only: stop the daemon, repair and mount the disk, start it",
     ),
     Code(
         "VOLUME_OFFLINE",
@@ -138,9 +138,23 @@ CODES = (
         "It is shown until that daemon is started again or the leader changes",
     ),
     Code(
+        "OPTIONS_UNUSABLE",
+        Severity.WARNING,
+        "a started volume has options with which clients fail: taken over from glusterd, set before "
+        "an upgrade, or a cache that is larger than the memory of a peer",
+        "change the option that is named: gd2 volume set, or gd2 volume reset VOLUME OPTION",
+    ),
+    Code(
+        "SOCKET_LOST",
+        Severity.WARNING,
+        "the run folder was emptied under a running brick or service. Clients go on; profile, top, "
+        "status of clients and heal commands can't reach that process",
+        "kill PID on that peer: it is started again at once. One brick at a time, with gd2 volume heal VOLUME info empty in between",
+    ),
+    Code(
         "FOLDER_UNWRITABLE",
         Severity.WARNING,
-        "a peer's folder for logs, run files or state is on a full or read-only disk. All goes on "
+        "a peer's folder for logs, run files or state, or its /tmp, is on a full or read-only disk. All goes on "
         "that can: log lines are lost, and without the run folder no brick is started",
         "free space on that disk, or mount it writable; it goes on by itself",
     ),

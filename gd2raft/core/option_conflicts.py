@@ -10,7 +10,9 @@ from gd2raft.core.option_values import ValueRefused, size_bytes, truth
 
 ALLOW_INSECURE, BIND_INSECURE = "server.allow-insecure", "client.bind-insecure"
 AIO = "storage.linux-aio"
-AIO_OP_VERSION = 110000
+COMPRESSION, ORDERED = "network.compression", "performance.strict-write-ordering"
+WRITE_BEHIND = "performance.write-behind"
+GLUSTERFS_11 = 110000
 AGGREGATE, WINDOW = "performance.aggregate-size", "performance.write-behind-window-size"
 MIN_FILE, MAX_FILE = "performance.cache-min-file-size", "performance.cache-max-file-size"
 IO_CACHE, CACHE = "performance.io-cache", "performance.cache-size"
@@ -18,24 +20,31 @@ KB, MB = 1 << 10, 1 << 20
 
 
 def implied(wanted: Mapping[str, str]) -> dict[str, str]:
-    """What has to be set along with these. Even root's clients connect from a high port unless they
-    are told otherwise, so bricks that want a privileged one would let nobody in.
-    """
-    secure = not _on(wanted, ALLOW_INSECURE, True)
-    return {BIND_INSECURE: "off"} if secure and BIND_INSECURE not in wanted else {}
+    """What has to be set along with these, unless they say otherwise."""
+    found = {}
+    if not _on(wanted, ALLOW_INSECURE, True):
+        found[BIND_INSECURE] = "off"  # else even root's clients connect from a high port
+    if _on(wanted, COMPRESSION):
+        found[ORDERED] = "on"
+    return {name: value for name, value in found.items() if name not in wanted}
 
 
 def conflicts(options: Mapping[str, str], op_version: int) -> Iterator[str]:
-    """Each says what goes wrong with a volume that has these options, and the way out."""
+    """Each says what goes wrong with a volume that has these options, and the way out.
+
+    `op_version`: of the newest GlusterFS that may serve it.
+    """
     if not _on(options, ALLOW_INSECURE, True) and _on(options, BIND_INSECURE, True):
         yield f"no client can mount while {ALLOW_INSECURE} is off, unless {BIND_INSECURE} is off too"
-    if _on(options, AIO) and op_version < AIO_OP_VERSION:
-        yield (
-            f"with {AIO} on, writes fail on bricks of GlusterFS before 11: "
-            f"keep it off below op-version {AIO_OP_VERSION}"
-        )
+    if _on(options, AIO):
+        yield f"with {AIO} on, writes fail on GlusterFS 10 and direct reads on 11: keep it off"
+    if _on(options, COMPRESSION):
+        if op_version >= GLUSTERFS_11:
+            yield f"with {COMPRESSION} on, GlusterFS 11 corrupts the data of files: keep it off"
+        elif _on(options, WRITE_BEHIND, True) and not _on(options, ORDERED):
+            yield f"with {COMPRESSION} on, clients hang now and then, unless {ORDERED} is on too"
     too_wide = _size(options, AGGREGATE, 128 * KB) > _size(options, WINDOW, MB)
-    if too_wide and _on(options, "performance.write-behind", True):
+    if too_wide and _on(options, WRITE_BEHIND, True):
         yield f"no client can mount while {AGGREGATE} is above {WINDOW}: set both in one command"
     if _on(options, IO_CACHE):
         if _size(options, MIN_FILE) > _size(options, MAX_FILE):

@@ -406,7 +406,7 @@ class Daemon:
 
         # REST, and ONC RPC of GlusterFS and its command
         facts = RequestFacts(config, pool, prober, movers, queries, self.names, own_info.instance)
-        machine = Machine(config, pool)
+        machine = Machine(config, pool, self.processes)
         network = NetworkChecks(
             pool,
             peers,

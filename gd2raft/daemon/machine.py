@@ -9,6 +9,7 @@ import asyncio
 from gd2raft.config import Config
 from gd2raft.gluster import machine_notices as machine
 from gd2raft.peers.pool_membership import PoolMembership
+from gd2raft.process import ProcessManager
 from gd2raft.rpc import methods
 from gd2raft.rpc.fields import cut
 
@@ -18,23 +19,33 @@ LOOK_S = 0.5
 class Machine:
     """See the module's docstring."""
 
-    def __init__(self, config: Config, pool: PoolMembership) -> None:
+    def __init__(self, config: Config, pool: PoolMembership, processes: ProcessManager) -> None:
         self._folders = {
             "logs (logdir)": config.logdir,
             "run folder (rundir)": config.rundir,
+            "temporary files": "/tmp",  # GlusterFS reads no volfile without a copy in there
             "state (localstatedir)": config.localstatedir,
         }
         self._pool = pool
+        self._processes = processes
 
     async def notices(self) -> list[methods.Notice]:
         view, me = self._pool.view(), self._pool.peer_id
-        peer, folders = view.peer(me), dict(self._folders)
-        if self._pool.store.status().disk_full:  # which is told by itself
-            folders.popitem()
-        looking = asyncio.to_thread(machine.look, view, peer, folders)
+        peer, folders = view.peer(me), self._folders
+        looking = asyncio.to_thread(machine.look, view, peer, folders, self._sockets())
         try:
             found = await asyncio.wait_for(looking, LOOK_S)
         except TimeoutError:
             text = f"a disk of peer {peer.name if peer else me} does not answer: one of {', '.join(folders.values())}"
             found = [machine.MachineNotice(machine.FOLDER_UNWRITABLE, text)]
         return [methods.Notice(notice.code, me, cut(notice.what)) for notice in found]
+
+    def _sockets(self) -> dict[str, str]:
+        """Of the processes that serve. A rebalance takes its own away when it is done."""
+        return {
+            f"{status.key} (pid {status.pid})": socket
+            for status in map(self._processes.status, self._processes.keys())
+            if status.state == "online"
+            and not status.key.startswith("rebalance")
+            and (socket := self._processes.socket_of(status.key))
+        }

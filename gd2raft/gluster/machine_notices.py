@@ -1,22 +1,26 @@
-"""What a peer has to say of its own machine in `gd2 health`: folders that can't be written, and TLS
-that can't be talked.
+"""What a peer has to say of its own machine in `gd2 health`: folders that can't be written, sockets
+that are gone, and volumes whose options can't work.
 
 Blocks (it looks at files): runs in a thread.
 """
 
 from __future__ import annotations
 
+import errno
 import os
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from gd2raft.core import model
+from gd2raft.core import model, option_conflicts
 from gd2raft.core.option_values import truth
 from gd2raft.gluster import tls_files
 
 FOLDER_UNWRITABLE = "FOLDER_UNWRITABLE"
 TLS_UNUSABLE = "TLS_UNUSABLE"
+OPTIONS_UNUSABLE = "OPTIONS_UNUSABLE"
+SOCKET_LOST = "SOCKET_LOST"
 FREE_BYTES_MIN = 16 * 1024
+REFUSALS = {errno.EROFS: "is read-only", errno.EDQUOT: "is over its quota", errno.EIO: "has failed"}
 
 
 class MachineNotice(NamedTuple):
@@ -27,21 +31,36 @@ class MachineNotice(NamedTuple):
 
 
 def look(
-    view: model.View, peer: model.Peer | None, folders: Mapping[str, str]
+    view: model.View,
+    peer: model.Peer | None,
+    folders: Mapping[str, str],
+    sockets: Mapping[str, str],
 ) -> list[MachineNotice]:
-    """One of each code at most. `folders`: path by what they are for."""
-    name = peer.name if peer else "this one"
-    full = [
-        f"the disk of its {purpose}, {path}, {trouble}"
-        for purpose, path in folders.items()
-        if (trouble := unwritable(path))
+    """One of each code at most. `folders`: path by what they are for; `sockets`: by process."""
+    volumes = [
+        volume
+        for name in sorted(view.bricks_of(peer.id).volumes if peer else ())
+        if (volume := view.volume(name)) and volume.state is model.VolumeState.STARTED
     ]
-    found = (
-        [MachineNotice(FOLDER_UNWRITABLE, f"peer {name}: {', and '.join(full)}")] if full else []
-    )
-    if tls := list(_tls(view, peer)):
-        found.append(MachineNotice(TLS_UNUSABLE, f"peer {name}: {'; '.join(tls)}"))
-    return found
+    found = {
+        FOLDER_UNWRITABLE: [
+            f"the disk of its {purpose}, {path}, {trouble}"
+            for purpose, path in folders.items()
+            if (trouble := unwritable(path))
+        ],
+        SOCKET_LOST: [
+            f"{process} has lost its socket"
+            for process, path in sockets.items()
+            if not os.path.lexists(path)
+        ],
+        TLS_UNUSABLE: list(_tls(volumes)),
+        OPTIONS_UNUSABLE: list(_options(volumes, peer.op_version_max)) if peer else [],
+    }
+    return [
+        MachineNotice(code, f"peer {peer.name if peer else 'this one'}: {'; '.join(texts)}")
+        for code, texts in found.items()
+        if texts
+    ]
 
 
 def unwritable(path: str) -> str:
@@ -52,21 +71,32 @@ def unwritable(path: str) -> str:
         disk = os.statvfs(path)
     except OSError as error:
         return f"can't be read: {error.strerror}"
-    if disk.f_flag & os.ST_RDONLY:
-        return "is read-only"
+    try:  # ext4 that stops writing after an error doesn't show it in its flags
+        os.close(os.open(path, os.O_TMPFILE | os.O_WRONLY | os.O_CLOEXEC, 0o600))
+    except OSError as error:
+        if error.errno in REFUSALS:
+            return REFUSALS[error.errno]
     if disk.f_blocks and disk.f_bfree * disk.f_frsize < FREE_BYTES_MIN:
         return "is full"
     return "has no inodes left" if disk.f_files and not disk.f_ffree else ""
 
 
-def _tls(view: model.View, peer: model.Peer | None) -> Iterator[str]:
+def _options(volumes: Sequence[model.Volume], op_version: int) -> Iterator[str]:
+    memory = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
+    for volume in volumes:
+        for conflict in option_conflicts.conflicts(volume.options, op_version):
+            yield f"volume {volume.name}: {conflict}"
+        for name in option_conflicts.beyond_memory(volume.options, memory):
+            yield (
+                f"volume {volume.name}: {name} is {volume.options[name]}, and a client with less "
+                f"memory can't mount it (this peer has {memory >> 20}MB)"
+            )
+
+
+def _tls(volumes: Sequence[model.Volume]) -> Iterator[str]:
     if trouble := tls_files.secure_access_trouble():
         yield trouble
-    for volume in view.volumes():
-        if volume.state is not model.VolumeState.STARTED or peer is None:
-            continue
-        if peer.id not in volume.peer_ids():
-            continue
+    for volume in volumes:
         bricks, clients = (
             truth(volume.options.get(option, "")) is True
             for option in (tls_files.SERVER, tls_files.CLIENT)

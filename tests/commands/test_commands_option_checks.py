@@ -11,7 +11,7 @@ import pytest
 from pool_kit import Pool
 
 from gd2raft.commands import option_checks
-from gd2raft.core import model
+from gd2raft.core import model, option_conflicts
 from gd2raft.core.plan import Refused
 
 pytestmark = pytest.mark.fast
@@ -191,9 +191,20 @@ def test_a_value_is_stored_so_that_glusterfs_reads_what_is_meant() -> None:
     assert (stored["server.tcp-user-timeout"], stored["client.bind-insecure"]) == ("120", "off")
 
 
-def test_an_old_conflict_hinders_nothing() -> None:
+def test_a_reset_makes_no_conflict_and_an_old_one_hinders_nothing() -> None:
+    pool = replicated(**{"server.allow-insecure": "off"})
+    with pytest.raises(Refused, match="no client can mount"):
+        pool.plan("volume-reset", volume="v", options=["client.bind-insecure"])
     old = {"storage.linux-aio": "on"}
-    option_checks.check_usable(old, old | {"user.a": "b"}, 100000)
+    option_checks.check_usable(pool.view(), old, old | {"user.a": "b"})
+
+
+def test_compression_needs_ordered_writes_and_glusterfs_10() -> None:
+    given = {"network.compression": "on"}
+    stored = given | option_conflicts.implied(given)
+    assert "hang" in next(option_conflicts.conflicts(given, 100000))
+    assert not list(option_conflicts.conflicts(stored, 100000))
+    assert "corrupts" in next(option_conflicts.conflicts(stored, 110000))
 
 
 @pytest.mark.parametrize(

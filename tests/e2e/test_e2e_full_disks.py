@@ -1,10 +1,16 @@
-"""A disk that holds only logs is full, or read-only: everything goes on, and `gd2 health` names it."""
+"""The disk of logs, state or run folder fails: what can go on does, and `gd2 health` names it."""
 
 from __future__ import annotations
 
+import os
+import re
+import shutil
+
 import pytest
 from kit.machine import run_well, tmpfs
+from kit.peer import Peer
 from kit.pool import MakePool
+from kit.waiting import until
 
 pytestmark = pytest.mark.real
 
@@ -39,3 +45,42 @@ def test_without_space_for_logs_all_goes_on_and_health_names_the_disk(make_pool:
     pool.online("v")
     assert "is read-only" in peer.gd2_done("health").out
     run_well(machine, ["umount", "-l", logs])
+
+
+def findings(peer: Peer) -> dict[str, str]:
+    return {
+        f["code"]: f["what"] for f in peer.get("/v1/health")["findings"] if f["severity"] != "info"
+    }
+
+
+def test_a_lost_run_folder_and_a_state_disk_that_turns_read_only_are_told(
+    make_pool: MakePool,
+) -> None:
+    pool = make_pool(1, "namespaces")
+    peer, machine = pool[0], pool[0].machine
+    disk = (
+        'mkdir "$0" && mkfs.ext4 -q "$0.img" 32M && mount -o loop,errors=remount-ro "$0.img" "$0"'
+    )
+    run_well(machine, ["sh", "-c", disk, peer.state])
+    pool.start()
+    pool.made("v", peers=[0, 0], replica=2, options={"performance.cache-size": "1PB"})
+    assert "performance.cache-size" in findings(peer)["OPTIONS_UNUSABLE"]
+    peer.must("DELETE", "/v1/volumes/v/options", {"all": True})
+
+    shutil.rmtree(peer.run_folder)
+    peer.get("/v1/volumes/v/heal-info")
+    for pid in re.findall(r"pid (\d+)", findings(peer)["SOCKET_LOST"]):
+        run_well(machine, ["kill", pid])  # as health advises
+    until(lambda: not findings(peer), "all are started again")
+    pool.online("v")
+    peer.gd2_done("volume", "status", "v", "clients")
+
+    if not os.access("/sys/fs/ext4", os.W_OK):
+        pytest.skip("/sys is read-only: ext4 can't be told of an error")
+    error = 'echo test > /sys/fs/ext4/$(basename "$(findmnt -no SOURCE "$0")")/trigger_fs_error'
+    run_well(machine, ["sh", "-c", error, peer.state])
+    change = {"options": {"user.a": "b"}}
+    peer.call("POST", "/v1/volumes/v/options", change, timeout="2")
+    assert peer.call("POST", "/v1/volumes/v/options", change).code == "disk-full"
+    assert f"{peer.state}, is read-only" in findings(peer)["FOLDER_UNWRITABLE"]
+    (pool.mount("v").path / "file").write_text("written meanwhile")
