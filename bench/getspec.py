@@ -17,7 +17,7 @@ NO_VERIFIER = bytes(8)
 
 def getspec(host: Host, key: str) -> str:
     """Asked on the machine itself; "" when it has none for that key."""
-    ask = pack_dict({"min-op-version": "1", "max-op-version": "100000"})
+    ask = pack_dict({"min-op-version": "1", "max-op-version": "110000"})
     body = (
         struct.pack(">6I", 1, 0, 2, PROGRAM, VERSION, GETSPEC)
         + CREDENTIAL
@@ -26,7 +26,9 @@ def getspec(host: Host, key: str) -> str:
         + _opaque(key.encode())
         + _opaque(ask)
     )
-    with host.connect(24007) as connection:
+    with host.network():
+        connection = socket.create_connection((host.address, 24007), timeout=30.0)
+    with connection:
         connection.sendall(struct.pack(">I", LAST_FRAGMENT | len(body)) + body)
         size = struct.unpack(">I", _exactly(connection, 4))[0] & ~LAST_FRAGMENT
         reply = _exactly(connection, size)[REPLY_HEADER_BYTES:]

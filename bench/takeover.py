@@ -2,23 +2,25 @@
 and back, while a client of each volume writes, reads back and compares.
 
 What must be the same before and after is compared: processes, volfiles that port 24007 gives out,
-`gluster volume info`.
+`gluster volume info`, `status` and `get all`.
 """
 
 from __future__ import annotations
 
 import argparse
 import difflib
+import itertools
+import re
 import time
 from collections.abc import Iterator, Sequence
 
 from bench.getspec import getspec
 from bench.namespaces import Host
-from bench.takeover_cluster import Cluster
+from bench.sides import wait_for
+from bench.takeover_cluster import BASE_PORT, BRICKS, MAX_PORT, READY_S, Cluster, alias
+from bench.takeover_kills import at_point
 from bench.volfile_compare import file_differences
 
-SERVICES = ("shd", "gluster")
-"""Begin their volfile ids; the rest are bricks."""
 MARKS = "/var/lib/glusterd/vols/"
 """Where marker's time stamps (of geo-replication) are: below the folder of whoever runs the brick."""
 
@@ -28,10 +30,21 @@ def main(arguments: list[str]) -> int:
     parser.add_argument("--peers", type=int, default=3)
     parser.add_argument("--volumes", type=int, default=0, help="so many more, of replica 3")
     parser.add_argument("--keep", action="store_true", help="leave the folder with all logs")
+    parser.add_argument("--ipv6", action="store_true", help="machines have no IPv4")
+    parser.add_argument("--kills", action="store_true", help="kill run and undo at every point")
     options = parser.parse_args(arguments)
-    with Cluster(options.peers, keep=options.keep) as cluster:
-        trouble = list(journey(cluster, make(cluster, options.volumes)))
-    print("\n".join(trouble) or "nothing differs, and no client saw an error")
+    with Cluster(options.peers, keep=options.keep, ipv6=options.ipv6) as cluster:
+        trouble = []
+        for line in (
+            kills(cluster) if options.kills else journey(cluster, make(cluster, options.volumes))
+        ):
+            print(line, flush=True)
+            trouble.append(line)
+    print(
+        f"{len(trouble)} lines of trouble"
+        if trouble
+        else "nothing differs, and no client saw an error"
+    )
     return int(bool(trouble))
 
 
@@ -57,42 +70,149 @@ def make(cluster: Cluster, more: int) -> list[str]:
     cluster.gluster("volume", "quota", last, "enable")
     cluster.gluster("volume", "quota", last, "limit-usage", "/", "5GB")
     cluster.gluster("volume", "bitrot", "spread", "enable")
-    return list(shapes)
+    cluster.volume("halted", [], 1)
+    cluster.gluster("volume", "stop", "halted")
+    if size < 3:
+        return list(shapes)
+    cluster.gluster("volume", "rebalance", "spread", "start")
+    wait_for(
+        "the rebalance has ended",
+        lambda: (
+            cluster.gluster("volume", "rebalance", "spread", "status").count("completed") == size
+        ),
+        READY_S,
+        every=1.0,
+    )
+    elsewhere(cluster)
+    places = [f"{peer.name}:{BRICKS}/thin" for peer in cluster.peers[:2]]
+    thin = ["replica", "2", "thin-arbiter", "1", *places, cluster.thin_arbiter()]
+    cluster.gluster("volume", "create", "thin", *thin, "force")
+    cluster.gluster("volume", "start", "thin")
+    return [*shapes, "far", "thin"]
+
+
+def elsewhere(cluster: Cluster) -> None:
+    """The volume `far`: with limits that the first peer can't see, and other names of its peers."""
+    places = [f"{alias(cluster.peers[1])}:{BRICKS}/far", f"{cluster.peers[2].address}:{BRICKS}/far"]
+    cluster.gluster("volume", "create", "far", *places, "force")
+    cluster.gluster("volume", "start", "far")
+    cluster.gluster("volume", "quota", "far", "enable")
+    cluster.gluster("volume", "quota", "far", "limit-objects", "/", "7000")
+    cluster.gluster("volume", "quota", "far", "limit-usage", "/", "3GB")
 
 
 def journey(cluster: Cluster, volumes: Sequence[str]) -> Iterator[str]:
     """What went wrong, or is other than before."""
-    clients = [cluster.mount(volume) for volume in volumes]
-    processes = cluster.processes("glusterfsd", "glusterfs")
-    info, files = cluster.gluster("volume", "info"), volfiles(cluster, volumes)
+    for volume in volumes:
+        cluster.mount(volume)
+    yield from over(cluster, volumes)
+    yield from change(cluster, volumes[0])
+    yield from back(cluster, volumes)
+    for client in cluster.clients:
+        yield from client.end()
+        print(f"{client.name}: {client.rounds} rounds, the longest {client.pause_s:.2f} s")
+
+
+def over(cluster: Cluster, volumes: Sequence[str]) -> Iterator[str]:
+    cluster.until_adopted(cluster.peers[0], *volumes)
+    hook = cluster.peers[0].folder / "lib/hooks/1/create/pre/S10note.sh"
+    hook.write_text("#!/bin/sh\ntouch /run/hook-ran\n")
+    hook.chmod(0o755)
+    processes = _working(cluster)
+    before, files = printed(cluster, volumes), volfiles(cluster, volumes)
     code: list[str] = []
     for peer in cluster.peers:
         began = time.monotonic()
         code = [cluster.take_over(peer, *code)]
         cluster.until_adopted(peer, *volumes)
-        print(f"{peer.name} over after {time.monotonic() - began:.1f} s", flush=True)
-        yield from (str(c.errors) for c in clients if not c.goes_on())
-        print(f"  longest operation so far: {max(c.pause_s for c in clients):.2f} s", flush=True)
-    yield from different(processes, cluster.processes("glusterfsd", "glusterfs"))
-    yield from _lines(info, cluster.gluster("volume", "info"))
+        yield from _goes_on(cluster, f"{peer.name} over", began)
+    yield from different(processes, _working(cluster))
+    cluster.until_adopted(cluster.peers[0], *volumes)
+    for command, text in printed(cluster, volumes).items():
+        yield from _lines(command, before[command], text)
     for (name, key), theirs in files.items():
         peer = next(p for p in cluster.peers if p.name == name)
         ours = getspec(peer, key).replace(f"{peer.folder}/state/vols/", MARKS)
         yield from (f"{name} {key}: {text}" for text in file_differences(theirs, ours))
+
+
+def change(cluster: Cluster, volume: str) -> Iterator[str]:
+    """What has to be there after the way back."""
+    first = cluster.peers[0]
+    cluster.gluster("volume", "set", volume, "performance.cache-size", "77MB")
+    cluster.volume("new", [], len(cluster.peers))
+    cluster.gluster("volume", "add-brick", "new", f"{first.name}:{BRICKS}/more", "force")
+    cluster.gluster("volume", "quota", "new", "enable")
+    cluster.gluster("volume", "quota", "new", "limit-usage", "/", "2GB")
+    cluster.gluster("volume", "delete", "idle")
+    if not first.path("/run/hook-ran").exists():
+        yield "the hook script did not run"
+    for port in re.findall(r"<port>(\d+)<", cluster.gluster("--xml", "volume", "status", "new")):
+        if int(port) and not BASE_PORT <= int(port) <= MAX_PORT:
+            yield f"port {port} is outside the range of glusterd.vol"
+
+
+def back(cluster: Cluster, volumes: Sequence[str]) -> Iterator[str]:
+    """A glusterd that starts lists options in another order, and starts its services anew."""
+    volumes = [*volumes, "new"]
+    bricks, before = cluster.processes(), printed(cluster, volumes)
     for peer in cluster.peers:
         began = time.monotonic()
-        cluster.takeover(peer, "undo")
-        cluster.until_answers(peer)
-        print(f"{peer.name} back after {time.monotonic() - began:.1f} s", flush=True)
-        yield from (str(c.errors) for c in clients if not c.goes_on())
-        print(f"  longest operation so far: {max(c.pause_s for c in clients):.2f} s", flush=True)
+        cluster.go_back(peer)
+        yield from _goes_on(cluster, f"{peer.name} back", began)
     cluster.until_connected()
-    bricks = {key: pid for key, pid in processes.items() if key[1].split("/")[0] not in SERVICES}
-    yield from different(bricks, cluster.processes("glusterfsd"))
-    yield from _lines(info, cluster.gluster("volume", "info"))
-    for client in clients:
-        yield from client.end()
-        print(f"{client.name}: {client.rounds} rounds, the longest {client.pause_s:.2f} s")
+    cluster.until_adopted(cluster.peers[0], *volumes)
+    yield from different(bricks, cluster.processes())
+    for command, text in printed(cluster, volumes).items():
+        old, new = (
+            sorted(line for line in lines if "Daemon on" not in line)
+            for lines in (before[command], text)
+        )
+        yield from _lines(f"{command}, back", old, new)
+
+
+def kills(cluster: Cluster) -> Iterator[str]:
+    """Of the only peer, or of the second one: it comes with a token."""
+    cluster.volume("spread", [], len(cluster.peers))
+    client, before = cluster.mount("spread"), cluster.processes()
+    code = [cluster.take_over(cluster.peers[0])] if cluster.peers[1:] else []
+    for point in itertools.count(1):
+        reached = at_point(cluster, cluster.peers[len(code)], point, "spread", *code)
+        yield from different(before, cluster.processes())
+        if not reached:
+            break
+    yield from client.end()
+
+
+def _goes_on(cluster: Cluster, what: str, began: float) -> Iterator[str]:
+    took = time.monotonic() - began
+    yield from (f"{c.name} stands: {c.errors}" for c in cluster.clients if not c.goes_on())
+    longest = max(client.pause_s for client in cluster.clients)
+    print(
+        f"{what} after {took:.1f} s; longest round of a client so far {longest:.2f} s", flush=True
+    )
+
+
+def printed(cluster: Cluster, volumes: Sequence[str]) -> dict[str, list[str]]:
+    """Lines by command. glusterd lists services as their peers happen to answer: those are sorted."""
+    commands = ["volume info", "volume get all all", *(f"volume get {v} all" for v in volumes)]
+    found = {command: cluster.gluster(*command.split()).splitlines() for command in commands}
+    found["pool list"] = cluster.gluster("pool", "list").splitlines()
+    for volume in volumes:
+        lines = cluster.gluster("volume", "status", volume).splitlines()
+        bricks = cluster.gluster("volume", "info", volume)
+        for peer in cluster.peers:  # gd2raft runs a volume's services only where it has bricks
+            if not any(f" {name}:" in bricks for name in (peer.name, peer.address, alias(peer))):
+                name = "localhost" if peer is cluster.peers[0] else peer.name
+                lines = [line for line in lines if f"Daemon on {name} " not in line]
+        found[f"volume status {volume}"] = sorted(
+            lines, key=lambda line: line if "Daemon on" in line else ""
+        )
+        limits = cluster.gluster(
+            "volume", "quota", volume, "list", at=min(1, len(cluster.peers) - 1), check=False
+        )
+        found[f"volume quota {volume} list"] = re.findall(r"(?m)^/\S* +\S+", limits)
+    return found
 
 
 def volfiles(cluster: Cluster, volumes: Sequence[str]) -> dict[tuple[str, str], str]:
@@ -105,8 +225,15 @@ def volfiles(cluster: Cluster, volumes: Sequence[str]) -> dict[tuple[str, str], 
 
 
 def _keys(cluster: Cluster, peer: Host) -> list[str]:
-    served = cluster.processes("glusterfsd", "glusterfs")
+    served = _working(cluster)
     return sorted(key for name, key in served if name == peer.name)
+
+
+def _working(cluster: Cluster) -> dict[tuple[str, str], int]:
+    """glusterd runs a quota daemon for all volumes everywhere; peers 2 and 3 have bricks of all."""
+    found = cluster.processes("glusterfsd", "glusterfs")
+    spare = {(peer.name, "gluster/quotad") for peer in cluster.peers if peer.number not in (2, 3)}
+    return {key: pid for key, pid in found.items() if key not in spare or len(cluster.peers) < 3}
 
 
 def different(
@@ -117,16 +244,5 @@ def different(
             yield f"process {' '.join(key)}: pid {before.get(key)}, then {after.get(key)}"
 
 
-def _lines(before: str, after: str) -> Iterator[str]:
-    """Options are listed in the order in which glusterd happens to have them."""
-    yield from difflib.unified_diff(
-        _sorted(before), _sorted(after), "before", "after", n=2, lineterm=""
-    )
-
-
-def _sorted(info: str) -> list[str]:
-    lines: list[str] = []
-    for block in info.split("\n \n"):
-        head, words, options = block.partition("Options Reconfigured:\n")
-        lines += [*head.splitlines(), words.strip(), *sorted(options.splitlines())]
-    return lines
+def _lines(command: str, before: list[str], after: list[str]) -> Iterator[str]:
+    return difflib.unified_diff(before, after, command, "after", n=0, lineterm="")

@@ -1,7 +1,7 @@
 """A cluster of real glusterds that gd2raft takes over, with clients that write, read back and compare
 all the time.
 
-    with Cluster(3, ["rep replica 3"]) as cluster:
+    with Cluster(3) as cluster:
         ...
 
 The machines are namespaces (bench/namespaces.py); glusterd's configuration is each one's own.
@@ -18,6 +18,7 @@ import shutil
 import sys
 import threading
 import time
+import xml.etree.ElementTree as ET
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
@@ -27,9 +28,13 @@ from bench.sides import wait_for
 ETC = Path("/etc/glusterfs")
 INSTALLED = Path("/var/lib/glusterd")
 PROGRAMS = Path(sys.executable).parent
-READY_S = 60.0
+BRICKS = "/run/b"
+"""Short: glusterd 10.3 fails to create a thin arbiter when bricks have long names."""
+READY_S = 120.0
 FILE_BYTES = 32 * 1024
 KEPT_FILES = 50
+PACE_S = 0.2
+BASE_PORT, MAX_PORT = 50000, 50999
 
 
 class Client:
@@ -53,7 +58,7 @@ class Client:
         lines: list[str] = []
         try:
             with open(log, "w+") as stays_open:
-                while not self._end.is_set():
+                while not self._end.wait(PACE_S):
                     began = time.monotonic()
                     self._round(self.rounds)
                     lines.append(f"{self.rounds}\n")
@@ -103,7 +108,10 @@ class Client:
 class Cluster:
     """`size` peers of glusterd in one pool, and one machine more for clients."""
 
-    def __init__(self, size: int, folder: Path | None = None, *, keep: bool = False) -> None:
+    def __init__(
+        self, size: int, folder: Path | None = None, *, keep: bool = False, ipv6: bool = False
+    ) -> None:
+        self.ipv6 = ipv6
         self._size = size
         self._stack = contextlib.ExitStack()
         self._rig = Rig(size + 1, folder=folder, keep=keep)
@@ -114,14 +122,16 @@ class Cluster:
         with contextlib.ExitStack() as stack:
             hosts = stack.enter_context(self._rig).hosts
             self.peers, self.outside = hosts[: self._size], hosts[-1]
+            for host in hosts:
+                _furnish(host, hosts, self.ipv6)
             for peer in self.peers:
-                _furnish(peer)
                 peer.run(["glusterd"])
             for peer in self.peers:
                 self.until_answers(peer)
             for peer in self.peers[1:]:
                 self.gluster("peer", "probe", peer.name)
             if self.peers[1:]:
+                self.until_connected()
                 self.gluster("peer", "probe", self.peers[0].name, at=1)
             self.until_connected()
             stack.callback(self._end_clients)
@@ -154,8 +164,11 @@ class Cluster:
         wait_for(
             "every glusterd sees the others",
             lambda: all(
-                self.gluster("pool", "list", at=i).count("Connected") == self._size
-                for i in range(self._size)
+                self.gluster("peer", "status", at=i, check=False).count(
+                    "Peer in Cluster (Connected)"
+                )
+                == len(self.peers) - 1
+                for i in range(len(self.peers))
             ),
             READY_S,
             every=0.2,
@@ -166,10 +179,22 @@ class Cluster:
         places = []
         for number in range(bricks):
             peer = self.peers[number % self._size]
-            places.append(f"{peer.name}:{peer.folder}/bricks/{name}{number}")
+            places.append(f"{peer.name}:{BRICKS}/{name}{number}")
         self.gluster("volume", "create", name, *shape, *places, "force")
         if start:
             self.gluster("volume", "start", name)
+
+    def thin_arbiter(self) -> str:
+        """Its process on the clients' machine, as setup-thin-arbiter.sh starts it: HOST:PATH."""
+        host, path = self.outside, "/run/ta"
+        (host.folder / "ta/.glusterfs/indices").mkdir(parents=True)
+        host.run(["mount", "--mkdir", "--bind", host.folder / "ta", path])
+        text = (host.folder / "etc/thin-arbiter.vol").read_text().replace("/mnt/thin-arbiter", path)
+        volfile = host.folder / "ta.vol"
+        volfile.write_text(text.replace("family inet", "family inet6") if self.ipv6 else text)
+        port = "--xlator-option=ta-server.transport.socket.listen-port=24007"
+        host.run(["glusterfsd", "--volfile-id=ta", "-f", volfile, "--brick-port=24007", port])
+        return f"{host.name}:{path}"
 
     # clients
 
@@ -178,6 +203,8 @@ class Cluster:
         where.mkdir(parents=True)
         server_name = self.peers[server].name
         options = "direct-io-mode=enable"
+        if self.ipv6:
+            options += ",xlator-option=*.address-family=inet6"
         if others := ":".join(p.name for p in self.peers if p.name != server_name):
             options += f",backup-volfile-servers={others}"
         source = f"{server_name}:/{volume}"
@@ -190,7 +217,7 @@ class Cluster:
 
     def gd2(self, peer: Host, *words: str, check: bool = True) -> str:
         """What `gd2` prints, also on stderr."""
-        done = peer.run(self.command(peer, *words), check=check)
+        done = peer.run(self.command(peer, *words), check=check, timeout_s=READY_S)
         return done.stdout + done.stderr
 
     def command(self, peer: Host, *words: str) -> list[str]:
@@ -206,28 +233,30 @@ class Cluster:
         told = json.loads(
             self.gd2(peer, "--json", "takeover", "run", *code, "config", str(config(peer)))
         )
-        self.start_gd2raft(peer)
+        if not told["started"]:
+            self.start_gd2raft(peer)
         return str(told["code"])
+
+    def go_back(self, peer: Host) -> None:
+        self.takeover(peer, "undo")
+        self.until_answers(peer)
 
     def start_gd2raft(self, peer: Host) -> None:
         """As this machine's service manager would."""
         self.daemons[peer.number] = peer.popen([PROGRAMS / "gd2raft", "--config", config(peer)])
 
     def until_adopted(self, peer: Host, *volumes: str) -> None:
-        """Until gd2raft says that the peer's bricks of these are online."""
+        """Until the peer's daemon says that all it knows of these is online."""
 
         def all_online() -> bool:
-            texts = [self.gd2(peer, "volume", "status", v, check=False) for v in volumes]
-            own = f"Brick {peer.name}:"
-            rows = [line for text in texts for line in text.splitlines() if line.startswith(own)]
-            return bool(rows) and all(" Y " in row for row in rows)
+            text = self.gluster("--xml", "volume", "status", at=peer.number - 1, check=False)
+            found = ET.fromstring(text).iter("volume") if text.startswith("<?xml") else ()
+            states = {
+                v.findtext("volName"): {n.findtext("status") for n in v.iter("node")} for v in found
+            }
+            return all(states.get(volume, {"0"}) <= {"1"} for volume in volumes)
 
-        wait_for(f"all bricks are online for {peer.name}", all_online, READY_S, every=0.3)
-
-    def end_gd2raft(self, peer: Host) -> None:
-        process = self.daemons.pop(peer.number)
-        process.terminate()
-        process.wait(READY_S)
+        wait_for(f"all bricks are online for {peer.name}", all_online, READY_S, every=0.5)
 
     def processes(self, *programs: str) -> dict[tuple[str, str], int]:
         """{(machine, what it serves): pid} of bricks, or of what else is named."""
@@ -243,16 +272,47 @@ def _served(
                 yield (peer.name, words[words.index("--volfile-id") + 1]), pid
 
 
-def _furnish(peer: Host) -> None:
-    """What the packages put there, and folders of gd2raft of its own."""
+def _furnish(peer: Host, hosts: Sequence[Host], ipv6: bool) -> None:
+    """What the packages put there, a range of ports, and folders of gd2raft of its own."""
     for name in ("groups", "hooks"):
         if (INSTALLED / name).is_dir():
             shutil.copytree(INSTALLED / name, peer.folder / "lib" / name, symlinks=True)
     shutil.copytree(ETC, peer.folder / "etc", symlinks=True)
     peer.run(["mount", "--bind", peer.folder / "etc", ETC])
+    peer.run(["mount", "--mkdir", "--bind", peer.folder / "bricks", BRICKS])
+    # without geo-replication: to configure it, each start of glusterd runs Python many times
+    for gsyncd in Path("/usr/lib").glob("*/glusterfs/gsyncd"):
+        upper, work, lower = "/run/upper", "/run/work", gsyncd.parent
+        layers = f"lowerdir={lower},upperdir={upper},workdir={work}"
+        hide = (
+            f"mkdir {upper} {work} && mount -t overlay -o {layers} overlay {lower} && rm {gsyncd}"
+        )
+        peer.run(["sh", "-c", hide], check=False)
+    options = {"base-port": str(BASE_PORT), "max-port": str(MAX_PORT)}
+    if ipv6:
+        options["transport.address-family"] = "inet6"
+        peer.address = f"fd00::{peer.number}"
+        peer.run(["ip", "address", "add", f"{peer.address}/64", "dev", "eth0", "nodad"])
+        peer.run(["ip", "-4", "address", "flush", "dev", "eth0"])
+    names = [f"{f'fd00::{h.number}' if ipv6 else h.address} {h.name} {alias(h)}" for h in hosts]
+    (peer.folder / "hosts").write_text(
+        "\n".join(["127.0.0.1 localhost", *["::1 localhost"] * ipv6, *names, ""])
+    )
+    volfile = peer.folder / "etc/glusterd.vol"
+    *lines, end = [
+        line for line in volfile.read_text().strip().splitlines() if "max-port" not in line
+    ]
+    volfile.write_text(
+        "\n".join([*lines, *(f"option {k} {v}" for k, v in options.items()), end, ""])
+    )
     config(peer).write_text(
         f'localstatedir = "{peer.folder}/state"\nrundir = "/run/gd2raft"\nlogdir = "{peer.folder}/log"\n'
     )
+
+
+def alias(peer: Host) -> str:
+    """Another name of it."""
+    return f"Store-{peer.number}.Example.test"
 
 
 def config(peer: Host) -> Path:

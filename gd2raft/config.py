@@ -9,6 +9,7 @@ from __future__ import annotations
 import argparse
 import contextlib
 import functools
+import os
 import tomllib
 from collections.abc import Sequence
 from pathlib import Path
@@ -26,6 +27,8 @@ CLIENT_PORT = 24007
 LEVELS = ("DEBUG", "INFO", "WARNING", "ERROR")
 LEVELS_OF_GLUSTERD2 = {"TRACE": "DEBUG", "WARN": "WARNING", "FATAL": "ERROR", "PANIC": "ERROR"}
 ZONE_CHARS_MAX = 255
+FROM_GLUSTERD = "from-glusterd.toml"
+"""In the state folder: what `gd2 takeover` found in glusterd.vol. The file and flags win over it."""
 HARD_SPACE = "\xa0"
 """Comes with what is copied from a web page, and TOML doesn't take it for a space."""
 
@@ -153,6 +156,9 @@ def load(arguments: Sequence[str]) -> tuple[Config, list[str]]:
         if flags.pop(key) is not None:
             warnings.append(f"flag --{key} has no meaning here")
     merged = {**stored, **{k: v for k, v in flags.items() if v is not None}, "config": path}
+    taken_over = Path(str(merged.get("localstatedir", default_of("localstatedir")))) / FROM_GLUSTERD
+    if os.path.exists(taken_over):
+        merged = read_file(taken_over)[0] | merged
     if merged.get("store") != "etcd":
         warnings += [
             f'{key} has no meaning without store = "etcd"'

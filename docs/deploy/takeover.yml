@@ -36,12 +36,20 @@
     - name: Take this peer over
       ansible.builtin.command: >-
         /opt/gd2raft/bin/gd2 --json takeover run
-        {{ '' if inventory_hostname == ansible_play_hosts_all[0] else hostvars[ansible_play_hosts_all[0]].takeover_code }}
+        {{ '' if inventory_hostname == ansible_play_hosts_all[0] else hostvars[takeover_before].takeover_code }}
+      vars:
+        takeover_before: "{{ ansible_play_hosts_all[ansible_play_hosts_all.index(inventory_hostname) - 1] }}"
       register: takeover_run
       changed_when: takeover_owner.stdout is search('"glusterd"')
-      no_log: true # the code is secret
+      failed_when: false
+      no_log: true # it prints a token
 
-    - name: Keep the code for the next peers
+    - name: Say why it was refused
+      ansible.builtin.fail:
+        msg: "{{ takeover_run.stderr }}"
+      when: takeover_run.rc != 0
+
+    - name: Keep the token for the next peer
       ansible.builtin.set_fact:
         takeover_code: "{{ (takeover_run.stdout | from_json).code }}"
       no_log: true
@@ -53,6 +61,14 @@
       vars:
         gd2raft_wanted: started
       when: not (takeover_run.stdout | from_json).started
+
+    - name: Wait until the daemon answers for its volumes
+      ansible.builtin.command: /opt/gd2raft/bin/gd2 volume list
+      register: takeover_volumes
+      changed_when: false
+      until: takeover_volumes.rc == 0
+      retries: 60
+      delay: 1
 
 - name: See that all is well
   hosts: gd2raft_peers

@@ -26,6 +26,12 @@ def plan_back(view: View, request: TakeoverBack, ids: Ids) -> Plan:
         )
     if (peer := view.find_peer(request.peer or view.initiator)) is None:
         raise NotFound(f"the pool has no peer {request.peer!r}", code="no-such-peer")
+    if not found.under_way and (obstacles := list(takeover.against_going_back(view))):
+        raise Refused(
+            f"glusterd could not go on from here: {'; '.join(obstacles)}",
+            hint="see to that first, and repeat gd2 takeover undo",
+            code="takeover",
+        )
     others = tuple(p for p in found.glusterds if p != peer.id)
     going = msgspec.structs.replace(found, back=True, glusterds=(*others, peer.id))
     return Plan(locks=("takeover",), changes=(plan.put(view, takeover.KEY, going),), result={})

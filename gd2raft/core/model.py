@@ -199,6 +199,7 @@ class Volume(Record, frozen=True, kw_only=True, omit_defaults=True):
     placed then. `origin`: of a clone, the name that its bricks know each other by
     (Volume.pending_name); "" for its own. `tls`: which of the pool's authorities signs the
     certificates of its bricks and services; "" for files that the administrator provides.
+    `option_order`: of a volume that was taken over, its options as glusterd listed them.
     """
 
     id: str
@@ -221,6 +222,7 @@ class Volume(Record, frozen=True, kw_only=True, omit_defaults=True):
     tls: str = ""
     # revision of the last change of the pool's secret that its password is newer than
     rekeyed: int = 0
+    option_order: tuple[str, ...] = ()
 
     def pending_name(self, brick: Brick) -> str:
         """By which the other copies note what this brick lacks (trusted.afr.NAME). A clone's files

@@ -11,7 +11,12 @@ Keys:
 
 from __future__ import annotations
 
-from gd2raft.core import model
+import hashlib
+from collections.abc import Iterator
+
+import msgspec
+
+from gd2raft.core import jobs, model, server_quorum
 from gd2raft.core.plan import Refused, View
 from gd2raft.core.wording import counted
 
@@ -24,10 +29,12 @@ class Takeover(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     """`glusterds`: ids of the peers that glusterd runs, still or again.
 
     `back`: the cluster goes back; the state is what all glusterds will have, and stays as it is.
+    `unchanged`: the peers have never all been over, so glusterd's folders are up to date.
     """
 
     glusterds: tuple[str, ...] = ()
     back: bool = False
+    unchanged: bool = False
 
     @property
     def under_way(self) -> bool:
@@ -57,5 +64,35 @@ def check(view: View, command: str) -> None:
 
 
 def named(view: model.View, found: Takeover) -> str:
-    names = [view.host(peer) for peer in found.glusterds[:NAMED_MAX]]
+    names = sorted(map(view.host, found.glusterds))[:NAMED_MAX]
     return f": {', '.join(names)}" if names else ""
+
+
+def digest(view: model.View) -> str:
+    """Of what all peers of a cluster have alike, whichever daemon runs them. Only they can tell
+    it, since the passwords of the volumes are in it. Server quorums differ on the way.
+    """
+    volumes = {
+        v.name: (
+            (v.id, v.password, v.state.value),
+            [(brick.peer_id, brick.path) for brick in v.bricks()],
+            {name: value for name, value in v.options.items() if name != server_quorum.TYPE},
+        )
+        for v in view.volumes()
+    }
+    alike = (sorted(peer.id for peer in view.peers()), dict(view.global_options()), volumes)
+    return hashlib.sha256(msgspec.json.encode(alike, order="sorted")).hexdigest()
+
+
+def against_going_back(view: model.View) -> Iterator[str]:
+    """What glusterd could not go on with, each with the way out."""
+    for volume in view.volumes():
+        name, job = volume.name, jobs.of_volume(view, volume)
+        if any(brick.decommissioned for brick in volume.bricks()):
+            yield f"bricks are leaving volume {name} (gd2 volume remove-brick ... commit, or stop)"
+        elif job and jobs.overall(job, jobs.results(view, job)) is jobs.Status.RUNNING:
+            yield f"volume {name} is being rebalanced (wait, or gd2 volume rebalance {name} stop)"
+        if any(brick.reset for brick in volume.bricks()):
+            yield f"a brick of volume {name} is being reset (gd2 volume reset-brick ... commit)"
+        if volume.tls:
+            yield f"volume {name} has certificates of the pool (gd2 volume tls {name} off)"

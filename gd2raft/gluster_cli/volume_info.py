@@ -36,7 +36,10 @@ async def volume_info(call: Call) -> Values:
     elif view.volume(name) is None:
         raise Refusal("Volume does not exist", NO_VOLUME, {"count": "0"})
     info: VolumeInfo = await call.get("/v1/volumes/{volume}", volume=name)
-    return described(info, {**info.options, **view.global_options()})
+    order = volume.option_order if (volume := view.volume(name)) else ()
+    listed = sorted(info.options, key=lambda key: order.index(key) if key in order else -1)
+    options = {key: info.options[key] for key in listed}
+    return described(info, {**options, **view.global_options()})
 
 
 def described(info: VolumeInfo, options: dict[str, str]) -> dict[str, str]:

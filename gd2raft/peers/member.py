@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import random
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 
 import msgspec
@@ -23,7 +23,6 @@ from gd2raft.core.membership import Candidate, VotersWished, upstreams
 from gd2raft.core.options import OptionTable
 from gd2raft.core.phases import StepOutcome
 from gd2raft.gluster.hooks import Hooks
-from gd2raft.peers import takeover_arrival
 from gd2raft.peers.autopilot import Autopilot
 from gd2raft.peers.health_notices import HealthNotices
 from gd2raft.peers.identity import Identity
@@ -87,7 +86,7 @@ class Member:
     `tls_key`: digest of this peer's public key. `log`: the store again when it replicates a log among the peers, None when the state is kept
     elsewhere: then every peer reads it there, nobody votes or learns here, and what peers follow is
     the leader's soft state only. `joined(index)`: this peer has seen itself in the pool's state;
-    `detached(why)`: it is not in there any more.
+    `detached(why)`: it is not in there any more. `arrive`: says so, if it came from glusterd.
     """
 
     def __init__(
@@ -101,6 +100,7 @@ class Member:
         tls_key: str,
         joined: Callable[[int], None],
         detached: Callable[[str], None],
+        arrive: Callable[[PoolStore, str], Awaitable[None]],
     ) -> None:
         self.log: RaftStore | NoLog = log or NoLog()
         self.replicates = log is not None
@@ -114,6 +114,7 @@ class Member:
         self._tls_key = tls_key
         self._joined = joined
         self._detached = detached
+        self._arrive = arrive
         self._cache: model.Cache = {}
         self.online_peers = OnlinePeers(identity.peer_id)
         self.sight = self.online_peers.sight
@@ -245,7 +246,7 @@ class Member:
         while True:
             self._renewal.clear()
             await self._renew_own_record()
-            await takeover_arrival.tell(self.store, self.identity.peer_id)
+            await self._arrive(self.store, self.identity.peer_id)
             await self._renewal.wait()
 
     def renew(self) -> None:

@@ -17,7 +17,7 @@ from gd2raft.config import Config, join_address
 from gd2raft.core import features, model
 from gd2raft.core.kv import ABSENT, Commit, Event, Expect, Put
 from gd2raft.peers import identity as identities
-from gd2raft.peers import store_backend
+from gd2raft.peers import store_backend, takeover_arrival
 from gd2raft.peers.duplicate_identity import DuplicateIdentity
 from gd2raft.peers.identity import Identity
 from gd2raft.peers.member import Member, Surroundings
@@ -111,6 +111,7 @@ class PoolSwitch:
             tls_key=self.pool.tls.key,
             joined=self._joined,
             detached=self._detached,
+            arrive=lambda store, peer_id: takeover_arrival.tell(self._state, store, peer_id),
         )
 
     async def _open_raft(self, folder: Path, transport: RaftTransport) -> RaftStore:

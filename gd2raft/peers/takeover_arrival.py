@@ -1,49 +1,152 @@
-"""A peer that glusterd ran until now tells the pool that it is gd2raft's, and what only it can see of
-its bricks: which of them share a file system.
+"""How a peer of glusterd comes into the pool, on the side of the daemons.
+
+It shows a token to a peer that is over already, and gets the pool's keys inside TLS. The token is
+that of `gd2 peer invite`, but its invitation is a file of the peer that printed it: at that moment
+no daemon may run, or the pool may have no quorum. It admits only peers of the cluster that have its
+volumes, passwords included.
+
+Once its own daemon runs, the peer tells the pool that it is gd2raft's, and what only it can see.
 """
 
 from __future__ import annotations
 
 import asyncio
+import contextlib
+import hmac
 import os
+import time
+from collections.abc import Mapping
+from pathlib import Path
 
 import msgspec
 import structlog
 
-from gd2raft.core import model, takeover
+from gd2raft.core import invitations, model, takeover
+from gd2raft.core.invitations import Invitation
 from gd2raft.core.kv import Commit, Expect, Put
+from gd2raft.peers.pool_membership import PoolMembership
+from gd2raft.rpc import methods
+from gd2raft.rpc.connection import Connection
+from gd2raft.rpc.errors import RpcRefusal
 from gd2raft.store.interface import Store, StoreError
 
-RETRY_S = 1.0
+INVITATION = "takeover-invitation.json"
+RECORDS = "takeover-records.json"
+"""Encoded records by key, which follow from this peer's bricks: quota limits, rebalance counts."""
+NEW_TOKEN = "`gd2 takeover run` on a peer that is over prints a new line"
+RETRY_S, TELL_S = 1.0, 10.0
 
 log = structlog.get_logger("takeover")
 
 
-async def tell(store: Store, peer_id: str) -> None:
-    """Until the pool knows. At once when it does already."""
-    while (item := store.get(takeover.KEY)) is not None:
-        found = model.load(takeover.KEY, item.value, takeover.Takeover)
-        if peer_id not in found.glusterds:
-            return
-        left = tuple(p for p in found.glusterds if p != peer_id)
-        now = msgspec.structs.replace(found, glusterds=left, back=False)
-        expect, puts = (
-            [Expect(takeover.KEY, item.modified)],
-            [Put(takeover.KEY, model.dump(now, item.value))],
+def invitation(state: Path) -> Invitation | None:
+    """Of the token that this peer printed last."""
+    try:
+        return model.load(INVITATION, (state / INVITATION).read_bytes(), Invitation)
+    except (OSError, model.BadRecord):
+        return None
+
+
+class Arrivals:
+    """The peer that is shown a token."""
+
+    def __init__(self, state: Path, pool: PoolMembership) -> None:
+        self._state = state
+        self._pool = pool
+
+    def secret_of(self, key_id: bytes) -> bytes | None:
+        found = self._invitation(key_id)
+        return bytes.fromhex(found.secret) if found is not None else None
+
+    def _invitation(self, key_id: bytes) -> Invitation | None:
+        found = invitation(self._state)
+        return found if found and invitations.id_of(bytes.fromhex(found.secret)) == key_id else None
+
+    async def on_token(
+        self, connection: Connection, shown: methods.TakeoverShown
+    ) -> methods.Invitation:
+        """This peer's own `gd2 takeover run` asks too, to wait for `tell`: it is told no keys."""
+        found = self._invitation(bytes.fromhex(connection.token))
+        if found is None or not connection.link.tls:
+            raise RpcRefusal("unknown-token", f"this is no token of a takeover; {NEW_TOKEN}")
+        if time.time() > found.until:
+            raise RpcRefusal("token-ended", f"the token has ended; {NEW_TOKEN}")
+        identity, secret = self._pool.identity, self._pool.secret
+        peer_id = connection.peer.peer_id
+        with contextlib.suppress(TimeoutError, StoreError):  # without a quorum it is told later
+            async with asyncio.timeout(TELL_S):
+                await self._pool.store.wait_revision(1, timeout_s=TELL_S)  # it may have just come
+                if peer_id == identity.peer_id:
+                    await tell(self._state, self._pool.store, peer_id)
+        if peer_id == identity.peer_id:
+            return methods.Invitation(identity.pool_id, b"", b"", [], "", peer_id)
+        peer = self._admitted(peer_id, shown.digest)
+        own = self._pool.view().peer(identity.peer_id)
+        log.info("a peer of glusterd gets the pool's keys", peer=peer_id, at=connection.remote)
+        return methods.Invitation(
+            identity.pool_id,
+            identity.key(),
+            secret.encode(),
+            [self._pool.address_of(identity.peer_id)],
+            peer.addresses[0],
+            peer_id,
+            seed_keys=[own.tls_key] if own and own.tls_key else [],
         )
-        for key, claim in store.list(model.brick_prefix(peer_id)):
-            old = model.load(key, claim.value, model.BrickClaim)
-            path = key.removeprefix(model.brick_prefix(peer_id))
-            if (seen := await asyncio.to_thread(_seen, old, path)) != old:
-                expect.append(Expect(key, claim.modified))
-                puts.append(Put(key, model.dump(seen, claim.value)))
-        puts.append(Put(model.brick_prefix(peer_id).rstrip("/"), b"1"))
+
+    def _admitted(self, peer_id: str, digest: str) -> model.Peer:
+        view = self._pool.view()
+        going, peer = takeover.of(view.reader), view.peer(peer_id)
+        if going is None or peer is None:
+            raise RpcRefusal("no-peer", f"{peer_id} is no peer of the cluster that is taken over")
+        # who went back without a quorum is not noted as glusterd's
+        if peer_id not in going.glusterds and peer_id in self._pool.online():
+            raise RpcRefusal("token-used", f"gd2raft runs as {peer.name} already")
+        if not hmac.compare_digest(digest.encode(), takeover.digest(view).encode()):
+            raise RpcRefusal(
+                "differs",
+                "the volumes or peers of this glusterd aren't those of the peers that are over. Compare "
+                "`gluster volume info` here and there; change it back here, or `gd2 takeover undo` there",
+            )
+        return peer
+
+
+async def tell(state: Path, store: Store, peer_id: str) -> None:
+    """That this peer is gd2raft's, until the pool knows. At once when it does already."""
+    while (found := takeover.of(store)) is not None and peer_id in found.glusterds:
+        own = await asyncio.to_thread(_records, state) if found.unchanged else {}
         try:
-            await store.commit(Commit(tuple(expect), tuple(puts)), timeout_s=10.0)
-            log.info("this peer is gd2raft's", glusterds_left=len(left))
+            await store.commit(await _arrival(store, peer_id, own), timeout_s=TELL_S)
+            log.info("this peer is gd2raft's", glusterds_left=len(found.glusterds) - 1)
         except StoreError as error:
             log.info("the pool doesn't know yet that this peer came over", why=str(error))
             await asyncio.sleep(RETRY_S)
+
+
+def _records(state: Path) -> dict[str, bytes]:
+    path = state / RECORDS
+    data = path.read_bytes() if path.exists() else b"{}"
+    return msgspec.json.decode(data, type=dict[str, bytes])
+
+
+async def _arrival(store: Store, peer_id: str, own: Mapping[str, bytes]) -> Commit:
+    if (item := store.get(takeover.KEY)) is None:
+        return Commit()
+    found = model.load(takeover.KEY, item.value, takeover.Takeover)
+    left = tuple(p for p in found.glusterds if p != peer_id)
+    now = takeover.Takeover(glusterds=left, unchanged=found.unchanged and bool(left))
+    expect = [Expect(takeover.KEY, item.modified)]
+    puts = {takeover.KEY: model.dump(now, item.value)}
+    for key, value in own.items():
+        if not key.startswith(model.QUOTAS) or store.get(key) is None:
+            puts[key] = value
+    for key, claim in store.list(model.brick_prefix(peer_id)):
+        old = model.load(key, claim.value, model.BrickClaim)
+        path = key.removeprefix(model.brick_prefix(peer_id))
+        if (seen := await asyncio.to_thread(_seen, old, path)) != old:
+            expect.append(Expect(key, claim.modified))
+            puts[key] = model.dump(seen, claim.value)
+    puts |= {guard: b"1" for key in puts if (guard := model.guard_of(key)) is not None}
+    return Commit(tuple(expect), tuple(Put(key, value) for key, value in puts.items()))
 
 
 def _seen(claim: model.BrickClaim, path: str) -> model.BrickClaim:

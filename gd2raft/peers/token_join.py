@@ -20,6 +20,7 @@ from gd2raft.core.plan import CommandError, Conflict, Failed, Refused
 from gd2raft.peers.pool_membership import PoolMembership
 from gd2raft.peers.probe import Prober, parse_address
 from gd2raft.peers.probed import why_not
+from gd2raft.peers.takeover_arrival import Arrivals
 from gd2raft.rpc import methods
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.dispatch import Handlers
@@ -47,17 +48,20 @@ class TokenJoin:
         self._pool = pool
         self._prober = prober
         self._add = add
+        self._arrivals = Arrivals(config.state, pool)
         self._token: Token | None = None  # that this peer joins with now
 
     def handlers(self) -> Handlers:
-        return {methods.JOIN_TOKEN: self.on_token}
+        return {methods.JOIN_TOKEN: self.on_token, methods.JOIN_TAKEOVER: self._arrivals.on_token}
 
     def secret_of(self, key_id: bytes) -> bytes | None:
         """Of the token that this id names: the one that this peer joins with, or one of its pool."""
         if self._token is not None and invitations.id_of(self._token.secret) == key_id:
             return self._token.secret
         known = invitations.find(self._pool.view(), key_id.hex()) if self._pool.is_open else None
-        return bytes.fromhex(known.secret) if known is not None else None
+        return (
+            bytes.fromhex(known.secret) if known is not None else self._arrivals.secret_of(key_id)
+        )
 
     # the member that is asked
 

@@ -10,7 +10,7 @@ themselves it is gone after a boot. Reads and writes small files; starts and end
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 import msgspec
@@ -19,6 +19,14 @@ from gd2raft.process import procfs
 from gd2raft.process.command_line import CommandLine, Launch, Places, option_of
 
 FOLDER = "from-glusterd"
+ELSEWHERE = "elsewhere"
+"""The note with the volumes that had no brick on this peer."""
+
+
+def begin(rundir: Path, elsewhere: Iterable[str]) -> None:
+    """From now on what glusterd has left is inherited."""
+    (rundir / FOLDER).mkdir(parents=True, exist_ok=True)
+    (rundir / FOLDER / ELSEWHERE).write_text("\n".join(elsewhere))
 
 
 class Inherited:
@@ -31,25 +39,25 @@ class Inherited:
     def processes(self) -> Iterator[tuple[int, CommandLine]]:
         """Each with the pid file that it was found by.
 
-        One self-heal daemon may serve several volumes; each has a pid file that names it.
+        One self-heal daemon may serve several volumes; each has a pid file that names it. Those
+        without a brick here are left out: nobody wants them, and their end would be the others' too.
         """
         if not self._notes.is_dir():
             return
         shared: dict[int, list[Path]] = {}
+        note = self._notes / ELSEWHERE
+        elsewhere = set(note.read_text().split()) if note.exists() else set()
         for path in Path(self._places.glusterd_run).glob("shd/*/*-shd.pid"):
-            shared.setdefault(procfs.read_pid_file(str(path)), []).append(path)
+            if path.parent.name not in elsewhere:
+                shared.setdefault(procfs.read_pid_file(str(path)), []).append(path)
         for pid, line in procfs.running():
             if not self._places.inherits(line.pid_file):
                 continue
-            own = Path(line.pid_file).name
-            yield pid, line
+            if pid not in shared:
+                yield pid, line
             for path in shared.get(pid, ()):
-                if path.name != own:
-                    volfile_id = f"shd/{path.parent.name}"
-                    yield (
-                        pid,
-                        msgspec.structs.replace(line, pid_file=str(path), volfile_id=volfile_id),
-                    )
+                served = f"shd/{path.parent.name}"
+                yield pid, msgspec.structs.replace(line, pid_file=str(path), volfile_id=served)
 
     def is_as(self, line: CommandLine, launch: Launch) -> bool:
         """Does the process do what is wanted, as far as it can be told?"""

@@ -250,6 +250,12 @@ class Revocation(Message, frozen=True, array_like=True):
     peer_id: Name
 
 
+class TakeoverShown(Message, frozen=True, array_like=True):
+    """A peer of glusterd asks for the pool's keys. `digest`: of its volumes (core.takeover)."""
+
+    digest: Name
+
+
 class TokenShown(Message, frozen=True, array_like=True):
     """A machine wants to join with the token of this connection; its peer RPC is at `peer_port`."""
 
@@ -384,6 +390,7 @@ PEER_RECOVERED = Method(35, "peer.recovered", Recovered, Empty)
 PEER_MOVED = Method(36, "peer.moved", Moved, Empty)
 JOIN_RENEW = Method(37, "join.renew", Revocation, Empty, join=True)
 JOIN_TOKEN = Method(38, "join.token", TokenShown, Empty, join=True)
+JOIN_TAKEOVER = Method(29, "join.takeover", TakeoverShown, Invitation, join=True)
 BRICKS_STATUS = Method(40, "bricks.status", VolumeQuery, Answer, guest=True)
 VOLUME_ASK = Method(41, "volume.ask", VolumeAsk, VolumeAnswer, guest=True)
 VOLUME_VOLFILE = Method(42, "volume.volfile", VolfileQuery, Volfile, guest=True)

@@ -9,12 +9,17 @@ from collections.abc import Callable, Iterator
 
 import msgspec
 
+from gd2raft.config import Config
 from gd2raft.core import model
 from gd2raft.takeover.folder import GlusterdFolder, GlusterdVolume
-from gd2raft.takeover.records import TYPES
+from gd2raft.takeover.records import TYPES, volume_of
 
 IN_CLUSTER = "Peer in Cluster"
 ON = ("on", "enable", "yes", "true", "1")
+HERE = "this peer"
+
+Copies = dict[str, dict[str, frozenset[str]]]
+"""By peer and volume: what its glusterd says of it."""
 
 
 class Problem(msgspec.Struct, frozen=True):
@@ -36,25 +41,110 @@ class OtherPeer(msgspec.Struct, frozen=True):
 class Facts(msgspec.Struct, frozen=True, kw_only=True):
     """`peers`: None when glusterd doesn't run, and can't say.
 
-    `geo_replication`: sessions. `rebalancing`: volumes with such a process here. `multiplexed`:
-    pids of bricks that serve several. `port`: that glusterd listens on; `own_port`: that gd2raft is
-    to.
+    `geo_replication`: sessions. `rebalancing`, `healing`: volumes. `multiplexed`: pids of bricks
+    that serve several. `port`: that glusterd listens on. `config`: that gd2raft is going to have;
+    `cannot_listen`: why not on its address for peers.
     """
 
     folder: GlusterdFolder
     peers: tuple[OtherPeer, ...] | None
+    copies: Copies = {}
     geo_replication: tuple[str, ...] = ()
     rebalancing: tuple[str, ...] = ()
+    healing: tuple[str, ...] = ()
     multiplexed: tuple[int, ...] = ()
     port: int = 24007
-    own_port: int = 24007
+    config: Config = Config()
+    state_in_use: bool = False
+    cannot_listen: str = ""
+    lost_settings: tuple[str, ...] = ()
+    unknown_options: tuple[str, ...] = ()
 
 
 def problems(facts: Facts) -> list[Problem]:
-    found = [*_of_peers(facts), *_of_machine(facts)]
+    found = [*_of_peers(facts), *_of_copies(facts.copies), *_of_machine(facts), *_of_daemon(facts)]
     for volume in facts.folder.volumes:
         found += _of_volume(volume)
     return found
+
+
+def notices(facts: Facts) -> Iterator[Problem]:
+    """What does not stand against it, but should be known before."""
+    for name in facts.healing:
+        yield Problem(
+            "heal",
+            f"volume {name} has files that wait for self-heal or are being written; healing goes on",
+            f"if a brick is down, start it and let it heal first: gluster volume heal {name} info summary",
+        )
+    if facts.lost_settings:
+        yield Problem(
+            "settings",
+            f"options of glusterd.vol that are not taken over: {', '.join(facts.lost_settings)}",
+            "keep glusterd if you depend on them",
+        )
+    if facts.unknown_options:
+        yield Problem(
+            "unknown-options",
+            f"options of volumes that are kept, but have no effect: {', '.join(facts.unknown_options)}",
+            "reset them first (gluster volume reset VOLUME OPTION), or keep glusterd if you depend on them",
+        )
+    if facts.config.client_host:
+        yield Problem(
+            "bind-address",
+            f"gd2raft will listen on {facts.config.clientaddress} only",
+            f"tell gd2 where it is: export GD2_ENDPOINTS=http://{facts.config.clientaddress}",
+        )
+
+
+def _of_copies(copies: Copies) -> Iterator[Problem]:
+    """glusterds that meet take over the higher version of a volume by themselves. So copies that
+    still differ have the same version, and the newest is that of the peers that stayed together.
+    """
+    for name in sorted({name for volumes in copies.values() for name in volumes}):
+        holders: dict[frozenset[str], list[str]] = {}
+        for peer, volumes in copies.items():
+            holders.setdefault(volumes.get(name, frozenset()), []).append(peer)
+        (common, most), *others = sorted(holders.items(), key=lambda pair: -len(pair[1]))
+        for copy, peers in others:
+            what = ", ".join(sorted(copy ^ common)[:6]) if copy and common else "one side lacks it"
+            newest = (
+                f"take the copy of {', '.join(most)} for the newest, since most peers have it"
+                if len(most) > len(others[0][1])
+                else f"the newest is that with the latest time of vols/{name}/info in glusterd's folder"
+            )
+            yield Problem(
+                "volume-differs",
+                f"volume {name} on {', '.join(peers)} differs from that on {', '.join(most)}: {what}",
+                f"{newest}. Where it is older: copy vols/{name}/info from there, and restart glusterd",
+            )
+
+
+def _of_daemon(facts: Facts) -> Iterator[Problem]:
+    config = facts.config
+    if facts.port != config.client_port:
+        yield Problem(
+            "port",
+            f"glusterd listens on port {facts.port}, gd2raft would on {config.client_port}, where no client looks",
+            f"set clientaddress in gd2raft's configuration to :{facts.port}",
+        )
+    if facts.cannot_listen:
+        yield Problem(
+            "peer-port",
+            f"gd2raft could not listen on {config.peeraddress}: {facts.cannot_listen}",
+            "end what listens there (ss -ltnp), or set peeraddress to another port on all peers",
+        )
+    if facts.state_in_use:
+        yield Problem(
+            "state",
+            f"{config.state} holds a peer of gd2raft already",
+            "move the folder away, or name another one as localstatedir",
+        )
+    if config.store != "raft":
+        yield Problem(
+            "store",
+            f"a cluster can't be taken over into {config.store}",
+            "remove the key store from gd2raft's configuration",
+        )
 
 
 def _of_peers(facts: Facts) -> Iterator[Problem]:
@@ -84,10 +174,10 @@ def _of_peers(facts: Facts) -> Iterator[Problem]:
 
 def _of_machine(facts: Facts) -> Iterator[Problem]:
     folder = facts.folder
-    if int(folder.own.get("operating-version", "0")) < model.OP_VERSION_MIN:
+    if folder.op_version < model.OP_VERSION_MIN:
         yield Problem(
             "op-version",
-            f"the cluster's op-version is {folder.own.get('operating-version')}, gd2raft begins at {model.OP_VERSION_MIN}",
+            f"the cluster's op-version is {folder.op_version}, gd2raft begins at {model.OP_VERSION_MIN}",
             f"with GlusterFS 10 or later on all peers and clients: gluster volume set all cluster.op-version {model.OP_VERSION_MIN}",
         )
     if folder.snapshots:
@@ -108,17 +198,11 @@ def _of_machine(facts: Facts) -> Iterator[Problem]:
             "NFS-Ganesha that is run by gluster is not taken over",
             "gluster nfs-ganesha disable; run NFS-Ganesha as a service of its own",
         )
-    if facts.multiplexed:
+    if facts.multiplexed or folder.options.get("cluster.brick-multiplex") in ON:
         yield Problem(
             "brick-multiplex",
-            f"processes here serve several bricks: {', '.join(map(str, facts.multiplexed))}",
+            f"bricks share processes (here: {', '.join(map(str, facts.multiplexed)) or 'none'})",
             "gluster volume set all cluster.brick-multiplex off; then stop and start the volumes, one at a time",
-        )
-    if facts.port != facts.own_port:
-        yield Problem(
-            "port",
-            f"glusterd listens on port {facts.port}, gd2raft would on {facts.own_port}, where no client looks",
-            f"set clientaddress in gd2raft's configuration to :{facts.port}",
         )
     for name in facts.rebalancing:
         yield Problem(
@@ -146,19 +230,28 @@ def _of_volume(volume: GlusterdVolume) -> Iterator[Problem]:
             yield Problem(
                 code,
                 f"volume {name} {what}, which gd2raft does not have",
-                f"change that, or move its data to another volume; `gluster volume info {name}` shows it",
+                WAYS_OUT.get(code, "move its data to another volume, and delete {0}").format(name),
             )
-    if len(volume.bricks) != int(info["count"]):
+    try:
+        if info["type"] in TYPES:
+            volume_of(volume)
+    except (KeyError, ValueError) as error:
         yield Problem(
             "damaged",
-            f"volume {name} has {info['count']} bricks, but {len(volume.bricks)} files of them",
-            "let glusterd write them anew: gluster volume sync HOST, with a peer that is sound",
+            f"the files of volume {name} in glusterd's folder are incomplete: {error}",
+            f"copy vols/{name} from a peer that is sound, and restart glusterd",
         )
 
 
+WAYS_OUT = {
+    "rdma": "stop it, and: gluster volume set {0} config.transport tcp",
+    "nfs": "export it with NFS-Ganesha, and: gluster volume set {0} nfs.disable on",
+    "nfs-ganesha": "export it in NFS-Ganesha's own configuration, and: gluster volume set {0} ganesha.enable off",
+    "uss": "gluster volume set {0} features.uss off",
+}
 REFUSED: tuple[tuple[str, Callable[[GlusterdVolume], bool], str], ...] = (
-    ("tier", lambda v: v.info.get("tier-enabled", "0") != "0" or v.info["type"] == "5", "is tiered"),
-    ("stripe", lambda v: v.info["type"] not in (*TYPES, "5"), "is striped"),
+    ("tier", lambda v: v.info.get("tier-enabled", "0") != "0" or v.info.get("type") == "5", "is tiered"),
+    ("stripe", lambda v: v.info.get("type", "0") not in (*TYPES, "5"), "is striped"),
     ("rdma", lambda v: v.info.get("transport-type", "0") != "0", "uses RDMA"),
     ("nfs", lambda v: v.info.get("nfs.disable") in ("off", "disable", "no", "false", "0"), "is served by gluster's own NFS"),
     ("nfs-ganesha", lambda v: v.info.get("ganesha.enable") in ON, "is exported by NFS-Ganesha through gluster"),

@@ -8,8 +8,10 @@ import sys
 from pathlib import Path
 
 import msgspec
+import structlog
 
 from gd2raft import config as configuration
+from gd2raft.certificates.issuing import CannotIssue
 from gd2raft.config import Config
 from gd2raft.core.wording import counted
 from gd2raft.peers.identity import IdentityError
@@ -17,13 +19,12 @@ from gd2raft.recovery.recover import RecoveryRefused
 from gd2raft.store.raft.errors import StorageError
 from gd2raft.takeover import back as going_back
 from gd2raft.takeover import check as checks
-from gd2raft.takeover import folder, look, services
+from gd2raft.takeover import journal as journals
+from gd2raft.takeover import look, settings
 from gd2raft.takeover import run as running
 from gd2raft.takeover import status as states
 from gd2raft.takeover.folder import FolderError
-from gd2raft.takeover.join_line import BadCode
-from gd2raft.takeover.journal import JournalError
-from gd2raft.takeover.run import TakeoverRefused
+from gd2raft.takeover.journal import JournalError, TakeoverRefused
 from gd2raft.takeover.services import ServiceError
 
 SERVICE_CONFIG = "/etc/gd2raft/gd2raft.toml"
@@ -35,7 +36,7 @@ TROUBLE = (
     TakeoverRefused,
     RecoveryRefused,
     FolderError,
-    BadCode,
+    CannotIssue,
     JournalError,
     ServiceError,
     IdentityError,
@@ -47,6 +48,7 @@ TROUBLE = (
 def main(arguments: list[str]) -> int:
     """Exit status: 0 done, 1 refused or failed, 2 usage."""
     options = parser().parse_args(arguments)
+    structlog.configure(logger_factory=structlog.ReturnLoggerFactory())  # stdout is for the result
     try:
         file = options.config or (SERVICE_CONFIG if Path(SERVICE_CONFIG).exists() else "")
         config = configuration.load(["--config", file] if file else [])[0]
@@ -72,13 +74,19 @@ def parser() -> argparse.ArgumentParser:
 
 
 def check(config: Config, options: argparse.Namespace) -> Outcome:
-    facts = look.facts(config, Path(services.VOLFILE))
-    problems = checks.problems(facts)
+    if (journal := journals.load(config.state)) is not None and journal.is_gd2rafts():
+        over = checks.Problem("taken-over", "this peer is gd2raft's already", "gd2 takeover status")
+        told = {"ready": False, "peers": [], "volumes": [], "problems": [msgspec.to_builtins(over)]}
+        return 1, [f"{over.message}: {over.hint}"], told
+    facts, volfile = look.facts(config), settings.read()
+    problems, notices = checks.problems(facts), list(checks.notices(facts))
     volumes = [volume.name for volume in facts.folder.volumes]
     peers = [peer.name for peer in facts.peers or ()]
     lines = [
         f"Peers:    {len(peers) + 1} (this one{''.join(f', {name}' for name in peers[:20])})",
         f"Volumes:  {len(volumes)}" + (f" ({', '.join(volumes[:20])})" if volumes else ""),
+        *(f"Setting:  {line}" for line in settings.lines(volfile)),
+        *(f"\nNote: {n.message}\n  {n.hint}" for n in notices),
         *(f"\n{p.message}\n  {p.hint}" for p in problems),
         f"\n{counted(len(problems), 'problem')}: this peer can't be taken over yet."
         if problems
@@ -89,22 +97,23 @@ def check(config: Config, options: argparse.Namespace) -> Outcome:
         "peers": peers,
         "volumes": volumes,
         "problems": msgspec.to_builtins(problems),
+        "notices": msgspec.to_builtins(notices),
+        "settings": settings.keys(volfile),
     }
     return int(bool(problems)), lines, data
 
 
 def run(config: Config, options: argparse.Namespace) -> Outcome:
-    journal = running.run(config, options.code)
-    code = running.code_for_others(Path(config.localstatedir), journal)
+    over = running.run(config, options.code)
     lines = ["This peer is gd2raft's now; its bricks and clients run on."]
-    if not journal.started:
+    if not over.started:
         lines.append("Start its daemon now, as this machine starts services: gd2raft")
-    if folder.read(Path(journal.workdir)).peers:
+    if any(peer.owner != "gd2raft" for peer in states.owners(config)):
         lines += [
-            "On each other peer, one after the other (the code is secret):",
-            f"  gd2 takeover run {code}",
+            "On each other peer, one after the other (the token is valid for an hour):",
+            f"  gd2 takeover run {over.code}",
         ]
-    return 0, lines, {"started": journal.started, "pool": journal.pool, "code": code}
+    return 0, lines, msgspec.structs.asdict(over)
 
 
 def undo(config: Config, options: argparse.Namespace) -> Outcome:
@@ -113,6 +122,11 @@ def undo(config: Config, options: argparse.Namespace) -> Outcome:
         "This peer is glusterd's again; its bricks and clients run on.",
         "Do the same on each other peer that is gd2raft's: gd2 takeover undo",
     ]
+    if journal.quorum:
+        lines.append(
+            f"The server quorum of {', '.join(journal.quorum)} is still off, since a peer is away: "
+            "repeat this command when `gluster peer status` has all connected."
+        )
     return 0, lines, {"workdir": journal.workdir}
 
 

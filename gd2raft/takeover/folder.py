@@ -16,7 +16,6 @@ Values = dict[str, str]
 
 WORKDIR = "/var/lib/glusterd"
 QUOTA_HEADER = b"GlusterFS Quota conf | version: v1.2\n"
-QUOTA_HEADER_OLD = b"GlusterFS Quota conf | version: v1.1\n"
 
 
 class FolderError(Exception):
@@ -42,6 +41,16 @@ class GlusterdFolder(msgspec.Struct, frozen=True, kw_only=True):
     volumes: tuple[GlusterdVolume, ...]
     snapshots: tuple[str, ...] = ()
 
+    @property
+    def op_version(self) -> int:
+        return int(self.own.get("operating-version", "0"))
+
+    def own_bricks(self, volume: GlusterdVolume) -> list[str]:
+        """Paths of those on this peer."""
+        listed = [name for key, name in volume.info.items() if key.startswith("brick-")]
+        bricks = [volume.bricks.get(name, {}) for name in listed]
+        return [brick.get("path", "") for brick in bricks if brick.get("uuid") == self.own["UUID"]]
+
 
 def parse(text: str) -> Values:
     """
@@ -64,7 +73,7 @@ def read(workdir: Path) -> GlusterdFolder:
             peers=_all(workdir / "peers"),
             options=_values(workdir / "options"),
             volumes=tuple(_volume(info.parent) for info in sorted(workdir.glob("vols/*/info"))),
-            snapshots=tuple(sorted(info.parents[1].name for info in workdir.glob("snaps/*/info"))),
+            snapshots=tuple(sorted(info.parent.name for info in workdir.glob("snaps/*/info"))),
         )
     except FileNotFoundError as error:
         raise FolderError(
@@ -86,9 +95,10 @@ def _volume(folder: Path) -> GlusterdVolume:
 
 
 def _all(folder: Path) -> dict[str, Values]:
-    """glusterd writes a new file beside the old one first (NAME.tmp)."""
+    """Without the drafts that glusterd (NAME.tmp) or write_durably (.NAME...) may have left."""
     files = sorted(folder.iterdir()) if folder.is_dir() else []
-    return {file.name: parse(file.read_text()) for file in files if file.suffix != ".tmp"}
+    files = [file for file in files if file.suffix != ".tmp" and not file.name.startswith(".")]
+    return {file.name: parse(file.read_text()) for file in files}
 
 
 def _values(file: Path) -> Values:

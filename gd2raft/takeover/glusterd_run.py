@@ -26,12 +26,21 @@ def hand_over(workdir: Path, rundir: Path) -> None:
         if line.pid_file.startswith(f"{os.path.realpath(rundir)}/")
     }
     bricks = {line.brick_name: (pid, line) for pid, line in ours.items() if line.port}
-    for file in workdir.glob("vols/*/bricks/*"):
-        values = parse(file.read_text())
-        if (found := bricks.get(values.get("path", ""))) is not None:
+    own = parse((workdir / "glusterd.info").read_text())["UUID"]
+    for file in sorted(workdir.glob("vols/*/bricks/*")):
+        values = {} if file.suffix == ".tmp" else parse(file.read_text())
+        if values.get("uuid") != own:
+            continue
+        if (found := bricks.get(values["path"])) is not None:
             _give(file, values, *found)
     for pid, line in ours.items():
-        if line.volfile_id.startswith(SERVICES):
+        if line.volfile_id == "gluster/quotad":
+            # writes wait while there is none: glusterd replaces it within a moment
+            place = Path(GLUSTER_RUN) / "quotad" / "quotad.pid"
+            place.parent.mkdir(exist_ok=True)
+            place.unlink(missing_ok=True)
+            place.symlink_to(line.pid_file)
+        elif line.volfile_id.startswith(SERVICES):
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGTERM)
 

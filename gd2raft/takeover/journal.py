@@ -11,6 +11,7 @@ from typing import Literal
 import msgspec
 
 from gd2raft.durable_files import write_durably
+from gd2raft.takeover import services
 
 FILE = "takeover.json"
 
@@ -20,8 +21,11 @@ Phase = Literal["glusterd", "gd2raft", "finished"]
 class Journal(msgspec.Struct, frozen=True, kw_only=True):
     """`phase`: whose the peer is, or is to become. `pool`: that it went to.
 
-    `quorum`: volumes whose server quorum is off on the way (quorum.py). `workdir`, `volfile`, `command`: of the glusterd that ran here. `started`: the daemon of the
-    phase was started, so that what the other one left behind is old.
+    `workdir`, `volfile`, `command`: of the glusterd that ran here. `checked`: nothing stood against
+    the takeover that is being made. `joins`: the pool is another peer's, whose keys this one has.
+    `quorum`: volumes whose server quorum is off on the way (quorum.py). `own_names`: by which the
+    others know this peer; `order`: their ids, as glusterd lists them. `quotas`: quota.conf by
+    volume, as glusterd left it; `gluster volume quota list` has it overwritten.
     """
 
     phase: Phase
@@ -29,9 +33,21 @@ class Journal(msgspec.Struct, frozen=True, kw_only=True):
     workdir: str
     volfile: str
     command: tuple[str, ...] = ()
-    started: bool = False
+    checked: bool = False
+    joins: bool = False
     quorum: tuple[str, ...] = ()
-    code: str = ""
+    own_names: tuple[str, ...] = ()
+    order: tuple[str, ...] = ()
+    quotas: dict[str, bytes] = {}
+
+    def is_gd2rafts(self) -> bool:
+        """Also in the moment before the rename, and when a package has put the volfile back."""
+        went = self.phase != "glusterd" and not services.glusterd_runs()
+        return went or services.is_gd2rafts(Path(self.volfile))
+
+
+class TakeoverRefused(Exception):
+    """It can't be done, or not now: says why, and what to do."""
 
 
 class JournalError(Exception):

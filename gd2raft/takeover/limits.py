@@ -23,15 +23,14 @@ def records(folder: GlusterdFolder) -> dict[str, model.Record]:
     found: dict[str, model.Record] = {}
     for volume in folder.volumes:
         buckets: dict[str, tuple[QuotaLimit, ...]] = {}
-        for limit in of(volume, folder.own["UUID"]):
+        for limit in of(volume, [Path(path) for path in folder.own_bricks(volume)]):
             key = quotas.bucket_key(volume.name, limit.id)
             buckets[key] = (*buckets.get(key, ()), limit)
         found |= {key: quotas.QuotaLimits(limits=limits) for key, limits in buckets.items()}
     return found
 
 
-def of(volume: GlusterdVolume, peer_id: str) -> list[QuotaLimit]:
-    bricks = [Path(b["path"]) for b in volume.bricks.values() if b["uuid"] == peer_id]
+def of(volume: GlusterdVolume, bricks: list[Path]) -> list[QuotaLimit]:
     gfids = sorted({str(uuid.UUID(bytes=entry[:16])) for entry in quota_entries(volume.quota)})
     version = volume.info.get("quota-version", "0")
     found = (_limit(bricks, gfid, version) for gfid in gfids)
@@ -42,11 +41,9 @@ def counted(state: Path, folder: GlusterdFolder) -> None:
     """glusterd has had this peer's bricks counted: gd2raft need not look at every file again."""
     for volume in folder.volumes:
         if volume.info.get(quotas.ON) == "on":
-            for brick in volume.bricks.values():
-                if brick["uuid"] == folder.own["UUID"]:
-                    version = int(volume.info.get("quota-version", "0"))
-                    note = Note(volume.info["volume-id"], brick["path"], version, done=True)
-                    write_note(state / CRAWLS, note)
+            version = int(volume.info.get("quota-version", "0"))
+            for path in folder.own_bricks(volume):
+                write_note(state / CRAWLS, Note(volume.info["volume-id"], path, version, done=True))
 
 
 def _limit(bricks: list[Path], gfid: str, version: str) -> QuotaLimit | None:

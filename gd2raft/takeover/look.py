@@ -2,82 +2,71 @@
 
 from __future__ import annotations
 
-import http.client
-import subprocess
-import xml.etree.ElementTree as ET
-from pathlib import Path
+import contextlib
+import itertools
+import os
+import socket
+from concurrent.futures import ThreadPoolExecutor
 
-import msgspec
-
-from gd2raft.config import CLIENT_PORT, Config, split_address
+from gd2raft.config import Config
+from gd2raft.core.options import is_user_option
+from gd2raft.peers import identity
 from gd2raft.process import procfs
 from gd2raft.process.command_line import GLUSTER_RUN
-from gd2raft.takeover import folder, services
-from gd2raft.takeover.check import Facts, OtherPeer
+from gd2raft.takeover import folder, journal, rebalances, services, settings, stock
+from gd2raft.takeover.check import HERE, Copies, Facts, OtherPeer
+from gd2raft.takeover.records import is_option
+from gd2volgen import tables
 
-ANSWER_S, PING_S = 30.0, 3.0
 
-
-def facts(config: Config, volfile: Path) -> Facts:
-    """Raises FolderError."""
-    options = volfile_options(volfile)
-    workdir = Path(options.get("working-directory", folder.WORKDIR))
-    port = int(options.get("transport.socket.listen-port", CLIENT_PORT))
-    lines = [line for _, line in procfs.running()]
+def facts(config: Config) -> Facts:
+    """Raises FolderError, JournalError."""
+    options = settings.read()
+    workdir, config = settings.workdir(options), settings.applied(config, options)
+    known = folder.read(workdir)
+    peers = stock.other_peers() if services.glusterd_runs() else None
     ours = [(pid, line) for pid, line in procfs.running() if line.pid_file.startswith(GLUSTER_RUN)]
-    rebalances = [line.volfile_id for line in lines if line.volfile_id.startswith("rebalance/")]
+    rebalanced = [v.name for v in known.volumes if peers is not None and rebalances.id_of(v)]
+    used = (config.state / identity.FILE).exists() and journal.load(config.state) is None
+    names = {key for volume in known.volumes for key in volume.info if is_option(key)}
+    unknown = names - tables.option_table().options.keys()
     return Facts(
-        folder=folder.read(workdir),
-        peers=other_peers(port) if any(True for _ in services.glusterds()) else None,
+        folder=known,
+        peers=peers,
+        copies=_copies(peers) if peers else {},
         geo_replication=tuple(sorted(p.name for p in workdir.glob("geo-replication/*_*_*"))),
-        rebalancing=tuple(sorted(name.removeprefix("rebalance/") for name in rebalances)),
+        rebalancing=tuple(filter(stock.rebalances, rebalanced)),
+        healing=tuple(v.name for v in known.volumes if any(map(_heals, known.own_bricks(v)))),
         multiplexed=tuple(sorted(pid for pid, line in ours if "--brick-mux" in line.words)),
-        port=port,
-        own_port=split_address(config.clientaddress)[1],
+        port=settings.port(options),
+        config=config,
+        state_in_use=used,
+        cannot_listen=_cannot_listen(config),
+        lost_settings=tuple(name for name in options if name.startswith(settings.LOST)),
+        unknown_options=tuple(sorted(itertools.filterfalse(is_user_option, unknown))),
     )
 
 
-def volfile_options(volfile: Path) -> dict[str, str]:
-    """Options of glusterd.vol, also while it has its other name."""
-    found = services.present(volfile)
-    words = [line.split(maxsplit=2) for line in found.read_text().splitlines()] if found else []
-    return {w[1]: w[2].strip() for w in words if len(w) == 3 and w[0] == "option"}
+def _copies(peers: tuple[OtherPeer, ...]) -> Copies:
+    hosts = ["", *(peer.name for peer in peers if peer.connected and not peer.over)]
+    with ThreadPoolExecutor(stock.AT_ONCE) as threads:
+        answers = zip(hosts, threads.map(stock.volumes, hosts), strict=True)
+    return {host or HERE: volumes for host, volumes in answers if volumes is not None}
 
 
-def other_peers(port: int) -> tuple[OtherPeer, ...] | None:
-    """None: glusterd does not answer."""
+def _heals(brick: str) -> bool:
+    """Whether a brick here has noted files that another one lacks: links to its file xattrop-ID."""
+    with contextlib.suppress(OSError), os.scandir(f"{brick}/.glusterfs/indices/xattrop") as entries:
+        return any(not entry.name.startswith("xattrop") for entry in entries)
+    return False
+
+
+def _cannot_listen(config: Config) -> str:
     try:
-        done = subprocess.run(
-            ["gluster", "--mode=script", "--xml", "peer", "status"],
-            capture_output=True,
-            timeout=ANSWER_S,
-            stdin=subprocess.DEVNULL,
-        )
-        found = [_peer(element) for element in ET.fromstring(done.stdout).iter("peer")]
-    except (OSError, subprocess.TimeoutExpired, ET.ParseError):
-        return None
-    return tuple(
-        peer if peer.connected else msgspec.structs.replace(peer, over=is_over(peer, port))
-        for peer in found
-    )
-
-
-def _peer(element: ET.Element) -> OtherPeer:
-    return OtherPeer(
-        id=element.findtext("uuid", ""),
-        name=element.findtext("hostname", ""),
-        connected=element.findtext("connected") == "1",
-        state=element.findtext("stateStr", ""),
-    )
-
-
-def is_over(peer: OtherPeer, port: int) -> bool:
-    """Whether gd2raft answers in the place of the peer's glusterd."""
-    connection = http.client.HTTPConnection(peer.name, port, timeout=PING_S)
-    try:
-        connection.request("GET", "/ping")
-        return connection.getresponse().headers.get("X-Gluster-Peer-Id") == peer.id
-    except (OSError, http.client.HTTPException):
-        return False
-    finally:
-        connection.close()
+        family, *_, address = socket.getaddrinfo(
+            config.peer_host or None, config.peer_port, flags=socket.AI_PASSIVE
+        )[0]
+        socket.create_server(address, family=family).close()
+    except OSError as error:
+        return error.strerror or str(error)
+    return ""

@@ -5,19 +5,20 @@ while the cluster is on its way. Done with the stock `gluster` command, on all g
 
 from __future__ import annotations
 
-import subprocess
 import time
 from collections.abc import Sequence
 
 from gd2raft.core.server_quorum import TYPE
-from gd2raft.takeover import look
+from gd2raft.takeover import stock
+from gd2raft.takeover.check import IN_CLUSTER
 from gd2raft.takeover.folder import GlusterdFolder
 from gd2raft.takeover.services import ServiceError
 
-SET_S, CONNECT_S, STEADY_S, POLL_S = 120.0, 30.0, 4.0, 0.1
+CONNECT_S, POLL_S = 30.0, 0.3
+SETTLE_S = 4.0
+"""The others connect to this glusterd by themselves, at their next try: every three seconds."""
 TRIES, PAUSE_S = 5, 2.0
-"""glusterds that have just found each other may be comparing volumes yet.
-"""
+"""glusterds that have just found each other may be comparing volumes yet."""
 
 
 def asking(folder: GlusterdFolder) -> tuple[str, ...]:
@@ -28,41 +29,25 @@ def set_type(volumes: Sequence[str], value: str) -> None:
     """Raises ServiceError."""
     for volume in volumes:
         for left in reversed(range(TRIES)):
-            command = ["gluster", "--mode=script", "volume", "set", volume, TYPE, value]
-            if not (why := _run(command)):
+            try:
+                stock.gluster("volume", "set", volume, TYPE, value)
                 break
-            if not left:
-                raise ServiceError(f"{' '.join(command)}: {why}. Repeat this command")
+            except ServiceError as error:
+                if not left:
+                    raise ServiceError(f"{error}. Repeat this command") from None
             time.sleep(PAUSE_S)
 
 
-def _run(command: Sequence[str]) -> str:
-    """Why it failed, "" when it did not."""
-    try:
-        done = subprocess.run(
-            command, capture_output=True, text=True, timeout=SET_S, stdin=subprocess.DEVNULL
-        )
-    except (OSError, subprocess.TimeoutExpired) as error:
-        return str(error)
-    return (done.stderr or done.stdout).strip() or "failed" if done.returncode else ""
-
-
-def all_connected(port: int) -> bool:
-    """Whether every glusterd of the cluster is there, given some time to find each other.
-
-    One look is not enough: a glusterd that tries to talk to gd2raft calls it connected for a moment,
-    every three seconds.
-    """
-    deadline, seen_since = time.monotonic() + CONNECT_S, 0.0
-    while (now := time.monotonic()) < deadline:
-        peers = look.other_peers(port)
+def restore(volumes: Sequence[str]) -> bool:
+    """Once all glusterds are there. False: one is away, and no peer is left that will see to it."""
+    deadline = time.monotonic() + CONNECT_S
+    while time.monotonic() < deadline:
+        peers = stock.other_peers()
         if any(peer.over for peer in peers or ()):
-            return False
-        if peers is None or not all(peer.connected for peer in peers):
-            seen_since = 0.0
-        elif not seen_since:
-            seen_since = now
-        elif now - seen_since > STEADY_S:
+            return True
+        if peers is not None and all(p.connected and p.state == IN_CLUSTER for p in peers):
+            time.sleep(SETTLE_S if peers else 0)
+            set_type(volumes, "server")
             return True
         time.sleep(POLL_S)
     return False

@@ -8,13 +8,14 @@ from __future__ import annotations
 
 import uuid
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping
-from typing import NamedTuple
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from gd2raft.commands.layout import Layout, subvolumes
-from gd2raft.config import CLIENT_PORT, PEER_PORT, join_address
+from gd2raft.config import Config, join_address
 from gd2raft.core import model, takeover
 from gd2raft.core.features import FEATURE_LEVEL
+from gd2raft.core.kv import Commit, KeyValueState, Operation, Put
+from gd2raft.takeover import rebalances
 from gd2raft.takeover.folder import GlusterdFolder, GlusterdVolume, Values
 
 TYPES = {
@@ -30,28 +31,25 @@ STATES = {
 OPTIONS_VERSION = "global-option-version"
 
 
-class TwoNames(NamedTuple):
-    """`told`: what clients are told. `others`: more names of the same peer."""
-
-    told: str
-    others: tuple[str, ...]
-
-
-def records(folder: GlusterdFolder, pool_id: str, own_name: str) -> dict[str, model.Record]:
-    """By key, without guard keys. `own_name`: of this peer, where no brick has one for it."""
+def records(
+    folder: GlusterdFolder, pool_id: str, own_names: Sequence[str], config: Config
+) -> dict[str, model.Record]:
+    """By key, without guard keys. All peers are taken to have the ports of `config`."""
+    others = tuple(peer["uuid"] for peer in folder.peers.values())
     found: dict[str, model.Record] = {
         model.CLUSTER: model.Cluster(
-            id=pool_id, op_version=model.OP_VERSION, feature_level=FEATURE_LEVEL
+            id=pool_id, op_version=folder.op_version, feature_level=FEATURE_LEVEL
         ),
-        takeover.KEY: takeover.Takeover(glusterds=tuple(p["uuid"] for p in folder.peers.values())),
+        takeover.KEY: takeover.Takeover(glusterds=others, unchanged=bool(others)),
     }
-    for peer in peers(folder, own_name):
+    for peer in peers(folder, own_names, config):
         found[model.peer_key(peer.id)] = peer
     if options := {k: v for k, v in folder.options.items() if k != OPTIONS_VERSION}:
         found[model.GLOBAL_OPTIONS] = model.GlobalOptions(options=options)
     for old in folder.volumes:
         volume = volume_of(old)
         found[model.volume_key(volume.name)] = volume
+        found |= rebalances.records(old, volume)
         fsids = {(b["uuid"], b["path"]): int(b.get("brick-fsid", "0")) for b in old.bricks.values()}
         for brick in volume.bricks():
             found[model.brick_key(brick.peer_id, brick.path)] = model.BrickClaim(
@@ -60,50 +58,58 @@ def records(folder: GlusterdFolder, pool_id: str, own_name: str) -> dict[str, mo
     return found
 
 
-def own_id(folder: GlusterdFolder) -> str:
-    return folder.own["UUID"]
+def state_of(found: Mapping[str, model.Record], order: Sequence[str] = ()) -> KeyValueState:
+    """The state that has these records. `order`: ids of peers, the oldest first."""
+    puts = {key: model.dump(record) for key, record in found.items()}
+    puts |= {guard: b"1" for key in found if (guard := model.guard_of(key)) is not None}
+    first = [(Put(key, puts.pop(key)),) for key in map(model.peer_key, order) if key in puts]
+    state = KeyValueState()
+    for put in (*first, tuple(Put(key, value) for key, value in sorted(puts.items()))):
+        state.apply(Operation(commit=Commit(put=put)))
+    return state
 
 
-def peers(folder: GlusterdFolder, own_name: str) -> Iterator[model.Peer]:
-    """This peer first."""
+def peers(folder: GlusterdFolder, own_names: Sequence[str], config: Config) -> Iterator[model.Peer]:
+    """This peer first. Each has the name that it was probed by; its bricks keep theirs."""
     named = names_in_bricks(folder)
-    own = own_id(folder)
-    yield _peer(own, names_of((), named.get(own, ()), own_name))
-    for values in folder.peers.values():
-        probed = [v for k, v in sorted(values.items()) if k.startswith("hostname")]
-        yield _peer(values["uuid"], names_of(probed, named.get(values["uuid"], ()), ""))
+    others = {values["uuid"]: probed_names(values) for values in folder.peers.values()}
+    for peer_id, probed in {folder.own["UUID"]: own_names, **others}.items():
+        name, *more = dict.fromkeys([*probed, *named.get(peer_id, ())])
+        yield model.Peer(
+            id=peer_id,
+            name=name,
+            hostname=name,
+            addresses=(join_address(name, config.peer_port),),
+            client_addresses=(join_address(name, config.client_port),),
+            other_names=tuple(more),
+            op_version_min=model.OP_VERSION_MIN,
+            op_version_max=folder.op_version,
+        )
+
+
+def probed_names(peer: Values) -> list[str]:
+    return [value for key, value in peer.items() if key.startswith("hostname")]
 
 
 def names_in_bricks(folder: GlusterdFolder) -> Mapping[str, Iterable[str]]:
     """By peer: the names that volumes were made with, the most frequent first."""
     counts: dict[str, Counter[str]] = {}
     for volume in folder.volumes:
-        for brick in volume.bricks.values():
+        for brick in _listed(volume):
             counts.setdefault(brick["uuid"], Counter())[brick["hostname"]] += 1
     return {peer: [name for name, _ in names.most_common()] for peer, names in counts.items()}
 
 
-def names_of(probed: Iterable[str], in_bricks: Iterable[str], otherwise: str) -> TwoNames:
-    """Bricks decide: by the names in them clients reach the peer now.
-
-    >>> names_of(["10.0.0.2", "node2"], ["node2"], "")
-    TwoNames(told='node2', others=('10.0.0.2',))
-    """
-    told, *others = dict.fromkeys([*in_bricks, *probed] or [otherwise])
-    return TwoNames(told, tuple(others))
+def _listed(old: GlusterdVolume) -> list[Values]:
+    """Its bricks in their order: not the thin arbiter, nor files that glusterd has left behind."""
+    return [old.bricks[old.info[f"brick-{number}"]] for number in range(int(old.info["count"]))]
 
 
-def _peer(peer_id: str, names: TwoNames) -> model.Peer:
-    return model.Peer(
-        id=peer_id,
-        name=names.told,
-        hostname=names.told,
-        addresses=(join_address(names.told, PEER_PORT),),
-        client_addresses=(join_address(names.told, CLIENT_PORT),),
-        other_names=names.others,
-        op_version_min=model.OP_VERSION_MIN,
-        op_version_max=model.OP_VERSION,
-    )
+def _thin_arbiter(old: GlusterdVolume) -> model.ThinArbiter | None:
+    if old.info.get("thin_arbiter_count", "0") == "0":
+        return None
+    values = old.bricks[old.info["ta-brick-0"]]
+    return model.ThinArbiter(host=values["hostname"], path=values["path"])
 
 
 def volume_of(old: GlusterdVolume) -> model.Volume:
@@ -114,9 +120,11 @@ def volume_of(old: GlusterdVolume) -> model.Volume:
         state=STATES[info["status"]],
         username=info["username"],
         password=info["password"],
-        subvols=subvolumes(layout_of(info), list(_bricks(old)), None),
+        subvols=subvolumes(layout_of(info), list(_bricks(old)), _thin_arbiter(old)),
         options={key: value for key, value in info.items() if is_option(key)},
         quota_version=int(info.get("quota-version", "0")),
+        option_order=tuple(filter(is_option, info)),
+        job=rebalances.id_of(old),
     )
 
 
@@ -142,8 +150,7 @@ def layout_of(info: Values) -> Layout:
 
 def _bricks(old: GlusterdVolume) -> Iterator[model.Brick]:
     layout = layout_of(old.info)
-    for number in range(int(old.info["count"])):
-        values = old.bricks[old.info[f"brick-{number}"]]
+    for number, values in enumerate(_listed(old)):
         arbiter = layout.arbiter and number % layout.set_size == layout.set_size - 1
         yield model.Brick(
             id=brick_id(old.info["volume-id"], values),

@@ -1,5 +1,5 @@
 """This peer goes over to gd2raft: the first one makes the pool of what its glusterd knows, the others
-join it.
+join it with a token.
 
 Every step may be repeated, and `run` begins with the first again after whatever ended it. Until
 glusterd's volfile has its other name the peer is glusterd's, and what was written for gd2raft is
@@ -17,125 +17,161 @@ from pathlib import Path
 
 import msgspec
 
-from gd2raft.config import PEER_PORT, Config, join_address
-from gd2raft.core import model
-from gd2raft.core.kv import Commit, Frozen, KeyValueState, Operation, Put
+from gd2raft.config import Config, join_address
+from gd2raft.core import model, takeover
 from gd2raft.core.server_quorum import TYPE as QUORUM_TYPE
+from gd2raft.durable_files import write_durably
 from gd2raft.peers import identity as identities
+from gd2raft.peers import takeover_arrival
 from gd2raft.peers.identity import Identity, raft_folder
-from gd2raft.process.inherited import FOLDER as INHERITED
+from gd2raft.process import inherited
 from gd2raft.recovery.recover import stopped
 from gd2raft.store.raft import offline_log
-from gd2raft.takeover import check, join_line, limits, look, quorum, records, services
+from gd2raft.takeover import (
+    back,
+    check,
+    joining,
+    limits,
+    look,
+    quorum,
+    rebalances,
+    records,
+    services,
+    settings,
+    stock,
+)
 from gd2raft.takeover import folder as glusterd
 from gd2raft.takeover import journal as journals
-from gd2raft.takeover.join_line import Join
-from gd2raft.takeover.journal import Journal
+from gd2raft.takeover.journal import Journal, TakeoverRefused
 
-DECIDED = "takeover-back.msgpack"
-"""What the way back is to write (back.py): of the last one, if there was one."""
 FIRST = 1
 """Index and term of the log that the pool begins with."""
 
 
-class TakeoverRefused(Exception):
-    """It can't be done, or not now: says why, and what to do."""
+class Over(msgspec.Struct, frozen=True):
+    """`started`: the daemon runs. `code`: the token for the next peers."""
+
+    started: bool
+    pool: str
+    code: str
 
 
-def run(config: Config, code: str) -> Journal:
-    """Raises TakeoverRefused, JournalError, FolderError, ServiceError, BadCode."""
-    state = Path(config.localstatedir)
-    state.mkdir(parents=True, exist_ok=True, mode=0o700)
+def run(config: Config, code: str) -> Over:
+    """Raises TakeoverRefused, JournalError, FolderError, ServiceError, CannotIssue."""
+    state = config.state
     journal = journals.load(state)
-    if journal is None or not services.is_gd2rafts(Path(journal.volfile)):
-        if journal is None or any(True for _ in services.glusterds()):
-            journal = _first_look(config, state, journal, code)
+    if journal is not None and journal.phase == "finished":
+        raise TakeoverRefused("this peer is gd2raft's already, and the takeover is finished")
+    config = settings.applied(config, settings.read())
+    if journal is None or not journal.is_gd2rafts():
+        if journal is None or not journal.checked or services.glusterd_runs():
+            journal = _begin(config, journal, code)
         with stopped(state):
-            journal = _go_over(state, journal)
-    (Path(config.rundir) / INHERITED).mkdir(parents=True, exist_ok=True)
-    if services.start_gd2raft():
-        journal = msgspec.structs.replace(journal, started=True)
-    return journals.save(state, journal)
+            journal = _go_over(config, journal)
+    back.complete_folder(state, journal)  # of an `undo` that was interrupted
+    settings.save(state, settings.read())
+    known = glusterd.read(Path(journal.workdir))
+    inherited.begin(Path(config.rundir), [v.name for v in known.volumes if not known.own_bricks(v)])
+    journals.save(state, msgspec.structs.replace(journal, phase="gd2raft"))
+    services.give_to_gd2raft(Path(journal.volfile))
+    return _start(config)
 
 
-def _first_look(config: Config, state: Path, before: Journal | None, code: str) -> Journal:
-    """`before`: of a takeover that was interrupted, or went back. Raises TakeoverRefused, BadCode."""
-    if before is None and (state / identities.FILE).exists():
-        raise TakeoverRefused(
-            f"{state} holds a peer of gd2raft already: move the folder away, or name another one as localstatedir"
-        )
-    volfile = Path(services.VOLFILE)
-    facts = look.facts(config, volfile)
+def _start(config: Config) -> Over:
+    identity = identities.load(config.state)
+    if identity is None:
+        raise TakeoverRefused(f"{config.state / identities.FILE} is missing: gd2 takeover undo")
+    address = identity.address or join_address(socket.gethostname(), config.peer_port)
+    code = joining.invite(config.state, msgspec.structs.replace(identity, address=address))
+    started = services.start_gd2raft() or any(back.daemons(config.state))
+    if started:
+        here = join_address(config.peer_host or "localhost", config.peer_port)
+        joining.announce(code, identity.peer_id, here)
+    return Over(started, identity.pool_id, code)
+
+
+def _begin(config: Config, before: Journal | None, code: str) -> Journal:
+    """All that may be refused, while glusterd runs.
+
+    `before`: of a takeover that was interrupted, or went back.
+    """
+    facts = look.facts(config)
     if problems := check.problems(facts):
-        raise TakeoverRefused(
-            "; ".join(p.message for p in problems) + ". Nothing was changed: gd2 takeover check"
-        )
-    over = [peer.name for peer in facts.peers or () if peer.over]
-    code = code or (before.code if before else "")
-    if over and not code:
+        told = "".join(f"\n{p.message}\n  {p.hint}" for p in problems)
+        raise TakeoverRefused(f"this peer can't be taken over yet; nothing was changed.{told}")
+    peers, known = facts.peers or (), facts.folder
+    if not code and (over := [peer.name for peer in peers if peer.over]):
         raise TakeoverRefused(
             f"{', '.join(over)} went over before: type the line that `gd2 takeover run` prints there"
         )
-    join = join_line.decode(code) if code else None
-    if join is not None and join.volumes != join_line.digest(facts.folder):
-        raise TakeoverRefused(
-            "the volumes or peers of this glusterd aren't those that the first peer took over: "
-            "compare `gluster volume info` here and there"
-        )
-    off = before.quorum if before else ()
-    return Journal(
+    own = known.own["UUID"]
+    names = stock.names_of(own, peers[0].name) if peers and not code else ()
+    journal = Journal(
         phase="glusterd",
-        pool=join.pool_id if join else str(uuid.uuid4()),
-        workdir=look.volfile_options(volfile).get("working-directory", glusterd.WORKDIR),
+        pool=str(uuid.uuid4()),
+        workdir=str(settings.workdir(settings.read())),
         volfile=services.VOLFILE,
         command=services.command_of(next(services.glusterds(), 0)),
-        quorum=tuple(dict.fromkeys((*off, *quorum.asking(facts.folder)))),
-        code=code,
+        quorum=tuple(dict.fromkeys((*(before.quorum if before else ()), *quorum.asking(known)))),
+        own_names=names or tuple(records.names_in_bricks(known).get(own, [socket.gethostname()])),
+        order=(own, *(peer.id for peer in peers)),
     )
+    config.state.mkdir(parents=True, exist_ok=True, mode=0o700)
+    if code:
+        journal = _join(config, journal, known, code)
+    return journals.save(config.state, msgspec.structs.replace(journal, checked=True))
 
 
-def _go_over(state: Path, journal: Journal) -> Journal:
+def _join(config: Config, journal: Journal, known: glusterd.GlusterdFolder, code: str) -> Journal:
+    """A peer that was in this pool before it went back goes on with its log: it may have voted."""
+    state = config.state
+    found = records.records(known, journal.pool, journal.own_names, config)
+    digest = takeover.digest(model.View(records.state_of(found)))
+    identity, secret = joining.keys(state, code, known.own["UUID"], digest)
+    with stopped(state):
+        journals.save(state, journal)  # an identity without a journal would be another pool's
+        identities.save_secret(state, secret)
+        if (old := identities.load(state)) is None or old.pool_id != identity.pool_id:
+            _forget_pool(state)
+            identities.save(state, identity)
+    return msgspec.structs.replace(journal, pool=identity.pool_id, joins=True)
+
+
+def _go_over(config: Config, journal: Journal) -> Journal:
     """glusterd is ended first, so that what is read is all that it knew."""
-    journals.save(state, journal)
-    (state / DECIDED).unlink(missing_ok=True)
-    workdir = Path(journal.workdir)
-    if any(True for _ in services.glusterds()):
+    state, workdir = config.state, Path(journal.workdir)
+    (state / back.DECIDED).unlink(missing_ok=True)
+    if services.glusterd_runs():
         quorum.set_type(quorum.asking(glusterd.read(workdir)), "none")
         services.end_glusterd()
     known = glusterd.read(workdir)
     limits.counted(state, known)
-    _take_part(state, journal, known)
-    journal = journals.save(state, msgspec.structs.replace(journal, phase="gd2raft"))
-    services.give_to_gd2raft(Path(journal.volfile))
-    return journal
+    own = limits.records(known) | rebalances.own_parts(known)
+    encoded = {key: model.dump(record) for key, record in own.items()}
+    write_durably(state / takeover_arrival.RECORDS, msgspec.json.encode(encoded))
+    if not journal.joins:
+        found = records.records(known, journal.pool, journal.own_names, config)
+        _found_pool(state, journal, found | own)
+    return msgspec.structs.replace(journal, quotas={v.name: v.quota for v in known.volumes})
 
 
-def _take_part(state: Path, journal: Journal, known: glusterd.GlusterdFolder) -> None:
-    """A peer that was in this pool before it went back goes on with its log: it may have voted."""
-    join = join_line.decode(journal.code) if journal.code else None
-    identity = identities.load(state)
-    if join is not None and identity is not None and identity.pool_id == join.pool_id:
-        return
+def _forget_pool(state: Path) -> None:
     (state / identities.FILE).unlink(missing_ok=True)
     shutil.rmtree(state / "raft", ignore_errors=True)
-    if join is None:
-        _found_pool(state, journal, known)
-    else:
-        _join_pool(state, join, records.own_id(known))
 
 
-def _found_pool(state: Path, journal: Journal, known: glusterd.GlusterdFolder) -> None:
+def _found_pool(state: Path, journal: Journal, found: dict[str, model.Record]) -> None:
     """The pool has all peers of the cluster from the first moment on; they come one by one."""
-    pool = journal.pool
-    peer_id = records.own_id(known)
-    found = records.records(known, pool, socket.gethostname()) | limits.records(known)
-    found |= {key: with_quorum(found[key]) for key in map(model.volume_key, journal.quorum)}
+    _forget_pool(state)
+    pool, peer_id = journal.pool, journal.order[0]
+    for key in map(model.volume_key, journal.quorum):
+        if isinstance(volume := found.get(key), model.Volume):
+            options = {**volume.options, QUORUM_TYPE: "server"}
+            found[key] = msgspec.structs.replace(volume, options=options)
     own = found[model.peer_key(peer_id)]
     assert isinstance(own, model.Peer)
-    planting = offline_log.plant(
-        raft_folder(state, pool), pool, peer_id, FIRST, FIRST, frozen(found)
-    )
-    asyncio.run(planting)
+    frozen = records.state_of(found, journal.order).freeze()
+    asyncio.run(offline_log.plant(raft_folder(state, pool), pool, peer_id, FIRST, FIRST, frozen))
     identities.load_secret(state, first_start=True)
     identities.save(
         state,
@@ -149,48 +185,3 @@ def _found_pool(state: Path, journal: Journal, known: glusterd.GlusterdFolder) -
         ),
     )
     (raft_folder(state, pool) / offline_log.UNFINISHED).unlink()
-
-
-def with_quorum(volume: model.Record) -> model.Volume:
-    assert isinstance(volume, model.Volume)
-    return msgspec.structs.replace(volume, options={**volume.options, QUORUM_TYPE: "server"})
-
-
-def _join_pool(state: Path, join: Join, peer_id: str) -> None:
-    identities.save_secret(state, join.secret)
-    identities.save(
-        state,
-        Identity(
-            peer_id=peer_id,
-            pool_id=join.pool_id,
-            pool_key=join.pool_key,
-            role="invited",
-            seeds=join.seeds,
-        ),
-    )
-
-
-def frozen(found: dict[str, model.Record]) -> Frozen:
-    """The state that has these records, and nothing else."""
-    puts = {key: model.dump(record) for key, record in found.items()}
-    puts |= {guard: b"1" for key in found if (guard := model.guard_of(key)) is not None}
-    state = KeyValueState()
-    state.apply(Operation(commit=Commit(put=tuple(Put(k, v) for k, v in sorted(puts.items())))))
-    return state.freeze()
-
-
-def code_for_others(state: Path, journal: Journal) -> str:
-    """What the other peers type."""
-    identity = identities.load(state)
-    assert identity is not None
-    known = glusterd.read(Path(journal.workdir))
-    seeds = identity.seeds or (identity.address or join_address(socket.gethostname(), PEER_PORT),)
-    return join_line.encode(
-        Join(
-            identity.pool_id,
-            identity.pool_key,
-            identities.load_secret(state, first_start=False),
-            seeds,
-            join_line.digest(known),
-        )
-    )

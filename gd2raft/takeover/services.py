@@ -15,6 +15,8 @@ import time
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
+from gd2raft.durable_files import sync_folder
+
 VOLFILE = "/etc/glusterfs/glusterd.vol"
 AWAY = ".taken-over-by-gd2raft"
 SYSTEMD = Path("/run/systemd/system")
@@ -42,6 +44,10 @@ def glusterds() -> Iterator[int]:
             here = all(_same(entry, name) for name in ("mnt", "net"))
             if here and (entry / "comm").read_text().strip() == "glusterd" and _alive(entry):
                 yield int(entry.name)
+
+
+def glusterd_runs() -> bool:
+    return any(glusterds())
 
 
 def _same(entry: Path, namespace: str) -> bool:
@@ -80,7 +86,7 @@ def end_glusterd() -> None:
 def _gone() -> bool:
     deadline = time.monotonic() + END_S
     while time.monotonic() < deadline:
-        if not any(True for _ in glusterds()):
+        if not glusterd_runs():
             return True
         time.sleep(POLL_S)
     return False
@@ -96,21 +102,18 @@ def give_to_gd2raft(volfile: Path) -> None:
         _run("systemctl", "enable", "gd2raft.service")
     if volfile.exists():
         volfile.replace(_away(volfile))
-        _sync(volfile.parent)
+        sync_folder(volfile.parent)
 
 
 def give_to_glusterd(volfile: Path) -> None:
-    """From here on it can start."""
-    if has_systemd():
-        _run(
-            "systemctl", "disable", "gd2raft.service"
-        )  # which gives the name glusterd.service back
-        _run("systemctl", "unmask", "glusterd.service")
-        _run("systemctl", "enable", "glusterd.service")
+    """From here on it can start. The volfile first: at a boot one of the two must be able to."""
     if _away(volfile).exists():
         _away(volfile).replace(volfile)
-        _sync(volfile.parent)
+        sync_folder(volfile.parent)
     if has_systemd():
+        _run("systemctl", "disable", "gd2raft.service")  # gives the name glusterd.service back
+        _run("systemctl", "unmask", "glusterd.service")
+        _run("systemctl", "enable", "glusterd.service")
         _run("systemctl", "mask", "gd2raft.service")
 
 
@@ -125,14 +128,6 @@ def present(volfile: Path) -> Path | None:
 
 def _away(volfile: Path) -> Path:
     return volfile.with_name(volfile.name + AWAY)
-
-
-def _sync(folder: Path) -> None:
-    descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
-    try:
-        os.fsync(descriptor)
-    finally:
-        os.close(descriptor)
 
 
 def start_gd2raft() -> bool:

@@ -5,17 +5,18 @@ from __future__ import annotations
 import os
 import socket
 import tarfile
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Literal
 
 import msgspec
 
-from gd2raft.config import CLIENT_PORT, Config
+from gd2raft.config import Config
+from gd2raft.peers import takeover_arrival
 from gd2raft.takeover import folder as glusterd
 from gd2raft.takeover import journal as journals
-from gd2raft.takeover import look, services
-from gd2raft.takeover.check import OtherPeer
-from gd2raft.takeover.run import TakeoverRefused
+from gd2raft.takeover import settings, stock
+from gd2raft.takeover.journal import TakeoverRefused
 
 ARCHIVE = "glusterd.tar.gz"
 CONNECT_S = 3.0
@@ -31,24 +32,22 @@ class PeerOwner(msgspec.Struct, frozen=True):
 
 def owners(config: Config) -> list[PeerOwner]:
     """This peer first. Raises FolderError, JournalError."""
-    journal = journals.load(Path(config.localstatedir))
-    volfile = Path(journal.volfile if journal else services.VOLFILE)
-    options = look.volfile_options(volfile)
-    port = int(options.get("transport.socket.listen-port", CLIENT_PORT))
-    known = glusterd.read(Path(options.get("working-directory", glusterd.WORKDIR)))
-    own: Owner = "gd2raft" if services.is_gd2rafts(volfile) else "glusterd"
-    found = [PeerOwner(known.own["UUID"], socket.gethostname(), own)]
-    for values in known.peers.values():
-        peer = OtherPeer(values["uuid"], values["hostname1"], False, "")
-        found.append(PeerOwner(peer.id, peer.name, _owner(peer, port)))
-    return found
+    journal = journals.load(config.state)
+    known = glusterd.read(settings.workdir(settings.read()))
+    own: Owner = "gd2raft" if journal is not None and journal.is_gd2rafts() else "glusterd"
+    ids = [peer["uuid"] for peer in known.peers.values()]
+    names = [peer["hostname1"] for peer in known.peers.values()]
+    with ThreadPoolExecutor(stock.AT_ONCE) as threads:
+        others = map(PeerOwner, ids, names, threads.map(_owner, ids, names))
+    here = PeerOwner(known.own["UUID"], socket.gethostname(), own)
+    return [here, *sorted(others, key=lambda peer: peer.name)]
 
 
-def _owner(peer: OtherPeer, port: int) -> Owner:
-    if look.is_over(peer, port):
+def _owner(peer_id: str, name: str) -> Owner:
+    if stock.is_over(peer_id, name):
         return "gd2raft"
     try:
-        socket.create_connection((peer.name, port), CONNECT_S).close()
+        socket.create_connection((name, settings.port(settings.read())), CONNECT_S).close()
     except OSError:
         return "no answer"
     return "glusterd"
@@ -59,7 +58,9 @@ def finish(config: Config) -> Path:
     state = Path(config.localstatedir)
     journal = journals.load(state)
     if journal is None or journal.phase == "glusterd":
-        raise TakeoverRefused("this peer is glusterd's: there is nothing to finish")
+        raise TakeoverRefused(
+            "this peer was not taken over from glusterd: there is nothing to finish"
+        )
     archive = state / ARCHIVE
     if journal.phase != "finished":
         draft = state / f".{ARCHIVE}.new"
@@ -70,6 +71,8 @@ def finish(config: Config) -> Path:
             os.fsync(file.fileno())
         draft.replace(archive)
         journals.save(state, msgspec.structs.replace(journal, phase="finished"))
+    for name in (takeover_arrival.INVITATION, takeover_arrival.RECORDS):
+        (state / name).unlink(missing_ok=True)
     return archive
 
 

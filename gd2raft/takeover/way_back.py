@@ -9,20 +9,29 @@ as they were.
 from __future__ import annotations
 
 import uuid
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 
 import msgspec
 
-from gd2raft.core import model, quotas
+from gd2raft.core import model, quotas, takeover
 from gd2raft.core.server_quorum import TYPE as QUORUM_TYPE
+from gd2raft.takeover import rebalances
 from gd2raft.takeover.folder import (
     QUOTA_HEADER,
     GlusterdFolder,
     GlusterdVolume,
     Values,
+    parse,
     text_of,
 )
-from gd2raft.takeover.records import OPTIONS_VERSION, STATES, TYPES, is_option, volume_of
+from gd2raft.takeover.records import (
+    OPTIONS_VERSION,
+    STATES,
+    TYPES,
+    is_option,
+    probed_names,
+    volume_of,
+)
 
 Files = dict[str, bytes | None]
 """By path below glusterd's folder; None: it is to be removed, a folder with all in it."""
@@ -38,13 +47,31 @@ NEW_VOLUME: Values = {
     "snap-max-hard-limit": "256",
 }
 """What glusterd 10.3 writes for a volume of its own."""
-NEW_BRICK: Values = {"listen-port": "0", "rdma.listen-port": "0", "decommissioned": "0"}
+NEW_BRICK: Values = {
+    "listen-port": "0",
+    "rdma.listen-port": "0",
+    "decommissioned": "0",
+    "snap-status": "0",
+}
 USAGE, OBJECTS = b"\x01", b"\x02"
 
 
-def files(view: model.View, known: GlusterdFolder) -> Files:
-    """What is to be written and removed; nothing when nothing was changed."""
+def files(view: model.View, known: GlusterdFolder, left: Mapping[str, bytes]) -> Files:
+    """What is to be written and removed; nothing when nothing was changed.
+
+    `left`: quota.conf by volume, as glusterd left it. Even the order in it must be everybody's.
+    """
+    if (going := takeover.of(view.reader)) is not None and going.unchanged:
+        overwritten = [v.name for v in known.volumes if left.get(v.name, v.quota) != v.quota]
+        return {f"vols/{name}/quota.conf": left[name] for name in overwritten}
     found: Files = {}
+    cluster = view.cluster()
+    if cluster is not None and cluster.op_version > known.op_version:
+        own = {**known.own, "operating-version": str(cluster.op_version)}
+        found["glusterd.info"] = text_of(own).encode()
+    for key, item in view.reader.list(model.OPTION_GROUPS):
+        group = model.load(key, item.value, model.OptionGroup)
+        found[f"groups/{key.removeprefix(model.OPTION_GROUPS)}"] = text_of(group.options).encode()
     old_options = {k: v for k, v in known.options.items() if k != OPTIONS_VERSION}
     if (options := dict(view.global_options())) != old_options:
         version = int(known.options.get(OPTIONS_VERSION, "0")) + 1
@@ -55,58 +82,66 @@ def files(view: model.View, known: GlusterdFolder) -> Files:
     found |= {f"vols/{name}": None for name in before.keys() - volumes.keys()}
     for volume in volumes.values():
         old = before.get(volume.name)
-        if old is not None and old.info["volume-id"] != volume.id:
-            found[f"vols/{volume.name}"] = None
-            old = None
+        folder = f"vols/{volume.name}"
+        if old is None or old.info["volume-id"] != volume.id:
+            found[folder] = old = None
         found |= _volume(view, volume, old)
-    return found
-
-
-def _peers(view: model.View, known: GlusterdFolder) -> Files:
-    """Those that came or left since."""
-    now = {peer.id: peer for peer in view.peers() if peer.id != known.own["UUID"]}
-    before = {values["uuid"]: name for name, values in known.peers.items()}
-    gone: Files = {f"peers/{name}": None for peer, name in before.items() if peer not in now}
-    return gone | {
-        f"peers/{peer.id}": text_of(
-            {"uuid": peer.id, "state": "3", "hostname1": peer.hostname}
-        ).encode()
-        for peer in now.values()
-        if peer.id not in before
-    }
-
-
-def _volume(view: model.View, volume: model.Volume, old: GlusterdVolume | None) -> Files:
-    folder = f"vols/{volume.name}"
-    quota = quota_conf(quotas.limits(view, volume.name), old.quota if old else b"")
-    found: Files = {}
-    if old is not None and quota != old.quota:
-        found[f"{folder}/quota.conf"] = quota
-    if old is not None and essence(volume_of(old)) == essence(volume):
-        return found
-    names = {brick.id: brick_file(view, brick) for brick in volume.bricks()}
-    found[f"{folder}/info"] = text_of(
-        info(volume, old.info if old else NEW_VOLUME, names.values())
-    ).encode()
-    before = old.bricks if old else {}
-    for brick in volume.bricks():
-        name = names[brick.id]
-        values = before.get(name, NEW_BRICK) | _brick(view, volume, brick)
-        if values != before.get(name):
-            found[f"{folder}/bricks/{name}"] = text_of(values).encode()
-    found |= {f"{folder}/bricks/{name}": None for name in before.keys() - names.values()}
-    if old is None:
-        found[f"{folder}/node_state.info"] = NODE_STATE.encode()
-        if quota:
+        if old is None or rebalances.id_of(old) != volume.job:
+            state = rebalances.node_state(view, volume, known.own["UUID"])
+            found[f"{folder}/node_state.info"] = text_of(state).encode()
+        there = old.quota if old else b""
+        quota = quota_conf(quotas.limits(view, volume.name), left.get(volume.name, there))
+        if volume.options.get(quotas.ON) == "on":
+            quota = quota or QUOTA_HEADER
+        if quota != there:
             found[f"{folder}/quota.conf"] = quota
     return found
 
 
-NODE_STATE = (
-    "rebalance_status=0\nstatus=0\nrebalance_op=0\n"
-    "rebalance-id=00000000-0000-0000-0000-000000000000\nrebalanced-files=0\nsize=0\nscanned=0\n"
-    "failures=0\nskipped=0\nrun-time=0.000000\n"
-)
+def whole_folder(view: model.View, peer_id: str) -> Files:
+    """For a peer that never had a glusterd. It lacks the keys that only the others have kept: with
+    version 0 of everything it takes their copies when they meet, and is not rejected.
+    """
+    nothing = GlusterdFolder(own={"UUID": peer_id}, peers={}, options={}, volumes=())
+    found = files(view, nothing, {})
+    for volume in view.volumes():
+        name = f"vols/{volume.name}/info"
+        found[name] = text_of({**parse((found[name] or b"").decode()), "version": "0"}).encode()
+    return found
+
+
+def _peers(view: model.View, known: GlusterdFolder) -> Files:
+    """Those that came, left or moved since."""
+    now = {peer.id: peer for peer in view.peers() if peer.id != known.own["UUID"]}
+    before = {values["uuid"]: name for name, values in known.peers.items()}
+    found: Files = {f"peers/{name}": None for peer, name in before.items() if peer not in now}
+    for peer in now.values():
+        name = before.get(peer.id, peer.id)
+        names = dict.fromkeys((peer.hostname, *peer.other_names))
+        if peer.hostname not in probed_names(known.peers.get(name, {})):
+            numbered = {f"hostname{n}": host for n, host in enumerate(names, 1)}
+            found[f"peers/{name}"] = text_of({"uuid": peer.id, "state": "3", **numbered}).encode()
+    return found
+
+
+def _volume(view: model.View, volume: model.Volume, old: GlusterdVolume | None) -> Files:
+    if old is not None and essence(volume_of(old)) == essence(view.as_told(volume)):
+        return {}
+    folder = f"vols/{volume.name}"
+    bricks = {_file_of(b): b for b in (_brick(view, volume, brick) for brick in volume.bricks())}
+    values = info(volume, old.info if old else NEW_VOLUME, bricks)
+    before = old.bricks if old else {}
+    if (thin := volume.subvols[0].thin_arbiter) is not None:
+        place = {"hostname": thin.host, "path": thin.path, "brick-id": f"{volume.name}-ta-2"}
+        name = _file_of(place)
+        bricks[name] = before.get(name) or {"uuid": thin.peer_id or rebalances.NO_ID, **place}
+        values |= {"thin_arbiter_count": "1", "ta-brick-0": name}
+    found: Files = {f"{folder}/info": text_of(values).encode()}
+    for name, brick in bricks.items():
+        new = {**NEW_BRICK, "real_path": brick["path"], "mount_dir": brick["path"]}
+        if (merged := before.get(name, new) | brick) != before.get(name):
+            found[f"{folder}/bricks/{name}"] = text_of(merged).encode()
+    return found | {f"{folder}/bricks/{name}": None for name in before.keys() - bricks.keys()}
 
 
 def essence(volume: model.Volume) -> model.Volume:
@@ -151,7 +186,8 @@ def info(volume: model.Volume, before: Values, bricks: Iterable[str]) -> Values:
     kept = {
         key: value
         for key, value in before.items()
-        if not is_option(key) and not key.startswith("brick-")
+        if not is_option(key)
+        and not key.startswith(("brick-", "ta-brick-", "arbiter_count", "thin_arbiter_count"))
     }
     types = {kind: number for number, kind in TYPES.items()}
     states = {state: number for number, state in STATES.items()}
@@ -159,7 +195,7 @@ def info(volume: model.Volume, before: Values, bricks: Iterable[str]) -> Values:
         "type": types[first.type],
         "count": sum(1 for _ in volume.bricks()),
         "status": states[volume.state],
-        "sub_count": before.get("sub_count", "1") if spread else len(first.bricks),
+        "sub_count": 1 if spread else len(first.bricks),
         "replica_count": first.replica_count or 1,
         **({"arbiter_count": first.arbiter_count} if first.arbiter_count else {}),
         "disperse_count": first.disperse_count,
@@ -175,8 +211,8 @@ def info(volume: model.Volume, before: Values, bricks: Iterable[str]) -> Values:
     return {**kept, **told, **options_of(volume), **numbered}
 
 
-def brick_file(view: model.View, brick: model.Brick) -> str:
-    return f"{view.brick_host(brick)}:{brick.path.replace('/', '-')}"
+def _file_of(brick: Values) -> str:
+    return f"{brick['hostname']}:{brick['path'].replace('/', '-')}"
 
 
 def _brick(view: model.View, volume: model.Volume, brick: model.Brick) -> Values:
@@ -184,10 +220,7 @@ def _brick(view: model.View, volume: model.Volume, brick: model.Brick) -> Values
         "uuid": brick.peer_id,
         "hostname": view.brick_host(brick),
         "path": brick.path,
-        "real_path": brick.path,
-        "brick-id": f"{volume.name}-client-{brick.index}",
-        "mount_dir": brick.path,
-        "snap-status": "0",
+        "brick-id": volume.pending_name(brick),
     }
 
 
@@ -200,7 +233,7 @@ def quota_conf(limits: Iterable[quotas.QuotaLimit], before: bytes) -> bytes:
         entries += [gfid + OBJECTS] * (limit.objects is not None)
     if sorted(entries) == sorted(quota_entries(before)):
         return before
-    return QUOTA_HEADER + b"".join(entries)
+    return QUOTA_HEADER + b"".join(sorted(entries))
 
 
 def quota_entries(text: bytes) -> list[bytes]:

@@ -2,21 +2,23 @@
 
 from __future__ import annotations
 
+import json
 import os
 import random
-import subprocess
 import time
 from pathlib import Path
 
 import pytest
 
-from bench import namespaces, theirs
-from bench.namespaces import Host
-from bench.takeover_cluster import Cluster, config
+from bench import namespaces, takeover, theirs
+from bench.takeover_cluster import Cluster
+from bench.takeover_kills import at_point
+from gd2raft.core import pasted
+from gd2raft.peers import identity, takeover_arrival
 
 pytestmark = [
     pytest.mark.real,
-    pytest.mark.timeout(400),
+    pytest.mark.timeout(900),
     pytest.mark.skipif(
         bool(why := namespaces.why_not() or theirs.why_not()), reason=why or "everything is there"
     ),
@@ -27,69 +29,63 @@ QUORUM = "cluster.server-quorum-type"
 
 def test_three_peers_go_over_and_back_while_clients_write(tmp_path: Path) -> None:
     with Cluster(3, tmp_path) as cluster:
-        first = cluster.peers[0]
-        cluster.volume("spread", [], 3)
         cluster.volume("rep", ["replica", "3"], 3)
+        cluster.volume("idle", [], 1, start=False)
         cluster.gluster("volume", "set", "rep", QUORUM, "server")
-        clients = [cluster.mount(volume) for volume in ("spread", "rep")]
-        before = cluster.processes("glusterfsd", "glusterfs")
-
-        code: list[str] = []
-        for peer in cluster.peers:
-            code = [cluster.take_over(peer, *code)]
-            cluster.until_adopted(peer, "spread", "rep")
-            if peer is first:
-                refused = cluster.gd2(
-                    peer, "volume", "set", "rep", "performance.io-cache", "on", check=False
-                )
-                assert "2 peers of glusterd: peer2, peer3" in refused
-            assert all(client.goes_on() for client in clients), [c.errors for c in clients]
-        assert cluster.processes("glusterfsd", "glusterfs") == before
-        assert QUORUM + ": server" in cluster.gd2(first, "volume", "info", "rep")
-
-        cluster.gd2(first, "volume", "set", "rep", "performance.cache-size", "77MB")
-        places = [f"{peer.name}:{peer.folder}/bricks/new" for peer in cluster.peers]
-        cluster.gd2(first, "volume", "create", "new", *places, "force")
-        cluster.gd2(first, "volume", "start", "new")
-        bricks = cluster.processes("glusterfsd")
-
-        for peer in cluster.peers:
-            cluster.takeover(peer, "undo")
-            cluster.until_answers(peer)
-            assert all(client.goes_on() for client in clients), [c.errors for c in clients]
-        cluster.until_connected()
-        assert cluster.processes("glusterfsd") == bricks
-        info = cluster.gluster("volume", "info")
-        assert "Volume Name: new" in info and "performance.cache-size: 77MB" in info
-        assert f"{QUORUM}: server" in info
-        assert [client.end() for client in clients] == [[], []]
+        takeover.elsewhere(cluster)
+        assert list(takeover.journey(cluster, ["rep", "far"])) == []
 
 
-def test_killed_at_any_moment_the_same_command_goes_on(tmp_path: Path) -> None:
+def test_half_way_only_a_peer_with_the_token_and_the_same_volumes_gets_in(tmp_path: Path) -> None:
+    with Cluster(2, tmp_path) as cluster:
+        first, second = cluster.peers
+        cluster.volume("spread", [], 2)
+        cluster.gluster("volume", "set", "spread", "user.owner", "ann")
+        code, state = cluster.take_over(first), first.folder / "state"
+        cluster.until_adopted(first, "spread")
+        pool = identity.load(state)
+        assert pool is not None
+        for secret in (pool.pool_key, identity.load_secret(state, first_start=False)):
+            assert secret.encode() not in pasted.decoded(code)
+            assert secret not in pasted.decoded(code).hex()
+        told = cluster.gd2(first, "volume", "set", "spread", "user.a", "b", check=False)
+        assert "1 peer of glusterd: peer2" in told
+        client = cluster.mount("spread")
+
+        assert "went over before" in cluster.takeover(second, "run", check=False)
+        cluster.gluster("volume", "set", "spread", "user.owner", "bob", at=1)
+        assert "aren't those" in cluster.takeover(second, "run", code, check=False)
+        cluster.gluster("volume", "set", "spread", "user.owner", "ann", at=1)
+        cluster.outside.run(["glusterd"])
+        cluster.until_answers(cluster.outside)
+        assert "no peer of the cluster" in cluster.takeover(
+            cluster.outside, "run", code, check=False
+        )
+        file = state / takeover_arrival.INVITATION
+        file.write_text(json.dumps({**json.loads(file.read_text()), "until": time.time() - 1}))
+        assert "token has ended" in cluster.takeover(second, "run", code, check=False)
+        assert not any((second.folder / "state").iterdir())
+
+        code = cluster.take_over(first)
+        cluster.take_over(second, code)
+        cluster.until_adopted(second, "spread")
+        cluster.take_over(second)  # returns when the pool knows
+        cluster.takeover(first, "finish")
+        assert (
+            "glusterd/vols/spread/info"
+            in first.run(["tar", "tf", state / "glusterd.tar.gz"]).stdout
+        )
+        assert "given up" in cluster.takeover(second, "undo", check=False)
+        assert client.goes_on() and client.end() == []
+
+
+def test_killed_at_some_point_it_goes_on_or_back(tmp_path: Path) -> None:
+    """All points: ./dev bench takeover --peers 1 --kills"""
     seed = int(os.environ.get("GD2_SEED") or time.time())
     print(f"GD2_SEED={seed}")
-    chance = random.Random(seed)
     with Cluster(1, tmp_path) as cluster:
-        (peer,) = cluster.peers
-        cluster.volume("spread", [], 2)
-        client = cluster.mount("spread")
-        before = cluster.processes()
-        interrupted(cluster, peer, "run", chance.uniform(0.3, 3.0))
-        cluster.take_over(peer)
-        cluster.until_adopted(peer, "spread")
-        assert client.goes_on(), client.errors
-        interrupted(cluster, peer, "undo", chance.uniform(0.3, 3.0))
-        cluster.takeover(peer, "undo")
-        cluster.until_answers(peer)
+        cluster.volume("spread", [], 1)
+        client, before = cluster.mount("spread"), cluster.processes()
+        assert at_point(cluster, cluster.peers[0], random.Random(seed).randint(1, 10), "spread")
         assert cluster.processes() == before
         assert client.end() == []
-
-
-def interrupted(cluster: Cluster, peer: Host, work: str, after_s: float) -> None:
-    """kill -9 after that time, if it still runs."""
-    process = peer.popen(cluster.command(peer, "takeover", work, "config", str(config(peer))))
-    try:
-        process.wait(after_s)
-    except subprocess.TimeoutExpired:
-        process.kill()
-        process.wait()

@@ -4,29 +4,33 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import msgspec
 import pytest
 
-from gd2raft.core import model, quotas
-from gd2raft.core.kv import KeyValueState
-from gd2raft.takeover import folder, records, way_back
-from gd2raft.takeover.run import frozen
+from gd2raft.config import Config
+from gd2raft.core import jobs, model, quotas, takeover
+from gd2raft.takeover import folder, rebalances, records, way_back
 
 pytestmark = pytest.mark.fast
 
 KNOWN = folder.read(Path(__file__).parent / "glusterd")
 
 
+def all_over() -> dict[str, model.Record]:
+    return records.records(KNOWN, "pool", ["peer1"], Config()) | {takeover.KEY: takeover.Takeover()}
+
+
 @pytest.fixture(scope="module")
 def view() -> model.View:
-    return model.View(KeyValueState.thaw(frozen(records.records(KNOWN, "pool", "me"))))
+    return model.View(records.state_of(all_over()))
 
 
-def test_peers_keep_their_ids_and_are_told_by_the_names_that_bricks_have(view: model.View) -> None:
+def test_peers_keep_their_ids_and_the_names_that_they_were_probed_by(view: model.View) -> None:
     assert {p.id for p in view.peers()} == {KNOWN.own["UUID"], *KNOWN.peers}
     assert {p.hostname: p.other_names for p in view.peers()} == {
         "peer1": (),
-        "peer2": ("10.77.0.2",),
-        "peer3": ("10.77.0.3",),
+        "10.77.0.2": ("peer2",),
+        "10.77.0.3": ("peer3",),
     }
 
 
@@ -80,18 +84,18 @@ def test_this_peers_bricks_keep_the_id_of_their_file_system(view: model.View) ->
 
 
 def test_what_was_not_changed_is_left_as_it_is_on_the_way_back() -> None:
-    found = records.records(KNOWN, "pool", "me")
+    found = all_over()
     root = quotas.QuotaLimit(
         id="00000000-0000-0000-0000-000000000001", path="/", usage=quotas.Bound(hard=1 << 30)
     )
     found[quotas.bucket_key("rep", root.id)] = quotas.QuotaLimits(limits=(root,))
-    view = model.View(KeyValueState.thaw(frozen(found)))
-    assert way_back.files(view, KNOWN) == {}
+    view = model.View(records.state_of(found))
+    assert way_back.files(view, KNOWN, {}) == {}
 
 
 def test_every_volume_written_anew_is_the_same_but_for_its_version(view: model.View) -> None:
     nothing = folder.GlusterdFolder(own=KNOWN.own, peers=KNOWN.peers, options={}, volumes=())
-    made = way_back.files(view, nothing)
+    made = way_back.files(view, nothing, {})
     for old in KNOWN.volumes:
         new = folder.parse((made[f"vols/{old.name}/info"] or b"").decode())
         skip = {"version", "client-op-version", "sub_count", "cluster.server-quorum-type"}
@@ -106,3 +110,31 @@ def test_every_volume_written_anew_is_the_same_but_for_its_version(view: model.V
                 for k, v in brick.items()
                 if k not in local - {"listen-port"}
             }
+
+
+def test_half_way_limits_that_the_pool_has_not_heard_of_stay_in_glusterds_folder() -> None:
+    found = records.records(KNOWN, "pool", ["peer1"], Config())
+    assert way_back.files(model.View(records.state_of(found)), KNOWN, {}) == {}
+
+
+def test_a_volume_that_has_lost_its_copies_goes_back_without_their_counts(view: model.View) -> None:
+    before, spread = next(v.info for v in KNOWN.volumes if v.name == "arb"), view.volume("dist")
+    assert spread is not None
+    info = way_back.info(spread, {**before, "of-glusterd-12": "kept"}, [])
+    assert (info["sub_count"], info.get("arbiter_count"), info["of-glusterd-12"]) == (
+        "1",
+        None,
+        "kept",
+    )
+
+
+def test_there_is_no_way_back_in_the_middle_of_a_rebalance() -> None:
+    found = all_over()
+    state = {"rebalance-id": "j", "rebalance_op": "19", "status": "3"}
+    old = msgspec.structs.replace(KNOWN.volumes[0], node_state=state)
+    found[model.volume_key(old.name)] = volume = records.volume_of(old)
+    found |= rebalances.records(old, volume)
+    assert not list(takeover.against_going_back(model.View(records.state_of(found))))
+    del found[jobs.result_key("j", KNOWN.own["UUID"])]
+    (told,) = takeover.against_going_back(model.View(records.state_of(found)))
+    assert "arb is being rebalanced" in told

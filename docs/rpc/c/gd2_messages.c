@@ -737,6 +737,84 @@ size_t gd2_write_step_reply(uint8_t *out, size_t room, struct gd2_step_reply *me
 }
 
 /* Left out: the default. `strict`: a known field after one that is left out, or an unknown one, is not this message. */
+static bool complete_takeover_shown(struct gd2_takeover_shown *m, bool strict)
+{
+	if (gd2_characters(&m->digest) > 255)
+		return false;
+	(void)strict;
+	m->unknown_count = 0;
+	return true;
+}
+
+bool gd2_read_takeover_shown(const uint8_t *data, size_t bytes, struct gd2_takeover_shown *message)
+{
+	size_t taken = 0;
+
+	return gd2_sound(data, bytes, GD2_DEPTH_MAX) && !cbor_decode_gd2_takeover_shown(data, bytes, message, &taken) && taken == bytes &&
+	       complete_takeover_shown(message, true);
+}
+
+size_t gd2_write_takeover_shown(uint8_t *out, size_t room, struct gd2_takeover_shown *message)
+{
+	size_t made = 0;
+
+	if (!complete_takeover_shown(message, false) || cbor_encode_gd2_takeover_shown(out, room, message, &made))
+		return 0;
+	return made;
+}
+
+/* Left out: the default. `strict`: a known field after one that is left out, or an unknown one, is not this message. */
+static bool complete_invitation(struct gd2_invitation *m, bool strict)
+{
+	if (gd2_characters(&m->pool_id) > 255)
+		return false;
+	if (gd2_characters(&m->address) > 255)
+		return false;
+	if (gd2_characters(&m->peer_id) > 255)
+		return false;
+	if (!m->store_present) {
+		if (strict && (m->seed_keys_present || m->unknown_count))
+			return false;
+		m->store = gd2_text("raft");
+		m->store_present = true;
+	} else if (gd2_characters(&m->store) > 255) {
+		return false;
+	}
+	if (!m->seed_keys_present) {
+		if (strict && (m->unknown_count))
+			return false;
+		m->seed_keys.items_count = 0;
+		m->seed_keys_present = true;
+	}
+	for (size_t i = 0; i < m->seeds.items_count; i++)
+		if (gd2_characters(&m->seeds.items[i]) > 255)
+			return false;
+	for (size_t i = 0; i < m->seed_keys.items_count; i++)
+		if (gd2_characters(&m->seed_keys.items[i]) > 255)
+			return false;
+	(void)strict;
+	m->unknown_count = 0;
+	return true;
+}
+
+bool gd2_read_invitation(const uint8_t *data, size_t bytes, struct gd2_invitation *message)
+{
+	size_t taken = 0;
+
+	return gd2_sound(data, bytes, GD2_DEPTH_MAX) && !cbor_decode_gd2_invitation(data, bytes, message, &taken) && taken == bytes &&
+	       complete_invitation(message, true);
+}
+
+size_t gd2_write_invitation(uint8_t *out, size_t room, struct gd2_invitation *message)
+{
+	size_t made = 0;
+
+	if (!complete_invitation(message, false) || cbor_encode_gd2_invitation(out, room, message, &made))
+		return 0;
+	return made;
+}
+
+/* Left out: the default. `strict`: a known field after one that is left out, or an unknown one, is not this message. */
 static bool complete_ask_reply(struct gd2_ask_reply *m, bool strict)
 {
 	if (gd2_characters(&m->peer_id) > 255)
@@ -799,57 +877,6 @@ size_t gd2_write_ask_reply(uint8_t *out, size_t room, struct gd2_ask_reply *mess
 	size_t made = 0;
 
 	if (!complete_ask_reply(message, false) || cbor_encode_gd2_ask_reply(out, room, message, &made))
-		return 0;
-	return made;
-}
-
-/* Left out: the default. `strict`: a known field after one that is left out, or an unknown one, is not this message. */
-static bool complete_invitation(struct gd2_invitation *m, bool strict)
-{
-	if (gd2_characters(&m->pool_id) > 255)
-		return false;
-	if (gd2_characters(&m->address) > 255)
-		return false;
-	if (gd2_characters(&m->peer_id) > 255)
-		return false;
-	if (!m->store_present) {
-		if (strict && (m->seed_keys_present || m->unknown_count))
-			return false;
-		m->store = gd2_text("raft");
-		m->store_present = true;
-	} else if (gd2_characters(&m->store) > 255) {
-		return false;
-	}
-	if (!m->seed_keys_present) {
-		if (strict && (m->unknown_count))
-			return false;
-		m->seed_keys.items_count = 0;
-		m->seed_keys_present = true;
-	}
-	for (size_t i = 0; i < m->seeds.items_count; i++)
-		if (gd2_characters(&m->seeds.items[i]) > 255)
-			return false;
-	for (size_t i = 0; i < m->seed_keys.items_count; i++)
-		if (gd2_characters(&m->seed_keys.items[i]) > 255)
-			return false;
-	(void)strict;
-	m->unknown_count = 0;
-	return true;
-}
-
-bool gd2_read_invitation(const uint8_t *data, size_t bytes, struct gd2_invitation *message)
-{
-	size_t taken = 0;
-
-	return gd2_sound(data, bytes, GD2_DEPTH_MAX) && !cbor_decode_gd2_invitation(data, bytes, message, &taken) && taken == bytes &&
-	       complete_invitation(message, true);
-}
-
-size_t gd2_write_invitation(uint8_t *out, size_t room, struct gd2_invitation *message)
-{
-	size_t made = 0;
-
-	if (!complete_invitation(message, false) || cbor_encode_gd2_invitation(out, room, message, &made))
 		return 0;
 	return made;
 }
@@ -1518,14 +1545,14 @@ static size_t write_step_reply(uint8_t *out, size_t room, void *message)
 	return gd2_write_step_reply(out, room, message);
 }
 
-static bool read_ask_reply(const uint8_t *data, size_t bytes, void *message)
+static bool read_takeover_shown(const uint8_t *data, size_t bytes, void *message)
 {
-	return gd2_read_ask_reply(data, bytes, message);
+	return gd2_read_takeover_shown(data, bytes, message);
 }
 
-static size_t write_ask_reply(uint8_t *out, size_t room, void *message)
+static size_t write_takeover_shown(uint8_t *out, size_t room, void *message)
 {
-	return gd2_write_ask_reply(out, room, message);
+	return gd2_write_takeover_shown(out, room, message);
 }
 
 static bool read_invitation(const uint8_t *data, size_t bytes, void *message)
@@ -1536,6 +1563,16 @@ static bool read_invitation(const uint8_t *data, size_t bytes, void *message)
 static size_t write_invitation(uint8_t *out, size_t room, void *message)
 {
 	return gd2_write_invitation(out, room, message);
+}
+
+static bool read_ask_reply(const uint8_t *data, size_t bytes, void *message)
+{
+	return gd2_read_ask_reply(data, bytes, message);
+}
+
+static size_t write_ask_reply(uint8_t *out, size_t room, void *message)
+{
+	return gd2_write_ask_reply(out, room, message);
 }
 
 static bool read_revocation(const uint8_t *data, size_t bytes, void *message)
@@ -1710,8 +1747,9 @@ const struct gd2_message gd2_messages[GD2_MESSAGES] = {
 	{"done-message", sizeof(struct gd2_done_message), read_done_message, write_done_message},
 	{"step-message", sizeof(struct gd2_step_message), read_step_message, write_step_message},
 	{"step-reply", sizeof(struct gd2_step_reply), read_step_reply, write_step_reply},
-	{"ask-reply", sizeof(struct gd2_ask_reply), read_ask_reply, write_ask_reply},
+	{"takeover-shown", sizeof(struct gd2_takeover_shown), read_takeover_shown, write_takeover_shown},
 	{"invitation", sizeof(struct gd2_invitation), read_invitation, write_invitation},
+	{"ask-reply", sizeof(struct gd2_ask_reply), read_ask_reply, write_ask_reply},
 	{"revocation", sizeof(struct gd2_revocation), read_revocation, write_revocation},
 	{"notice", sizeof(struct gd2_notice), read_notice, write_notice},
 	{"peer-state", sizeof(struct gd2_peer_state), read_peer_state, write_peer_state},

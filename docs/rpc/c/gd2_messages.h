@@ -55,10 +55,12 @@ bool gd2_read_step_message(const uint8_t *data, size_t bytes, struct gd2_step_me
 size_t gd2_write_step_message(uint8_t *out, size_t room, struct gd2_step_message *message);
 bool gd2_read_step_reply(const uint8_t *data, size_t bytes, struct gd2_step_reply *message);
 size_t gd2_write_step_reply(uint8_t *out, size_t room, struct gd2_step_reply *message);
-bool gd2_read_ask_reply(const uint8_t *data, size_t bytes, struct gd2_ask_reply *message);
-size_t gd2_write_ask_reply(uint8_t *out, size_t room, struct gd2_ask_reply *message);
+bool gd2_read_takeover_shown(const uint8_t *data, size_t bytes, struct gd2_takeover_shown *message);
+size_t gd2_write_takeover_shown(uint8_t *out, size_t room, struct gd2_takeover_shown *message);
 bool gd2_read_invitation(const uint8_t *data, size_t bytes, struct gd2_invitation *message);
 size_t gd2_write_invitation(uint8_t *out, size_t room, struct gd2_invitation *message);
+bool gd2_read_ask_reply(const uint8_t *data, size_t bytes, struct gd2_ask_reply *message);
+size_t gd2_write_ask_reply(uint8_t *out, size_t room, struct gd2_ask_reply *message);
 bool gd2_read_revocation(const uint8_t *data, size_t bytes, struct gd2_revocation *message);
 size_t gd2_write_revocation(uint8_t *out, size_t room, struct gd2_revocation *message);
 bool gd2_read_notice(const uint8_t *data, size_t bytes, struct gd2_notice *message);
@@ -123,8 +125,9 @@ enum gd2_message_number {
 	GD2_N_DONE_MESSAGE,
 	GD2_N_STEP_MESSAGE,
 	GD2_N_STEP_REPLY,
-	GD2_N_ASK_REPLY,
+	GD2_N_TAKEOVER_SHOWN,
 	GD2_N_INVITATION,
+	GD2_N_ASK_REPLY,
 	GD2_N_REVOCATION,
 	GD2_N_NOTICE,
 	GD2_N_PEER_STATE,
@@ -142,7 +145,7 @@ enum gd2_message_number {
 	GD2_N_REACH_ANSWER,
 };
 
-#define GD2_MESSAGES 38
+#define GD2_MESSAGES 39
 extern const struct gd2_message gd2_messages[GD2_MESSAGES];
 
 /* Room for any of them. */
@@ -168,8 +171,9 @@ union gd2_any_message {
 	struct gd2_done_message done_message_message;
 	struct gd2_step_message step_message_message;
 	struct gd2_step_reply step_reply_message;
-	struct gd2_ask_reply ask_reply_message;
+	struct gd2_takeover_shown takeover_shown_message;
 	struct gd2_invitation invitation_message;
+	struct gd2_ask_reply ask_reply_message;
 	struct gd2_revocation revocation_message;
 	struct gd2_notice notice_message;
 	struct gd2_peer_state peer_state_message;

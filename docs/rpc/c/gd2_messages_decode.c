@@ -56,6 +56,11 @@ static bool decode_repeated_gd2_host_message_addresses_items(zcbor_state_t *stat
 static bool decode_gd2_host_message_addresses(zcbor_state_t *state, struct gd2_host_message_addresses *result);
 static bool decode_repeated_gd2_done_message_warnings_items(zcbor_state_t *state, struct zcbor_string *result);
 static bool decode_gd2_done_message_warnings(zcbor_state_t *state, struct gd2_done_message_warnings *result);
+static bool decode_repeated_gd2_invitation_seeds_items(zcbor_state_t *state, struct zcbor_string *result);
+static bool decode_gd2_invitation_seeds(zcbor_state_t *state, struct gd2_invitation_seeds *result);
+static bool decode_repeated_gd2_invitation_store(zcbor_state_t *state, struct zcbor_string *result);
+static bool decode_repeated_gd2_invitation_seed_keys_items(zcbor_state_t *state, struct zcbor_string *result);
+static bool decode_gd2_invitation_seed_keys(zcbor_state_t *state, struct gd2_invitation_seed_keys *result);
 static bool decode_repeated_gd2_ask_reply_steps_items(zcbor_state_t *state, struct zcbor_string *result);
 static bool decode_gd2_ask_reply_steps(zcbor_state_t *state, struct gd2_ask_reply_steps *result);
 static bool decode_repeated_gd2_ask_reply_client_host(zcbor_state_t *state, struct zcbor_string *result);
@@ -63,11 +68,6 @@ static bool decode_repeated_gd2_ask_reply_peer_port(zcbor_state_t *state, uint64
 static bool decode_repeated_gd2_ask_reply_store(zcbor_state_t *state, struct zcbor_string *result);
 static bool decode_repeated_gd2_ask_reply_hooks_items(zcbor_state_t *state, struct zcbor_string *result);
 static bool decode_gd2_ask_reply_hooks(zcbor_state_t *state, struct gd2_ask_reply_hooks *result);
-static bool decode_repeated_gd2_invitation_seeds_items(zcbor_state_t *state, struct zcbor_string *result);
-static bool decode_gd2_invitation_seeds(zcbor_state_t *state, struct gd2_invitation_seeds *result);
-static bool decode_repeated_gd2_invitation_store(zcbor_state_t *state, struct zcbor_string *result);
-static bool decode_repeated_gd2_invitation_seed_keys_items(zcbor_state_t *state, struct zcbor_string *result);
-static bool decode_gd2_invitation_seed_keys(zcbor_state_t *state, struct gd2_invitation_seed_keys *result);
 static bool decode_repeated_gd2_reach_check_addresses_items(zcbor_state_t *state, struct zcbor_string *result);
 static bool decode_gd2_reach_check_addresses(zcbor_state_t *state, struct gd2_reach_check_addresses *result);
 static bool decode_repeated_gd2_reach_answer_problems_items(zcbor_state_t *state, struct zcbor_string *result);
@@ -93,8 +93,9 @@ static bool decode_gd2_recovered(zcbor_state_t *state, struct gd2_recovered *res
 static bool decode_gd2_peer_state(zcbor_state_t *state, struct gd2_peer_state *result);
 static bool decode_gd2_notice(zcbor_state_t *state, struct gd2_notice *result);
 static bool decode_gd2_revocation(zcbor_state_t *state, struct gd2_revocation *result);
-static bool decode_gd2_invitation(zcbor_state_t *state, struct gd2_invitation *result);
 static bool decode_gd2_ask_reply(zcbor_state_t *state, struct gd2_ask_reply *result);
+static bool decode_gd2_invitation(zcbor_state_t *state, struct gd2_invitation *result);
+static bool decode_gd2_takeover_shown(zcbor_state_t *state, struct gd2_takeover_shown *result);
 static bool decode_gd2_step_reply(zcbor_state_t *state, struct gd2_step_reply *result);
 static bool decode_gd2_step_message(zcbor_state_t *state, struct gd2_step_message *result);
 static bool decode_gd2_done_message(zcbor_state_t *state, struct gd2_done_message *result);
@@ -560,6 +561,81 @@ static bool decode_gd2_done_message_warnings(
 	return res;
 }
 
+static bool decode_repeated_gd2_invitation_seeds_items(
+		zcbor_state_t *state, struct zcbor_string *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_tstr_decode(state, (&(*result))))
+	&& ((((*result).len >= 0)
+	&& ((*result).len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool decode_gd2_invitation_seeds(
+		zcbor_state_t *state, struct gd2_invitation_seeds *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_list_start_decode(state) && ((zcbor_multi_decode(0, 16384, &(*result).items_count, (zcbor_decoder_t *)decode_repeated_gd2_invitation_seeds_items, state, (*&(*result).items), sizeof(struct zcbor_string))) || (zcbor_list_map_end_force_decode(state), false)) && zcbor_list_end_decode(state))));
+
+	if (false) {
+		/* For testing that the types of the arguments are correct.
+		 * A compiler error here means a bug in zcbor.
+		 */
+		decode_repeated_gd2_invitation_seeds_items(state, (*&(*result).items));
+	}
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool decode_repeated_gd2_invitation_store(
+		zcbor_state_t *state, struct zcbor_string *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_tstr_decode(state, (&(*result))))
+	&& ((((*result).len >= 0)
+	&& ((*result).len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool decode_repeated_gd2_invitation_seed_keys_items(
+		zcbor_state_t *state, struct zcbor_string *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_tstr_decode(state, (&(*result))))
+	&& ((((*result).len >= 0)
+	&& ((*result).len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool decode_gd2_invitation_seed_keys(
+		zcbor_state_t *state, struct gd2_invitation_seed_keys *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_list_start_decode(state) && ((zcbor_multi_decode(0, 16384, &(*result).items_count, (zcbor_decoder_t *)decode_repeated_gd2_invitation_seed_keys_items, state, (*&(*result).items), sizeof(struct zcbor_string))) || (zcbor_list_map_end_force_decode(state), false)) && zcbor_list_end_decode(state))));
+
+	if (false) {
+		/* For testing that the types of the arguments are correct.
+		 * A compiler error here means a bug in zcbor.
+		 */
+		decode_repeated_gd2_invitation_seed_keys_items(state, (*&(*result).items));
+	}
+
+	log_result(state, res, __func__);
+	return res;
+}
+
 static bool decode_repeated_gd2_ask_reply_steps_items(
 		zcbor_state_t *state, struct zcbor_string *result)
 {
@@ -654,81 +730,6 @@ static bool decode_gd2_ask_reply_hooks(
 		 * A compiler error here means a bug in zcbor.
 		 */
 		decode_repeated_gd2_ask_reply_hooks_items(state, (*&(*result).items));
-	}
-
-	log_result(state, res, __func__);
-	return res;
-}
-
-static bool decode_repeated_gd2_invitation_seeds_items(
-		zcbor_state_t *state, struct zcbor_string *result)
-{
-	zcbor_log("%s\r\n", __func__);
-
-	bool res = (((zcbor_tstr_decode(state, (&(*result))))
-	&& ((((*result).len >= 0)
-	&& ((*result).len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))));
-
-	log_result(state, res, __func__);
-	return res;
-}
-
-static bool decode_gd2_invitation_seeds(
-		zcbor_state_t *state, struct gd2_invitation_seeds *result)
-{
-	zcbor_log("%s\r\n", __func__);
-
-	bool res = (((zcbor_list_start_decode(state) && ((zcbor_multi_decode(0, 16384, &(*result).items_count, (zcbor_decoder_t *)decode_repeated_gd2_invitation_seeds_items, state, (*&(*result).items), sizeof(struct zcbor_string))) || (zcbor_list_map_end_force_decode(state), false)) && zcbor_list_end_decode(state))));
-
-	if (false) {
-		/* For testing that the types of the arguments are correct.
-		 * A compiler error here means a bug in zcbor.
-		 */
-		decode_repeated_gd2_invitation_seeds_items(state, (*&(*result).items));
-	}
-
-	log_result(state, res, __func__);
-	return res;
-}
-
-static bool decode_repeated_gd2_invitation_store(
-		zcbor_state_t *state, struct zcbor_string *result)
-{
-	zcbor_log("%s\r\n", __func__);
-
-	bool res = (((zcbor_tstr_decode(state, (&(*result))))
-	&& ((((*result).len >= 0)
-	&& ((*result).len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))));
-
-	log_result(state, res, __func__);
-	return res;
-}
-
-static bool decode_repeated_gd2_invitation_seed_keys_items(
-		zcbor_state_t *state, struct zcbor_string *result)
-{
-	zcbor_log("%s\r\n", __func__);
-
-	bool res = (((zcbor_tstr_decode(state, (&(*result))))
-	&& ((((*result).len >= 0)
-	&& ((*result).len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))));
-
-	log_result(state, res, __func__);
-	return res;
-}
-
-static bool decode_gd2_invitation_seed_keys(
-		zcbor_state_t *state, struct gd2_invitation_seed_keys *result)
-{
-	zcbor_log("%s\r\n", __func__);
-
-	bool res = (((zcbor_list_start_decode(state) && ((zcbor_multi_decode(0, 16384, &(*result).items_count, (zcbor_decoder_t *)decode_repeated_gd2_invitation_seed_keys_items, state, (*&(*result).items), sizeof(struct zcbor_string))) || (zcbor_list_map_end_force_decode(state), false)) && zcbor_list_end_decode(state))));
-
-	if (false) {
-		/* For testing that the types of the arguments are correct.
-		 * A compiler error here means a bug in zcbor.
-		 */
-		decode_repeated_gd2_invitation_seed_keys_items(state, (*&(*result).items));
 	}
 
 	log_result(state, res, __func__);
@@ -1263,43 +1264,6 @@ static bool decode_gd2_revocation(
 	return res;
 }
 
-static bool decode_gd2_invitation(
-		zcbor_state_t *state, struct gd2_invitation *result)
-{
-	zcbor_log("%s\r\n", __func__);
-
-	bool res = (((zcbor_list_start_decode(state) && ((((zcbor_tstr_decode(state, (&(*result).pool_id)))
-	&& ((((*result).pool_id.len >= 0)
-	&& ((*result).pool_id.len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false)))
-	&& ((zcbor_bstr_decode(state, (&(*result).pool_key)))
-	&& ((((*result).pool_key.len >= 0)
-	&& ((*result).pool_key.len <= 1024)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false)))
-	&& ((zcbor_bstr_decode(state, (&(*result).secret)))
-	&& ((((*result).secret.len >= 0)
-	&& ((*result).secret.len <= 1024)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false)))
-	&& ((decode_gd2_invitation_seeds(state, (&(*result).seeds))))
-	&& ((zcbor_tstr_decode(state, (&(*result).address)))
-	&& ((((*result).address.len >= 0)
-	&& ((*result).address.len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false)))
-	&& ((zcbor_tstr_decode(state, (&(*result).peer_id)))
-	&& ((((*result).peer_id.len >= 0)
-	&& ((*result).peer_id.len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false)))
-	&& zcbor_present_decode(&((*result).store_present), (zcbor_decoder_t *)decode_repeated_gd2_invitation_store, state, (&(*result).store))
-	&& ((*result).seed_keys_present = ((decode_gd2_invitation_seed_keys(state, (&(*result).seed_keys)))), 1)
-	&& zcbor_multi_decode(0, 64, &(*result).unknown_count, (zcbor_decoder_t *)zcbor_any_skip, state, NULL, 0)) || (zcbor_list_map_end_force_decode(state), false)) && zcbor_list_end_decode(state))));
-
-	if (false) {
-		/* For testing that the types of the arguments are correct.
-		 * A compiler error here means a bug in zcbor.
-		 */
-		zcbor_any_skip(state, NULL);
-		decode_repeated_gd2_invitation_store(state, (&(*result).store));
-	}
-
-	log_result(state, res, __func__);
-	return res;
-}
-
 static bool decode_gd2_ask_reply(
 		zcbor_state_t *state, struct gd2_ask_reply *result)
 {
@@ -1338,6 +1302,64 @@ static bool decode_gd2_ask_reply(
 		decode_repeated_gd2_ask_reply_client_host(state, (&(*result).client_host));
 		decode_repeated_gd2_ask_reply_peer_port(state, (&(*result).peer_port));
 		decode_repeated_gd2_ask_reply_store(state, (&(*result).store));
+	}
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool decode_gd2_invitation(
+		zcbor_state_t *state, struct gd2_invitation *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_list_start_decode(state) && ((((zcbor_tstr_decode(state, (&(*result).pool_id)))
+	&& ((((*result).pool_id.len >= 0)
+	&& ((*result).pool_id.len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false)))
+	&& ((zcbor_bstr_decode(state, (&(*result).pool_key)))
+	&& ((((*result).pool_key.len >= 0)
+	&& ((*result).pool_key.len <= 1024)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false)))
+	&& ((zcbor_bstr_decode(state, (&(*result).secret)))
+	&& ((((*result).secret.len >= 0)
+	&& ((*result).secret.len <= 1024)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false)))
+	&& ((decode_gd2_invitation_seeds(state, (&(*result).seeds))))
+	&& ((zcbor_tstr_decode(state, (&(*result).address)))
+	&& ((((*result).address.len >= 0)
+	&& ((*result).address.len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false)))
+	&& ((zcbor_tstr_decode(state, (&(*result).peer_id)))
+	&& ((((*result).peer_id.len >= 0)
+	&& ((*result).peer_id.len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false)))
+	&& zcbor_present_decode(&((*result).store_present), (zcbor_decoder_t *)decode_repeated_gd2_invitation_store, state, (&(*result).store))
+	&& ((*result).seed_keys_present = ((decode_gd2_invitation_seed_keys(state, (&(*result).seed_keys)))), 1)
+	&& zcbor_multi_decode(0, 64, &(*result).unknown_count, (zcbor_decoder_t *)zcbor_any_skip, state, NULL, 0)) || (zcbor_list_map_end_force_decode(state), false)) && zcbor_list_end_decode(state))));
+
+	if (false) {
+		/* For testing that the types of the arguments are correct.
+		 * A compiler error here means a bug in zcbor.
+		 */
+		zcbor_any_skip(state, NULL);
+		decode_repeated_gd2_invitation_store(state, (&(*result).store));
+	}
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool decode_gd2_takeover_shown(
+		zcbor_state_t *state, struct gd2_takeover_shown *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_list_start_decode(state) && ((((zcbor_tstr_decode(state, (&(*result).digest)))
+	&& ((((*result).digest.len >= 0)
+	&& ((*result).digest.len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false)))
+	&& zcbor_multi_decode(0, 64, &(*result).unknown_count, (zcbor_decoder_t *)zcbor_any_skip, state, NULL, 0)) || (zcbor_list_map_end_force_decode(state), false)) && zcbor_list_end_decode(state))));
+
+	if (false) {
+		/* For testing that the types of the arguments are correct.
+		 * A compiler error here means a bug in zcbor.
+		 */
+		zcbor_any_skip(state, NULL);
 	}
 
 	log_result(state, res, __func__);
@@ -2132,15 +2154,15 @@ int cbor_decode_gd2_step_reply(
 }
 
 
-int cbor_decode_gd2_ask_reply(
+int cbor_decode_gd2_takeover_shown(
 		const uint8_t *payload, size_t payload_len,
-		struct gd2_ask_reply *result,
+		struct gd2_takeover_shown *result,
 		size_t *payload_len_out)
 {
-	zcbor_state_t states[4];
+	zcbor_state_t states[3];
 
 	return zcbor_entry_function(payload, payload_len, (void *)result, payload_len_out, states,
-		(zcbor_decoder_t *)decode_gd2_ask_reply, sizeof(states) / sizeof(zcbor_state_t), 1);
+		(zcbor_decoder_t *)decode_gd2_takeover_shown, sizeof(states) / sizeof(zcbor_state_t), 1);
 }
 
 
@@ -2153,6 +2175,18 @@ int cbor_decode_gd2_invitation(
 
 	return zcbor_entry_function(payload, payload_len, (void *)result, payload_len_out, states,
 		(zcbor_decoder_t *)decode_gd2_invitation, sizeof(states) / sizeof(zcbor_state_t), 1);
+}
+
+
+int cbor_decode_gd2_ask_reply(
+		const uint8_t *payload, size_t payload_len,
+		struct gd2_ask_reply *result,
+		size_t *payload_len_out)
+{
+	zcbor_state_t states[4];
+
+	return zcbor_entry_function(payload, payload_len, (void *)result, payload_len_out, states,
+		(zcbor_decoder_t *)decode_gd2_ask_reply, sizeof(states) / sizeof(zcbor_state_t), 1);
 }
 
 

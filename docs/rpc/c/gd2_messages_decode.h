@@ -148,15 +148,21 @@ int cbor_decode_gd2_step_reply(
 		size_t *payload_len_out);
 
 
-int cbor_decode_gd2_ask_reply(
+int cbor_decode_gd2_takeover_shown(
 		const uint8_t *payload, size_t payload_len,
-		struct gd2_ask_reply *result,
+		struct gd2_takeover_shown *result,
 		size_t *payload_len_out);
 
 
 int cbor_decode_gd2_invitation(
 		const uint8_t *payload, size_t payload_len,
 		struct gd2_invitation *result,
+		size_t *payload_len_out);
+
+
+int cbor_decode_gd2_ask_reply(
+		const uint8_t *payload, size_t payload_len,
+		struct gd2_ask_reply *result,
 		size_t *payload_len_out);
 
 

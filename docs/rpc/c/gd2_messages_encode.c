@@ -56,6 +56,11 @@ static bool encode_repeated_gd2_host_message_addresses_items(zcbor_state_t *stat
 static bool encode_gd2_host_message_addresses(zcbor_state_t *state, const struct gd2_host_message_addresses *input);
 static bool encode_repeated_gd2_done_message_warnings_items(zcbor_state_t *state, const struct zcbor_string *input);
 static bool encode_gd2_done_message_warnings(zcbor_state_t *state, const struct gd2_done_message_warnings *input);
+static bool encode_repeated_gd2_invitation_seeds_items(zcbor_state_t *state, const struct zcbor_string *input);
+static bool encode_gd2_invitation_seeds(zcbor_state_t *state, const struct gd2_invitation_seeds *input);
+static bool encode_repeated_gd2_invitation_store(zcbor_state_t *state, const struct zcbor_string *input);
+static bool encode_repeated_gd2_invitation_seed_keys_items(zcbor_state_t *state, const struct zcbor_string *input);
+static bool encode_gd2_invitation_seed_keys(zcbor_state_t *state, const struct gd2_invitation_seed_keys *input);
 static bool encode_repeated_gd2_ask_reply_steps_items(zcbor_state_t *state, const struct zcbor_string *input);
 static bool encode_gd2_ask_reply_steps(zcbor_state_t *state, const struct gd2_ask_reply_steps *input);
 static bool encode_repeated_gd2_ask_reply_client_host(zcbor_state_t *state, const struct zcbor_string *input);
@@ -63,11 +68,6 @@ static bool encode_repeated_gd2_ask_reply_peer_port(zcbor_state_t *state, const 
 static bool encode_repeated_gd2_ask_reply_store(zcbor_state_t *state, const struct zcbor_string *input);
 static bool encode_repeated_gd2_ask_reply_hooks_items(zcbor_state_t *state, const struct zcbor_string *input);
 static bool encode_gd2_ask_reply_hooks(zcbor_state_t *state, const struct gd2_ask_reply_hooks *input);
-static bool encode_repeated_gd2_invitation_seeds_items(zcbor_state_t *state, const struct zcbor_string *input);
-static bool encode_gd2_invitation_seeds(zcbor_state_t *state, const struct gd2_invitation_seeds *input);
-static bool encode_repeated_gd2_invitation_store(zcbor_state_t *state, const struct zcbor_string *input);
-static bool encode_repeated_gd2_invitation_seed_keys_items(zcbor_state_t *state, const struct zcbor_string *input);
-static bool encode_gd2_invitation_seed_keys(zcbor_state_t *state, const struct gd2_invitation_seed_keys *input);
 static bool encode_repeated_gd2_reach_check_addresses_items(zcbor_state_t *state, const struct zcbor_string *input);
 static bool encode_gd2_reach_check_addresses(zcbor_state_t *state, const struct gd2_reach_check_addresses *input);
 static bool encode_repeated_gd2_reach_answer_problems_items(zcbor_state_t *state, const struct zcbor_string *input);
@@ -93,8 +93,9 @@ static bool encode_gd2_recovered(zcbor_state_t *state, const struct gd2_recovere
 static bool encode_gd2_peer_state(zcbor_state_t *state, const struct gd2_peer_state *input);
 static bool encode_gd2_notice(zcbor_state_t *state, const struct gd2_notice *input);
 static bool encode_gd2_revocation(zcbor_state_t *state, const struct gd2_revocation *input);
-static bool encode_gd2_invitation(zcbor_state_t *state, const struct gd2_invitation *input);
 static bool encode_gd2_ask_reply(zcbor_state_t *state, const struct gd2_ask_reply *input);
+static bool encode_gd2_invitation(zcbor_state_t *state, const struct gd2_invitation *input);
+static bool encode_gd2_takeover_shown(zcbor_state_t *state, const struct gd2_takeover_shown *input);
 static bool encode_gd2_step_reply(zcbor_state_t *state, const struct gd2_step_reply *input);
 static bool encode_gd2_step_message(zcbor_state_t *state, const struct gd2_step_message *input);
 static bool encode_gd2_done_message(zcbor_state_t *state, const struct gd2_done_message *input);
@@ -497,6 +498,67 @@ static bool encode_gd2_done_message_warnings(
 	return res;
 }
 
+static bool encode_repeated_gd2_invitation_seeds_items(
+		zcbor_state_t *state, const struct zcbor_string *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = ((((((*input).len >= 0)
+	&& ((*input).len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
+	&& (zcbor_tstr_encode(state, (&(*input))))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool encode_gd2_invitation_seeds(
+		zcbor_state_t *state, const struct gd2_invitation_seeds *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_list_start_encode(state, 16384) && ((zcbor_multi_encode_minmax(0, 16384, &(*input).items_count, (zcbor_encoder_t *)encode_repeated_gd2_invitation_seeds_items, state, (*&(*input).items), sizeof(struct zcbor_string))) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 16384))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool encode_repeated_gd2_invitation_store(
+		zcbor_state_t *state, const struct zcbor_string *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = ((((((*input).len >= 0)
+	&& ((*input).len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
+	&& (zcbor_tstr_encode(state, (&(*input))))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool encode_repeated_gd2_invitation_seed_keys_items(
+		zcbor_state_t *state, const struct zcbor_string *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = ((((((*input).len >= 0)
+	&& ((*input).len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
+	&& (zcbor_tstr_encode(state, (&(*input))))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool encode_gd2_invitation_seed_keys(
+		zcbor_state_t *state, const struct gd2_invitation_seed_keys *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_list_start_encode(state, 16384) && ((zcbor_multi_encode_minmax(0, 16384, &(*input).items_count, (zcbor_encoder_t *)encode_repeated_gd2_invitation_seed_keys_items, state, (*&(*input).items), sizeof(struct zcbor_string))) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 16384))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
 static bool encode_repeated_gd2_ask_reply_steps_items(
 		zcbor_state_t *state, const struct zcbor_string *input)
 {
@@ -578,67 +640,6 @@ static bool encode_gd2_ask_reply_hooks(
 	zcbor_log("%s\r\n", __func__);
 
 	bool res = (((zcbor_list_start_encode(state, 1024) && ((zcbor_multi_encode_minmax(0, 1024, &(*input).items_count, (zcbor_encoder_t *)encode_repeated_gd2_ask_reply_hooks_items, state, (*&(*input).items), sizeof(struct zcbor_string))) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 1024))));
-
-	log_result(state, res, __func__);
-	return res;
-}
-
-static bool encode_repeated_gd2_invitation_seeds_items(
-		zcbor_state_t *state, const struct zcbor_string *input)
-{
-	zcbor_log("%s\r\n", __func__);
-
-	bool res = ((((((*input).len >= 0)
-	&& ((*input).len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
-	&& (zcbor_tstr_encode(state, (&(*input))))));
-
-	log_result(state, res, __func__);
-	return res;
-}
-
-static bool encode_gd2_invitation_seeds(
-		zcbor_state_t *state, const struct gd2_invitation_seeds *input)
-{
-	zcbor_log("%s\r\n", __func__);
-
-	bool res = (((zcbor_list_start_encode(state, 16384) && ((zcbor_multi_encode_minmax(0, 16384, &(*input).items_count, (zcbor_encoder_t *)encode_repeated_gd2_invitation_seeds_items, state, (*&(*input).items), sizeof(struct zcbor_string))) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 16384))));
-
-	log_result(state, res, __func__);
-	return res;
-}
-
-static bool encode_repeated_gd2_invitation_store(
-		zcbor_state_t *state, const struct zcbor_string *input)
-{
-	zcbor_log("%s\r\n", __func__);
-
-	bool res = ((((((*input).len >= 0)
-	&& ((*input).len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
-	&& (zcbor_tstr_encode(state, (&(*input))))));
-
-	log_result(state, res, __func__);
-	return res;
-}
-
-static bool encode_repeated_gd2_invitation_seed_keys_items(
-		zcbor_state_t *state, const struct zcbor_string *input)
-{
-	zcbor_log("%s\r\n", __func__);
-
-	bool res = ((((((*input).len >= 0)
-	&& ((*input).len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
-	&& (zcbor_tstr_encode(state, (&(*input))))));
-
-	log_result(state, res, __func__);
-	return res;
-}
-
-static bool encode_gd2_invitation_seed_keys(
-		zcbor_state_t *state, const struct gd2_invitation_seed_keys *input)
-{
-	zcbor_log("%s\r\n", __func__);
-
-	bool res = (((zcbor_list_start_encode(state, 16384) && ((zcbor_multi_encode_minmax(0, 16384, &(*input).items_count, (zcbor_encoder_t *)encode_repeated_gd2_invitation_seed_keys_items, state, (*&(*input).items), sizeof(struct zcbor_string))) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 16384))));
 
 	log_result(state, res, __func__);
 	return res;
@@ -1009,35 +1010,6 @@ static bool encode_gd2_revocation(
 	return res;
 }
 
-static bool encode_gd2_invitation(
-		zcbor_state_t *state, const struct gd2_invitation *input)
-{
-	zcbor_log("%s\r\n", __func__);
-
-	bool res = (((zcbor_list_start_encode(state, 72) && (((((((*input).pool_id.len >= 0)
-	&& ((*input).pool_id.len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
-	&& (zcbor_tstr_encode(state, (&(*input).pool_id))))
-	&& (((((*input).pool_key.len >= 0)
-	&& ((*input).pool_key.len <= 1024)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
-	&& (zcbor_bstr_encode(state, (&(*input).pool_key))))
-	&& (((((*input).secret.len >= 0)
-	&& ((*input).secret.len <= 1024)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
-	&& (zcbor_bstr_encode(state, (&(*input).secret))))
-	&& ((encode_gd2_invitation_seeds(state, (&(*input).seeds))))
-	&& (((((*input).address.len >= 0)
-	&& ((*input).address.len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
-	&& (zcbor_tstr_encode(state, (&(*input).address))))
-	&& (((((*input).peer_id.len >= 0)
-	&& ((*input).peer_id.len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
-	&& (zcbor_tstr_encode(state, (&(*input).peer_id))))
-	&& (!(*input).store_present || encode_repeated_gd2_invitation_store(state, (&(*input).store)))
-	&& (!(*input).seed_keys_present || encode_gd2_invitation_seed_keys(state, (&(*input).seed_keys)))
-	&& zcbor_multi_encode_minmax(0, 64, &(*input).unknown_count, (zcbor_encoder_t *)zcbor_nil_put, state, NULL, 0)) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 72))));
-
-	log_result(state, res, __func__);
-	return res;
-}
-
 static bool encode_gd2_ask_reply(
 		zcbor_state_t *state, const struct gd2_ask_reply *input)
 {
@@ -1067,6 +1039,49 @@ static bool encode_gd2_ask_reply(
 	&& (!(*input).store_present || encode_repeated_gd2_ask_reply_store(state, (&(*input).store)))
 	&& (!(*input).hooks_present || encode_gd2_ask_reply_hooks(state, (&(*input).hooks)))
 	&& zcbor_multi_encode_minmax(0, 64, &(*input).unknown_count, (zcbor_encoder_t *)zcbor_nil_put, state, NULL, 0)) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 76))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool encode_gd2_invitation(
+		zcbor_state_t *state, const struct gd2_invitation *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_list_start_encode(state, 72) && (((((((*input).pool_id.len >= 0)
+	&& ((*input).pool_id.len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
+	&& (zcbor_tstr_encode(state, (&(*input).pool_id))))
+	&& (((((*input).pool_key.len >= 0)
+	&& ((*input).pool_key.len <= 1024)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
+	&& (zcbor_bstr_encode(state, (&(*input).pool_key))))
+	&& (((((*input).secret.len >= 0)
+	&& ((*input).secret.len <= 1024)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
+	&& (zcbor_bstr_encode(state, (&(*input).secret))))
+	&& ((encode_gd2_invitation_seeds(state, (&(*input).seeds))))
+	&& (((((*input).address.len >= 0)
+	&& ((*input).address.len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
+	&& (zcbor_tstr_encode(state, (&(*input).address))))
+	&& (((((*input).peer_id.len >= 0)
+	&& ((*input).peer_id.len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
+	&& (zcbor_tstr_encode(state, (&(*input).peer_id))))
+	&& (!(*input).store_present || encode_repeated_gd2_invitation_store(state, (&(*input).store)))
+	&& (!(*input).seed_keys_present || encode_gd2_invitation_seed_keys(state, (&(*input).seed_keys)))
+	&& zcbor_multi_encode_minmax(0, 64, &(*input).unknown_count, (zcbor_encoder_t *)zcbor_nil_put, state, NULL, 0)) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 72))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool encode_gd2_takeover_shown(
+		zcbor_state_t *state, const struct gd2_takeover_shown *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_list_start_encode(state, 65) && (((((((*input).digest.len >= 0)
+	&& ((*input).digest.len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
+	&& (zcbor_tstr_encode(state, (&(*input).digest))))
+	&& zcbor_multi_encode_minmax(0, 64, &(*input).unknown_count, (zcbor_encoder_t *)zcbor_nil_put, state, NULL, 0)) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 65))));
 
 	log_result(state, res, __func__);
 	return res;
@@ -1702,15 +1717,15 @@ int cbor_encode_gd2_step_reply(
 }
 
 
-int cbor_encode_gd2_ask_reply(
+int cbor_encode_gd2_takeover_shown(
 		uint8_t *payload, size_t payload_len,
-		const struct gd2_ask_reply *input,
+		const struct gd2_takeover_shown *input,
 		size_t *payload_len_out)
 {
-	zcbor_state_t states[4];
+	zcbor_state_t states[3];
 
 	return zcbor_entry_function(payload, payload_len, (void *)input, payload_len_out, states,
-		(zcbor_decoder_t *)encode_gd2_ask_reply, sizeof(states) / sizeof(zcbor_state_t), 1);
+		(zcbor_decoder_t *)encode_gd2_takeover_shown, sizeof(states) / sizeof(zcbor_state_t), 1);
 }
 
 
@@ -1723,6 +1738,18 @@ int cbor_encode_gd2_invitation(
 
 	return zcbor_entry_function(payload, payload_len, (void *)input, payload_len_out, states,
 		(zcbor_decoder_t *)encode_gd2_invitation, sizeof(states) / sizeof(zcbor_state_t), 1);
+}
+
+
+int cbor_encode_gd2_ask_reply(
+		uint8_t *payload, size_t payload_len,
+		const struct gd2_ask_reply *input,
+		size_t *payload_len_out)
+{
+	zcbor_state_t states[4];
+
+	return zcbor_entry_function(payload, payload_len, (void *)input, payload_len_out, states,
+		(zcbor_decoder_t *)encode_gd2_ask_reply, sizeof(states) / sizeof(zcbor_state_t), 1);
 }
 
 

@@ -148,15 +148,21 @@ int cbor_encode_gd2_step_reply(
 		size_t *payload_len_out);
 
 
-int cbor_encode_gd2_ask_reply(
+int cbor_encode_gd2_takeover_shown(
 		uint8_t *payload, size_t payload_len,
-		const struct gd2_ask_reply *input,
+		const struct gd2_takeover_shown *input,
 		size_t *payload_len_out);
 
 
 int cbor_encode_gd2_invitation(
 		uint8_t *payload, size_t payload_len,
 		const struct gd2_invitation *input,
+		size_t *payload_len_out);
+
+
+int cbor_encode_gd2_ask_reply(
+		uint8_t *payload, size_t payload_len,
+		const struct gd2_ask_reply *input,
 		size_t *payload_len_out);
 
 

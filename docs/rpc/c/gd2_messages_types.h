@@ -129,6 +129,11 @@ struct gd2_step_reply {
 	size_t unknown_count;
 };
 
+struct gd2_takeover_shown {
+	struct zcbor_string digest;
+	size_t unknown_count;
+};
+
 struct gd2_revocation {
 	struct zcbor_string pool_id;
 	struct zcbor_string peer_id;
@@ -293,6 +298,30 @@ struct gd2_done_message {
 	size_t unknown_count;
 };
 
+struct gd2_invitation_seeds {
+	struct zcbor_string items[16384];
+	size_t items_count;
+};
+
+struct gd2_invitation_seed_keys {
+	struct zcbor_string items[16384];
+	size_t items_count;
+};
+
+struct gd2_invitation {
+	struct zcbor_string pool_id;
+	struct zcbor_string pool_key;
+	struct zcbor_string secret;
+	struct gd2_invitation_seeds seeds;
+	struct zcbor_string address;
+	struct zcbor_string peer_id;
+	struct zcbor_string store;
+	bool store_present;
+	struct gd2_invitation_seed_keys seed_keys;
+	bool seed_keys_present;
+	size_t unknown_count;
+};
+
 struct gd2_ask_reply_steps {
 	struct zcbor_string items[1024];
 	size_t items_count;
@@ -320,30 +349,6 @@ struct gd2_ask_reply {
 	bool store_present;
 	struct gd2_ask_reply_hooks hooks;
 	bool hooks_present;
-	size_t unknown_count;
-};
-
-struct gd2_invitation_seeds {
-	struct zcbor_string items[16384];
-	size_t items_count;
-};
-
-struct gd2_invitation_seed_keys {
-	struct zcbor_string items[16384];
-	size_t items_count;
-};
-
-struct gd2_invitation {
-	struct zcbor_string pool_id;
-	struct zcbor_string pool_key;
-	struct zcbor_string secret;
-	struct gd2_invitation_seeds seeds;
-	struct zcbor_string address;
-	struct zcbor_string peer_id;
-	struct zcbor_string store;
-	bool store_present;
-	struct gd2_invitation_seed_keys seed_keys;
-	bool seed_keys_present;
 	size_t unknown_count;
 };
 

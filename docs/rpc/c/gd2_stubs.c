@@ -71,6 +71,12 @@ enum gd2_status gd2_call_step_run(struct gd2_conn *conn, struct gd2_step_message
 	return gd2_call(conn, GD2_M_STEP_RUN, deadline_ms, gd2_messages[GD2_N_STEP_MESSAGE].write, request, gd2_messages[GD2_N_STEP_REPLY].read, reply, error);
 }
 
+enum gd2_status gd2_call_join_takeover(struct gd2_conn *conn, struct gd2_takeover_shown *request, struct gd2_invitation *reply,
+                                   int deadline_ms, struct gd2_error *error)
+{
+	return gd2_call(conn, GD2_M_JOIN_TAKEOVER, deadline_ms, gd2_messages[GD2_N_TAKEOVER_SHOWN].write, request, gd2_messages[GD2_N_INVITATION].read, reply, error);
+}
+
 enum gd2_status gd2_call_join_ask(struct gd2_conn *conn, struct gd2_empty *request, struct gd2_ask_reply *reply,
                                    int deadline_ms, struct gd2_error *error)
 {
@@ -375,6 +381,24 @@ static enum gd2_status serve_step_run(struct gd2_conn *conn, const struct gd2_fr
 	memset(reply, 0, sizeof(*reply));
 	no = handlers->step_run(user, deadline, request, reply, &said);
 	return answer(conn, frame, no, deadline, gd2_messages[GD2_N_STEP_REPLY].write, reply, &said, error);
+}
+
+static enum gd2_status serve_join_takeover(struct gd2_conn *conn, const struct gd2_frame *frame, const struct gd2_handlers *handlers, void *user,
+                                       struct gd2_error *error)
+{
+	struct gd2_takeover_shown *request = &conn->asked->takeover_shown_message;
+	struct gd2_invitation *reply = &conn->answered->invitation_message;
+	struct gd2_error said = {0};
+	int64_t deadline = gd2_now_ms() + frame->deadline_ms;
+	int no;
+
+	if (!handlers->join_takeover)
+		return unknown(conn, frame, error);
+	if (!gd2_read_takeover_shown(frame->body.value, frame->body.len, request))
+		return refuse(conn, frame, GD2_E_BAD_REQUEST, "join.takeover: the body is not its request", error);
+	memset(reply, 0, sizeof(*reply));
+	no = handlers->join_takeover(user, deadline, request, reply, &said);
+	return answer(conn, frame, no, deadline, gd2_messages[GD2_N_INVITATION].write, reply, &said, error);
 }
 
 static enum gd2_status serve_join_ask(struct gd2_conn *conn, const struct gd2_frame *frame, const struct gd2_handlers *handlers, void *user,
@@ -733,6 +757,10 @@ enum gd2_status gd2_dispatch(struct gd2_conn *conn, const struct gd2_frame *fram
 		case GD2_M_STEP_RUN:
 			if (frame->kind == GD2_CALL)
 				return serve_step_run(conn, frame, handlers, user, error);
+			break;
+		case GD2_M_JOIN_TAKEOVER:
+			if (frame->kind == GD2_CALL)
+				return serve_join_takeover(conn, frame, handlers, user, error);
 			break;
 		case GD2_M_JOIN_ASK:
 			if (frame->kind == GD2_CALL)

@@ -20,6 +20,7 @@ enum gd2_method {
 	GD2_M_FOLLOW_RUN = 17,
 	GD2_M_COMMAND_RUN = 20,
 	GD2_M_STEP_RUN = 21,
+	GD2_M_JOIN_TAKEOVER = 29,
 	GD2_M_JOIN_ASK = 30,
 	GD2_M_JOIN_INVITE = 31,
 	GD2_M_JOIN_REVOKE = 32,
@@ -55,6 +56,8 @@ enum gd2_status gd2_notify_follow_run(struct gd2_conn *conn, struct gd2_run *mes
 enum gd2_status gd2_call_command_run(struct gd2_conn *conn, struct gd2_command_message *request, struct gd2_done_message *reply,
                                    int deadline_ms, struct gd2_error *error);
 enum gd2_status gd2_call_step_run(struct gd2_conn *conn, struct gd2_step_message *request, struct gd2_step_reply *reply,
+                                   int deadline_ms, struct gd2_error *error);
+enum gd2_status gd2_call_join_takeover(struct gd2_conn *conn, struct gd2_takeover_shown *request, struct gd2_invitation *reply,
                                    int deadline_ms, struct gd2_error *error);
 enum gd2_status gd2_call_join_ask(struct gd2_conn *conn, struct gd2_empty *request, struct gd2_ask_reply *reply,
                                    int deadline_ms, struct gd2_error *error);
@@ -109,6 +112,8 @@ struct gd2_handlers {
 	int (*command_run)(void *user, int64_t deadline, const struct gd2_command_message *request, struct gd2_done_message *reply,
 	                 struct gd2_error *error);
 	int (*step_run)(void *user, int64_t deadline, const struct gd2_step_message *request, struct gd2_step_reply *reply,
+	                 struct gd2_error *error);
+	int (*join_takeover)(void *user, int64_t deadline, const struct gd2_takeover_shown *request, struct gd2_invitation *reply,
 	                 struct gd2_error *error);
 	int (*join_ask)(void *user, int64_t deadline, const struct gd2_empty *request, struct gd2_ask_reply *reply,
 	                 struct gd2_error *error);

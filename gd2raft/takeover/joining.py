@@ -1,0 +1,107 @@
+"""The token that a peer prints for the next ones, and asking for the pool's keys with it.
+
+This is the side of the command; the daemon that answers is in peers/takeover_arrival.py.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import secrets
+import time
+from pathlib import Path
+
+import msgspec
+
+from gd2raft.certificates import peer_tls
+from gd2raft.core import invitations, model
+from gd2raft.core.features import FEATURE_LEVEL
+from gd2raft.core.invitations import Invitation, Token
+from gd2raft.core.plan import Refused
+from gd2raft.durable_files import write_durably
+from gd2raft.peers import takeover_arrival
+from gd2raft.peers.identity import Identity
+from gd2raft.rpc import methods, opening
+from gd2raft.rpc.dispatch import Endpoint
+from gd2raft.rpc.errors import DialFailed, HelloRefused, RemoteError, RpcError
+from gd2raft.rpc.hello import HelloInfo, HelloPolicy, JoinDial
+from gd2raft.takeover.journal import TakeoverRefused
+
+ANSWER_S, RETRY_S = 20.0, 0.2
+"""A daemon that was started a moment ago is waited for."""
+
+
+def invite(state: Path, identity: Identity) -> str:
+    """A token that is valid for an hour from now; the same as last time, unless that has ended."""
+    now, last = time.time(), takeover_arrival.invitation(state)
+    fresh = secrets.token_hex(invitations.SECRET_BYTES)
+    secret = last.secret if last is not None and now < last.until else fresh
+    invitation = Invitation(secret=secret, until=now + invitations.VALID_S)
+    write_durably(state / takeover_arrival.INVITATION, model.dump(invitation))
+    return Token(bytes.fromhex(secret), _authority(state, identity), (identity.address,)).word()
+
+
+def keys(state: Path, word: str, peer_id: str, digest: str) -> tuple[Identity, str]:
+    """Who this peer is in the token's pool, and the secret of REST. Raises TakeoverRefused."""
+    try:
+        token = invitations.token_of(word)
+    except Refused as error:
+        raise TakeoverRefused(f"{error.message}; {takeover_arrival.NEW_TOKEN}") from None
+    told = asyncio.run(_ask(token, peer_id, digest))
+    identity = Identity(
+        peer_id=peer_id,
+        pool_id=told.pool_id,
+        pool_key=told.pool_key.hex(),
+        role="invited",
+        seeds=tuple(told.seeds),
+        address=told.address,
+        seed_keys=tuple(told.seed_keys) or msgspec.UNSET,
+    )
+    if _authority(state, identity) != token.authority:
+        raise TakeoverRefused(f"{token.addresses[0]} is not in the pool that made the token")
+    return identity, told.secret.decode()
+
+
+def announce(word: str, peer_id: str, address: str) -> None:
+    """Have this peer's own daemon tell the pool that the peer is gd2raft's."""
+    token = invitations.token_of(word)
+    asyncio.run(_ask(Token(token.secret, token.authority, (address,)), peer_id, ""))
+
+
+def _authority(state: Path, identity: Identity) -> bytes:
+    opened = peer_tls.open_tls(state, identity.peer_id, identity.pool_id, identity.pool_key)
+    return bytes.fromhex(asyncio.run(opened).authority)
+
+
+async def _ask(token: Token, peer_id: str, digest: str) -> methods.Invitation:
+    address, deadline = token.addresses[0], time.monotonic() + ANSWER_S
+    while True:
+        try:
+            return await _call(token, peer_id, digest)
+        except RemoteError as error:
+            raise TakeoverRefused(f"{address} refuses: {error.message}") from None
+        except HelloRefused as error:
+            raise TakeoverRefused(
+                f"{address} does not take this token ({error}); {takeover_arrival.NEW_TOKEN}"
+            ) from None
+        except (RpcError, OSError) as error:
+            if not isinstance(error, DialFailed) or time.monotonic() > deadline:
+                raise TakeoverRefused(
+                    f"no answer from {address} ({error}): does gd2raft run there, and is the port open?"
+                ) from None
+        await asyncio.sleep(RETRY_S)
+
+
+async def _call(token: Token, peer_id: str, digest: str) -> methods.Invitation:
+    own = HelloInfo(peer_id, "glusterd", model.OP_VERSION_MIN, feature_level=FEATURE_LEVEL)
+    connection = await opening.dial(
+        token.addresses[0],
+        HelloPolicy(own_info=lambda: own, key_for=lambda _: None),
+        Endpoint({}),
+        join=JoinDial(token.secret, invitations.id_of(token.secret)),
+        tls=peer_tls.joining(),
+    )
+    try:
+        shown = methods.TakeoverShown(digest)
+        return await connection.call(methods.JOIN_TAKEOVER, shown, timeout_s=ANSWER_S)
+    finally:
+        await connection.close("asked")

@@ -1,0 +1,81 @@
+"""The options of glusterd.vol, and the keys of gd2raft's configuration that say the same.
+
+They are kept in a file of the state folder, which the daemon reads before its configuration file
+(config.FROM_GLUSTERD): that one is the administrator's, or is written anew by Ansible.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping
+from pathlib import Path
+
+import msgspec
+
+from gd2raft.config import CLIENT_PORT, FROM_GLUSTERD, PEER_PORT, Config, default_of, join_address
+from gd2raft.core.addresses import is_any
+from gd2raft.durable_files import write_durably
+from gd2raft.takeover import folder, services
+
+PORT, BIND = "transport.socket.listen-port", "transport.socket.bind-address"
+FAMILY, SOCKET = "transport.address-family", "glusterd-sockfile"
+LOST = ("mountbroker", "rpc-auth", "run-with-valgrind", "transport.socket.ssl")
+"""How the options begin that somebody may miss. The rest tunes glusterd's own threads and timers."""
+
+
+def read(volfile: Path = Path(services.VOLFILE)) -> dict[str, str]:
+    """Also while the file has its other name."""
+    found = services.present(volfile)
+    lines = found.read_text(errors="replace").splitlines() if found else []
+    words = [line.partition("#")[0].split(maxsplit=2) for line in lines]
+    return {w[1]: w[2].strip().strip('"') for w in words if len(w) == 3 and w[0] == "option"}
+
+
+def workdir(options: Mapping[str, str]) -> Path:
+    return Path(options.get("working-directory", folder.WORKDIR))
+
+
+def port(options: Mapping[str, str]) -> int:
+    return _number(options, PORT, CLIENT_PORT)
+
+
+def _number(options: Mapping[str, str], name: str, default: int) -> int:
+    try:
+        return int(options.get(name, default))
+    except ValueError:
+        raise folder.FolderError(
+            f"{services.VOLFILE}: {name} is {options[name]!r}, a number is needed"
+        ) from None
+
+
+def keys(options: Mapping[str, str]) -> dict[str, str | int]:
+    """Those that differ from gd2raft's defaults.
+
+    >>> keys({"base-port": "50000", "max-port": "60999", BIND: "fd00::1"})
+    {'baseport': 50000, 'clientaddress': '[fd00::1]:24007', 'peeraddress': '[fd00::1]:24008'}
+    """
+    host = "" if is_any(options.get(BIND, "")) else options.get(BIND, "")
+    found: dict[str, str | int] = {
+        "baseport": _number(options, "base-port", default_of("baseport")),
+        "maxport": _number(options, "max-port", 65535),
+        "clientaddress": join_address(host, port(options)),
+        "peeraddress": join_address(host, PEER_PORT),
+        "hooksdir": str(workdir(options) / "hooks"),
+        "glusterdsocket": options.get(SOCKET, default_of("glusterdsocket")),
+    }
+    return {key: value for key, value in found.items() if value != default_of(key)}
+
+
+def applied(config: Config, options: Mapping[str, str]) -> Config:
+    """What the daemon is going to have: the administrator's own keys win."""
+    unset = {k: v for k, v in keys(options).items() if getattr(config, k) == default_of(k)}
+    return msgspec.structs.replace(config, **unset)
+
+
+def lines(options: Mapping[str, str]) -> list[str]:
+    return [f"{k} = {json.dumps(v, ensure_ascii=False)}" for k, v in keys(options).items()]
+
+
+def save(state: Path, options: Mapping[str, str]) -> None:
+    head = f"# From {services.VOLFILE}. The same key in the configuration file wins."
+    write_durably(state / FROM_GLUSTERD, "\n".join([head, *lines(options), ""]).encode())

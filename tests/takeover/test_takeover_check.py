@@ -1,0 +1,66 @@
+"""What stands against a takeover, and what is taken over of glusterd.vol."""
+
+from __future__ import annotations
+
+import shutil
+from pathlib import Path
+
+import pytest
+
+from gd2raft import config
+from gd2raft.takeover import check, folder, settings
+
+pytestmark = pytest.mark.fast
+
+RECORDED = Path(__file__).parent / "glusterd"
+
+
+def test_everything_that_stands_against_it_is_told_at_once_with_its_name(tmp_path: Path) -> None:
+    workdir = shutil.copytree(RECORDED, tmp_path / "glusterd")
+    (workdir / "snaps/monday").mkdir(parents=True)
+    for name, line in {
+        "snaps/monday/info": "",
+        "options": "nfs-ganesha=enable",
+        "vols/dist/info": "transport-type=1",
+        "vols/disp/info": "tier-enabled=1",
+        "vols/rep/bricks/peer2:-bricks-rep": "decommissioned=1",
+    }.items():
+        with (workdir / name).open("a") as file:
+            file.write(line + "\n")
+    (workdir / "vols/arb/info").write_text("")
+    away = check.OtherPeer("id", "peer3", False, check.IN_CLUSTER)
+    facts = check.Facts(
+        folder=folder.read(workdir), peers=(away,), geo_replication=("rep_far_copy",)
+    )
+    told = {problem.code: problem.message for problem in check.problems(facts)}
+    named = {
+        "snapshots": "monday",
+        "nfs-ganesha": "Ganesha",
+        "rdma": "dist",
+        "tier": "disp",
+        "remove-brick": "peer2:/bricks/rep",
+        "damaged": "arb",
+        "peer-away": "peer3",
+        "geo-replication": "rep_far_copy",
+    }
+    assert told.keys() == named.keys()
+    assert all(name in told[code] for code, name in named.items()), told
+
+
+def test_a_copy_that_differs_is_named_with_the_peers_that_have_the_newest() -> None:
+    old, new = {"v": frozenset({"Started"})}, {"v": frozenset({"Started", "auth.allow a"})}
+    copies = {check.HERE: old, "peer2": new, "peer3": new}
+    (problem,) = check.problems(check.Facts(folder=folder.read(RECORDED), peers=(), copies=copies))
+    assert "auth.allow a" in problem.message and "peer2, peer3 for the newest" in problem.hint
+
+
+def test_settings_of_glusterd_count_where_the_configuration_has_none(tmp_path: Path) -> None:
+    volfile = tmp_path / "glusterd.vol"
+    volfile.write_text(
+        "option base-port 50000 # the firewall's\noption max-port 50100\n"
+        "# option transport.socket.listen-port 1\noption working-directory /srv/gd\n"
+    )
+    settings.save(tmp_path, settings.read(volfile))
+    found, _ = config.load([f"--localstatedir={tmp_path}", "--maxport=50200"])
+    assert (found.baseport, found.maxport) == (50000, 50200)
+    assert (found.hooksdir, found.clientaddress) == ("/srv/gd/hooks", ":24007")
