@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
-from gd2raft.commands import lookup, old_daemons
+from gd2raft.commands import lookup, old_daemons, op_versions
 from gd2raft.commands.hooked import pairs, pool_wide
 from gd2raft.core import model, options, plan
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
@@ -56,7 +56,7 @@ def raise_op_version(view: View, value: str) -> plan.Change:
             f"op-version {wanted} is not higher than the pool's, {cluster.op_version}: it can't be lowered",
             code="bad-option",
         )
-    old_daemons.check_peers_follow(view.peers(), wanted)
+    op_versions.check_peers_follow(view.peers(), wanted)
     return plan.put(view, model.CLUSTER, msgspec.structs.replace(cluster, op_version=wanted))
 
 

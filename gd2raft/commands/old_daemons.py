@@ -24,17 +24,6 @@ OP_VERSION_LOCK = "op-version"
 level, from rising.
 """
 HINT = "upgrade its daemon first"
-NAMES_SHOWN = 5
-
-
-def check_op_version(cluster: model.Cluster, hostname: str, low: int, high: int) -> None:
-    """Raises Refused when a daemon that supports these op-versions can't be in the pool."""
-    if high < cluster.op_version or low > cluster.op_version:
-        raise Refused(
-            f"peer {hostname} supports op-versions {low} to {high}, the pool runs at {cluster.op_version}",
-            hint="upgrade the daemon of the older side first",
-            code="incompatible-version",
-        )
 
 
 def check_feature_level(cluster: model.Cluster, hostname: str, steps: Sequence[str]) -> None:
@@ -44,17 +33,6 @@ def check_feature_level(cluster: model.Cluster, hostname: str, steps: Sequence[s
             f"peer {hostname} runs gd2raft {features.version_of(steps)}, which goes to feature level {level}; the pool is at {cluster.feature_level}",
             hint=HINT,
             code="incompatible-version",
-        )
-
-
-def check_peers_follow(peers: Sequence[model.Peer], op_version: int) -> None:
-    """Raises Refused when the daemon of a peer can't go to this op-version."""
-    behind = [peer for peer in peers if peer.op_version_max < op_version]
-    if behind:
-        raise Refused(
-            f"op-version {op_version} is more than every peer can follow, {min(p.op_version_max for p in behind)}: {_shown(behind)}",
-            hint="upgrade these daemons first",
-            code="bad-option",
         )
 
 
@@ -135,9 +113,3 @@ def told_by_old_leader(leader: model.Peer | None, command: str, refusal: Refused
         hint=f"upgrade the daemon of peer {leader.hostname}; gd2 cluster status shows which others are as old",
         code="old-peer",
     )
-
-
-def _shown(peers: Sequence[model.Peer]) -> str:
-    names = [f"peer {peer.hostname} goes to {peer.op_version_max}" for peer in peers]
-    more = f", and {len(names) - NAMES_SHOWN} more are too old" if names[NAMES_SHOWN:] else ""
-    return ", ".join(names[:NAMES_SHOWN]) + more

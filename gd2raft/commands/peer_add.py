@@ -12,7 +12,7 @@ from typing import Annotated, Any
 
 import msgspec
 
-from gd2raft.commands import old_daemons
+from gd2raft.commands import old_daemons, op_versions
 from gd2raft.commands.layout import check_host
 from gd2raft.commands.peer_names import is_new, named_too
 from gd2raft.commands.step_kinds import INVITE_PEER, WELCOME_PEER, InvitePeer
@@ -123,7 +123,10 @@ def plan_join(view: View, newcomers: Sequence[model.Peer], result: dict[str, Any
             *(f"peer/{peer.id}" for peer in newcomers),
         ),
         before=(tuple(INVITE_PEER.at(view.initiator, invitation) for invitation in invitations),),
-        changes=tuple(plan.put(view, model.peer_key(peer.id), peer) for peer in newcomers),
+        changes=(
+            *(plan.put(view, model.peer_key(peer.id), peer) for peer in newcomers),
+            *op_versions.lowered_for(view, newcomers),
+        ),
         after=(
             tuple(
                 WELCOME_PEER.at(view.initiator, invitation, must=False)
@@ -155,9 +158,7 @@ def check_found(
         )
     cluster = view.cluster()
     assert cluster is not None, "a pool without a cluster record"
-    old_daemons.check_op_version(
-        cluster, found.hostname, found.op_version_min, found.op_version_max
-    )
+    op_versions.check_may_join(view, found.hostname, found.op_version_min, found.op_version_max)
     old_daemons.check_feature_level(cluster, found.hostname, found.steps)
     old_daemons.check_knows_clones(view, found.hostname, found.steps)
     if found.refusal:

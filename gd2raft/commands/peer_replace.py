@@ -15,7 +15,7 @@ from typing import Annotated
 
 import msgspec
 
-from gd2raft.commands import brick_change, lookup, old_daemons
+from gd2raft.commands import brick_change, lookup, old_daemons, op_versions
 from gd2raft.commands.peer_add import FoundPeer, check_found
 from gd2raft.commands.step_kinds import (
     ADMIT_PEER,
@@ -85,6 +85,7 @@ def plan_replace(view: View, request: PeerReplace, ids: Ids) -> Plan:
         claims=(plan.put(view, model.peer_key(new.id), new),),
         before=((admit,), *before),
         changes=(
+            *op_versions.lowered_for(view, [new]),
             *(plan.put(view, model.volume_key(v.name), handed_over(v, old, new)) for v in volumes),
             *(
                 plan.put(view, model.brick_key(new.id, path), claim, facts_from=made.get(path, -1))

@@ -11,7 +11,7 @@ from collections.abc import Sequence
 
 import msgspec
 
-from gd2raft.commands import layout, lookup, option_checks, sizing
+from gd2raft.commands import layout, lookup, op_versions, option_checks, sizing
 from gd2raft.commands.hooked import around
 from gd2raft.commands.layout import shown
 from gd2raft.commands.step_kinds import PREPARE_BRICK, PrepareBrick
@@ -481,17 +481,17 @@ def with_options(
     """`stored` plus the wanted options, checked one by one and together; Refused with the reason."""
     changed = dict(stored)
     names = []
-    op_version = lookup.op_version(view)
     try:
         for name, value in wanted.items():
             full, kept = options.resolve(
                 view.options,
-                name,
+                op_versions.meant(view, name),
                 value,
                 volume_type,
-                op_version=op_version,
                 replicas=replicas if volume_type == "replicate" else 1,
             )
+            if full in view.options.options:
+                op_versions.check_option(view, view.options.options[full])
             changed[full] = kept
             names.append(full)
         options.check_together(view.options, changed, names)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
-from gd2raft.commands import bitrot, lookup, option_checks
+from gd2raft.commands import bitrot, lookup, op_versions, option_checks
 from gd2raft.commands.hooked import around
 from gd2raft.core import model, options, plan, quotas, volume_tls
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
@@ -81,7 +81,7 @@ def named(view: View, volume: model.Volume, name: str, request: VolumeReset) -> 
     if options.is_user_option(name):
         raise not_set(volume, name)
     try:
-        option = options.find(view.options, name)
+        option = options.find(view.options, op_versions.meant(view, name))
         if option.name not in volume.options:
             options.check_op_version(option, lookup.op_version(view))
     except options.OptionRefused as error:

@@ -8,6 +8,7 @@ asked, once. Most commands need nothing.
 from __future__ import annotations
 
 import asyncio
+import contextlib
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Any
 
@@ -21,13 +22,14 @@ from gd2raft.commands.peers_add import Newcomer, PeersAdd, all_of
 from gd2raft.commands.quota_limit import QuotaSetLimit
 from gd2raft.commands.quota_remove import QuotaRemove
 from gd2raft.commands.volume_create import VolumeCreate
-from gd2raft.commands.volume_set import VolumeSet
+from gd2raft.commands.volume_set import VolumeSet, group_options
 from gd2raft.config import Config, join_address
 from gd2raft.core import model
 from gd2raft.core.addresses import identifies
 from gd2raft.core.features import enabled
 from gd2raft.core.kv import ABSENT, Commit, Expect, Put
 from gd2raft.core.plan import CommandError, Failed, NotFound, Refused, Request, Unavailable, View
+from gd2raft.daemon import old_clients
 from gd2raft.daemon.volume_queries import VolumeQueries
 from gd2raft.gluster import option_groups
 from gd2raft.peers.address_change import Movers, local_addresses_towards
@@ -35,6 +37,7 @@ from gd2raft.peers.names import Names
 from gd2raft.peers.pool_membership import PoolMembership
 from gd2raft.peers.probe import Prober
 from gd2raft.store.interface import StoreError
+from gd2volgen.tables import option_table
 
 ASKED_AT_ONCE = 16
 """Of the addresses of many newcomers: one that doesn't answer takes its time, and each is a
@@ -71,7 +74,7 @@ class RequestFacts:
             PeerEdit: self.placed,
             QuotaSetLimit: self.looked_up,
             QuotaRemove: self.looked_up,
-            VolumeSet: self.with_group,
+            VolumeSet: self.fit_for_clients,
         }
 
     async def complete(self, request: Request) -> Request:
@@ -165,7 +168,17 @@ class RequestFacts:
         view.resolved = await self.look_up([request.peer])
         return await self._movers.placed(lookup.peer(view, request.peer), request)
 
-    async def with_group(self, request: VolumeSet) -> Request:
+    async def fit_for_clients(self, request: VolumeSet) -> Request:
+        """Ask the bricks whether their clients can read the options."""
+        request = await self.with_group(request)
+        view = View(self._pool.view().reader, options=option_table())
+        names = list(request.options)
+        with contextlib.suppress(NotFound):  # the leader may know the group already
+            names += group_options(view, request.group)
+        await old_clients.check(view, self._queries, request.volume, names)
+        return request
+
+    async def with_group(self, request: VolumeSet) -> VolumeSet:
         """The group's options, if it is a file of this machine."""
         if not request.group:
             return request

@@ -24,7 +24,7 @@ from gd2raft.certificates.issuing import CannotIssue
 from gd2raft.core import model
 from gd2raft.core.addresses import port_of
 from gd2raft.core.changes import Changes
-from gd2raft.gluster import node_services
+from gd2raft.gluster import caller_version, node_services
 from gd2raft.gluster.desired_processes import DesiredProcesses
 from gd2raft.gluster.mount_readiness import MountReadiness
 from gd2raft.gluster.quota_crawl import FOLDER as CRAWL_NOTES
@@ -39,7 +39,6 @@ from gd2raft.process.mount import MountPlace
 from gd2raft.sunrpc.backend import ConnectionInfo, GetspecReply, GetspecRequest
 from gd2raft.sunrpc.brickop import BrickOpClient, BrickOpFailed, HealOp, StatusOf
 from gd2raft.sunrpc.server import SunRpcServer
-from gd2volgen.tables import option_table
 
 SERVERS_LISTED_MAX = 16
 BREATH_S = 0.01
@@ -365,7 +364,7 @@ class Reconciler:
             return self._crawl_reply(view, key, describer)
         if (volume := view.volume(key.removesuffix(".tcp"))) is not None:
             return self._client_reply(request, volume, describer)
-        return self._brick_reply(view, key, describer)
+        return self._brick_reply(request, view, key, describer)
 
     def _remote_reply(self, request: GetspecRequest, key: str) -> GetspecReply | None:
         view = self._membership.view()
@@ -380,13 +379,14 @@ class Reconciler:
     ) -> GetspecReply | None:
         if volume.state is model.VolumeState.CREATED:
             return None
-        if (needed := client_op_version(volume)) > op_version_of(request):
+        if unknown := caller_version.unknown_options(request, volume):
             log.warning(
                 "a client is too old for the volume: upgrade it, or reset the options that it doesn't know",
                 volume=volume.name,
                 client=request.connection.peer_host,
-                op_version=op_version_of(request),
-                needed=needed,
+                op_version=caller_version.op_version(request),
+                needed=max(unknown.values()),
+                options=sorted(unknown),
             )
             return GetspecReply("", op_errno=errno.ENOTSUP)
         trusted = request.connection.is_local
@@ -418,7 +418,9 @@ class Reconciler:
             trusted,
         )
 
-    def _brick_reply(self, view: model.View, key: str, describer: Describer) -> GetspecReply | None:
+    def _brick_reply(
+        self, request: GetspecRequest, view: model.View, key: str, describer: Describer
+    ) -> GetspecReply | None:
         volume = view.volume(key.partition(".")[0])
         if volume is None:
             return None
@@ -427,7 +429,8 @@ class Reconciler:
             if brick.peer_id == self._membership.peer_id and key in describer.brick_ids(
                 volume.name, brick.path
             ):
-                spec = gd2volgen.brick_volfile(describer.describe(volume), brick.index)
+                version = caller_version.of_brick(request, self._processes.status(brick.path).pid)
+                spec = gd2volgen.brick_volfile(describer.describe(volume, version), brick.index)
                 return GetspecReply(spec, {}, f"brick/{volume.name}")
         return None
 
@@ -515,19 +518,6 @@ class Reconciler:
             "event notification from a GlusterFS process", op=op, volume=info.get("volname", "")
         )
         self.rebalances.event(op, info)
-
-
-def client_op_version(volume: model.Volume) -> int:
-    """What clients have to understand because of the options that were set, as glusterd counts it."""
-    known = option_table().options
-    options = [known[name] for name in volume.options if name in known]
-    return max((option.op_version for option in options if option.client), default=1)
-
-
-def op_version_of(request: GetspecRequest) -> int:
-    """The newest that the caller understands; one that says nothing is not judged."""
-    said = request.xdata.get("max-op-version", "")
-    return int(said) if said.isascii() and said.isdigit() else model.OP_VERSION
 
 
 def is_about(group: str, names: set[str]) -> bool:

@@ -49,7 +49,9 @@ class Describer:
             f"{volume}.{gd2volgen.brick_file_stem(host, path)}" for host in dict.fromkeys(hosts)
         )
 
-    def describe(self, volume: model.Volume) -> Description:
+    def describe(self, volume: model.Volume, op_version: int = 0) -> Description:
+        """For the GlusterFS of this peer, unless another `op_version` is given."""
+        peer = self._view.peer(self._peer_id)
         return Description(
             peer=self.host(self._peer_id),
             name=volume.name,
@@ -59,7 +61,7 @@ class Describer:
             transport="tcp",
             username=volume.username,
             password=volume.password,
-            op_version=model.OP_VERSION,
+            op_version=op_version or (peer.op_version_max if peer else model.OP_VERSION),
             quota_version=volume.quota_version,
             origin=volume.origin,
             workdir=self._workdir,

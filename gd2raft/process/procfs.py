@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import re
 from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 
@@ -35,6 +36,15 @@ def command_line_of(pid: int) -> CommandLine | None:
     return (
         parse_command_line([os.fsdecode(word) for word in data.split(b"\0")[:-1]]) if data else None
     )
+
+
+def xlators_of(pid: int) -> set[str]:
+    """Types of the xlators that the process has loaded, such as "storage/posix"."""
+    try:
+        maps = Path(f"/proc/{pid}/maps").read_bytes()
+    except OSError:
+        return set()
+    return {name.decode() for name in re.findall(rb"/xlator/([\w/-]+)\.so", maps)}
 
 
 def running() -> Iterator[tuple[int, CommandLine]]:

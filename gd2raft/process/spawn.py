@@ -57,7 +57,7 @@ def spawn(
         return running
     if launch.sign_in_name.startswith("/"):
         _check_brick(launch.sign_in_name)
-    program = _find_program(launch.program)
+    program = find_program(launch.program)
     _make_folders(launch, places)
     port = ports.choose(launch.bind_address, preferred_port, taken) if launch.sign_in_name else 0
     words = [program, *launch.command_line(port, logs=log_errors.can_log(launch.log_file))]
@@ -106,7 +106,7 @@ def _execute(words: list[str]) -> int:
                 setsigdef=_SIGNALS,
             )
         except NotImplementedError:  # Python was built for an old C library, as conda-forge's is; setsid(1) becomes the program itself
-            words = [_find_program("setsid"), *words]
+            words = [find_program("setsid"), *words]
             return os.posix_spawn(
                 words[0], words, os.environ, file_actions=null, setsigmask=(), setsigdef=_SIGNALS
             )
@@ -116,7 +116,7 @@ def _execute(words: list[str]) -> int:
         ) from error
 
 
-def _find_program(name: str) -> str:
+def find_program(name: str) -> str:
     if found := shutil.which(name, path=f"{os.environ.get('PATH', '')}:{_SYSTEM_PATH}"):
         return found
     raise Refusal(

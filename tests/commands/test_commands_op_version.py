@@ -100,3 +100,35 @@ def test_an_old_leader_that_does_not_know_a_command_or_a_field_is_named_with_its
     assert told(old, "bad-request", field) == says + "new of webhook-add"
     assert told(old, "bad-request", "nothing is given to change") == "nothing is given to change"
     assert told(today, *unknown) == unknown[1]
+
+
+def of_glusterfs_11() -> Pool:
+    pool = Pool(1)
+    pool.store(model.peer_key(peer_id(1)), peer_record(1, op_version_max=110000))
+    pool.do("cluster-set", None, options={"cluster.op-version": "110000"})
+    return pool
+
+
+def test_a_peer_of_glusterfs_10_joins_a_pool_of_11_only_while_that_has_no_volume() -> None:
+    joining = {"addresses": ["node9"], "found": found(9)}
+    empty, used = of_glusterfs_11(), of_glusterfs_11()
+    assert empty.do("peer-add", None, **joining).outcome == "done"
+    assert op_version(empty) == 100000
+    used.volume("v", "node1:/b/v")
+    with pytest.raises(Refused, match=r"node9 .* \(GlusterFS 10\), the pool runs at 110000"):
+        used.plan("peer-add", **joining)
+
+
+def test_an_option_of_glusterfs_11_is_refused_with_the_peer_that_has_10() -> None:
+    pool = Pool(2)
+    pool.store(model.peer_key(peer_id(1)), peer_record(1, op_version_max=110000))
+    pool.volume("v", "node1:/b/v")
+    with pytest.raises(Refused, match=r"has 100000: peer node2 goes to 100000 \(GlusterFS 10\)"):
+        pool.plan("volume-set", volume="v", options={"rmdir-optimize": "off"})
+
+
+def test_options_of_nfs_make_no_short_name_ambiguous_with_glusterfs_11() -> None:
+    pool = of_glusterfs_11()
+    pool.volume("v", "node1:/b/v")
+    pool.do("volume-set", None, volume="v", options={"outstanding-rpc-limit": "8"})
+    assert pool.view().volumes()[0].options["server.outstanding-rpc-limit"] == "8"

@@ -1,0 +1,25 @@
+"""Which GlusterFS this machine has."""
+
+from __future__ import annotations
+
+import functools
+import re
+from pathlib import Path
+
+from gd2raft.core import gluster_versions, model
+from gd2raft.process.spawn import find_program
+from gd2raft.process.specs import Refusal
+
+_VERSION = re.compile(rb"glusterfs (\d+)\S*\nRepository revision")
+"""What `glusterfsd --version` prints. Reading it from the file saves a process at every start."""
+
+
+@functools.cache
+def op_version() -> int:
+    """The highest that both this daemon and the GlusterFS installed at its start support."""
+    try:
+        found = _VERSION.search(Path(find_program("glusterfsd")).read_bytes())
+    except (Refusal, OSError):
+        found = None
+    highest = int(found[1]) * 10000 if found else model.OP_VERSION
+    return max(model.OP_VERSION_MIN, min(highest, gluster_versions.NEWEST))
