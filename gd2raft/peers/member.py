@@ -35,6 +35,7 @@ from gd2raft.peers.probe import Prober
 from gd2raft.peers.standing import Standing
 from gd2raft.peers.store_backend import PoolStore
 from gd2raft.peers.upgrade import PoolUpgrade
+from gd2raft.process import installed
 from gd2raft.replication.catch_up import Missed
 from gd2raft.replication.feed import Feed, State
 from gd2raft.replication.follower import Follower, Upstream
@@ -266,7 +267,7 @@ class Member:
                 hooks=self._around.hooks.names,
                 own_names=self._around.names.own,
                 op_version_min=model.OP_VERSION_MIN,
-                op_version_max=model.OP_VERSION,
+                op_version_max=installed.op_version(),
                 tls_key=self._tls_key,
             )
             if now == known:

@@ -14,6 +14,7 @@ from gd2raft.config import Config, ConfigError, read_secret
 from gd2raft.core import features, model
 from gd2raft.gluster.hooks import Hooks
 from gd2raft.peers.pool_membership import PoolMembership
+from gd2raft.process import installed
 from gd2raft.rpc import methods
 from gd2raft.rpc.hello import HelloInfo, key_id_of
 from gd2raft.steps.registry import abilities
@@ -34,11 +35,11 @@ class OwnInfo:
         return HelloInfo(
             self._pool.peer_id,
             self._pool.identity.pool_id,
-            model.OP_VERSION,
+            installed.op_version(),
             f"gd2raft {__version__}",
             0,
             self._config.peeraddress,
-            model.OP_VERSION,
+            installed.op_version(),
             self.instance,
             features.FEATURE_LEVEL,
         )
@@ -51,7 +52,7 @@ class OwnInfo:
             client_port=self._config.client_port,
             zone=self._config.zone,
             op_version_min=model.OP_VERSION_MIN,
-            op_version_max=model.OP_VERSION,
+            op_version_max=installed.op_version(),
             steps=list(abilities()),
             refusal=refusal,
             client_host=self._config.client_host,

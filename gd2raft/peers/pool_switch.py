@@ -23,6 +23,7 @@ from gd2raft.peers.identity import Identity
 from gd2raft.peers.member import Member, Surroundings
 from gd2raft.peers.pool_membership import PoolMembership
 from gd2raft.peers.store_backend import PoolStore
+from gd2raft.process import installed
 from gd2raft.replication.raft_transport import RaftTransport
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.server import RpcServer
@@ -219,7 +220,7 @@ class PoolSwitch:
                 model.dump(
                     model.Cluster(
                         id=self.pool.identity.pool_id,
-                        op_version=model.OP_VERSION,
+                        op_version=installed.op_version(),
                         feature_level=features.FEATURE_LEVEL,
                     )
                 ),
@@ -240,7 +241,7 @@ class PoolSwitch:
                 join_address(self._config.client_host or host, self._config.client_port),
             ),
             zone=self._config.zone,
-            op_version_max=model.OP_VERSION,
+            op_version_max=installed.op_version(),
             op_version_min=model.OP_VERSION_MIN,
             steps=abilities(),
             hooks=self._surroundings.hooks.names,

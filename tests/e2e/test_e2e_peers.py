@@ -161,7 +161,7 @@ def test_a_daemon_of_another_release_that_cannot_follow_the_pool_is_refused_and_
 ) -> None:
     pool = make_pool(2)
     pool[1].altered(
-        f"from gd2raft.core import model; model.OP_VERSION_MIN, model.OP_VERSION = {lowest}, {highest}"
+        f"from gd2raft.core import model, gluster_versions as v; model.OP_VERSION_MIN, v.NEWEST = {lowest}, {highest}"
     )
     pool.start()
     for by, other in ((0, 1), (1, 0)):
