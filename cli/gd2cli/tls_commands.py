@@ -4,6 +4,7 @@ keys for a volume or the pool.
 
 from __future__ import annotations
 
+import contextlib
 import os
 import time
 from pathlib import Path
@@ -21,7 +22,7 @@ if TYPE_CHECKING:
 HEALED_S = 3600.0
 CLIENTS_S = 60.0
 LOOK_EVERY_S = 1.0
-SERVICES = ("glustershd", "quotad", "bitd", "scrubber", "rebalance")
+SERVICES = ("glustershd", "quotad", "bitd", "scrubber", "rebalance", "glfsheal")
 
 
 def tls(session: Session, words: Parsed) -> None:
@@ -41,28 +42,41 @@ def change(session: Session, volume: str, wanted: str) -> None:
             f"Machines that mount {volume} need a certificate first (gd2 client certificate NAME)"
             + (f": {', '.join(sorted(users))}." if users else ".")
         )
+    dispersed = "Disperse" in info["type"]
+    if serves:
+        wait_healed(session, volume, dispersed=dispersed)
     while True:
-        if serves:
-            wait_healed(session, volume)
         session.write("POST", "volumes", volume, "tls", body={"tls": wanted})
         if session.get("volumes", volume, "tls").data["tls"] == wanted:
             return
-        wait_healed(session, volume)
+        # first: what a client writes without the new bricks would never be healed
         check_clients(session, volume, users, wanted)
+        wait_healed(session, volume, dispersed=dispersed)
 
 
-def wait_healed(session: Session, volume: str) -> None:
+def wait_healed(session: Session, volume: str, *, dispersed: bool) -> None:
     """Raises Problem."""
     end = time.monotonic() + HEALED_S
     while time.monotonic() < end:
         bricks = session.get("volumes", volume, "bricks").data
-        counts = session.get("volumes", volume, "heal-count").data
-        if all(b["online"] for b in bricks) and not any(c.get("entries") for c in counts):
-            return
+        if all(b["online"] for b in bricks):
+            if is_healed(session, volume, dispersed=dispersed):
+                return
+            with contextlib.suppress(Problem):  # by itself it looks every ten minutes
+                session.client.write("POST", "volumes", volume, "heal")
         time.sleep(LOOK_EVERY_S)
     raise Problem(
         f"bricks of {volume} are down or not healed: it stays as far as it is",
         hint="gd2 health; then type the same command again",
+    )
+
+
+def is_healed(session: Session, volume: str, *, dispersed: bool) -> bool:
+    """Counting is cheap, but bricks of a dispersed volume count what is being written, too."""
+    if not any(c.get("entries") for c in session.get("volumes", volume, "heal-count").data):
+        return True
+    return dispersed and all(
+        brick["total-entries"] == 0 for brick in session.get("volumes", volume, "heal-info").data
     )
 
 
@@ -83,7 +97,9 @@ def clients(session: Session, volume: str) -> set[str]:
     """Machines that are connected to every brick."""
     found = []
     for brick in session.get("volumes", volume, "status", "clients").data:
-        using = (c for c in brick["details"].get("client", []) if c["name"] not in SERVICES)
+        using = (
+            c for c in (brick.get("details") or {}).get("client", []) if c["name"] not in SERVICES
+        )
         found.append({c["hostname"].rpartition(":")[0] for c in using})
     return set.intersection(*found) if found else set()
 

@@ -24,6 +24,8 @@ from gd2raft.core.hooks import Hook
 from gd2raft.core.membership import first_upstreams
 from gd2raft.devices.manager import Storage
 from gd2raft.devices.run_command import DeviceAway, ProvisionFailed
+from gd2raft.gluster.diagnostics import glfsheal
+from gd2raft.gluster.diagnostics.query import AskFailed
 from gd2raft.gluster.heal_trigger import HealTrigger
 from gd2raft.gluster.hooks import Hooks
 from gd2raft.gluster.reconciler import Reconciler
@@ -122,6 +124,12 @@ class Context:
             raise StepFailed(
                 str(error), hint=f"gd2 volume status {volume} shows whether self-heal runs"
             ) from error
+
+    async def pending_heals(self, volume: model.Volume) -> int:
+        try:
+            return await glfsheal.pending(self._world.gluster.client_volfile(volume), volume)
+        except AskFailed as error:
+            raise StepFailed(str(error), hint=f"gd2 volume heal {volume.name} info") from error
 
     async def run_hooks(self, hook: Hook) -> None:
         await self._world.hooks.before(hook)

@@ -13,6 +13,7 @@ from typing import Any
 
 import msgspec
 
+from gd2raft.certificates.issuing import CannotIssue
 from gd2raft.core import jobs, model
 from gd2raft.gluster.brick_status import brick_facts
 from gd2raft.gluster.diagnostics.query import AskFailed, Here
@@ -129,6 +130,11 @@ class VolumeQueries:
             return Answered(error=f"this peer knows no volume {name}")
         if (answer := self.asks.get(ask)) is None:
             return Answered(error=f"this peer's daemon knows no ask {ask!r}: upgrade it")
+        if volume.tls:  # glfsheal needs them, also on a peer without a brick of it
+            try:
+                await self._gluster.certificates.ready(volume.tls)
+            except (CannotIssue, OSError) as error:
+                return Answered(error=f"this peer has no certificate for volume {name}: {error}")
         here = Here(
             self._pool.peer_id,
             self._processes,

@@ -56,6 +56,9 @@ async def _unhealed(context: StepContext, arguments: BrickOnline) -> int:
     """
     deadline = asyncio.get_running_loop().time() + HEALED_S
     while waiting := await asyncio.to_thread(listed, Path(arguments.path)):
+        volume = context.view().volume(arguments.volume)
+        if volume is not None and volume.kind == "disperse":  # lists what is being written, too
+            return await context.pending_heals(volume)
         if asyncio.get_running_loop().time() > deadline:
             break
         with contextlib.suppress(StepFailed):

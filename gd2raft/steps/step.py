@@ -110,6 +110,10 @@ class StepContext(Protocol):
         """Let self-heal of this peer look at the volume now. Raises StepFailed."""
         ...
 
+    async def pending_heals(self, volume: model.Volume) -> int:
+        """Entries to heal, as `heal info` finds them. Raises StepFailed."""
+        ...
+
     async def run_hooks(self, hook: Hook) -> None:
         """Run the scripts before it; returns when they have ended, or have had their time."""
         ...

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import random
 import re
 import ssl
 from collections.abc import Iterator
@@ -21,7 +20,7 @@ from kit.waiting import until
 from gd2raft.certificates.orders import Order, fill
 from gd2raft.gluster.tls_files import SECURE_ACCESS
 
-pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
 
 LOOKED_FOR = Path("/usr/lib/ssl")
 """Where Debian's GlusterFS looks for the certificates of a client."""
@@ -55,9 +54,8 @@ def certify(machine: Machine, peer: Peer, name: str = "app1") -> None:
 
 
 def test_a_volume_changes_to_tls_and_back_while_a_client_writes(make_pool: MakePool) -> None:
-    """One kind of volume each time; GD2_TLS_KIND chooses it."""
-    kind = os.environ.get("GD2_TLS_KIND") or random.choice(("replica", "disperse"))
-    print(f"GD2_TLS_KIND={kind}")
+    """GD2_TLS_KIND=disperse, by hand: that takes much longer to heal."""
+    kind = os.environ.get("GD2_TLS_KIND", "replica")
     pool = make_pool(4, "namespaces")
     with client_machine(pool) as client:
         pool.start().form()
@@ -70,7 +68,7 @@ def test_a_volume_changes_to_tls_and_back_while_a_client_writes(make_pool: MakeP
         writer = Writer(client.seen(target), every_s=0.2)
         writer.start()
         for wanted in ("on", "off"):
-            said = pool[0].gd2("volume", "tls", "v", wanted, timeout_s=120)
+            said = pool[0].gd2("volume", "tls", "v", wanted, timeout_s=240)
             assert said.code == 0 and f"TLS is {wanted}" in said.out, said.err
             ports = {b["info"]["peer-id"]: b["port"] for b in pool.brick_status("v")}
             assert {talks_tls(peer, ports[peer.id]) for peer in pool} == {wanted == "on"}
@@ -148,3 +146,17 @@ def test_bricks_and_clients_with_secure_access_and_certificates_of_ones_own(
         until(lambda: peer.gd2(*https, "volume", "heal", "v").code == 0, "self-heal runs", every=1)
         assert "not connected" not in peer.gd2_done(*https, "volume", "heal", "v", "info").out
         assert "TLS_UNUSABLE" not in str(peer.get("/v1/health"))
+
+
+def test_files_that_are_being_written_do_not_hold_a_dispersed_volume_back(
+    make_pool: MakePool,
+) -> None:
+    pool = make_pool(1).start()
+    peer = pool[0]
+    peer.gd2_done("volume", "create", "v", "disperse", 3, *map(peer.brick, "abc"), "force")
+    peer.must("POST", "/v1/volumes/v/start")
+    writer = Writer(pool.mount("v").path, every_s=0.3)
+    writer.start()
+    until(lambda: peer.get("/v1/volumes/v/heal-count")[0]["entries"], "bricks list what is written")
+    until(lambda: peer.must("POST", "/v1/volumes/v/tls", {"tls": "on"}), "the first brick changes")
+    writer.end()

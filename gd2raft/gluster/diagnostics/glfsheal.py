@@ -39,7 +39,7 @@ async def info(here: Here, volume: model.Volume, arguments: Mapping[str, Any]) -
     `late`: it did not end in time, and these are the bricks that it had got to; the last one has no
     status when it was still looking at it."""
     of = str(arguments["of"])
-    code, text = await run(here, volume, [of] if of else [])
+    code, text = await run(here.volfile(volume), volume, [of] if of else [])
     late = code is None
     bricks = report_of(
         text.rpartition("\n")[0] if late else text,
@@ -52,30 +52,41 @@ async def info(here: Here, volume: model.Volume, arguments: Mapping[str, Any]) -
 
 async def settle(here: Here, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
     """Settle a split-brain: `words` of glfsheal. {"done": whether, "message": what it says}."""
-    code, text = await run(here, volume, [str(word) for word in arguments["words"]])
+    code, text = await run(here.volfile(volume), volume, [str(word) for word in arguments["words"]])
     if code is None:
         raise AskFailed(f"glfsheal did not end within {TIMEOUT_S:g} s: are enough bricks online?")
     return {"done": code == 0, "message": text.strip()}
 
 
-async def run(here: Here, volume: model.Volume, words: list[str]) -> tuple[int | None, str]:
+async def pending(graph: str, volume: model.Volume) -> int:
+    """How many entries the fullest brick has to heal, without those that are only being written.
+    `graph`: the text of a trusted client's volfile. Raises AskFailed.
+    """
+    code, text = await run(graph, volume, [])
+    counts = [brick["total-entries"] for brick in report_of(text)]
+    if code != 0 or not counts or None in counts:
+        raise AskFailed(f"glfsheal could not look through all bricks of volume {volume.name}")
+    return int(max(counts))
+
+
+async def run(graph: str, volume: model.Volume, words: list[str]) -> tuple[int | None, str]:
     """Its exit code (None: it did not end in time) and output. Raises AskFailed."""
     program = next((found for place in PLACES for found in sorted(glob(place))), None)
     if program is None:
         raise AskFailed("glfsheal is not installed on this peer (Debian: glusterfs-server)")
     if not can_log(f"{LOG_FOLDER}/glfsheal-{volume.name}.log"):
         raise AskFailed(f"glfsheal does not run without its log in {LOG_FOLDER}", MEND_DISK)
-    with _volfile(here, volume) as volfile:
+    with _volfile(graph) as volfile:
         return await _run([*by_lines(), program, volume.name, *words, "volfile-path", volfile])
 
 
 @contextlib.contextmanager
-def _volfile(here: Here, volume: model.Volume) -> Iterator[str]:
+def _volfile(graph: str) -> Iterator[str]:
     """A file without a name: it has the credentials of trusted clients, and needs no run folder."""
     with contextlib.ExitStack() as stack:
         try:
             file = stack.enter_context(tempfile.TemporaryFile(buffering=0))
-            file.write(here.volfile(volume).encode())
+            file.write(graph.encode())
         except OSError as error:
             raise AskFailed(
                 f"glfsheal's volfile can't be written to /tmp: {error.strerror}", MEND_DISK
