@@ -22,24 +22,24 @@ from collections import defaultdict
 from pathlib import Path
 from typing import Any
 
-from bench import arguments, report
+from bench import arguments, etcd_build, report
 from bench.commit_load import VALUE_BYTES
-from bench.commit_sides import Etcd, Ours, Servers, version, why_not
+from bench.commit_sides import Etcd, Ours, Servers
+from bench.ours import why_not
 from bench.sides import NotDone
 
 CONCURRENCY = (1, 16, 256)
 GOALS = {
     "throughput_c1": 1.0,
-    "throughput_c16": 1.8,
+    "throughput_c16": 2.0,
     "throughput_c256": 4.0,
     "p99_c1": 1.0,
     "p99_c16": 1.0,
     "p99_c256": 1.0,
 }
 GOALS |= {"failover": 1.0, "rss": 1.0}
-FAILOVER_S = 12.0
+FAILOVER_S = 6.0
 FLOOR_COUNT = 300
-CHECK_LOADS = ("s", "m", "l", "xl")
 CHILD_EXTRA_S = 60.0
 
 Numbers = dict[tuple[str, str], list[float]]  # by (side, what)
@@ -52,8 +52,10 @@ def main(words: list[str]) -> int:
         return 1
     numbers: Numbers = defaultdict(list)
     try:
+        options.etcd = options.etcd or etcd_build.newest()
+        version = etcd_build.version_of(options.etcd)
         with tempfile.TemporaryDirectory(prefix="bench-commit-", dir=options.folder) as folder:
-            checked = _measure(Path(folder), options, numbers)
+            _measure(Path(folder), options, numbers)
             floor = _floor(Path(folder))
             kind = report.file_system(Path(folder))
     except (NotDone, OSError) as error:
@@ -61,14 +63,15 @@ def main(words: list[str]) -> int:
         return 1
     ratios = _ratios(numbers)
     report.show(_rows(numbers, ratios))
-    print(_floor_text(floor), *checked, sep="\n")
+    print(f"etcd {version}; mutual TLS on both sides", _floor_text(floor), sep="\n")
     if options.write_docs:
-        _write_docs(options, numbers, ratios, [*checked, f"{_floor_text(floor)}."], kind)
+        _write_docs(options, numbers, ratios, [f"{_floor_text(floor)}."], kind)
     if options.json:
         print(
             json.dumps(
                 {
                     "name": "commit",
+                    "etcd": version,
                     "ours_over_theirs": ratios,
                     "floor_ms": round(sum(floor[:1]) + 2 * floor[1], 4),
                 }
@@ -93,8 +96,11 @@ def _options(words: list[str]) -> argparse.Namespace:
         default=3,
         help="leaders to kill on each side (default %(default)s)",
     )
-    help = "etcdctl check perf with this load too (xl: 15,000 writes a second, if it can), for a minute"
-    parser.add_argument("--check-perf", choices=CHECK_LOADS, default=None, help=help)
+    parser.add_argument(
+        "--etcd",
+        type=Path,
+        help=f"the program, 3.5 or later (default: {etcd_build.VERSION}, built once)",
+    )
     parser.add_argument(
         "--folder",
         default=None,
@@ -104,9 +110,8 @@ def _options(words: list[str]) -> argparse.Namespace:
     return parser.parse_args(words)
 
 
-def _measure(folder: Path, options: argparse.Namespace, numbers: Numbers) -> list[str]:
-    """What etcd's own check says, when asked for."""
-    with Ours(folder / "ours") as ours, Etcd(folder / "etcd") as etcd:
+def _measure(folder: Path, options: argparse.Namespace, numbers: Numbers) -> None:
+    with Ours(folder / "ours") as ours, Etcd(folder / "etcd", options.etcd) as etcd:
         sides: list[Servers] = [ours, etcd]
         for round_ in range(options.rounds):
             for concurrency in CONCURRENCY:
@@ -118,11 +123,6 @@ def _measure(folder: Path, options: argparse.Namespace, numbers: Numbers) -> lis
             for side in sides:
                 numbers[side.side, "failover"].append(_failover(side))
                 _say(f"{side.label}: failover {numbers[side.side, 'failover'][-1]:.2f} s")
-        return (
-            [f"`etcdctl check perf --load={options.check_perf}`: {etcd.check(options.check_perf)}."]
-            if options.check_perf
-            else []
-        )
 
 
 def _say(text: str) -> None:
@@ -323,21 +323,18 @@ def _write_docs(
     notes: list[str],
     kind: str,
 ) -> None:
-    load, check = (
-        os.getloadavg()[0],
-        f" --check-perf {options.check_perf}" if options.check_perf else "",
-    )
+    load = os.getloadavg()[0]
     lines = [
         "## Commits, against etcd",
         "",
         f"- Commit {report.commit()}; {report.machine()}, {kind}; load average at the end {load:.1f}.",
-        f"- etcd {version()}, three members, default options; ours: three daemons, default options. Both fsync before they acknowledge. "
+        f"- etcd {etcd_build.version_of(options.etcd)}, three members, gRPC on a port of its own; ours: three daemons. Both speak mutual TLS 1.3, with the client too, and fsync before they acknowledge. "
         f"{options.rounds} alternating rounds of {options.seconds:g} s, values of {VALUE_BYTES} bytes, median (lowest - highest).",
         "- Clients: one process that talks to the leader; ours speaks the peer RPC (store.forward), as every other peer does "
         "(commits asked for in one turn of its event loop share a frame), etcd's is gRPC over a small HTTP/2 client of the benchmark's "
         "own (a gRPC library in Python costs more than the rest of the client).",
         *(f"- {note}" for note in notes),
-        f"- Repeat: `./dev bench commit --rounds {options.rounds} --seconds {options.seconds:g}{check} --write-docs`.",
+        f"- Repeat: `./dev bench commit --rounds {options.rounds} --seconds {options.seconds:g} --write-docs`.",
         "",
         report.markdown(_rows(numbers, ratios)),
         "",

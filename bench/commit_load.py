@@ -24,6 +24,9 @@ import uuid
 from pathlib import Path
 from typing import Any, Protocol
 
+import uvloop
+
+from bench import etcd_tls
 from bench.as_member import dial_as
 from bench.etcd_wire import EtcdConnection, EtcdError
 from bench.report import percentile
@@ -91,9 +94,10 @@ class Ours:
         self._finished.clear()
 
     async def commit(self, key: str, value: bytes, timeout_s: float) -> None:
-        async with self._opening:
-            if not self._session:
-                await self._open(timeout_s)
+        if not self._session:
+            async with self._opening:
+                if not self._session:
+                    await self._open(timeout_s)
         self._sequence += 1
         sequence = self._sequence
         try:
@@ -140,7 +144,8 @@ class Ours:
 
 
 class Etcd:
-    def __init__(self, address: str, _config: dict[str, Any]) -> None:
+    def __init__(self, address: str, config: dict[str, Any]) -> None:
+        self._tls = etcd_tls.context(Path(config["certificate"]), "h2")
         self._host, port = address.rsplit(":", 1)
         self._port = int(port)
         self._connection: EtcdConnection | None = None
@@ -148,7 +153,7 @@ class Etcd:
     async def connect(self) -> None:
         try:
             async with asyncio.timeout(1.0):
-                self._connection = await EtcdConnection.connect(self._host, self._port)
+                self._connection = await EtcdConnection.connect(self._host, self._port, self._tls)
         except (OSError, TimeoutError) as error:
             raise Failed(str(error)) from error
 
@@ -173,8 +178,7 @@ async def load(target: Target, concurrency: int, seconds: float) -> dict[str, An
     """Commits after the warm-up; any that fails ends the measurement."""
     await target.connect()
     await target.commit("bench/first", b"", COMMIT_S)
-    loop = asyncio.get_running_loop()
-    begin = loop.time() + WARM_UP_S
+    begin = time.monotonic() + WARM_UP_S
     end = begin + seconds
     times: list[float] = []
     total = 0
@@ -182,10 +186,10 @@ async def load(target: Target, concurrency: int, seconds: float) -> dict[str, An
     async def worker(number: int) -> None:
         nonlocal total
         value = os.urandom(VALUE_BYTES)
-        while (before := loop.time()) < end:
+        while (before := time.monotonic()) < end:
             await target.commit(f"bench/{(number * 7919 + total) % KEYS}", value, COMMIT_S)
             total += 1
-            if before >= begin and (now := loop.time()) <= end:
+            if before >= begin and (now := time.monotonic()) <= end:
                 times.append(now - before)
 
     cpu = time.process_time()
@@ -266,17 +270,17 @@ def main(arguments: list[str]) -> None:
     if what == "load":
         print(
             json.dumps(
-                asyncio.run(load(targets[config["leader"]], int(concurrency), float(seconds)))
+                uvloop.run(load(targets[config["leader"]], int(concurrency), float(seconds)))
             )
         )
     elif what == "paced":
         print(
             json.dumps(
-                asyncio.run(paced(targets[config["leader"]], int(concurrency), float(seconds)))
+                uvloop.run(paced(targets[config["leader"]], int(concurrency), float(seconds)))
             )
         )
     else:
-        asyncio.run(failover(targets, float(seconds)))
+        uvloop.run(failover(targets, float(seconds)))
 
 
 if __name__ == "__main__":

@@ -1,5 +1,5 @@
 """The servers of `bench commit`: three daemons of gd2raft, and three of etcd, on loopback
-addresses, with fsync as they come.
+addresses, with fsync and mutual TLS 1.3.
 
 Both keep their data below one folder, so on one disk. This file must not know what is measured.
 """
@@ -7,37 +7,25 @@ Both keep their data below one folder, so on one disk. This file must not know w
 from __future__ import annotations
 
 import contextlib
-import hashlib
 import http.client
 import json
-import os
-import shutil
 import signal
+import ssl
 import subprocess
-import time
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, Protocol, Self
 
-import jwt
-
-from bench.ours import CLIENT_PORT, PEER_PORT, binary
+from bench import etcd_tls, kernel
+from bench.ours import CLIENT_PORT, PEER_PORT, binary, settings, token
+from bench.report import ROOT
 from bench.sides import NotDone, wait_for
 
 NETWORK = "127.26"
 SIZE = 3
-ETCD = "etcd"
-ETCD_CLIENT, ETCD_PEER = 2379, 2380
+ETCD_CLIENT, ETCD_PEER, ETCD_HTTP = 2379, 2380, 2381
 CALL_S = 10.0
 END_S = 10.0
-CHECK_S = 180.0
-CHECK_SAYS = ("PASS", "FAIL", "Throughput", "Slowest", "Stddev")
-
-
-def why_not() -> str | None:
-    if binary() is None:
-        return "gd2raft is not installed in this environment (run ./dev setup)"
-    return None if shutil.which(ETCD) else "etcd is not installed (Debian: apt install etcd-server)"
 
 
 class Servers(Protocol):
@@ -90,18 +78,18 @@ class Processes:
         raise NotImplementedError
 
     def launch(self, number: int, command: list[str]) -> None:
-        with (self.folders[number] / "log").open("ab") as log:
+        with (self.folders[number] / "output").open("ab") as log:
             self.running[number] = subprocess.Popen(
                 command,
                 stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=log,
-                cwd=self.folders[number],
+                cwd=ROOT,
                 start_new_session=True,
             )
 
     def log_tail(self, number: int) -> str:
-        return (self.folders[number] / "log").read_text(errors="replace")[-800:]
+        return (self.folders[number] / "output").read_text(errors="replace")[-800:]
 
     def kill(self, number: int, how: signal.Signals = signal.SIGKILL) -> None:
         process = self.running[number]
@@ -127,12 +115,7 @@ class Processes:
         return sum(sizes)
 
     def cpu_s(self) -> float:
-        ticks = 0
-        for process in self.running:
-            if process is not None:
-                fields = Path(f"/proc/{process.pid}/stat").read_text().rsplit(")", 1)[1].split()
-                ticks += int(fields[11]) + int(fields[12])
-        return ticks / os.sysconf("SC_CLK_TCK")
+        return kernel.cpu_s(process.pid for process in self.running if process is not None)
 
 
 def ask(
@@ -142,9 +125,14 @@ def ask(
     path: str,
     body: Mapping[str, Any] | None = None,
     token: str = "",
+    tls: ssl.SSLContext | None = None,
 ) -> Any:
     """JSON in, JSON out. Raises OSError, HTTPException, NotDone."""
-    connection = http.client.HTTPConnection(address, port, timeout=CALL_S)
+    connection = (
+        http.client.HTTPSConnection(address, port, timeout=CALL_S, context=tls)
+        if tls
+        else http.client.HTTPConnection(address, port, timeout=CALL_S)
+    )
     headers = {"Content-Type": "application/json"} | (
         {"Authorization": f"Bearer {token}"} if token else {}
     )
@@ -162,8 +150,10 @@ def ask(
 class Ours(Processes):
     side = label = "ours"
 
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, folder: Path, program: Sequence[str] = ()) -> None:
+        """`program`: what is run in the place of `gd2raft`."""
         super().__init__(folder, 11)
+        self._program = program or [str(binary())]
         self._ids: list[str] = []
 
     def begin(self) -> None:
@@ -177,13 +167,12 @@ class Ours(Processes):
 
     def _configure(self, number: int) -> None:
         folder, address = self.folders[number], self.addresses[number]
-        (folder / "gd2raft.toml").write_text(
-            f'localstatedir = "{folder}/state"\nrundir = "{folder}/run"\nlogdir = "{folder}/log.d"\nlogfile = "-"\n'
-            f'peeraddress = "{address}:{PEER_PORT}"\nclientaddress = "{address}:{CLIENT_PORT}"\nrestauth = true\n'
-        )
+        (folder / "gd2raft.toml").write_text(settings(folder, address))
 
     def start(self, number: int) -> None:
-        self.launch(number, [str(binary()), "--config", str(self.folders[number] / "gd2raft.toml")])
+        self.launch(
+            number, [*self._program, "--config", str(self.folders[number] / "gd2raft.toml")]
+        )
 
     def _answers(self, number: int) -> bool:
         process = self.running[number]
@@ -199,11 +188,9 @@ class Ours(Processes):
         self, number: int, method: str, path: str, body: Mapping[str, Any] | None = None
     ) -> Any:
         secret = (self.folders[number] / "state" / "auth").read_text().strip()
-        qsh = hashlib.sha256(f"{method}&{path}".encode()).hexdigest()
-        token = jwt.encode(
-            {"iss": "gd2", "exp": int(time.time()) + 120, "qsh": qsh}, secret, "HS256"
+        return ask(
+            self.addresses[number], CLIENT_PORT, method, path, body, token(secret, method, path)
         )
-        return ask(self.addresses[number], CLIENT_PORT, method, path, body, token)
 
     def _status(self, number: int) -> dict[str, Any]:
         status: dict[str, Any] = self._call(number, "GET", "/v1/cluster/status")
@@ -244,8 +231,11 @@ class Ours(Processes):
 class Etcd(Processes):
     side, label = "etcd", "etcd"
 
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, folder: Path, program: Path) -> None:
         super().__init__(folder, 12)
+        self._program = program
+        self._certificate = folder / "etcd.pem"
+        etcd_tls.write_certificate(self._certificate, self.addresses)
 
     def begin(self) -> None:
         for number in range(SIZE):
@@ -253,28 +243,39 @@ class Etcd(Processes):
         self.wait_ready()
 
     def start(self, number: int) -> None:
-        client, peer = (
-            f"http://{self.addresses[number]}:{port}" for port in (ETCD_CLIENT, ETCD_PEER)
+        client, peer, gateway = (
+            f"https://{self.addresses[number]}:{port}"
+            for port in (ETCD_CLIENT, ETCD_PEER, ETCD_HTTP)
         )
         cluster = ",".join(
-            f"e{n}=http://{address}:{ETCD_PEER}" for n, address in enumerate(self.addresses)
+            f"e{n}=https://{address}:{ETCD_PEER}" for n, address in enumerate(self.addresses)
         )
         options = {
             "name": f"e{number}",
             "data-dir": str(self.folders[number] / "data"),
             "listen-client-urls": client,
+            # As etcd advises: gRPC is slower on a TLS port that it shares with HTTP.
+            "listen-client-http-urls": gateway,
             "advertise-client-urls": client,
             "listen-peer-urls": peer,
             "initial-advertise-peer-urls": peer,
             "initial-cluster": cluster,
             "initial-cluster-token": "bench",
             "logger": "zap",
+            **etcd_tls.options(self._certificate),
         }
-        self.launch(number, [ETCD, *(f"--{key}={value}" for key, value in options.items())])
+        self.launch(
+            number, [str(self._program), *(f"--{key}={value}" for key, value in options.items())]
+        )
 
     def _status(self, number: int) -> dict[str, Any]:
         status: dict[str, Any] = ask(
-            self.addresses[number], ETCD_CLIENT, "POST", "/v3/maintenance/status", {}
+            self.addresses[number],
+            ETCD_HTTP,
+            "POST",
+            "/v3/maintenance/status",
+            {},
+            tls=etcd_tls.context(self._certificate),
         )
         return status
 
@@ -282,7 +283,7 @@ class Etcd(Processes):
         wait_for("three members with a leader", self._ready, every=0.1)
 
     def _ready(self) -> bool:
-        with contextlib.suppress(NotDone, OSError, http.client.HTTPException):
+        with contextlib.suppress(NotDone, KeyError, OSError, http.client.HTTPException):
             states = [self._status(number) for number in range(SIZE)]
             applied = [int(state["raftAppliedIndex"]) for state in states]
             return (
@@ -298,34 +299,8 @@ class Etcd(Processes):
         return {
             "addresses": [f"{address}:{ETCD_CLIENT}" for address in self.addresses],
             "leader": members.index(states[0]["leader"]),
+            "certificate": str(self._certificate),
         }
 
     def revision(self) -> int:
         return int(self._status(0)["header"]["revision"])
-
-    def check(self, load: str) -> str:
-        """What etcd's own check of its speed says, in one line; it passes or fails by thresholds of
-        its own.
-        """
-        endpoints = ",".join(f"{address}:{ETCD_CLIENT}" for address in self.addresses)
-        command = ["etcdctl", f"--endpoints={endpoints}", "check", "perf", f"--load={load}"]
-        done = subprocess.run(
-            command,
-            capture_output=True,
-            text=True,
-            timeout=CHECK_S,
-            env=os.environ | {"ETCDCTL_API": "3"},
-        )
-        said = [
-            line
-            for line in done.stdout.replace("\r", "\n").splitlines()
-            if line.startswith(CHECK_SAYS)
-        ]
-        if not said:
-            raise NotDone(f"etcdctl check perf: {(done.stderr or done.stdout)[-300:]}")
-        return "; ".join(said)
-
-
-def version() -> str:
-    done = subprocess.run([ETCD, "--version"], capture_output=True, text=True, timeout=10)
-    return done.stdout.splitlines()[0].removeprefix("etcd Version: ")

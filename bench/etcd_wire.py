@@ -10,8 +10,10 @@ gRPC specification "PROTOCOL-HTTP2", and etcd's rpc.proto are the sources.
 from __future__ import annotations
 
 import asyncio
+import ssl
 import struct
 from collections import deque
+from typing import cast
 
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 DATA, HEADERS, RESET, SETTINGS, PING, GOAWAY, WINDOW = 0, 1, 3, 4, 6, 7, 8
@@ -86,9 +88,11 @@ class EtcdConnection(asyncio.Protocol):
         self.closed = False
 
     @classmethod
-    async def connect(cls, host: str, port: int) -> EtcdConnection:
+    async def connect(
+        cls, host: str, port: int, tls: ssl.SSLContext | None = None
+    ) -> EtcdConnection:
         _, connection = await asyncio.get_running_loop().create_connection(
-            lambda: cls(f"{host}:{port}"), host, port
+            lambda: cls(f"{host}:{port}"), host, port, ssl=tls
         )
         return connection
 
@@ -100,7 +104,10 @@ class EtcdConnection(asyncio.Protocol):
         answer: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         self._calls[stream] = answer
         self._waiting.append((stream, put_request(key, value)))
-        self._send_waiting()
+        if len(self._calls) == 1:
+            self._send_waiting()
+        elif len(self._waiting) == 1:  # those of one turn of the loop share a write, as ours do
+            asyncio.get_running_loop().call_soon(self._send_waiting)
         try:
             await answer
         finally:
@@ -121,14 +128,13 @@ class EtcdConnection(asyncio.Protocol):
                 frame(HEADERS, END_HEADERS, stream, self._headers),
                 frame(DATA, END_STREAM, stream, body),
             ]
-        if out:
+        if out and not self._transport.is_closing():
             self._transport.write(b"".join(out))
 
     # asyncio.Protocol
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        assert isinstance(transport, asyncio.Transport)
-        self._transport = transport
+        transport = self._transport = cast(asyncio.Transport, transport)  # uvloop's isn't one
         grow = frame(WINDOW, 0, 0, (WINDOW_BYTES - FIRST_WINDOW).to_bytes(4, "big"))
         transport.write(PREFACE + frame(SETTINGS, 0, 0, b"") + grow)
 
