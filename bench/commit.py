@@ -328,7 +328,8 @@ def _write_docs(
         "## Commits, against etcd",
         "",
         f"- Commit {report.commit()}; {report.machine()}, {kind}; load average at the end {load:.1f}.",
-        f"- etcd {etcd_build.version_of(options.etcd)}, three members, gRPC on a port of its own; ours: three daemons. Both speak mutual TLS 1.3, with the client too, and fsync before they acknowledge. "
+        f"- etcd {etcd_build.version_of(options.etcd)}, three members, gRPC on a port of its own; ours: three daemons. "
+        "Both speak mutual TLS 1.3, with the client too, and fsync before they acknowledge. "
         f"{options.rounds} alternating rounds of {options.seconds:g} s, values of {VALUE_BYTES} bytes, median (lowest - highest).",
         "- Clients: one process that talks to the leader; ours speaks the peer RPC (store.forward), as every other peer does "
         "(commits asked for in one turn of its event loop share a frame), etcd's is gRPC over a small HTTP/2 client of the benchmark's "

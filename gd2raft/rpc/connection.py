@@ -27,10 +27,10 @@ log = structlog.get_logger("gd2raft.rpc")
 OnClose = Callable[["Connection"], None]
 
 
-GATHER_S = 0.001
-"""What is written so soon after something else goes with what follows it in the same turn of the
-loop.
-"""
+NO_BUFFER = memoryview(b"")
+READ_BYTES = 64 * 1024
+"""Read at once where the transport doesn't say how much it has."""
+GATHER_CALLS_MIN = 8
 GATHER_BYTES_MAX = 32 * 1024
 """Larger things are sent at once, so that a peer that does not read is noticed."""
 
@@ -38,7 +38,7 @@ KEEPALIVE_SLACK = 0.5
 """The timer is put off at most once in this part of its time, however much comes in."""
 
 
-class Connection(asyncio.Protocol):
+class Connection(asyncio.BufferedProtocol):
     """`peer` is what the other end said about itself, `remote` the address seen on the socket,
     `dialled` the address by which the dialer reached the listener, `join_mode` whether only
     join=True methods may be used, `link` what TLS says of the other end, `token` which token both know."""
@@ -70,7 +70,7 @@ class Connection(asyncio.Protocol):
         self._timer: asyncio.TimerHandle | None = None
         self._gathered: list[bytes] = []  # to be sent at the end of this turn of the loop
         self._gathered_bytes = 0
-        self._wrote_at = 0.0
+        self._buffer = NO_BUFFER
 
     def start(self, transport: asyncio.Transport) -> None:
         """Take over a transport whose handshake is done."""
@@ -204,6 +204,15 @@ class Connection(asyncio.Protocol):
     # -- for the event loop
     # --------------------------------------------------------------------------------------
 
+    def get_buffer(self, sizehint: int) -> memoryview:
+        """Without it uvloop's TLS maps and unmaps 256 KiB for every message."""
+        self._buffer = memoryview(bytearray(sizehint if sizehint > 0 else READ_BYTES))
+        return self._buffer
+
+    def buffer_updated(self, nbytes: int) -> None:
+        data, self._buffer = self._buffer[:nbytes].tobytes(), NO_BUFFER
+        self.data_received(data)
+
     def data_received(self, data: bytes) -> None:
         if self.close_reason:
             return
@@ -334,9 +343,9 @@ class Connection(asyncio.Protocol):
             )
             self.abort(f"the other end does not read: {pending} bytes are unsent")
             return False
-        now = self._loop.time()
-        if not self._gathered and now - self._wrote_at > GATHER_S:
-            self._wrote_at = now
+        # Only among other calls is more likely to follow. Log entries must not wait for the end of
+        # this turn: the leader's fsync comes first, and the followers' would begin after it.
+        if not self._gathered and self.calls_in_progress < GATHER_CALLS_MIN:
             self._transport.write(data)
             return True
         if not self._gathered:
@@ -351,7 +360,6 @@ class Connection(asyncio.Protocol):
         """Send what was gathered: hundreds of small answers are one system call."""
         gathered, self._gathered, self._gathered_bytes = self._gathered, [], 0
         if gathered and self._transport is not None and not self._transport.is_closing():
-            self._wrote_at = self._loop.time()
             self._transport.write(b"".join(gathered))
 
     def _shut(self, reason: str) -> None:

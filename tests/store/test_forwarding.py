@@ -14,7 +14,7 @@ from gd2raft.store.interface import NoLeader, OutcomeUnknown
 from gd2raft.store.raft import batch, forwarding
 from gd2raft.store.raft.client import Answer, Request
 from gd2raft.store.raft.forwarding import LeaderClock
-from gd2raft.store.raft.proposer import Sink
+from gd2raft.store.raft.proposer import Waiting
 from gd2raft.store.raft.raft_store import RaftStore
 from tests.store.pool import Pool, forwarded
 
@@ -40,9 +40,10 @@ class Leader:
     def has_quorum(self) -> bool:
         return True
 
-    def offer(self, operation: bytes, deadline: float, answer: Sink) -> None:
-        self.deadlines.append(deadline)
-        answer.set_result(Result("done", 1))
+    def offer(self, operations: list[Waiting]) -> None:
+        for waiting in operations:
+            self.deadlines.append(waiting.deadline)
+            waiting.answer.set_result(Result("done", 1))
 
     async def read_index(self) -> int | None:
         return 1

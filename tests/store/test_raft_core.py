@@ -581,3 +581,35 @@ def test_a_denial_from_the_start_of_a_term_below_what_was_acknowledged_is_probed
         "what replaces its old entries"
     )
     assert scene.core.forgotten == 0
+
+
+def under_load() -> Scene:
+    """Commits have followed each other closely, and c was quicker than b."""
+    scene = Scene()
+    scene.elect()
+    scene.say("b", m.AppendReply(scene.core.term, 1, scene.log.last_index, 0))
+    for _ in range(BUSY_COMMITS):
+        scene.say("c", m.AppendReply(scene.core.term, 1, scene.propose(), 0))
+    return scene
+
+
+def test_under_load_a_spare_voter_gets_entries_together_and_stands_in_for_one_that_stalls() -> None:
+    scene = under_load()
+    indexes = [scene.propose(), scene.propose()]
+    assert [peer for peer, _ in scene.said()] == ["c", "c"]
+    assert scene.core.next_timer() <= scene.now + SETTINGS.spare_delay_s
+    (late,) = [said for peer, said in scene.pass_time(SETTINGS.spare_delay_s) if peer == "b"]
+    assert [index for _, index, _ in late.entries][-2:] == indexes
+    scene.say("b", m.AppendReply(scene.core.term, 1, indexes[-1], 0))
+    assert scene.core.commit_index == indexes[-1]
+    scene.propose()
+    assert [peer for peer, _ in scene.said()] == ["b"]
+
+
+def test_a_spare_voter_that_waits_for_a_commit_gets_it_at_once() -> None:
+    scene = under_load()
+    index = scene.propose()
+    scene.say("c", m.AppendReply(scene.core.term, 1, index, 0))
+    scene.core.tell("b", scene.now)
+    ((peer, said),) = scene.said()
+    assert (peer, said.entries[-1][1], said.commit) == ("b", index, index)

@@ -57,6 +57,7 @@ What differs from the paper
 * *A kernel.* PySyncObj changes roles and counts votes and copies. Alone it loses acknowledged
   writes: docs/design/consensus.md lists its defects (D1, D2, ...) and what closes each.
 * *What is committed* is told with the next entries while there are many, else at once.
+* *Spare voters.* Under load only a majority gets each entry at once (raft_core.py, _choose_spares).
 * *A failed assertion stops the peer.* It is a bug of ours, or proof that the impossible happened;
   to go on would spread it.
 """

@@ -31,7 +31,7 @@ class StoreFull(StoreError):
     """The disk of the log is full; nothing was proposed."""
 
 
-class Answer(msgspec.Struct, frozen=True, array_like=True):
+class Answer(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """What a leader says to a forwarded operation or read. status: ok, not-leader, lost, no-quorum,
     full, bad.
 
@@ -47,7 +47,7 @@ class Answer(msgspec.Struct, frozen=True, array_like=True):
     term: int = 0
 
 
-class Request(msgspec.Struct, frozen=True, array_like=True):
+class Request(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """A forwarded operation. latest: by the clock of the leader of `term`, when it must not be
     proposed any more (None: not known).
     """

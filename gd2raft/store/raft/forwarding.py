@@ -18,7 +18,7 @@ from gd2raft.store.interface import StoreError
 from gd2raft.store.raft import batch
 from gd2raft.store.raft.callbacks import Forward
 from gd2raft.store.raft.client import Answer, Request
-from gd2raft.store.raft.proposer import Lost, NotProposed, Sink
+from gd2raft.store.raft.proposer import Lost, NotProposed, Waiting
 
 ASK_CLOCK = b"clock"
 ASK_CLOCK_S = 1.0
@@ -44,7 +44,7 @@ class Answering(Protocol):
     def now(self) -> float: ...
     def leads(self) -> bool: ...
     def has_quorum(self) -> bool: ...
-    def offer(self, operation: bytes, deadline: float, answer: Sink) -> None: ...
+    def offer(self, operations: Sequence[Waiting]) -> None: ...
     async def read_index(self) -> int | None: ...
     @property
     def term(self) -> int: ...
@@ -133,13 +133,10 @@ def answer_operations(store: Answering, data: bytes, timeout_s: float, reply: Re
             )
         )
         return
-    answers = _Answers(store, len(requests), reply)
-    refusal = _refusal(store)
-    for number, request in enumerate(requests):
-        if refusal is None:
-            _offer(store, request, timeout_s, _Sink(answers, number))
-        else:
-            answers.put(number, refusal)
+    if refusal := _refusal(store):
+        reply(encode_answers([_stamped(store, refusal)] * len(requests)))
+    else:
+        _offer(store, requests, timeout_s, _Answers(store, len(requests), reply))
 
 
 def _refusal(store: Answering) -> Answer | None:
@@ -150,19 +147,24 @@ def _refusal(store: Answering) -> Answer | None:
     return None
 
 
-def _offer(store: Answering, request: Request, timeout_s: float, sink: _Sink) -> None:
-    try:
-        batch.decode_operation(request.operation)
-    except msgspec.DecodeError as error:
-        sink.put(Answer("bad", f"not an operation: {error}"))
-        return
-    if request.latest is not None and request.term != store.term:
-        sink.put(Answer("not-leader", "that peer leads in another term than it did"))
-        return
-    deadline = store.now() + min(timeout_s, request.timeout_s)
-    if request.latest is not None:
-        deadline = min(deadline, request.latest)  # its way to here counts too
-    store.offer(request.operation, deadline, sink)
+def _offer(store: Answering, requests: list[Request], timeout_s: float, answers: _Answers) -> None:
+    now, term, taken = store.now(), store.term, []
+    for number, request in enumerate(requests):
+        try:
+            batch.decode_operation(request.operation)
+        except msgspec.DecodeError as error:
+            answers.put(number, Answer("bad", f"not an operation: {error}"))
+            continue
+        deadline = now + min(timeout_s, request.timeout_s)
+        if request.latest is not None:
+            if request.term != term:
+                answers.put(
+                    number, Answer("not-leader", "that peer leads in another term than it did")
+                )
+                continue
+            deadline = min(deadline, request.latest)  # its way to here counts too
+        taken.append(Waiting(request.operation, deadline, _Sink(answers, number)))
+    store.offer(taken)
 
 
 class _Answers:
@@ -184,26 +186,21 @@ class _Answers:
             self._reply(encode_answers(self._answers))
 
 
-class _Sink:
+class _Sink(msgspec.Struct, frozen=True):
     """A proposer's sink: one operation of a request."""
 
-    __slots__ = ("_answers", "_number")
-
-    def __init__(self, answers: _Answers, number: int) -> None:
-        self._answers = answers
-        self._number = number
+    answers: _Answers
+    number: int
 
     def done(self) -> bool:
         return False
 
-    def put(self, answer: Answer) -> None:
-        self._answers.put(self._number, answer)
-
     def set_result(self, result: Result) -> None:
-        self.put(Answer("ok", "", result))
+        self.answers.put(self.number, Answer("ok", "", result))
 
     def set_exception(self, error: Exception) -> None:
-        self.put(Answer("lost" if isinstance(error, Lost) else "not-leader", str(error)))
+        status = "lost" if isinstance(error, Lost) else "not-leader"
+        self.answers.put(self.number, Answer(status, str(error)))
 
 
 def _stamped(store: Answering, answer: Answer) -> Answer:

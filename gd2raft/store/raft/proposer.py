@@ -7,7 +7,10 @@ It must not know who asks or how often: retrying is client.py's.
 from __future__ import annotations
 
 from collections import deque
-from typing import NamedTuple, Protocol
+from collections.abc import Iterable
+from typing import Protocol
+
+import msgspec
 
 from gd2raft.core.kv import Result
 from gd2raft.store.raft import batch
@@ -37,7 +40,7 @@ class Sink(Protocol):
     def set_exception(self, error: Exception, /) -> None: ...
 
 
-class Waiting(NamedTuple):
+class Waiting(msgspec.Struct, frozen=True):
     operation: bytes
     deadline: float
     answer: Sink
@@ -52,13 +55,14 @@ class Proposer:
         self._queue_bytes = 0
         self._proposed: dict[int, tuple[int, list[Sink]]] = {}
 
-    def submit(self, operation: bytes, deadline: float, answer: Sink) -> None:
-        """`answer` gets the result, or NotProposed or Lost. The caller pumps."""
-        if len(self._queue) >= QUEUE_MAX or self._queue_bytes >= QUEUE_BYTES_MAX:
-            answer.set_exception(NotProposed("too many commits are waiting"))
-        else:
-            self._queue.append(Waiting(operation, deadline, answer))
-            self._queue_bytes += len(operation)
+    def submit(self, operations: Iterable[Waiting]) -> None:
+        """The `answer` of each gets the result, or NotProposed or Lost. The caller pumps."""
+        for waiting in operations:
+            if len(self._queue) >= QUEUE_MAX or self._queue_bytes >= QUEUE_BYTES_MAX:
+                waiting.answer.set_exception(NotProposed("too many commits are waiting"))
+            else:
+                self._queue.append(waiting)
+                self._queue_bytes += len(waiting.operation)
 
     @property
     def waiting(self) -> bool:

@@ -237,6 +237,7 @@ class Kernel:
         if not self.stirred:
             return []
         state, _clock[0] = self.state, now
+        self._raft._SyncObj__raftLastApplied = self.commit_index  # applying is ours
         self._raft.doTick(0)
         sent = self._take()
         self.stirred = self.state != state  # who has just won has its first entry to commit
@@ -314,7 +315,7 @@ class Kernel:
     def _take(self) -> list[tuple[str, dict[str, Any]]]:
         """What it sent, after something happened to it."""
         self._look()
-        self.stirred = True
+        self.stirred = self.state != FOLLOWER  # a follower counts nothing
         if not self._transport.sent:
             return []
         sent, self._transport.sent = self._transport.sent, []

@@ -41,6 +41,8 @@ BUSY_COMMITS, BUSY_S = 8, 0.4
 """So many commits in such a time, and the next entries are soon there to tell that the last ones
 are committed.
 """
+SPARE_BUSY_S = 0.04
+"""In such a time, and spare voters have several entries to take at once."""
 LEAVING_S = 10.0
 """How long a leader goes on telling a removed voter that it was removed, unless it knows."""
 
@@ -91,6 +93,8 @@ class RaftCore:
             lambda to: self.instructions.append(WantSnapshot(to)),
         )
         self._heartbeat_at = now
+        self._spare: list[str] = []  # voters whose entries are held back
+        self._spare_until = math.inf
         self._round = 0  # of heartbeats
         self._own_term_index = 0  # the first entry of our leadership
         self._transfer: tuple[str, float] | None = None  # to whom the lead goes, and until when
@@ -160,6 +164,7 @@ class RaftCore:
         if not self.kernel.leads:
             return self.election.due
         beat_at = math.inf if not self.progress and self._is_alone else self._heartbeat_at
+        beat_at = min(beat_at, self._spare_until)
         return (
             beat_at
             if self.commit_notice_at is None or beat_at < self.commit_notice_at
@@ -227,6 +232,8 @@ class RaftCore:
     def tick(self, now: float) -> None:
         """Do what is due."""
         if self.is_leader:
+            if now >= self._spare_until:
+                self._release_spares(now)
             self.tell_committed(now)
             self._tick_leader(now)
         elif now >= self.election.due:
@@ -279,7 +286,8 @@ class RaftCore:
 
     def _hear_leader(self, peer: str, term: int, quorum: bool, now: float) -> None:
         """A leader of our term, or a newer one, is followed by whoever hears it (Raft, 5.2)."""
-        self._kernel_append(peer, term, None, [], 0, now)
+        if (self.kernel.state, self.kernel.leader, self.kernel.term) != (FOLLOWER, peer, term):
+            self._kernel_append(peer, term, None, [], 0, now)
         self.election.hear_leader(quorum, now)
 
     def _match(self, peer: str, message: m.Append, now: float) -> None:
@@ -464,8 +472,25 @@ class RaftCore:
     def _settle_leader(self, now: float) -> None:
         last = self.log.last_index
         for peer, progress in self.progress.items():
-            if progress.next <= last or progress.state is State.PROBE:
+            if progress.state is State.PROBE or (progress.next <= last and peer not in self._spare):
                 self._sender.replicate(peer, progress, now)
+
+    def _choose_spares(self, now: float) -> None:
+        """A commit needs a majority, not everybody. While commits follow each other closely, only
+        the voters that are farthest get each entry at once; the spare ones get many in one message,
+        for one fsync ("thrifty" in Moraru et al., Egalitarian Paxos, 6.2).
+
+        To Raft that is a message that is late. If one of the majority stalls, a commit waits for
+        `spare_delay_s` once: then a spare one is farther, and takes its place.
+        """
+        farthest = sorted(self._others(), key=lambda peer: -self.progress[peer].match)
+        self._spare = farthest[len(self.log.config.voters) // 2 :]
+        self._spare_until = now + self.settings.spare_delay_s
+
+    def _release_spares(self, now: float) -> None:
+        self._spare = []
+        self._spare_until = math.inf
+        self._settle_leader(now)
 
     def _begin_leading(self, now: float) -> None:
         """The kernel has appended an entry of the new term, without operations. A leader may count
@@ -486,6 +511,8 @@ class RaftCore:
         self._transfer = self.commit_notice_at = None
         self.commit_notice_now = False
         self.progress.clear()
+        self._spare = []
+        self._spare_until = math.inf
         lost = [ticket for _, _, tickets in self._reads for ticket in tickets] + self._new_reads
         self.instructions += [ReadDone(ticket, None) for ticket in lost]
         self._reads = []
@@ -539,6 +566,8 @@ class RaftCore:
         self._committed_at.append(now)
         if self._is_busy(now):
             self.commit_notice_at = now + self.settings.commit_notice_s
+            if not self._spare and now - self._committed_at[0] <= SPARE_BUSY_S:
+                self._choose_spares(now)
         else:
             self.commit_notice_at = now
             self.commit_notice_now = True
@@ -566,6 +595,8 @@ class RaftCore:
     def tell(self, peer: str, now: float) -> None:
         """What is committed, if that peer doesn't know it and no entries on their way tell it."""
         progress = self.progress.get(peer)
+        if progress is not None and peer in self._spare:
+            self._sender.replicate(peer, progress, now)
         if (
             progress is None
             or progress.state is not State.REPLICATE

@@ -28,7 +28,7 @@ from gd2raft.store.raft.forward_batches import ForwardBatches
 from gd2raft.store.raft.instructions import Install
 from gd2raft.store.raft.local_log import Diverged, Replicated
 from gd2raft.store.raft.log import Config, HardState, Log
-from gd2raft.store.raft.proposer import Proposer, Sink
+from gd2raft.store.raft.proposer import Proposer, Waiting
 from gd2raft.store.raft.raft_core import RaftCore
 from gd2raft.store.raft.settings import Settings
 from gd2raft.store.raft.state_machine import StateMachine
@@ -256,15 +256,14 @@ class RaftStore(Replicated):
 
     def submit(self, operation: bytes, deadline: float) -> asyncio.Future[Result]:
         answer: asyncio.Future[Result] = asyncio.get_running_loop().create_future()
-        self.offer(operation, deadline, answer)
+        self.offer([Waiting(operation, deadline, answer)])
         return answer
 
-    def offer(self, operation: bytes, deadline: float, answer: Sink) -> None:
-        """Propose it; `answer` is told what became of it."""
-        first = not self._proposer.waiting
-        self._proposer.submit(operation, deadline, answer)
-        if first:
+    def offer(self, operations: Sequence[Waiting]) -> None:
+        """Propose them, with all that come in this turn of the loop."""
+        if not self._proposer.waiting:
             asyncio.get_running_loop().call_soon(self._pump_proposals)
+        self._proposer.submit(operations)
 
     def flush_commit(self) -> None:
         """Steps of a command may wait on other voters until they know that what was applied just

@@ -27,6 +27,8 @@ class Settings(msgspec.Struct, frozen=True):
     commit_notice_s              while commits follow each other closely, the other voters learn what is
     committed with the next entries, or after so
                             long; else at once, and where somebody waits for it
+    spare_delay_s           while they follow very closely, voters that no majority needs get
+                            their entries so often
     learner_write_s         a learner's log is written after so long, or up to twice that, and not
     fsynced (its acknowledgement counts for nothing)
     """
@@ -51,5 +53,6 @@ class Settings(msgspec.Struct, frozen=True):
     events_bytes_max: int = 2 * 1024 * 1024
     commits_max: int = 1024
     commit_notice_s: float = 0.05
+    spare_delay_s: float = 0.01
     learner_write_s: float = 5.0
     snapshot_bytes_max: int = 512 * 1024 * 1024
