@@ -189,6 +189,20 @@ def choices(rank: int, voters: list[str], learners: list[str], fan_out: int = FA
     return [*parent, *_turned(voters, rank)]
 
 
+def misplaced(
+    me: str, followers: Iterable[str], voters: Iterable[str], peers: Iterable[str]
+) -> dict[str, str]:
+    """Those followers of a peer whose place in the tree is below another learner, and that one."""
+    ranked_voters, mine = sorted(voters), set(followers)
+    learners = sorted(set(peers) - set(ranked_voters))
+    places = {
+        peer: choices(rank, ranked_voters, learners)[0]
+        for rank, peer in enumerate(learners)
+        if peer in mine and ranked_voters
+    }
+    return {peer: place for peer, place in places.items() if place not in (me, *ranked_voters)}
+
+
 def first_upstreams(newcomer: str, voters: Iterable[str]) -> list[str]:
     """The order in which one that doesn't know the members yet tries the voters: each voter is the
     first for as many.

@@ -61,7 +61,7 @@ class PeerRpc:
             ),
             methods.FOLLOW_RUN: lambda c, m: pool.member.follower.on_entries(c, unpack(m.payload)),
             methods.FOLLOW_STATE: lambda c, m: pool.member.follower.on_state(c, m),
-            methods.FOLLOW_LEASE: lambda c, m: pool.member.feed.lease(c, m),
+            methods.FOLLOW_LEASE: lambda c, m: pool.member.on_lease(c, m),
             methods.FOLLOW_MISSED: self.on_missed,
             methods.FOLLOW_SNAPSHOT: self.on_snapshot,
             methods.COMMAND_RUN: self.on_command,

@@ -113,7 +113,10 @@ class Autopilot:
             dead_s=wished.replace_after_s,
         )
         if change is None:
-            if all(c.gone_s <= 0 and c.seen_s >= STABLE_S for c in candidates):
+            voters = self._lead.voters()  # a learner that is away changes nothing by staying away
+            if all(
+                c.seen_s >= STABLE_S or (c.gone_s > 0 and c.id not in voters) for c in candidates
+            ):
                 self._settled = online
             return
         if change.action == "add":

@@ -37,6 +37,7 @@ from gd2raft.peers.store_backend import PoolStore
 from gd2raft.peers.upgrade import PoolUpgrade
 from gd2raft.process import installed
 from gd2raft.replication.catch_up import Missed
+from gd2raft.replication.fan_out import FanOut
 from gd2raft.replication.feed import Feed, State
 from gd2raft.replication.follower import Follower, Upstream
 from gd2raft.replication.null_log import NoLog
@@ -125,6 +126,7 @@ class Member:
         self._seen_status: tuple[object, ...] = ()
         self._renewal = asyncio.Event()
         self.feed = Feed(self.log, self.sight, state=self.soft_state, online=self.online)
+        self._fan_out = FanOut(self.feed, self)
         self.snapshots = SnapshotServer(self.log)
         self.follower = Follower(
             self, self, self._dial, self._fetch_snapshot, chance=random.Random()
@@ -186,6 +188,7 @@ class Member:
 
     async def close(self) -> None:
         self._watch.close()
+        self._fan_out.close()
         for task in self._tasks:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
@@ -541,7 +544,13 @@ class Member:
             connection, peer_id, request.index, entries=request.frames, runs=request.runs
         )
         self.follower.came()
+        self._fan_out.follower_came()
         return methods.FollowReply("ok", status.leader, leader_address)
+
+    def on_lease(self, connection: Connection, lease: methods.Lease) -> None:
+        self.feed.lease(connection, lease)
+        if lease.came or lease.below:  # the leader must hear it before their old lease ends
+            self.follower.came()
 
     def on_connection_closed(self, connection: Connection) -> None:
         self.feed.unsubscribe(connection)

@@ -190,6 +190,14 @@ class Feed:
                 self.unsubscribe(connection)
                 self._spawn(connection.close("not a member of the pool any more"))
 
+    def send_away(self, peer_id: str) -> None:
+        """It shall follow somebody else, and counts as online for a whole lease on its way there."""
+        for connection, subscriber in list(self._subscribers.items()):
+            if subscriber.peer_id == peer_id:
+                del self._subscribers[connection]
+                self._sight.lease(peer_id, None, self._now())
+                self._spawn(connection.close("too many followers: follow your own upstream"))
+
     # entries
 
     def publish(self, entries: Sequence[Entry], *, unfinished: bool = False) -> None:

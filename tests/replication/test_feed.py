@@ -9,8 +9,10 @@ from typing import Any
 import pytest
 
 from gd2raft.core.kv import Event
-from gd2raft.core.liveness import Sight
+from gd2raft.core.liveness import LOST_GRACE_S, Sight
+from gd2raft.core.membership import FAN_OUT
 from gd2raft.peers.pool_switch import leaves_open
+from gd2raft.replication import fan_out
 from gd2raft.replication.feed import (
     BATCH_BYTES,
     HELD_BYTES,
@@ -418,3 +420,26 @@ def test_changes_below_a_follower_are_added_to_what_it_said_before() -> None:
     assert sight.online(101.0) == {"me", "a", "c", "d"}, (
         "it had only slept: what it said before still holds"
     )
+
+
+@with_feed
+async def test_too_many_followers_are_sent_to_their_places_once_and_stay_online(
+    feed: Feed, source: Source, online: set[str]
+) -> None:
+    names = [f"peer-{number:03}" for number in range(3 * FAN_OUT)]
+    lines = await live(feed, *names)
+    pool = SimpleNamespace(
+        peer_id="leader",
+        members=lambda: {"leader", *names},
+        known_voters=lambda: ["leader"],
+        online=lambda: set(names) - {names[1]},  # the upstream of the last third is away
+    )
+    limit = fan_out.FanOut(feed, pool)
+    for _ in names:
+        limit._shed()
+    assert feed.followers == names[:FAN_OUT] + names[2 * FAN_OUT :]
+    feed.unsubscribe(lines[FAN_OUT])
+    assert names[FAN_OUT] in feed._sight.online(feed._now() + 2 * LOST_GRACE_S)
+    await live(feed, names[FAN_OUT])
+    limit._shed()
+    assert names[FAN_OUT] in feed.followers

@@ -1,0 +1,61 @@
+"""Keeps the number of a peer's followers near FAN_OUT, however large the pool is.
+
+A newcomer knows only the voters, and so does everybody whose upstream is away. Left alone they
+would stay there, and each voter would feed a fifth of the pool. So a peer with too many sends those
+away that have a place elsewhere; they look for it by themselves, as after any lost connection.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+from typing import Protocol
+
+from gd2raft.core.membership import FAN_OUT, misplaced
+from gd2raft.replication.feed import Feed
+
+FOLLOWERS_MAX = FAN_OUT + FAN_OUT // 4
+SETTLED_S = 10.0
+"""After the last follower has come: while peers join, places in the tree change."""
+EVERY_S, AT_ONCE = 1.0, 8
+"""Each costs two peers a TLS handshake."""
+AGAIN_S = 3600.0
+"""One that comes back can't reach its place, and may stay for so long."""
+
+
+class Pool(Protocol):
+    @property
+    def peer_id(self) -> str: ...
+    def members(self) -> frozenset[str]: ...
+    def known_voters(self) -> Sequence[str]: ...
+    def online(self) -> frozenset[str]: ...
+
+
+class FanOut:
+    def __init__(self, feed: Feed, pool: Pool) -> None:
+        self._feed = feed
+        self._pool = pool
+        self._timer: asyncio.TimerHandle | None = None
+        self._sent_at: dict[str, float] = {}
+
+    def follower_came(self) -> None:
+        self.close()
+        self._timer = asyncio.get_running_loop().call_later(SETTLED_S, self._shed)
+
+    def close(self) -> None:
+        if self._timer is not None:
+            self._timer.cancel()
+
+    def _shed(self) -> None:
+        pool, followers, loop = self._pool, self._feed.followers, asyncio.get_running_loop()
+        if len(followers) <= FOLLOWERS_MAX:
+            return
+        now, online = loop.time(), pool.online()
+        self._sent_at = {peer: at for peer, at in self._sent_at.items() if now - at < AGAIN_S}
+        places = misplaced(pool.peer_id, followers, pool.known_voters(), pool.members())
+        can_go = [p for p, place in places.items() if place in online and p not in self._sent_at]
+        for peer in can_go[:AT_ONCE]:
+            self._sent_at[peer] = now
+            self._feed.send_away(peer)
+        if can_go:
+            self._timer = loop.call_later(EVERY_S, self._shed)
