@@ -95,11 +95,17 @@ class Context:
         self._world.healing.begin(volume)
 
     @contextlib.asynccontextmanager
-    async def mounted(self, volume: str, client_pid: int, timeout_s: float) -> AsyncIterator[Path]:
+    async def mounted(
+        self, volume: str, client_pid: int, timeout_s: float, *, shared: bool = False
+    ) -> AsyncIterator[Path]:
+        mounts, record = self._world.mounts, self._world.pool.view().volume(volume)
+        mount = (
+            mounts.shared(record, client_pid=client_pid, timeout_s=timeout_s)
+            if shared and record is not None
+            else mounts.mounted(volume, client_pid=client_pid, timeout_s=timeout_s)
+        )
         try:
-            async with self._world.mounts.mounted(
-                volume, client_pid=client_pid, timeout_s=timeout_s
-            ) as root:
+            async with mount as root:
                 yield root
         except MountFailed as error:
             raise StepFailed(

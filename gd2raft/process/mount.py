@@ -11,14 +11,26 @@ import asyncio
 import contextlib
 import os
 import tempfile
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Sequence
 from pathlib import Path
 
+from gd2raft.core.model import Volume
 from gd2raft.process import log_errors
 from gd2raft.process.command_line import NO_LOG
+from gd2raft.process.shared_mount import SharedMount
 
 FOLDER = "mounts"
-POLL_S = 0.05
+POLL_S = (0.001, 0.05)
+"""At first, and at most: a mount is there after some 15 ms."""
+SHARED_S = 2.0
+"""A shared mount takes new users for so long: all of one command, many commands of a script."""
+UNCACHED = (
+    "--attribute-timeout=0",
+    "--entry-timeout=0",
+    "--xlator-option=*-md-cache.pass-through=true",
+    "--xlator-option=*-nl-cache.pass-through=true",
+)
+"""Who uses a mount after somebody else must see what other clients have done in between."""
 END_BY_ITSELF_S, END_S = 1.0, 10.0
 FUSE = "/dev/fuse"
 
@@ -42,6 +54,21 @@ class MountPlace:
         self.port = port
         self.rundir = rundir
         self.logdir = logdir
+        self._shared: dict[SharedMount, tuple[Volume, int]] = {}
+
+    def shared(
+        self, volume: Volume, *, client_pid: int, timeout_s: float
+    ) -> contextlib.AbstractAsyncContextManager[Path]:
+        """As `mounted`, but the one that was made a moment ago if the volume is as it was then."""
+        for mount, made_for in self._shared.items():
+            if mount.open and made_for == (volume, client_pid):
+                return mount.used()
+        fresh = self.mounted(
+            volume.name, client_pid=client_pid, timeout_s=timeout_s, options=UNCACHED
+        )
+        mount = SharedMount(fresh, SHARED_S, self._shared.pop)
+        self._shared[mount] = (volume, client_pid)
+        return mount.used()
 
     @contextlib.asynccontextmanager
     async def mounted(
@@ -52,6 +79,7 @@ class MountPlace:
         timeout_s: float,
         volfile_id: str = "",
         folder: Path | None = None,
+        options: Sequence[str] = (),
     ) -> AsyncIterator[Path]:
         """The volume's root, mounted; below .gfid/ everything by its gfid. Raises MountFailed.
 
@@ -70,7 +98,7 @@ class MountPlace:
         path = str(self.logdir / f"{volume}-mount.log")
         log = path if log_errors.can_log(path) else NO_LOG
         offset = log_errors.size_of(log)
-        process = await self._start(volfile_id or volume, client_pid, folder, log)
+        process = await self._start(volfile_id or volume, client_pid, folder, log, options)
         try:
             await _until_mounted(
                 process, folder, volume, lambda: log_errors.errors_since(log, offset), timeout_s
@@ -90,7 +118,7 @@ class MountPlace:
             ) from error
 
     async def _start(
-        self, volfile_id: str, client_pid: int, folder: Path, log: str
+        self, volfile_id: str, client_pid: int, folder: Path, log: str, options: Sequence[str]
     ) -> asyncio.subprocess.Process:
         server = (
             "-s",
@@ -102,6 +130,7 @@ class MountPlace:
         )
         words = (
             *server,
+            *options,
             f"--client-pid={client_pid}",
             "--aux-gfid-mount",
             "-l",
@@ -133,6 +162,7 @@ async def _until_mounted(
 ) -> None:
     """A mount counts when its root can be looked up: then the volume serves."""
     last = "it is not mounted"
+    pause_s = POLL_S[0]
     try:
         async with asyncio.timeout(timeout_s):
             while True:
@@ -146,7 +176,8 @@ async def _until_mounted(
                         return
                     except OSError as error:
                         last = error.strerror or str(error)
-                await asyncio.sleep(POLL_S)
+                await asyncio.sleep(pause_s)
+                pause_s = min(1.1 * pause_s, POLL_S[1])
     except TimeoutError:
         raise MountFailed(f"volume {volume} is not there within {timeout_s:g} s: {last}") from None
 

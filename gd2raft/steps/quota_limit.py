@@ -30,7 +30,7 @@ class Before(msgspec.Struct, frozen=True):
 
 
 async def do(context: StepContext, arguments: SetLimit) -> Facts:
-    async with context.mounted(arguments.volume, CLIENT_PID, MOUNT_S) as root:
+    async with context.mounted(arguments.volume, CLIENT_PID, MOUNT_S, shared=True) as root:
         await in_thread(_set, context, arguments, by_gfid(root, arguments.gfid))
     return {}
 

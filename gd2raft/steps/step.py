@@ -87,9 +87,12 @@ class StepContext(Protocol):
         ...
 
     def mounted(
-        self, volume: str, client_pid: int, timeout_s: float
+        self, volume: str, client_pid: int, timeout_s: float, *, shared: bool = False
     ) -> AbstractAsyncContextManager[Path]:
-        """The volume, mounted on this peer as a client with that pid; StepFailed when it can't be."""
+        """The volume, mounted on this peer as a client with that pid; StepFailed when it can't be.
+
+        `shared`: a mount that was made a moment ago will do.
+        """
         ...
 
     def running_bricks(self) -> list[RunningBrick]:

@@ -40,8 +40,19 @@ def test_directories_are_limited(make_pool: MakePool) -> None:
     quotad_is_started_again_and_adopted(pool, mount)
     a_limit_follows_its_directory_and_can_be_removed(pool, mount)
     a_limit_of_a_directory_that_is_gone_can_be_removed(pool, mount)
+    a_path_means_the_directory_that_has_it_now(pool, mount)
     a_new_brick_knows_the_limit_of_the_root(pool)
     disable_ends_quotad_and_takes_every_mark_away(pool, mount)
+
+
+def a_path_means_the_directory_that_has_it_now(pool: Pool, mount: Mount) -> None:
+    """Also for commands that follow each other so closely that they share the daemon's mount."""
+    seen = set()
+    for number in range(4):
+        (mount.path / "again").mkdir()
+        seen.add(pool[0].get("/v1/quota/v1/limit?path=/again")[0]["gfid"])
+        (mount.path / "again").rename(mount.path / f"before-{number}")
+    assert len(seen) == 4
 
 
 def nothing_can_be_limited_before_quota_is_enabled(pool: Pool) -> None:

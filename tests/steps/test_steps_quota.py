@@ -37,7 +37,9 @@ class Context:
         self.directory.mkdir(parents=True)
 
     @contextlib.asynccontextmanager
-    async def mounted(self, volume: str, client_pid: int, timeout_s: float) -> AsyncIterator[Path]:
+    async def mounted(
+        self, volume: str, client_pid: int, timeout_s: float, shared: bool = False
+    ) -> AsyncIterator[Path]:
         assert client_pid == -5, "the quota xlator refuses its attributes from other clients"
         yield self.root
 

@@ -21,9 +21,7 @@ async def through_mount(
     Raises AskFailed. `client_pid`: tells GlusterFS's xlators what it may do.
     """
     try:
-        async with here.mounts.mounted(
-            volume.name, client_pid=client_pid, timeout_s=MOUNT_S
-        ) as root:
+        async with here.mounts.shared(volume, client_pid=client_pid, timeout_s=MOUNT_S) as root:
             return await asyncio.to_thread(look, root)
     except MountFailed as error:
         raise AskFailed(str(error), error.hint) from error

@@ -225,6 +225,10 @@ class Pool:
         for peer in self.peers:
             for mount in peer.machine.seen(peer.state / "mounts").glob("*"):
                 peer.machine.run(["umount", str(peer.state / "mounts" / mount.name)])
+            for mount in peer.machine.seen(peer.run_folder / "mounts").glob(
+                "*"
+            ):  # the daemon's own
+                peer.machine.run(["umount", "-l", str(peer.run_folder / "mounts" / mount.name)])
 
     def _nothing_runs(self) -> bool:
         pids = [(peer, pid) for peer in self.peers for pid in peer.machine.gluster_processes()]
