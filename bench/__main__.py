@@ -52,6 +52,10 @@ BENCHMARKS = {
         "the stock command `gluster` on the real glusterd and on gd2raft: which answers differ?",
     ),
     "commit": ("bench.commit", "commits of three daemons with fsync, against etcd"),
+    "commit-path": ("bench.commit_path", "where the time of one commit goes"),
+    "growth": ("bench.growth", "real daemons among 10 to 10,000 simulated peers: what grows?"),
+    "volumes": ("bench.many_volumes", "a pool with 5,000 volumes beside one with a single volume"),
+    "footprint": ("bench.footprint", "memory, start and installed size, beside glusterd and etcd"),
     "life": (
         "bench.life.run",
         "a volume with files is grown, balanced, shrunk and repaired under a writer and kill -9 of daemons",
@@ -75,7 +79,7 @@ def main(arguments: list[str]) -> int:
     if not arguments or arguments[0] in ("-h", "--help"):
         print("usage: bench NAME [--json] [options]\n")
         for name, (_, about) in BENCHMARKS.items():
-            print(f"  {name:10} {about}")
+            print(f"  {name:12} {about}")
         return 0 if arguments else 2
     if arguments[0] not in BENCHMARKS:
         print(
@@ -83,9 +87,14 @@ def main(arguments: list[str]) -> int:
             file=sys.stderr,
         )
         return 2
+    from bench.sides import NotDone  # here: the list above needs no .venv
+
     signal.signal(signal.SIGTERM, _end)  # so that what a benchmark set up is taken down
     try:
         return int(importlib.import_module(BENCHMARKS[arguments[0]][0]).main(arguments[1:]))
+    except NotDone as error:
+        print(f"bench {arguments[0]}: {error}", file=sys.stderr)
+        return 1
     except KeyboardInterrupt:
         print("bench: interrupted", file=sys.stderr)
         return 130

@@ -10,16 +10,23 @@ from gd2raft.certificates.peer_tls import open_tls
 from gd2raft.core.features import FEATURE_LEVEL
 from gd2raft.peers import identity as identities
 from gd2raft.rpc.connection import Connection
-from gd2raft.rpc.dispatch import Endpoint
+from gd2raft.rpc.dispatch import Endpoint, Handlers
 from gd2raft.rpc.hello import HelloInfo, HelloPolicy
 from gd2raft.rpc.opening import dial
 
 
-async def dial_as(state: Path, address: str, timeout_s: float) -> Connection:
-    """`state`: of a peer that has run. Raises RpcError, OSError."""
+async def dial_as(
+    state: Path, address: str, timeout_s: float, peer_id: str = "", handlers: Handlers | None = None
+) -> Connection:
+    """`state`: of a peer that has run. `peer_id`: of another one whose record has the same key.
+
+    Raises RpcError, OSError.
+    """
     identity = identities.load(state)
     assert identity is not None, f"{state} is no state folder of a peer"
     tls = await open_tls(state, identity.peer_id, identity.pool_id, identity.pool_key)
-    info = HelloInfo(identity.peer_id, identity.pool_id, feature_level=FEATURE_LEVEL)
+    info = HelloInfo(peer_id or identity.peer_id, identity.pool_id, feature_level=FEATURE_LEVEL)
     policy = HelloPolicy(lambda: info, lambda _: identity.key())
-    return await dial(address, policy, Endpoint({}), timeout_s=timeout_s, tls=tls.dialer.pool)
+    return await dial(
+        address, policy, Endpoint(handlers or {}), timeout_s=timeout_s, tls=tls.dialer.pool
+    )

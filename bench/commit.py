@@ -56,7 +56,7 @@ def main(words: list[str]) -> int:
         version = etcd_build.version_of(options.etcd)
         with tempfile.TemporaryDirectory(prefix="bench-commit-", dir=options.folder) as folder:
             _measure(Path(folder), options, numbers)
-            floor = _floor(Path(folder))
+            floor = measure_floor(Path(folder))
             kind = report.file_system(Path(folder))
     except (NotDone, OSError) as error:
         print(f"bench commit: {error}", file=sys.stderr)
@@ -202,11 +202,14 @@ def _failover(side: Servers) -> float:
     return min(ends) - killed
 
 
-def _floor(folder: Path) -> tuple[float, float]:
+def measure_floor(folder: Path) -> tuple[float, float]:
     """Medians in ms: writing and fdatasync of 350 bytes in this folder; a round trip on the
     loopback interface.
     """
     with (folder / "floor").open("wb", buffering=0) as file:
+        file.write(bytes(FLOOR_COUNT * (VALUE_BYTES + 50)))  # as both logs do: it must not grow
+        os.fsync(file.fileno())
+        file.seek(0)
         writes = []
         for _ in range(FLOOR_COUNT):
             began = time.perf_counter()
@@ -341,35 +344,25 @@ def _write_docs(
         "",
         "![Commits a second](plots/commit.svg)",
     ]
-    _plot(report.DOCS / "plots" / "commit.svg", numbers)
+    _plot(numbers)
     report.replace_section(report.DOCS / "benchmarks.md", "commit", "\n".join(lines))
 
 
-def _plot(path: Path, numbers: Numbers) -> None:
-    import matplotlib  # here: a run without --write-docs must not pay for it
-
-    matplotlib.use("Agg")
-    matplotlib.rcParams["svg.hashsalt"] = "bench"
-    from matplotlib import pyplot
-
-    figure, plots = pyplot.subplots(1, 2, figsize=(9, 3.5))
-    panels: list[tuple[Any, str, str, float]] = [
-        (plots[0], "throughput", "commits a second", 1),
-        (plots[1], "p99", "99th percentile, ms", 1000),
-    ]
-    for axes, kind, label, scale in panels:
-        for side in ("ours", "etcd"):
-            axes.plot(
-                CONCURRENCY,
-                [scale * _median(numbers, side, f"{kind}_c{c}") for c in CONCURRENCY],
-                marker="o",
-                label=side,
-            )
-        axes.set(xscale="log", yscale="log", xlabel="commits at a time", ylabel=label)
-        axes.set_xticks(CONCURRENCY, [str(c) for c in CONCURRENCY])
-        axes.grid(alpha=0.3)
-        axes.legend()
-    figure.tight_layout()
-    path.parent.mkdir(parents=True, exist_ok=True)
-    figure.savefig(path, metadata={"Date": None})
-    pyplot.close(figure)
+def _plot(numbers: Numbers) -> None:
+    with report.figure("commit", 1, 2, figsize=(9, 3.5)) as plots:
+        panels: list[tuple[Any, str, str, float]] = [
+            (plots[0], "throughput", "commits a second", 1),
+            (plots[1], "p99", "99th percentile, ms", 1000),
+        ]
+        for axes, kind, label, scale in panels:
+            for side in ("ours", "etcd"):
+                axes.plot(
+                    CONCURRENCY,
+                    [scale * _median(numbers, side, f"{kind}_c{c}") for c in CONCURRENCY],
+                    marker="o",
+                    label=side,
+                )
+            axes.set(xscale="log", yscale="log", xlabel="commits at a time", ylabel=label)
+            axes.set_xticks(CONCURRENCY, [str(c) for c in CONCURRENCY])
+            axes.grid(alpha=0.3)
+            axes.legend()

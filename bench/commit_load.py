@@ -87,7 +87,7 @@ class Ours:
 
     async def _open(self, timeout_s: float) -> None:
         session = f"bench/{uuid.uuid4().hex[:16]}"
-        await self._deliver(Operation(session=session), timeout_s)
+        await self.deliver(Operation(session=session), timeout_s)
         self._session = session
         self._sequence = 0
         self._acked = 0
@@ -101,7 +101,7 @@ class Ours:
         self._sequence += 1
         sequence = self._sequence
         try:
-            await self._deliver(
+            await self.deliver(
                 Operation(self._session, sequence, self._acked, Commit(put=(Put(key, value),))),
                 timeout_s,
             )
@@ -111,7 +111,7 @@ class Ours:
                 self._acked += 1
                 self._finished.discard(self._acked)
 
-    async def _deliver(self, operation: Operation, timeout_s: float) -> None:
+    async def deliver(self, operation: Operation, timeout_s: float) -> None:
         try:
             answer = await self._forward_batches.add(
                 "leader", batch.encode_operation(operation), time.monotonic() + timeout_s

@@ -115,7 +115,11 @@ class Processes:
         return sum(sizes)
 
     def cpu_s(self) -> float:
-        return kernel.cpu_s(process.pid for process in self.running if process is not None)
+        return kernel.cpu_s(self.pids)
+
+    @property
+    def pids(self) -> list[int]:
+        return [process.pid for process in self.running if process is not None]
 
 
 def ask(
@@ -160,7 +164,7 @@ class Ours(Processes):
         for number in range(SIZE):
             self._configure(number)
             self.start(number)
-        wait_for("the daemons answer", lambda: all(map(self._answers, range(SIZE))), every=0.1)
+        wait_for("the daemons answer", lambda: all(map(self.answers, range(SIZE))), every=0.1)
         for address in self.addresses[1:]:
             self._call(0, "POST", "/v1/peers", {"addresses": [address]})
         self.wait_ready()
@@ -174,7 +178,7 @@ class Ours(Processes):
             number, [*self._program, "--config", str(self.folders[number] / "gd2raft.toml")]
         )
 
-    def _answers(self, number: int) -> bool:
+    def answers(self, number: int) -> bool:
         process = self.running[number]
         if process is None or process.poll() is not None:
             raise NotDone(f"the daemon {number} ended: {self.log_tail(number)}")
@@ -278,6 +282,11 @@ class Etcd(Processes):
             tls=etcd_tls.context(self._certificate),
         )
         return status
+
+    def answers(self, number: int) -> bool:
+        with contextlib.suppress(NotDone, OSError, http.client.HTTPException):
+            return bool(self._status(number))
+        return False
 
     def wait_ready(self) -> None:
         wait_for("three members with a leader", self._ready, every=0.1)

@@ -7,6 +7,7 @@ This file must not import the daemon: it measures what a client of the REST API 
 from __future__ import annotations
 
 import contextlib
+import functools
 import hashlib
 import http.client
 import json
@@ -20,8 +21,10 @@ from typing import Any
 
 import jwt
 
+from bench.glusterd_rpc import Glusterd
 from bench.namespaces import Host, Process, Rig, RigError
 from bench.sides import Brick, NotDone, wait_for
+from bench.theirs import SOCKET
 
 CLIENT_PORT, PEER_PORT = 24007, 24008
 TOKEN_LIFETIME_S = 120
@@ -249,6 +252,13 @@ class Gd2raft:
 
     def __exit__(self, *_: object) -> None:
         self._stack.close()
+
+    @functools.cached_property
+    def connection(self) -> Glusterd:
+        """To the first peer, as the stock `gluster` has it."""
+        made = Glusterd(self.hosts[0].path(SOCKET))
+        self._stack.callback(made.close)
+        return made
 
     def reconnect(self) -> None:
         """At the next call: a daemon closes a connection that was idle for long, as while the other

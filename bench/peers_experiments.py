@@ -9,10 +9,7 @@ import argparse
 import contextlib
 import functools
 import http.client
-import json
 import statistics
-import subprocess
-import sys
 import threading
 import time
 from collections import defaultdict
@@ -23,10 +20,8 @@ from pathlib import Path
 from bench import arguments, immortal
 from bench.crowd import Crowd
 from bench.kernel import available_mib
-from bench.ours import PEER_PORT
-from bench.peers_pool import Pool
+from bench.peers_pool import CURRENT_S, FAST_RATE, Pool
 from bench.report import percentile
-from bench.sides import NotDone
 
 JOIN = (
     "join.ask",
@@ -56,8 +51,8 @@ CHANGES_MIN, CHANGES_MAX = 20, 100
 """A p99 is asked of a thousand peers, and needs a hundred changes; smaller pools are there for the
 curve.
 """
-FAST_S, FAST_RATE, HALF_RATE = 15.0, 50, 25
-CURRENT_S, AT_REST_S = 60.0, 5.0
+FAST_S, HALF_RATE = 15.0, 25
+AT_REST_S = 5.0
 WAVES = ("spread", "fast", "commits")
 """In these everybody has something to do again and again, and how soon the last one has done it is
 what is measured.
@@ -304,34 +299,9 @@ class Experiments(Pool):
         leader = self.leader()
         self.everybody_current(30)
         at_rest = self.cpu_at_rest(leader)
-        targets = {
-            "addresses": [f"{self.crowd.address(leader)}:{PEER_PORT}"],
-            "leader": 0,
-            "state": str(self.crowd.place(0) / "state"),
-        }
-        used, began = self.crowd.cpu_s([leader]), time.monotonic()
-        load = [
-            sys.executable,
-            "-m",
-            "bench.commit_load",
-            "ours",
-            "paced",
-            str(FAST_RATE),
-            str(FAST_S),
-        ]
-        done = subprocess.run(
-            load,
-            input=json.dumps(targets),
-            capture_output=True,
-            text=True,
-            timeout=FAST_S + CURRENT_S,
-        )
-        if done.returncode:
-            raise NotDone(f"commits failed: {done.stderr[-500:]}")
-        used = self.crowd.cpu_s([leader]) - used - at_rest * (time.monotonic() - began)
-        found = json.loads(done.stdout)
+        rate, cpu_ms = self.paced_commits(leader, FAST_S, at_rest)
         self.everybody_current(CURRENT_S)
-        self.note(commit_rate=found["per_s"], leader_cpu_ms_per_commit=1000 * used / found["total"])
+        self.note(commit_rate=rate, leader_cpu_ms_per_commit=cpu_ms)
 
     def drive(
         self, leader: int, wanted: float, at_rest: float, *, through: int, seconds: float = FAST_S

@@ -8,8 +8,11 @@ from __future__ import annotations
 
 import argparse
 import http.client
+import json
 import random
 import statistics
+import subprocess
+import sys
 import time
 from collections import Counter
 from collections.abc import Iterable, Sequence
@@ -20,6 +23,8 @@ from bench.findings import Findings
 from bench.ours import PEER_PORT, VOTERS
 from bench.sides import NotDone
 
+FAST_RATE = 50
+CURRENT_S = 60.0
 AFTERMATH_S = 15.0
 FOLLOWED_BY = 5
 """Who has so many connections of others feeds them; one or two are of a command, or of somebody's
@@ -197,6 +202,36 @@ class Pool(Findings):
         headers_path = f"/v1/volumes/{self.quiet_volume}/edit"
         self.crowd.ask_on(connection, number, "POST", headers_path, {"metadata": {"bench": value}})
         return self.crowd.board.revision(number)
+
+    def paced_commits(self, leader: int, seconds: float, at_rest: float) -> tuple[float, float]:
+        """FAST_RATE a second: how many it were, and ms of the leader's CPU for each beyond `at_rest`."""
+        targets = {
+            "addresses": [f"{self.crowd.address(leader)}:{PEER_PORT}"],
+            "leader": 0,
+            "state": str(self.crowd.place(0) / "state"),
+        }
+        used, began = self.crowd.cpu_s([leader]), time.monotonic()
+        load = [
+            sys.executable,
+            "-m",
+            "bench.commit_load",
+            "ours",
+            "paced",
+            str(FAST_RATE),
+            str(seconds),
+        ]
+        done = subprocess.run(
+            load,
+            input=json.dumps(targets),
+            capture_output=True,
+            text=True,
+            timeout=seconds + CURRENT_S,
+        )
+        if done.returncode:
+            raise NotDone(f"commits failed: {done.stderr[-500:]}")
+        used = self.crowd.cpu_s([leader]) - used - at_rest * (time.monotonic() - began)
+        found = json.loads(done.stdout)
+        return found["per_s"], 1000 * used / found["total"]
 
     def make_quiet_volume(self, number: int) -> None:
         place = self.crowd.place(number) / "bricks"

@@ -169,35 +169,26 @@ def plot(kept: list[dict[str, Any]], rivals: list[dict[str, Any]]) -> None:
 
     Of glusterd the points, and a curve, dashed where extrapolated.
     """
-    import matplotlib  # here: a run without --write-docs must not pay for it, nor need it
-
-    matplotlib.use("Agg")
-    matplotlib.rcParams["svg.hashsalt"] = "bench"
-    from matplotlib import pyplot
-
     furthest = max((found["peers"] for found in kept), default=1)
-    figure, panels = pyplot.subplots(2, 2, figsize=(10, 7))
-    for axes, (unit, lines, theirs) in zip(panels.flat, PANELS, strict=True):
-        for name, label in lines.items():
-            points = _points(kept, name)
-            axes.plot([n for n, _ in points], [value for _, value in points], "o-", label=label)
-        for number, (name, label) in enumerate(theirs.items()):
-            if points := _points(rivals, name):
-                axes.plot(
-                    [n for n, _ in points],
-                    [value for _, value in points],
-                    "x",
-                    color=f"C{number}",
-                    label=f"glusterd: {label}",
-                )
-                if curve := fit(points):
-                    _draw(axes, curve, points[0][0], points[-1][0], furthest, f"C{number}")
-        axes.set(xscale="log", yscale="log", xlabel="peers", ylabel=unit)
-        axes.grid(alpha=0.3)
-        axes.legend(fontsize=7)
-    figure.tight_layout()
-    figure.savefig(report.DOCS / "plots" / "peers.svg", metadata={"Date": None})
-    pyplot.close(figure)
+    with report.figure("peers", 2, 2, figsize=(10, 7)) as panels:
+        for axes, (unit, lines, theirs) in zip(panels.flat, PANELS, strict=True):
+            for name, label in lines.items():
+                points = _points(kept, name)
+                axes.plot([n for n, _ in points], [value for _, value in points], "o-", label=label)
+            for number, (name, label) in enumerate(theirs.items()):
+                if points := _points(rivals, name):
+                    axes.plot(
+                        [n for n, _ in points],
+                        [value for _, value in points],
+                        "x",
+                        color=f"C{number}",
+                        label=f"glusterd: {label}",
+                    )
+                    if curve := fit(points):
+                        _draw(axes, curve, points[0][0], points[-1][0], furthest, f"C{number}")
+            axes.set(xscale="log", yscale="log", xlabel="peers", ylabel=unit)
+            axes.grid(alpha=0.3)
+            axes.legend(fontsize=7)
 
 
 def _draw(axes: Any, curve: Curve, first: float, last: float, furthest: float, colour: str) -> None:

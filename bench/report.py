@@ -6,6 +6,7 @@ This file must not know what was measured. Samples are seconds; everything shown
 
 from __future__ import annotations
 
+import contextlib
 import datetime
 import math
 import os
@@ -15,9 +16,10 @@ import shutil
 import statistics
 import subprocess
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
+from typing import Any
 
 ROOT = Path(__file__).resolve().parent.parent
 DOCS = ROOT / "docs"
@@ -179,22 +181,24 @@ def write_docs(
 ) -> None:
     """Replace (or append) the section `name` in docs/benchmarks.md, and its plot
     docs/plots/<name>.svg. `repeat`: the benchmark, when it is called otherwise."""
-    measured_on = commit()  # before the plot is written: that would be an uncommitted change
-    plot(DOCS / "plots" / f"{name}.svg", title, measured)
-    today = datetime.datetime.now(datetime.UTC).date()
+    plot(name, title, measured)
+    note = "Middle half: 25th to 75th percentile. p99 is by nearest rank: with fewer than 100 values it is the largest."
+    body = f"{markdown(measured.table())}\n\n{note}\n\n![{title}](plots/{name}.svg)"
+    write_section(name, title, facts, body, repeat=repeat)
+
+
+def write_section(
+    name: str, title: str, facts: Sequence[str], body: str, *, repeat: str = ""
+) -> None:
+    """Of docs/benchmarks.md: on what it was measured, how, and what was found."""
     about = [
-        f"{today}, commit {measured_on}.",
+        f"{datetime.datetime.now(datetime.UTC).date()}, commit {commit()}.",
         f"{machine()}.",
         *facts,
         f"Repeat: `./dev bench {repeat or name} --write-docs`.",
     ]
-    body = "\n".join(
-        [f"## {title}", "", *(f"- {line}" for line in about), "", markdown(measured.table())]
-    )
-    note = "Middle half: 25th to 75th percentile. p99 is by nearest rank: with fewer than 100 values it is the largest."
-    replace_section(
-        DOCS / "benchmarks.md", name, f"{body}\n\n{note}\n\n![{title}](plots/{name}.svg)"
-    )
+    lines = [f"## {title}", "", *(f"- {line}" for line in about), "", body]
+    replace_section(DOCS / "benchmarks.md", name, "\n".join(lines))
 
 
 def replace_section(page: Path, name: str, body: str) -> None:
@@ -211,43 +215,55 @@ def replace_section(page: Path, name: str, body: str) -> None:
     page.write_text(text)
 
 
-def plot(path: Path, title: str, measured: Comparison) -> None:
-    """Medians as dots on a logarithmic scale (bars would start nowhere), the whisker ends at p99."""
+@contextlib.contextmanager
+def figure(name: str, *grid: int, figsize: tuple[float, float]) -> Iterator[Any]:
+    """Axes to draw on, or a grid of them; then it is docs/plots/NAME.svg."""
     import matplotlib  # here: a run without --write-docs must not pay for it, nor need it
 
     matplotlib.use("Agg")
     matplotlib.rcParams["svg.hashsalt"] = "bench"  # the same numbers give the same file
     from matplotlib import pyplot
 
+    made, axes = pyplot.subplots(*grid, figsize=figsize)
+    yield axes
+    made.tight_layout()
+    (DOCS / "plots").mkdir(parents=True, exist_ok=True)
+    made.savefig(DOCS / "plots" / f"{name}.svg", metadata={"Date": None})
+    pyplot.close(made)
+
+
+def plot(name: str, title: str, measured: Comparison) -> None:
+    """Medians as dots on a logarithmic scale (bars would start nowhere), the whisker ends at p99."""
     samples, labels, operations = measured.samples, measured.labels, measured.operations
-    figure, axes = pyplot.subplots(figsize=(8, 0.55 * len(operations) + 1.5))
-    for index, label in enumerate(labels):
-        medians = [samples.median_ms(label, operation) for operation in operations]
-        whiskers = [
-            max(samples.percentile_ms(label, name, 99) - median, 0.0)
-            for name, median in zip(operations, medians, strict=True)
-        ]
-        places = [row + 0.3 * (index - (len(labels) - 1) / 2) for row in range(len(operations))]
-        axes.errorbar(
-            medians, places, xerr=[[0.0] * len(medians), whiskers], fmt="o", capsize=3, label=label
-        )
-        for median, place in zip(medians, places, strict=True):
-            axes.annotate(
-                milliseconds(median),
-                (median, place),
-                (-7, 0),
-                textcoords="offset points",
-                ha="right",
-                va="center",
-                fontsize=8,
+    with figure(name, figsize=(8, 0.55 * len(operations) + 1.5)) as axes:
+        for index, label in enumerate(labels):
+            medians = [samples.median_ms(label, operation) for operation in operations]
+            whiskers = [
+                max(samples.percentile_ms(label, name, 99) - median, 0.0)
+                for name, median in zip(operations, medians, strict=True)
+            ]
+            places = [row + 0.3 * (index - (len(labels) - 1) / 2) for row in range(len(operations))]
+            axes.errorbar(
+                medians,
+                places,
+                xerr=[[0.0] * len(medians), whiskers],
+                fmt="o",
+                capsize=3,
+                label=label,
             )
-    axes.margins(x=0.15)
-    axes.set_yticks(range(len(operations)), operations)
-    axes.invert_yaxis()
-    axes.set(xscale="log", xlabel="milliseconds, median; whisker to p99", title=title)
-    axes.grid(axis="x", alpha=0.3)
-    axes.legend()
-    figure.tight_layout()
-    path.parent.mkdir(parents=True, exist_ok=True)
-    figure.savefig(path, metadata={"Date": None})
-    pyplot.close(figure)
+            for median, place in zip(medians, places, strict=True):
+                axes.annotate(
+                    milliseconds(median),
+                    (median, place),
+                    (-7, 0),
+                    textcoords="offset points",
+                    ha="right",
+                    va="center",
+                    fontsize=8,
+                )
+        axes.margins(x=0.15)
+        axes.set_yticks(range(len(operations)), operations)
+        axes.invert_yaxis()
+        axes.set(xscale="log", xlabel="milliseconds, median; whisker to p99", title=title)
+        axes.grid(axis="x", alpha=0.3)
+        axes.legend()

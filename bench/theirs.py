@@ -7,6 +7,7 @@ from __future__ import annotations
 import contextlib
 import shutil
 import subprocess
+import time
 from collections.abc import Iterable
 from pathlib import Path
 
@@ -101,6 +102,16 @@ class RealGlusterd:
         self._connect()
         self.until_whole(self._size)
         return found or ["glusterd closed the connection, but runs"]
+
+    def restart_s(self, number: int) -> float:
+        """Kill one and start it: seconds from its start to its first answer."""
+        self._peers[number].close()
+        self._processes[number].kill()
+        self._processes[number].wait(READY_DEADLINE_S)
+        began = time.monotonic()
+        self._processes[number] = self.hosts[number].popen(["glusterd", "--no-daemon"])
+        self._peers[number] = _connected(self.hosts[number], READY_DEADLINE_S)
+        return time.monotonic() - began
 
     def join(self, numbers: Iterable[int]) -> None:
         """Each probed by the first (0), one after the other.
