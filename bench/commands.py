@@ -1,5 +1,5 @@
-"""`bench commands`: create, start, set, info, stop, delete of a replica 3 volume, ours against the
-real glusterd, side by side.
+"""`bench commands`: ours against the real glusterd, side by side, and where we lose. Here: create,
+start, set, info, stop, delete of a replica 3 volume; the other commands are in every_command.py.
 
 Three peers each, every peer in its own network namespace, all bricks on the same disk. Both are
 driven by their own protocol over a kept connection (glusterd: its RPC on the unix socket; ours:
@@ -19,9 +19,8 @@ import json
 import os
 import sys
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import NamedTuple
 
 from bench import arguments, ours, report, theirs
 from bench.namespaces import why_not as why_no_rig
@@ -42,6 +41,7 @@ PEERS = 3
 OPERATIONS = ("create", "start", "set", "info", "stop", "delete")
 # at most, of the opponent's median
 GOALS = {"create": 0.5, "start": 0.25, "set": 0.5, "stop": 0.1, "delete": 0.5}
+GOALS |= dict.fromkeys(("info", "quota limit", "quota list", "quota remove"), 1.0)
 SERVING, GONE = "start, until all bricks listen", "stop, until no brick runs"
 ROUNDS, ROUNDS_ALL = 20, 3
 SETS, INFOS = 5, 20  # of one volume: these are quick, and a percentile wants many
@@ -161,14 +161,15 @@ def parser() -> argparse.ArgumentParser:
     )
     options.add_argument(
         "--all",
-        action="store_true",
-        help="instead of these six, the other commands that both sides have",
+        action=argparse.BooleanOptionalAction,
+        default=True,
+        help=f"every command that both sides have; --no-all: {', '.join(OPERATIONS)}",
     )
     options.add_argument(
         "--rounds",
         type=int,
         default=None,
-        help=f"alternating rounds [{ROUNDS}; with --all {ROUNDS_ALL}]",
+        help=f"alternating rounds [{ROUNDS_ALL}; with --no-all {ROUNDS}]",
     )
     arguments.output(options, "put table and plot into docs/")
     options.add_argument(
@@ -212,74 +213,48 @@ def _run(options: argparse.Namespace, wanted: list[str]) -> int:
             sides.append(stack.enter_context(ours.Gd2raft(PEERS, options.folder)))
         if "theirs" in wanted:
             sides.append(stack.enter_context(theirs.RealGlusterd(PEERS, options.folder)))
-        what = _plan(options)
+        kind, names = _plan(options)
         samples = measure(
             sides,
             options.rounds,
             lambda line: print(f"  {line}", file=sys.stderr, flush=True),
-            what.kind,
+            kind,
         )
-    measured = Comparison(samples, [side.label for side in sides], what.operations, what.goals)
+    measured = Comparison(samples, [side.label for side in sides], [*names, SERVING, GONE], GOALS)
     report.show(measured.table())
     if options.only:
         return 0
+    print(losses(measured))
     if options.write_docs:
-        report.write_docs(
-            what.name,
-            what.title,
-            measured,
-            _facts(options, time.monotonic() - began, load),
-            repeat=what.repeat,
-        )
+        facts = [*_facts(options, time.monotonic() - began, load), losses(measured)]
+        report.write_docs("commands", "Commands, against glusterd", measured, facts)
     if options.json:
-        print(json.dumps(result(measured, what.told, what.name)))
+        print(json.dumps(result(measured, names)))
     return 0
 
 
-class Plan(NamedTuple):
-    """What is measured.
-
-    `operations`: rows of the table; `told`: those of the JSON object; `name`, `repeat`: of the
-    section of the docs.
-    """
-
-    kind: type[Round]
-    operations: Sequence[str]
-    told: Sequence[str]
-    goals: Mapping[str, float]
-    name: str
-    title: str
-    repeat: str
-
-
-def _plan(options: argparse.Namespace) -> Plan:
+def _plan(options: argparse.Namespace) -> tuple[type[Round], Sequence[str]]:
+    """The kind of a round, and the commands that it times."""
     if not options.all:
-        return Plan(
-            Round,
-            [*OPERATIONS, SERVING, GONE],
-            OPERATIONS,
-            GOALS,
-            "commands",
-            "Volume commands",
-            "commands",
-        )
+        return Round, OPERATIONS
     from bench import every_command  # here: it builds on this file
 
-    names = every_command.NAMES
-    return Plan(
-        every_command.EveryCommand,
-        names,
-        names,
-        {},
-        "commands-all",
-        "The other volume commands",
-        "commands --all",
+    return every_command.EveryCommand, (*OPERATIONS, *every_command.NAMES)
+
+
+def losses(measured: Comparison) -> str:
+    """The commands that take us longer, the worst first."""
+    lost = sorted(
+        (n for n in measured.operations if measured.ratio(n) > 1), key=measured.ratio, reverse=True
     )
+    named = "; ".join(f"{name} ({measured.ratio(name):.2f} x)" for name in lost)
+    return f"Slower than glusterd: {named or 'nothing'}."
 
 
 JOBS_FACT = (
     "rebalance start and remove-brick start: glusterd answers when its process runs, after 10 s asleep; ours when the pool has agreed on the job, "
-    "whose processes begin 5 s after a change of bricks. Neither waits for its end."
+    "whose processes begin 5 s after a change of bricks. Neither waits for its end. "
+    "Our quota commands share a mount for 2 s: the rows 'after a pause' make a new one. For quota list glusterd only mounts, ours reads the limits too."
 )
 
 
@@ -294,16 +269,14 @@ def _facts(options: argparse.Namespace, took_s: float, load: float) -> list[str]
     ]
 
 
-def result(
-    measured: Comparison, names: Sequence[str] = OPERATIONS, called: str = "commands"
-) -> dict[str, object]:
+def result(measured: Comparison, names: Sequence[str] = OPERATIONS) -> dict[str, object]:
     """The object of --json: medians in milliseconds, and ours over theirs."""
     mine, other = (
         {name: round(measured.samples.median_ms(label, name), 3) for name in names}
         for label in measured.labels
     )
     ratios = {name: round(measured.ratio(name), 4) for name in names}
-    return {"name": called, "ours_over_theirs": ratios, "ours_ms": mine, "theirs_ms": other}
+    return {"name": "commands", "ours_over_theirs": ratios, "ours_ms": mine, "theirs_ms": other}
 
 
 def _refuse(reason: str) -> int:

@@ -78,10 +78,10 @@ class Ours:
         self._finished: set[int] = set()
         self._opening = asyncio.Lock()
 
-    async def connect(self) -> None:
+    async def connect(self, timeout_s: float = 5.0) -> None:
         self.close()
         try:
-            self._connection = await dial_as(Path(self._config["state"]), self._address, 1.0)
+            self._connection = await dial_as(Path(self._config["state"]), self._address, timeout_s)
         except (RpcError, OSError) as error:
             raise Failed(str(error)) from error
 

@@ -1,32 +1,35 @@
-"""`bench commands --all`: the other commands that both sides have, on the same kind of volume and
+"""`bench commands`: the other commands that both sides have, on the same kind of volume and
 by the same rules as bench/commands.py.
 
 A round is the life of one volume: looked at, grown, balanced, shrunk, repaired, profiled, with
 quota and with bitrot. It is empty, so that a command is timed and not the moving of files. Not
-here: `heal info` (no RPC of glusterd), peer probe and detach, `rebalance stop` (an empty volume is
-balanced before it can be stopped). `quota list`: glusterd only makes a mount, where `gluster` then
-looks by itself; ours makes one, looks, and takes it away.
+here: `heal info` (no RPC of glusterd), peer probe and detach (`bench gluster` has these), `rebalance
+stop` (an empty volume is balanced before it can be stopped).
 """
 
 from __future__ import annotations
 
 import contextlib
 import functools
+import time
 
 from bench import ours, theirs
-from bench.commands import OPTION, PEERS, VALUES, Round
+from bench.commands import INFOS, OPTION, PEERS, VALUES, Round
 from bench.glusterd_rpc import GlusterdRefused
 from bench.orders import Order, Orders
 from bench.sides import BRICK, CLIENT, Brick, NotDone, Side, count, fresh_bricks, serving_ports
+from gd2raft.process.mount import SHARED_S
 
 LOOKS = 5
 """Questions are quick: so many of each in a round."""
 ENDED_WORD, ENDED_NUMBER = "completed", "3"
 NAMES = (
+    "info, both by gluster's RPC", "peer status", "status inode", "status fd", "status callpool",
     "volume list", "status", "status detail", "status clients", "status mem", "get", "reset", "add-brick", "rebalance start",
     "rebalance status", "remove-brick start", "remove-brick status", "remove-brick stop", "remove-brick commit", "remove-brick force",
     "replace-brick", "reset-brick start", "reset-brick commit", "heal", "heal full", "heal-count", "profile start", "profile info",
     "profile stop", "top", "statedump", "barrier enable", "barrier disable", "quota enable", "quota limit", "quota list", "quota remove",
+    "quota limit, after a pause", "quota list, after a pause", "quota remove, after a pause",
     "quota disable", "bitrot enable", "bitrot scrub status", "bitrot disable",
 )  # fmt: skip
 
@@ -45,6 +48,8 @@ class EveryCommand(Round):
     def run(self) -> None:
         if isinstance(self.side, ours.Gd2raft):
             self.side.reconnect()
+        super().run()
+        self.volume += "-again"
         self.orders = Orders(self.volume)
         bricks = fresh_bricks(self.side.hosts, self.volume)
         self.side.create(self.volume, bricks)
@@ -90,9 +95,16 @@ class EveryCommand(Round):
 
     def _look(self) -> None:
         orders = self.orders
+        side = self.side
+        assert isinstance(side, ours.Gd2raft | theirs.RealGlusterd)
+        for _ in range(INFOS):
+            self._timed(
+                "info, both by gluster's RPC", lambda: side.connection.info(self.volume), False
+            )
+            self._timed("peer status", side.connection.peers, False)
         self._give("volume list", orders.list(), LOOKS)
         self._give("status", orders.status(), LOOKS)
-        for what in ("detail", "clients", "mem"):
+        for what in ("detail", "clients", "mem", "inode", "fd", "callpool"):
             self._give(f"status {what}", orders.status_of(what), LOOKS)
         self._give("get", orders.get(OPTION), LOOKS)
         self.side.set(self.volume, OPTION, VALUES[0])
@@ -161,12 +173,12 @@ class EveryCommand(Round):
     def _features(self) -> None:
         orders = self.orders
         self._give("quota enable", orders.quota("enable"))
-        self._give("quota limit", orders.quota("limit"))
-        for _ in range(2):
-            self._give("quota list", orders.quota("list"))
-            if isinstance(self.side, theirs.RealGlusterd):
-                self.side.unmount_quota(self.volume)
-        self._give("quota remove", orders.quota("remove"))
+        for pause_s, when in ((SHARED_S + 0.5, ", after a pause"), (0.0, "")):
+            for what in ("limit", "list", "remove"):
+                time.sleep(pause_s)
+                self._give(f"quota {what}{when}", orders.quota(what))
+                if what == "list" and isinstance(self.side, theirs.RealGlusterd):
+                    self.side.unmount_quota(self.volume)
         self._give("quota disable", orders.quota("disable"))
         self._give("bitrot enable", orders.bitrot("enable"))
         self._give("bitrot scrub status", orders.bitrot("status"), LOOKS)

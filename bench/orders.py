@@ -68,7 +68,14 @@ class Orders:
         )
 
     def status_of(self, what: str) -> Order:
-        number = {"detail": "288", "clients": "258", "mem": "257"}[what]
+        number = {
+            "detail": "288",
+            "clients": "258",
+            "mem": "257",
+            "inode": "260",
+            "fd": "264",
+            "callpool": "272",
+        }[what]
         path = "/bricks" if what == "detail" else f"/status/{what}"
         return self._order(
             f"status {self.volume} {what}", STATUS, {"cmd": number}, ("GET", path, None)

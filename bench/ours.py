@@ -38,10 +38,14 @@ Json = Any  # what json.loads gives
 
 def token(secret: str, method: str, path: str) -> str:
     """What REST wants to see: a JWT of the user gd2 for this very request (path without query)."""
+    return _token(secret, method, path, int(time.time()))
+
+
+@functools.lru_cache
+def _token(secret: str, method: str, path: str, now: int) -> str:
+    """Remembered: signing takes the client about as long as a read takes the daemon."""
     qsh = hashlib.sha256(f"{method}&{path}".encode()).hexdigest()
-    return jwt.encode(
-        {"iss": "gd2", "exp": int(time.time()) + TOKEN_LIFETIME_S, "qsh": qsh}, secret, "HS256"
-    )
+    return jwt.encode({"iss": "gd2", "exp": now + TOKEN_LIFETIME_S, "qsh": qsh}, secret, "HS256")
 
 
 class RestFailed(RuntimeError):

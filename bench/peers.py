@@ -134,9 +134,10 @@ def main(words: list[str]) -> int:
     only, skip = ({*(words or "").split(",")} - {""} for words in (options.only, options.skip))
     if only and only <= skip:
         parser.error("--skip leaves nothing of --only")
-    if options.write_docs and (options.only is not None or skip):
+    kept = report.DOCS / "plots" / f"peers-{options.peers}.json"
+    if options.write_docs and (options.only is not None or skip) and kept.exists():
         parser.error(
-            "--write-docs keeps whole runs, in the place of the last one of that size: it goes without --only and --skip"
+            f"--write-docs would put a part of a run in the place of {kept.name}: delete that first, or make whole runs"
         )
     if reason := refusal(options):
         print(f"bench peers: {reason}", file=sys.stderr)

@@ -27,9 +27,6 @@ ROWS = (
     ("leader_kill_s", "leader killed: writes again, s"),
     ("restart_all_s", "all killed and started: whole again, s"),
     ("catch_up_s", "away for 10,000 changes: current again, s"),
-    ("volumes_page_s", "5,000 volumes: a page of them, s"),
-    ("volumes_restart_s", "5,000 volumes: a daemon restarts, s"),
-    ("volumes_memory_mib", "5,000 volumes: memory of a daemon, MiB"),
 )
 """What a reader asks for. The raw results have more."""
 ROWS_OF_GLUSTERD = (

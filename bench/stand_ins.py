@@ -63,7 +63,7 @@ class StandIns:
         self.ids += [record.id for record in records]
         puts = [Put(model.peer_key(record.id), model.dump(record)) for record in records]
         client = commit_load.Ours(leader, {"state": self._state})
-        await client.connect()
+        await client.connect(CALL_S)
         await client.deliver(Operation(commit=Commit(put=(*puts, Put(PEERS_GUARD, b"1")))), CALL_S)
         client.close()
         for number in range(first, min(first + count, direct)):

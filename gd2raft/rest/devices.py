@@ -16,8 +16,9 @@ from gd2raft.core.plan import Ids, Plan, View
 from gd2raft.rest import body, schemas
 from gd2raft.rest.backend import SizeInfo
 from gd2raft.rest.call import Call
+from gd2raft.rest.pages import paged
 from gd2raft.rest.reply import Reply
-from gd2raft.rest.routes import READ, Endpoint
+from gd2raft.rest.routes import PAGED, READ, Endpoint
 
 
 class DeviceBrick(schemas.Shape, frozen=True, kw_only=True):
@@ -77,7 +78,8 @@ class PlacementInfo(schemas.Shape, frozen=True, kw_only=True):
 
 async def list_devices(call: Call) -> Reply:
     view = call.view()
-    return Reply(body=[device_info(view, device) for device in devices.all_devices(view)])
+    page, headers = paged(call, devices.all_devices(view), lambda device: device.id)
+    return Reply(body=[device_info(view, device) for device in page], headers=headers)
 
 
 async def list_of_peer(call: Call) -> Reply:
@@ -183,7 +185,7 @@ def endpoints() -> list[Endpoint]:
             handler=list_devices,
             summary="All devices, with what is free of them and their bricks.",
             reply=list[DeviceInfo],
-            parameters=READ,
+            parameters=PAGED,
         ),
         Endpoint(
             name="device-list-of",

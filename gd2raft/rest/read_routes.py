@@ -6,30 +6,27 @@ From this peer's own state; nothing is changed.
 from __future__ import annotations
 
 import asyncio
-from bisect import bisect_right
-from collections.abc import Callable, Sequence
-from typing import Any, TypeVar
+from typing import Any
 
 from gd2raft.commands import lookup
 from gd2raft.core import model
 from gd2raft.core.plan import Refused
 from gd2raft.rest import jobs, options, schemas, transactions
-from gd2raft.rest.call import Call, link_next
+from gd2raft.rest.call import Call
 from gd2raft.rest.command_routes import modified
+from gd2raft.rest.pages import from_cursor, paged
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import KEY, ONLINE, PAGED, READ, VALUE, VOLUME, WAIT, Endpoint
-
-T = TypeVar("T")
 
 
 async def list_peers(call: Call) -> Reply:
     view, online = call.view(), call.api.online()
     online_only = call.truth("online")
-    peers = [
+    peers = (
         p
-        for p in view.peers()
+        for p in from_cursor(call, model.PEERS, view.peer)
         if online_only in (None, p.id in online) and wanted(call, schemas.peer_metadata(p))
-    ]
+    )
     page, headers = paged(call, peers, lambda p: p.id)
     return Reply(body=[schemas.peer_info(p, online) for p in page], headers=headers)
 
@@ -44,8 +41,8 @@ async def get_peer(call: Call) -> Reply:
 
 async def list_volumes(call: Call) -> Reply:
     view = call.view()
-    own = [v for v in view.volumes() if call.access.sees(v.id)]
-    volumes = [v for v in own if wanted(call, v.metadata)]
+    own = (v for v in from_cursor(call, model.VOLUMES, view.volume) if call.access.sees(v.id))
+    volumes = (v for v in own if wanted(call, v.metadata))
     page, headers = paged(call, volumes, lambda v: v.name)
     infos = [schemas.volume_info(v, schemas.hosts_of_volume(view, v)) for v in page]
     return Reply(body=infos, headers=headers)
@@ -167,21 +164,6 @@ def wanted(call: Call, metadata: dict[str, str]) -> bool:
     if key is not None:
         return key in metadata and value in (None, metadata[key])
     return value is None or value in metadata.values()
-
-
-def paged(
-    call: Call, items: Sequence[T], name: Callable[[T], str]
-) -> tuple[Sequence[T], dict[str, str]]:
-    """The page that ?limit= and ?cursor= ask for, and headers for the next one. The cursor is the
-    last item's name, so a page starts right whatever was added or removed before it."""
-    start = 0
-    if (cursor := call.query.get("cursor")) is not None:
-        start = bisect_right(items, cursor, key=name)
-    if (text := call.query.get("limit")) is None:
-        return items[start:], {}
-    end = start + call.number("limit", text, 1, call.limits.page_max)
-    page = items[start:end]
-    return page, link_next(call, name(page[-1])) if end < len(items) else {}
 
 
 def etag(view: model.View, key: str) -> dict[str, str]:

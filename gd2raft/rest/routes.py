@@ -5,6 +5,7 @@ Pure: it must not know what a route does.
 
 from __future__ import annotations
 
+import functools
 import re
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from typing import TYPE_CHECKING, Any
@@ -133,6 +134,7 @@ class Endpoint(msgspec.Struct, frozen=True, kw_only=True):
         return fields_of(self.path)
 
 
+@functools.cache
 def fields_of(path: str) -> tuple[str, ...]:
     return tuple(part[1:-1] for part in path.split("/") if part.startswith("{"))
 

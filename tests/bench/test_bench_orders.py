@@ -13,6 +13,7 @@ from bench import commands, every_command, ours, theirs
 from bench.every_command import completed
 from bench.namespaces import why_not
 from bench.orders import Order, Orders
+from bench.report import Samples
 from bench.sides import NotDone
 
 ORDERS = Orders("v")
@@ -94,14 +95,14 @@ def test_a_job_is_over_when_every_part_is_and_a_failed_one_fails_the_benchmark()
 @pytest.mark.skipif(
     bool(why_not() or ours.why_not()), reason="needs root and this package installed"
 )
-def test_a_round_of_every_command_is_done_by_ours(
-    tmp_path: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
-    assert (
-        commands.main(["--all", "--only", "ours", "--rounds", "1", "--folder", str(tmp_path)]) == 0
+def test_a_round_of_every_command_is_done_by_ours(tmp_path: Path) -> None:
+    samples = Samples()
+    with ours.Gd2raft(commands.PEERS, tmp_path) as side:
+        resting = [set(host.processes()) for host in side.hosts]
+        every_command.EveryCommand(side, samples, 0, resting).run()
+    assert all(
+        samples.of(side.label, name) for name in (*commands.OPERATIONS, *every_command.NAMES)
     )
-    shown = [line.split("  ")[0] for line in capsys.readouterr().out.splitlines()]
-    assert shown[1:] == list(every_command.NAMES)
 
 
 @pytest.mark.real

@@ -75,11 +75,12 @@ def test_a_section_is_replaced_and_the_rest_of_the_page_is_kept(tmp_path: Path) 
     )
 
 
-def test_the_same_numbers_draw_the_same_plot(tmp_path: Path) -> None:
-    for name in ("a.svg", "b.svg"):
-        plot(tmp_path / name, "Title", measured())
-    assert (tmp_path / "a.svg").read_bytes() == (tmp_path / "b.svg").read_bytes()
-    assert b"<svg" in (tmp_path / "a.svg").read_bytes()
+def test_the_same_numbers_draw_the_same_plot(tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.setattr("bench.report.DOCS", tmp_path)
+    for name in "ab":
+        plot(name, "Title", measured())
+    assert (tmp_path / "plots/a.svg").read_bytes() == (tmp_path / "plots/b.svg").read_bytes()
+    assert b"<svg" in (tmp_path / "plots/a.svg").read_bytes()
 
 
 def test_the_file_system_is_that_of_the_nearest_mount() -> None:
