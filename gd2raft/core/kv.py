@@ -291,6 +291,9 @@ class KeyValueState:
         if len(answers) == 1 and acked in answers:  # a client that asks one after the other
             answers.clear()
             session.acked = acked
+        elif acked == session.acked + 1 and len(answers) < ANSWERS_PER_SESSION_MAX:
+            answers.pop(acked, None)  # one that asks again for each answer that it gets
+            session.acked = acked
         elif acked > session.acked or len(answers) >= ANSWERS_PER_SESSION_MAX:
             self._forget_answers(session, acked)
         result = self._commit(commit, events)

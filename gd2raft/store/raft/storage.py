@@ -342,7 +342,8 @@ class Storage:
         self._set_full(False)
         old, self._file = self._file, None  # closed once, whoever interrupts this
         if old is not None:
-            old.close()
+            # Beside the loop: with its last descriptor the file system frees all its blocks.
+            await self.disk.compute(old.close)
         self._file = await self.disk.open_append(WAL, len(content))
         self._size = len(content)
         self._group_start = seal_at
