@@ -50,7 +50,7 @@ def a_path_means_the_directory_that_has_it_now(pool: Pool, mount: Mount) -> None
     seen = set()
     for number in range(4):
         (mount.path / "again").mkdir()
-        seen.add(pool[0].get("/v1/quota/v1/limit?path=/again")[0]["gfid"])
+        seen.add(pool[0].get("/v1/quota/v1/limit", path="/again")[0]["gfid"])
         (mount.path / "again").rename(mount.path / f"before-{number}")
     assert len(seen) == 4
 
