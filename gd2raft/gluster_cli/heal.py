@@ -7,9 +7,12 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Mapping
 
 from gd2raft.commands import lookup
+from gd2raft.core import model
+from gd2raft.core.option_values import truth
 from gd2raft.gluster_cli.call import Call, Refusal
 from gd2raft.gluster_cli.volume_changes import change
 from gd2raft.gluster_cli.wire import Values
+from gd2raft.gluster_cli.words import SHD_OFF
 from gd2raft.rest.self_heal import SHD_OPTIONS, HealCount, HealStatistics
 
 
@@ -17,7 +20,21 @@ async def heal(call: Call) -> Values:
     what = call.number("heal-op")
     if (run := OPERATIONS.get(what)) is None:
         raise Refusal(f"heal has no operation {what}")
+    if run in (statistics, count, count_of_set):
+        check_crawled(lookup.started_volume(call.view(), call.text("volname")))
     return await run(call)
+
+
+def check_crawled(volume: model.Volume) -> None:
+    """glusterd has statistics only from the self-heal daemons of replicated volumes."""
+    option = SHD_OPTIONS.get(volume.kind)
+    if option is None or not truth(volume.options.get(option, "on")):
+        raise Refusal(SHD_OFF.format(volname=volume.name))
+    if volume.kind != "replicate":
+        raise Refusal(
+            "This command is supported for only volume of replicated type. "
+            f"Volume {volume.name} is not of type replicate"
+        )
 
 
 def launch(kind: str) -> Callable[[Call], Awaitable[Values]]:
@@ -33,7 +50,7 @@ def switch(value: str) -> Callable[[Call], Awaitable[Values]]:
     async def run(call: Call) -> Values:
         volume = lookup.volume(call.view(), call.text("volname"))
         if (option := SHD_OPTIONS.get(volume.kind)) is None:
-            raise Refusal(f"Volume {volume.name} is not of type replicate or disperse")
+            raise Refusal("operation failed", 0)
         return await change(call, "options", {"options": {option: value}})
 
     return run
@@ -109,8 +126,8 @@ OPERATIONS: Mapping[int, Callable[[Call], Awaitable[Values]]] = {
     7: statistics,
     8: count,
     9: count_of_set,
-    12: switch("on"),
-    13: switch("off"),
+    12: switch("enable"),
+    13: switch("disable"),
     15: granular("enable"),
     16: granular("disable"),
 }

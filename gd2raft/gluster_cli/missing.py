@@ -6,7 +6,7 @@ import errno
 from collections.abc import Awaitable, Callable, Mapping
 
 from gd2raft.commands import lookup
-from gd2raft.gluster_cli.call import NOT_SUPPORTED, Call, Refusal
+from gd2raft.gluster_cli.call import NO_VOLUME, NOT_SUPPORTED, Call, Refusal
 from gd2raft.gluster_cli.wire import Values
 
 NO_SNAPSHOTS: Mapping[int, Values] = {
@@ -21,8 +21,8 @@ GEOREP_STATUS = 4
 async def snapshot(call: Call) -> Values:
     if (none := NO_SNAPSHOTS.get(call.number("type"))) is None:
         raise Refusal("snapshots are not supported by gd2raft", NOT_SUPPORTED)
-    if name := call.values.get("volname", ""):
-        lookup.volume(call.view(), name)
+    if (name := call.values.get("volname", "")) and call.view().volume(name) is None:
+        raise Refusal(f"Volume ({name}) does not exist", NO_VOLUME)
     if name := call.values.get("snapname", ""):
         raise Refusal(f"Snapshot ({name}) does not exist")
     return none
@@ -31,11 +31,9 @@ async def snapshot(call: Call) -> Values:
 async def geo_replication(call: Call) -> Values:
     if call.number("type") != GEOREP_STATUS:
         raise Refusal("geo-replication is not supported by gd2raft", NOT_SUPPORTED)
-    volume, secondary = call.values.get("volname", ""), call.values.get("secondary", "")
-    where = (
-        f" between {volume} and {secondary}" if secondary else f" for {volume}" if volume else ""
-    )
-    raise Refusal(f"No active geo-replication sessions{where}")
+    if name := call.values.get("volname", ""):
+        lookup.volume(call.view(), name)
+    return {}  # `gluster` says by itself that there are no sessions
 
 
 async def mount(call: Call) -> Values:

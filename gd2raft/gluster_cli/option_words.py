@@ -74,6 +74,15 @@ OF_OPTION = {
         ("features.default-retention-period", "features.auto-commit-period"),
         "{value} is not a valid uint64_t value. {name} expects a valid uint64_t value.",
     ),
+    **dict.fromkeys(
+        (
+            "features.cloudsync",
+            "features.tag-namespaces",
+            "geo-replication.indexing",
+            "performance.rda-cache-limit",
+        ),
+        INVALID,
+    ),
     "cluster.daemon-log-level": "Invalid option({value}). "
     "Valid options are 'INFO' or 'WARNING' or 'ERROR' or 'DEBUG' or  'TRACE'",
     "config.transport": "transport-type {value} does not exist",

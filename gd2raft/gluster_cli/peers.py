@@ -1,4 +1,4 @@
-"""`gluster peer ...`, `pool list`, and what the `system::` commands tell of this peer."""
+"""`gluster peer ...` and `pool list`."""
 
 from __future__ import annotations
 
@@ -57,6 +57,8 @@ def described(peer: model.Peer, *, online: bool) -> dict[str, str]:
 async def probe(call: Call) -> Values:
     """Someone who is a member already is no error: `gluster` tells by the error number."""
     host = call.text("hostname")
+    if host == "localhost":
+        raise Refusal(SELF, 0, ret=0)
     try:
         found: PeerInfo = await call.change("POST", "/v1/peers", {"addresses": [host]})
     except CommandError as error:

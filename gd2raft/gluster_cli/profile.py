@@ -37,6 +37,7 @@ async def profile(call: Call) -> Values:
     option = INFOS.get(call.number("info-op", 1), "info") + "-peek" * call.number("peek")
     path = "/v1/volumes/{volume}/profile/{option}"
     found: list[BrickAnswer] = await call.get(path, volume=call.text("volname"), option=option)
+    found = [one for one in found if not one.error]  # glusterd leaves them out, too
     rows = {"count": str(len(found))}
     for number, one in enumerate(found, 1):
         rows |= {f"{number}-{key}": value for key, value in counted(one, option).items()}
@@ -46,7 +47,7 @@ async def profile(call: Call) -> Values:
 def counted(one: BrickAnswer, option: str) -> Values:
     row = {"brick": f"{one.info.host}:{one.info.path}"}
     if option.startswith("info-clear"):
-        return {**row, "stats-cleared": "0" if one.error else "1"}
+        return {**row, "stats-cleared": "1"}
     if (since_start := one.details.get("cumulative")) is not None:
         row |= {"cumulative": "-1", **stats("-1", since_start)}
     if (interval := one.details.get("interval")) is not None:
@@ -86,6 +87,7 @@ async def top(call: Call) -> Values:
         query |= {"bs": str(call.number("blk-size")), "blocks": str(blocks)}
     path = "/v1/volumes/{volume}/top/{of}"
     found: list[BrickAnswer] = await call.get(path, query, volume=call.text("volname"), of=what)
+    found = [one for one in found if not one.error]
     rows = {"count": str(len(found))}
     for n, one in enumerate(found, 1):
         rows |= {f"{n}-{key}": value for key, value in busiest(one, number).items()}
@@ -94,8 +96,6 @@ async def top(call: Call) -> Values:
 
 def busiest(one: BrickAnswer, number: int) -> Values:
     row = {"brick": f"{one.info.host}:{one.info.path}", "top-op": str(number)}
-    if one.error:
-        return row
     if number == 0:
         return {**row, "stats-cleared": "1"}
     found, files = one.details, one.details.get("files", [])

@@ -61,7 +61,10 @@ async def volume_status(call: Call) -> Values:
     if service and (why := why_not(service, volume)):
         raise Refusal(why)
     bricks = {} if service else await brick_rows(call, volume, cmd)
-    last = max(bricks, default=-1)
+    listed = (
+        len(bricks) if service or cmd & ONE_BRICK else sum(len(s.bricks) for s in volume.subvols)
+    )
+    last = listed - 1
     plain = not cmd & (0xFF | ONE_BRICK)
     others = await service_rows(call, volume, service) if service or plain else []
     found = {

@@ -19,9 +19,14 @@ async def uuid_reset(call: Call) -> Values:
     if call.view().volumes():
         text = "volumes are already present in the cluster. Resetting uuid is not allowed"
         raise Refusal(text, 0)
+    if len(call.view().peers()) > 1:
+        text = "Please detach this peer from the pool and reset its uuid."
+        raise Refusal(f"trusted storage pool has been already formed. {text}", 0)
     raise Refusal("the UUID of a peer is for life in gd2raft", NOT_SUPPORTED)
 
 
 async def fsm_log(call: Call) -> Values:
     """Peers join by one commit: there are no states in between."""
+    if (name := call.values.get("name", "")) and not call.view().find_peers(name):
+        raise Refusal(f"{name} is not a peer", 0)
     return {"count": "0"}

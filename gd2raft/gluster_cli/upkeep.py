@@ -29,7 +29,7 @@ async def log_rotate(call: Call) -> Values:
     body = {"brick": brick} if (brick := call.values.get("brick", "")) else {}
     path = "/v1/volumes/{volume}/rotate-logs"
     found: list[RotatedLog] = await call.change("POST", path, body, volume=call.text("volname"))
-    if wrong := [one for one in found if one.error]:
+    if wrong := [one for one in found if one.error and one.info.peer_id in call.api.online()]:
         first = wrong[0]
         raise Refusal(f"{first.info.host}:{first.info.path}: {first.error}")
     return {}
@@ -48,7 +48,9 @@ async def clear_locks(call: Call) -> Values:
 async def sync(call: Call) -> Values:
     """Done already: peers of a pool have one state."""
     view = call.view()
-    lookup.peer(view, call.text("hostname"))
-    if name := call.values.get("volname", ""):
-        lookup.volume(view, name)
+    if lookup.peer(view, call.text("hostname")).id == call.api.peer_id:
+        raise Refusal("sync from localhost not allowed", 0)
+    if (name := call.values.get("volname", "")) and view.volume(name) is None:
+        host = call.text("hostname")
+        raise Refusal(f"Staging failed on {host}. Error: Volume {name} does not exist")
     return {}

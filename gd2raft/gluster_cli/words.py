@@ -7,6 +7,7 @@ is said as REST says it, with its hint.
 from __future__ import annotations
 
 import errno
+import re
 from collections import defaultdict
 from collections.abc import Callable, Mapping
 from typing import NamedTuple
@@ -45,6 +46,13 @@ def quota_unchanged(call: Call, _error: CommandError) -> str:
     return f"{'Quota' if call.number('type') == 1 else 'Inode Quota'} is already enabled"
 
 
+def not_joining(call: Call, error: CommandError) -> str:
+    if not re.search(r"it is in another pool|it has \d+ volume", error.message):
+        return ""
+    host = call.text("hostname")
+    return f"{host} is either already part of another cluster or having volumes configured"
+
+
 def not_migrated(_call: Call, error: CommandError) -> str:
     how = "has failed" if error.fields.get("status") == "failed" else "is in progress"
     return f"use 'force' option as migration {how}"
@@ -54,6 +62,7 @@ NO_VOLUME = "Volume {volname} does not exist"
 NOT_STARTED = "Volume {volname} is not in the started state"
 NO_QUORUM = "Quorum not met. Volume operation not allowed."
 NO_QUORUM_FOR_PEERS = "Cluster quorum is not met. Changing peers is not allowed in this state"
+SHD_OFF = "Self-heal-daemon is disabled. Heal will not be triggered on volume {volname}"
 REBALANCING = "Volume name {volname} rebalance is in progress. Please retry after completion"
 OF_ALL: Table = {
     "volume-not-found": NO_VOLUME,
@@ -82,7 +91,8 @@ OF_PROCEDURE: Mapping[int, Table] = {
         "unreachable": Said(
             "Probe returned with Transport endpoint is not connected", errno.ENOTCONN
         ),
-        "no-quorum": NO_QUORUM_FOR_PEERS,
+        "no-quorum": Said(NO_QUORUM_FOR_PEERS, 8),
+        "peer-refuses": Said(not_joining, 3),
     },
     DETACH: {
         "peer-not-found": Said("{hostname} is not part of cluster", 2),
@@ -94,8 +104,8 @@ OF_PROCEDURE: Mapping[int, Table] = {
             3,
             ret=1,
         ),
-        "peer-offline": "One of the peers is probably down. Check with 'peer status'",
-        "no-quorum": NO_QUORUM_FOR_PEERS,
+        "peer-offline": Said("One of the peers is probably down. Check with 'peer status'", 4),
+        "no-quorum": Said(NO_QUORUM_FOR_PEERS, 5),
     },
     CREATE: {
         **NEW_BRICKS,
@@ -181,8 +191,8 @@ OF_PROCEDURE: Mapping[int, Table] = {
     },
     HEAL: {
         "not-started": "Volume {volname} is not started.",
-        "not-redundant": "Volume {volname} is not of type replicate or disperse",
-        "shd-off": "Self-heal-daemon is disabled. Heal will not be triggered on volume {volname}",
+        "not-redundant": SHD_OFF,
+        "shd-off": SHD_OFF,
     },
     STATEDUMP: {"not-started": NOT_STARTED},
     CLEAR_LOCKS: {

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import xml.etree.ElementTree as ET
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -65,6 +66,9 @@ def test_a_volume_lives_its_life_by_the_gluster_command(pool: Pool) -> None:
     done(peer, "volume", "stop", "gv0")
     done(peer, "volume", "delete", "gv0")
     assert xml(peer, "volume", "info", "gv0").findtext("opErrno") == "30806"
+    used = refused(peer, "volume", "create", "gv0", f"{bricks[1]}/none/deeper").err
+    assert f"failed: Staging failed on {pool[1].address}. Error: " in used
+    assert used.endswith(("No such file or directory \n", "is already part of a volume\n"))
 
 
 def test_healing_and_profiles_are_told(pool: Pool) -> None:
@@ -87,6 +91,8 @@ def test_healing_and_profiles_are_told(pool: Pool) -> None:
 def test_bricks_come_and_go(pool: Pool) -> None:
     peer = pool[0]
     pool.made("grows", peers=[0, 1])
+    clients = xml(peer, "volume", "status", "grows", "clients").findall(".//clientCount")
+    assert [count.text for count in clients] == ["0", "0"]
     new = pool[2].brick("grows-new")
     done(peer, "volume", "add-brick", "grows", new, "force")
     done(peer, "volume", "rebalance", "grows", "start")
@@ -112,6 +118,9 @@ def test_peers_are_shown_and_what_isnt_there_is_said(pool: Pool) -> None:
     assert "not needed" in done(peer, "peer", "probe", peer.address)
     assert done(peer, "snapshot", "list") == "No snapshots present\n"
     assert "not supported by gd2raft" in refused(peer, "snapshot", "create", "s1", "gv0").err
+    described = ET.fromstring(done(peer, "volume", "set", "help-xml")).findall("option")
+    assert len(described) > 200
+    assert all(option.findtext("description") for option in described), "GlusterFS's own"
     assert "UUID: " in done(peer, "system::", "uuid", "get")
     state = done(peer, "get-state", "odir", peer.folder, "file", "state.txt")
     assert str(peer.folder / "state.txt") in state
@@ -146,3 +155,13 @@ def test_healing_and_quota_are_listed_by_the_socket_of_glusterd(make_pool: MakeP
     done(peer, "volume", "quota", "v1", "enable")
     done(peer, "volume", "quota", "v1", "limit-usage", "/", "1GB")
     until(lambda: "1.0GB" in peer.gluster("volume", "quota", "v1", "list").out, "usage is counted")
+    with ThreadPoolExecutor(2) as users:  # each `gluster` unmounts the same folder
+        lists = users.map(lambda _: done(peer, "volume", "quota", "v1", "list", "/"), range(4))
+        assert ["1.0GB" in text for text in lists] == [True] * 4
+
+    nobody = ["setpriv", "--reuid=65534", "gluster", "--log-file=/dev/null", "volume", "list"]
+    for mode in ("755", "777"):
+        peer.machine.run(["chmod", mode, str(peer.socket)])
+        ran = peer.machine.run(nobody)
+        assert ran.returncode != 0
+        assert "v1" not in ran.stdout, "only root, whatever the mode of the socket"

@@ -118,7 +118,7 @@ def test_the_request_comes_back_with_every_answer(gluster: Gluster) -> None:
     wrong = {"volname": "v1", "key1": "performance.io-cache", "value1": "maybe", "count": "2"}
     ret, errno, text, told = gluster(SET, wrong)
     assert (ret, errno, told) == (-1, 30800, wrong)
-    assert text.startswith("Error, Validation Failed")
+    assert text == "Error, Validation Failed"
 
 
 @pytest.mark.parametrize(
@@ -144,6 +144,28 @@ def test_the_request_comes_back_with_every_answer(gluster: Gluster) -> None:
             "option : foo.bar does not exist\nDid you mean dht.force-readdirp?",
         ),
         (GET, {"volname": "v1", "key": "foo.bar"}, "Did you mean dht.force-readdirp?"),
+        (GET, {"volname": "v1", "key": "ping-timeot"}, "Did you mean ping-timeout?"),
+        (
+            SET,
+            {"volname": "v1", "key1": "network.ping-timeout", "value1": "100000"},
+            "'100000' in 'option ping-timeout 100000' is out of range [0 - 1013]",
+        ),
+        (
+            SET,
+            {"volname": "v1", "key1": "network.ping-timeout", "value1": "{a}"},
+            'invalid time format "{a}" in "option ping-timeout"',
+        ),
+        (
+            SET,
+            {"volname": "all", "key1": "performance.io-cache", "value1": "on"},
+            "Not a valid option for all volumes",
+        ),
+        (
+            14,
+            {"volname": "v1", "command": "5", "count": "1", "brick1": "node1:/x"},
+            "Incorrect brick node1:/x for volume v1",
+        ),
+        (40, {"volname": "v1", "barrier": "maybe"}, "Failed to reconfigure barrier."),
         (2, {"hostname": "node9", "flags": "0"}, "node9 is not part of cluster"),
         (SNAPSHOT, {"type": "1"}, "snapshots are not supported by gd2raft"),
         (99, {}, "gd2raft has no procedure 99"),
@@ -165,7 +187,7 @@ def test_a_brick_that_is_down_keeps_its_row_and_one_that_is_unknown_has_none(
     first = info["subvols"][0]["bricks"][0]["id"]
     rest.do(lambda: rest.api.facts.update({first: BrickFacts(online=False)}))
     told = gluster(STATUS, {"volname": "v1", "cmd": "256"})[3]
-    assert (told["count"], told["brick-index-max"]) == ("1", "0")
+    assert (told["count"], told["brick-index-max"]) == ("1", "1")
     assert (told["brick0.path"], told["brick0.status"], told["brick0.pid"]) == ("/1", "0", "-1")
     assert "brick1.path" not in told
 
