@@ -17,7 +17,9 @@ LOOSE = re.compile(
     r"|(rebalance|remove-brick) .*(status|stop))( |$)"
 )
 SAMPLED = re.compile(r" (profile|top|inode|fd|callpool|statistics(?! heal-count))( |$)")
-SAMPLE = re.compile(r".*ns .*|N\t\t/.*| N /.*|Count\t.*|MBps .*|[= ]+|.*/(fop|block|file)(/.*)?")
+HEAL_INFO = re.compile(r" heal \S+ info")
+"""Its files are in the order of their random ids."""
+SAMPLE = re.compile(r".*ns .*|N\t\t.*| N [/<].*|Count\t.*|MBps .*|[= ]+|.*/(fop|block|file)(/.*)?")
 """A row of operations or files, or the head of such rows."""
 NUMBERS = {"pid", "port", "tcp", "size", "free", "sizeTotal", "sizeFree", "runtime", "lookups"}
 """XML elements; their 0 and N/A stay."""
@@ -66,7 +68,7 @@ def differences(command: str, theirs: Output, ours: Output) -> Iterator[str]:
             old, new = _kinds(old), _kinds(new)
         yield from (f"- {line}" for line in _without(old, new))
         yield from (f"+ {line}" for line in _without(new, old))
-        if old != new and sorted(old) == sorted(new):
+        if old != new and not HEAL_INFO.search(command) and sorted(old) == sorted(new):
             yield f"std{stream}: the same lines in another order"
 
 

@@ -22,12 +22,11 @@ HIDE = "mkdir /run/hide; mknod /run/hide/$2 c 0 0; mount -t overlay -o lowerdir=
 
 
 class Machines:
-    """Peers are numbered from 1. `program`: the command line that runs `gluster`."""
+    """Peers are numbered from 1."""
 
-    def __init__(self, daemon: str, hosts: list[Host], program: str) -> None:
+    def __init__(self, daemon: str, hosts: list[Host]) -> None:
         self.hosts = hosts
         self._daemon = daemon
-        self._program = program
         self._running: dict[int, Process] = {}
 
     def up(self, *peers: int) -> None:
@@ -51,7 +50,7 @@ class Machines:
         self.gluster(2, f"peer probe {self.hosts[0].name}")
 
     def gluster(self, peer: int, words: str) -> Output:
-        return self.shell(peer, f"set -f; exec {self._program} --mode=script {words}")
+        return self.shell(peer, f"set -f; exec gluster --mode=script {words}")
 
     def shell(self, peer: int, line: str) -> Output:
         done = self.hosts[peer - 1].run(["sh", "-c", line], timeout_s=COMMAND_S, check=False)
@@ -73,7 +72,7 @@ class Machines:
 
 
 @contextlib.contextmanager
-def machines(daemon: str, program: str = "gluster", *, georep: bool = False) -> Iterator[Machines]:
+def machines(daemon: str, *, georep: bool = False) -> Iterator[Machines]:
     """No daemon runs yet. Without `georep` they are machines without geo-replication: where it is
     installed, each `gluster` starts Python to ask for its version."""
     with Rig(MACHINES) as rig:
@@ -82,4 +81,4 @@ def machines(daemon: str, program: str = "gluster", *, georep: bool = False) -> 
             host.run(["mkdir", "/run/b", "/run/m"])
             for gsyncd in () if georep else Path("/usr/lib").glob("*/glusterfs/gsyncd"):
                 host.run(["sh", "-ec", HIDE, "hide", gsyncd.parent, gsyncd.name])
-        yield Machines(daemon, rig.hosts, program)
+        yield Machines(daemon, rig.hosts)

@@ -65,7 +65,6 @@ def parsed(arguments: list[str]) -> argparse.Namespace:
     add("--xml", action="store_true", help="give every command with --xml")
     add("--known", action="store_true", help="show known differences too")
     add("--times", action="store_true", help="median time of each kind of command")
-    add("--gluster", default="gluster", metavar="COMMAND", help="another version of the command")
     add(
         "--play",
         nargs="*",
@@ -82,12 +81,12 @@ def parsed(arguments: list[str]) -> argparse.Namespace:
 def recording(
     daemon: str, name: str, scene: list[Step], options: argparse.Namespace
 ) -> list[Played]:
-    what = [theirs.version(), options.gluster, options.xml, [step[:3] for step in scene]]
+    what = [theirs.version(), options.xml, [step[:3] for step in scene]]
     digest = hashlib.sha256(msgspec.json.encode(what)).hexdigest()[:8]
     path = RECORDINGS / f"{name}-{digest}-{daemon}.json"
     if daemon in options.play or not path.exists():
         georep = any("geo-replication" in step.words for step in scene)
-        with machines(daemon, options.gluster, georep=georep) as made:
+        with machines(daemon, georep=georep) as made:
             played = list(play(made, scene, as_xml=options.xml))
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_bytes(msgspec.json.format(msgspec.json.encode(played)))

@@ -13,6 +13,7 @@ from gd2raft.gluster_cli.call import Call, Refusal
 from gd2raft.gluster_cli.volume_changes import change
 from gd2raft.gluster_cli.wire import Values
 from gd2raft.gluster_cli.words import SHD_OFF
+from gd2raft.rest.schemas import BrickStatus
 from gd2raft.rest.self_heal import SHD_OPTIONS, HealCount, HealStatistics
 
 
@@ -66,7 +67,7 @@ def granular(value: str) -> Callable[[Call], Awaitable[Values]]:
 async def count(call: Call) -> Values:
     path = "/v1/volumes/{volume}/heal-count"
     found: list[HealCount] = await call.get(path, volume=call.text("volname"))
-    return counted(found)
+    return await counted(call, found)
 
 
 async def count_of_set(call: Call) -> Values:
@@ -81,14 +82,17 @@ async def count_of_set(call: Call) -> Values:
     if not sets:
         raise Refusal(f"{host}:{path} is not a brick of volume {name}")
     ids = {b.id for b in sets[0].bricks}
-    return counted([one for one in found if one.info.id in ids])
+    return await counted(call, [one for one in found if one.info.id in ids])
 
 
-def counted(found: list[HealCount]) -> Values:
+async def counted(call: Call, found: list[HealCount]) -> Values:
+    path = "/v1/volumes/{volume}/bricks"
+    bricks: list[BrickStatus] = await call.get(path, volume=call.text("volname"))
+    online = {brick.info.id for brick in bricks if brick.online}
     rows: dict[str, str] = {"count": str(len(found))}
     for number, one in enumerate(found):
         rows |= {f"{number}-hostname": one.info.host, f"{number}-path": one.info.path}
-        if one.entries is None:
+        if one.entries is None or one.info.id not in online:
             rows[f"{number}-status"] = "Brick is not connected"
         else:
             rows[f"{number}-hardlinks"] = str(one.entries)

@@ -92,8 +92,6 @@ async def listed(call: Call) -> Values:
         )
     try:
         await call.quota_list.prepare(volume.name, limits(view, volume.name))
-        if call.number("count"):
-            await call.quota_list.mount(volume.name)
     except (MountFailed, OSError) as error:
         raise Refusal(str(error)) from error
     return {"default-soft-limit": f"{quotas.default_soft_limit(volume):g}%"}

@@ -51,14 +51,12 @@ class QuotaList:
             log.warning("`gluster volume quota ... list` won't find quotad", cause=str(error))
 
     async def prepare(self, volume: str, limits: list[QuotaLimit]) -> None:
-        """Raises OSError."""
-        async with self._writing:
-            await asyncio.to_thread(write, Path(WORKDIR) / "vols" / volume / "quota.conf", limits)
-
-    async def mount(self, volume: str) -> None:
-        """When the last mount is gone: each `gluster` unmounts the one folder and removes it.
+        """When the last mount is gone: each `gluster` unmounts the one folder and removes it, and
+        complains if it isn't mounted, even when it has read nothing there.
 
         Raises MountFailed, OSError."""
+        async with self._writing:
+            await asyncio.to_thread(write, Path(WORKDIR) / "vols" / volume / "quota.conf", limits)
         while (last := self._held.get(volume)) is not None:
             await asyncio.wait([last])
         mounted = asyncio.get_running_loop().create_future()

@@ -15,6 +15,8 @@ STATES = {
     model.VolumeState.STOPPED: "2",
 }
 TYPES = {"Distribute": "0", "Replicate": "2", "Disperse": "4"}
+COUNTS_SETS = 110000
+"""From GlusterFS 11 on `dist_count` is the number of sets; before, of the bricks of one."""
 ONE, NEXT = 2, 3
 """Flags: the volume that is named, or the one after it."""
 
@@ -39,19 +41,21 @@ async def volume_info(call: Call) -> Values:
     order = volume.option_order if (volume := view.volume(name)) else ()
     listed = sorted(info.options, key=lambda key: order.index(key) if key in order else -1)
     options = {key: info.options[key] for key in listed}
-    return described(info, {**options, **view.global_options()})
+    me = view.peer(call.api.peer_id)
+    return described(info, {**options, **view.global_options()}, me.op_version_max if me else 0)
 
 
-def described(info: VolumeInfo, options: dict[str, str]) -> dict[str, str]:
-    """`dist_count` is how many bricks a set has, not how many sets there are."""
+def described(info: VolumeInfo, options: dict[str, str], op_version: int) -> dict[str, str]:
+    """`op_version`: of the GlusterFS on this peer, whose `gluster` asks."""
     first = info.subvols[0]
     bricks = [brick for subvol in info.subvols for brick in subvol.bricks]
+    size = 1 if first.type == "Distribute" else len(first.bricks)
     found = {
         "name": info.name,
         "type": TYPES[first.type],
         "status": STATES[info.state],
         "brick_count": str(len(bricks)),
-        "dist_count": "1" if first.type == "Distribute" else str(len(first.bricks)),
+        "dist_count": str(len(bricks) // size if op_version >= COUNTS_SETS else size),
         "replica_count": str(max(1, info.replica_count)),
         "disperse_count": str(info.disperse_count),
         "redundancy_count": str(info.disperse_redundancy_count),

@@ -155,6 +155,7 @@ def test_healing_and_quota_are_listed_by_the_socket_of_glusterd(make_pool: MakeP
     done(peer, "volume", "quota", "v1", "enable")
     done(peer, "volume", "quota", "v1", "limit-usage", "/", "1GB")
     until(lambda: "1.0GB" in peer.gluster("volume", "quota", "v1", "list").out, "usage is counted")
+    assert peer.gluster("volume", "quota", "v1", "list").err == ""
     with ThreadPoolExecutor(2) as users:  # each `gluster` unmounts the same folder
         lists = users.map(lambda _: done(peer, "volume", "quota", "v1", "list", "/"), range(4))
         assert ["1.0GB" in text for text in lists] == [True] * 4

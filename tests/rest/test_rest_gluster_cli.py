@@ -8,6 +8,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
+import msgspec
 import pytest
 from rest_kit import OTHER, PEER, Rest
 
@@ -15,7 +16,9 @@ from gd2raft.core.quotas import Bound, QuotaLimit
 from gd2raft.gluster_cli import wire
 from gd2raft.gluster_cli.quota_list import HEADER, write
 from gd2raft.gluster_cli.server import GlusterCli
+from gd2raft.gluster_cli.volume_info import described
 from gd2raft.rest.backend import BrickFacts
+from gd2raft.rest.schemas import VolumeInfo
 from gd2raft.sunrpc.backend import Caller, ConnectionInfo
 from gd2raft.sunrpc.dict_codec import decode_text_dict, encode_dict
 from gd2raft.sunrpc.xdr import Reader, Writer, XdrError
@@ -90,6 +93,12 @@ def test_a_volume_is_described_as_glusterd_does(rest: Rest, gluster: Gluster) ->
     assert gluster(INFO, {"flags": "3", "volname": "arb"}) == (0, 0, "", {"count": "0"}), "the end"
     refused = gluster(INFO, {"flags": "2", "volname": "nosuch"})
     assert refused == (-1, 30806, "Volume does not exist", {"count": "0"})
+
+
+def test_glusterfs_11_counts_sets_where_10_counts_their_bricks(rest: Rest) -> None:
+    made = rest.create("v1", *(f"/{n}" for n in range(6)), replica=3, force=True)
+    info = msgspec.convert(made.json, VolumeInfo)
+    assert [described(info, {}, v)["volume0.dist_count"] for v in (100000, 110000)] == ["3", "2"]
 
 
 def test_this_peer_is_the_last_of_the_pool_and_none_of_its_own_peers(gluster: Gluster) -> None:
