@@ -174,10 +174,10 @@ def end_gd2raft(state: Path) -> None:
     """Its bricks run on. Raises ServiceError."""
     services.stop_gd2raft()
     deadline = time.monotonic() + END_S
+    for pid in daemons(state):
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(pid, signal.SIGTERM)
     while holders := list(daemons(state)):
-        for pid in holders:
-            with contextlib.suppress(ProcessLookupError):
-                os.kill(pid, signal.SIGTERM)
         if time.monotonic() > deadline:
             raise services.ServiceError(f"gd2raft (pid {holders[0]}) does not end")
         time.sleep(POLL_S)
