@@ -118,8 +118,13 @@ rebalance.ensure-durability
 LISTED = tuple(name.rstrip("=") for name in _LISTED.split())
 PLAIN = frozenset(name[:-1] for name in _LISTED.split() if name.endswith("="))
 """Those whose default is shown as if somebody had set it: without `(DEFAULT)`."""
-AGAIN = {("performance.cache-size", 1): "32MB (DEFAULT)", ("features.ctime", 1): "on (DEFAULT)"}
-"""(name, which time) -> default, of those that stand for two xlators with two defaults."""
+AGAIN = {
+    ("cluster.granular-entry-heal", 1): "no (DEFAULT)",
+    ("performance.cache-size", 1): "32MB (DEFAULT)",
+    ("features.ctime", 1): "on (DEFAULT)",
+}
+"""(name, which time) -> default, of those that stand for two xlators with two defaults, or whose
+xlator has another default than a new volume is given."""
 OF_POOL = (
     "cluster.server-quorum-ratio",
     "cluster.enable-shared-storage",
