@@ -34,8 +34,6 @@ from gd2raft.takeover import journal as journals
 from gd2raft.takeover.journal import Journal, TakeoverRefused
 
 DECIDED = "takeover-back.msgpack"
-UPGRADE = "glusterd.upgrade"
-"""Without this file in its folder glusterd makes all volfiles anew when it starts."""
 END_S, POLL_S = 30.0, 0.05
 
 
@@ -167,7 +165,7 @@ def write(workdir: Path, changes: way_back.Files) -> None:
         else:
             path.unlink(missing_ok=True)
     if changes:
-        (workdir / UPGRADE).unlink(missing_ok=True)
+        (workdir / glusterd.UPGRADE).unlink(missing_ok=True)
 
 
 def end_gd2raft(state: Path) -> None:

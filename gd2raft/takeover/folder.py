@@ -15,6 +15,8 @@ import msgspec
 Values = dict[str, str]
 
 WORKDIR = "/var/lib/glusterd"
+UPGRADE = "glusterd.upgrade"
+"""Without this file in its folder glusterd makes all volfiles anew when it starts."""
 QUOTA_HEADER = b"GlusterFS Quota conf | version: v1.2\n"
 
 
@@ -33,13 +35,17 @@ class GlusterdVolume(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class GlusterdFolder(msgspec.Struct, frozen=True, kw_only=True):
-    """`peers`: of the others, by the name of their file. `options`: of all volumes."""
+    """`peers`: of the others, by the name of their file. `options`: of all volumes.
+
+    `op_version_max`: of the GlusterFS that is installed, 0 when glusterd has not noted it.
+    """
 
     own: Values
     peers: dict[str, Values]
     options: Values
     volumes: tuple[GlusterdVolume, ...]
     snapshots: tuple[str, ...] = ()
+    op_version_max: int = 0
 
     @property
     def op_version(self) -> int:
@@ -70,6 +76,7 @@ def read(workdir: Path) -> GlusterdFolder:
     try:
         return GlusterdFolder(
             own=parse((workdir / "glusterd.info").read_text()),
+            op_version_max=int(_values(workdir / UPGRADE).get("maximum-operating-version", "0")),
             peers=_all(workdir / "peers"),
             options=_values(workdir / "options"),
             volumes=tuple(_volume(info.parent) for info in sorted(workdir.glob("vols/*/info"))),
@@ -79,7 +86,7 @@ def read(workdir: Path) -> GlusterdFolder:
         raise FolderError(
             f"{error.filename} is missing: has glusterd ever run on this machine?"
         ) from error
-    except (OSError, UnicodeDecodeError) as error:
+    except (OSError, ValueError) as error:
         raise FolderError(f"{workdir} can't be read: {error}") from error
 
 

@@ -83,7 +83,7 @@ def peers(folder: GlusterdFolder, own_names: Sequence[str], config: Config) -> I
             client_addresses=(join_address(name, config.client_port),),
             other_names=tuple(more),
             op_version_min=model.OP_VERSION_MIN,
-            op_version_max=folder.op_version,
+            op_version_max=max(folder.op_version, folder.op_version_max),
         )
 
 
