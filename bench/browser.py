@@ -27,6 +27,8 @@ FLAGS = (
 WIDE, PHONE = 1280, 390
 HEIGHT_MIN, HEIGHT_MAX = 600, 2000
 SHOWN_S = 60.0
+FIND = """const [css, text] = arguments;
+  return [...document.querySelectorAll(css)].find((each) => each.innerText.includes(text))"""
 
 
 @contextlib.contextmanager
@@ -66,12 +68,10 @@ class Page:
 
         def shown() -> bool:
             with contextlib.suppress(WebDriverException):  # it was drawn anew meanwhile
-                for element in self.browser.find_elements(By.CSS_SELECTOR, css):
-                    if text in element.text:
-                        then(element)
-                        found.append(element)
-                        return True
-            return False
+                if element := self.run(FIND, css, text):
+                    then(element)
+                    found.append(element)
+            return bool(found)
 
         wait_for(f"{css} with {text!r} is shown", shown, SHOWN_S, 0.2)
         return found[0]

@@ -34,6 +34,8 @@ RELOAD_S = 60.0
 ROUNDS = 3
 PAUSE_S = 1.5
 GOAL_PERCENT = 5.0
+PAGES = {"peers": ".squares i", "volumes": "td a", "overview": ".verdict"}
+"""And what is there when each has loaded."""
 HEADERS = {
     "User-Agent": "Prometheus/2.42.0",
     "Accept": "application/openmetrics-text;version=1.0.0,text/plain;version=0.0.4;q=0.5,*/*;q=0.1",
@@ -119,15 +121,23 @@ class Watched(Experiments):
             other_peer_ms_per_scrape=1000 * INTERVAL_S * statistics.median(others) / self.host,
         )
 
+    def create_volumes(self) -> None:
+        """Of which only the first is started."""
+        for number in range(self.options.volumes):
+            life = self.life_of(f"volume-{number}", self.rng.sample(self.alive(), 3), 3)
+            for _, method, path, body in life[: 1 if number else 2]:
+                self.crowd.ask(0, method, path, body)
+
     def take_pictures(self, page: Page, folder: Path) -> None:
         """All well, and with a few peers dead."""
         folder.mkdir(parents=True, exist_ok=True)
         page.picture(folder / "well.png")
+        self.create_volumes()
         doomed = sorted(set(self.alive()) - self.feeders() - {self.host})
         if doomed:
             self.crowd.kill(self.rng.sample(doomed, min(len(doomed), 8)))
             page.find(".finding", "PEER_OFFLINE")
-        for name, shown in (("overview", ".verdict"), ("peers", ".squares i")):
+        for name, shown in PAGES.items():
             began = time.monotonic()
             page.click("header nav a", name.title())
             page.find(shown)
@@ -154,6 +164,7 @@ def parse(words: list[str]) -> argparse.Namespace:
     parser.add_argument(
         "--pictures", type=Path, help="save pictures of the dashboard in this folder"
     )
+    parser.add_argument("--volumes", type=arguments.count, default=3, help="made for the pictures, after measuring (default: %(default)s)")
     parser.add_argument("--folder", type=Path, help="where the daemons' folders go")
     parser.set_defaults(seed=1)
     arguments.output(parser, docs="")

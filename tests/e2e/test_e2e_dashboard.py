@@ -1,109 +1,173 @@
-"""The dashboard in a real browser, on real daemons: what somebody on duty does and sees."""
+"""The dashboard in a real browser, on real daemons: what somebody on duty does and sees.
+
+With GD2_PICTURES=FOLDER every scene is saved there: wide and light, and on a phone and dark.
+"""
 
 from __future__ import annotations
 
 import os
 import time
-from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
-from kit.pool import Pool
+from kit.pool import MakePool, Pool
 from kit.waiting import until
-from selenium.common.exceptions import WebDriverException
-from selenium.webdriver import Chrome, ChromeOptions
-from selenium.webdriver.chrome.service import Service
-from selenium.webdriver.common.by import By
-from selenium.webdriver.remote.webelement import WebElement
 
-pytestmark = pytest.mark.real
-QUIET = "disable-gpu disable-quic no-first-run disable-background-networking disable-component-update disable-sync"
-BEAT_S = 15.0
-"""So often the page looks by itself; what comes sooner, an event has brought."""
+from bench.browser import PHONE, WIDE, Page, open_page
 
+pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
 
-@pytest.fixture
-def browser() -> Iterator[Chrome]:
-    options = ChromeOptions()
-    root = ["no-sandbox"] if os.geteuid() == 0 else []
-    for word in ("headless", "window-size=1200,1000", *root, *QUIET.split()):
-        options.add_argument(f"--{word}")
-    options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
-    driver = Chrome(options, Service("/usr/bin/chromedriver"))
-    yield driver
-    driver.quit()
+NAME = "research_archive_of_the_department_of_computational_biology_2026"
+MARKUP = "<b>\"rack\"&'7'</b>"
+SHOWN_S = 2.0
+NOTE_WHEN_RED = """
+  window.red_at = null;
+  const events = () => document.querySelectorAll(".events li.warn").length, before = events();
+  new MutationObserver((_, observer) => {
+    if (!document.querySelector("td .status.bad") || events() === before) return;
+    window.red_at = Date.now() / 1000;
+    observer.disconnect();
+  }).observe(document.body, { subtree: true, childList: true, attributes: true });
+"""
 
 
-class Page:
-    def __init__(self, browser: Chrome) -> None:
-        self.browser = browser
-
-    def find(self, css: str, text: str = "") -> WebElement:
-        def found() -> WebElement | None:
-            try:
-                each = self.browser.find_elements(By.CSS_SELECTOR, css)
-                return next((e for e in each if text in e.text), None)
-            except WebDriverException:  # it was drawn anew meanwhile
-                return None
-
-        return until(found, f"{css} with {text!r} is shown")
-
-    def click(self, css: str, text: str = "") -> None:
-        def clicked() -> bool:
-            try:
-                self.find(css, text).click()
-            except WebDriverException:
-                return False
-            return True
-
-        until(clicked, f"{css} is clicked")
-
-    def type(self, name: str, text: str) -> None:
-        field = self.find(f"[name={name}]")
-        field.clear()
-        field.send_keys(text)
+def test_a_night_on_duty(make_pool: MakePool) -> None:
+    pool = make_pool(3)
+    for peer in pool.peers:
+        peer.altered("import gd2raft.core.throughput as t; t.SLOT_S = 1.0")
+    pool.start()
+    with open_page() as page:
+        for part in (log_in, create, see_the_past, lose_a_brick, grow, delete, lose_the_quorum):
+            part(page, pool)
+        wrong = [line for line in page.browser.get_log("browser") if line["source"] != "network"]
+        assert wrong == [], "our scripts, or what the page's policy forbids"
 
 
-def test_a_volume_is_made_breaks_and_comes_back_before_your_eyes(
-    pool: Pool, browser: Chrome
-) -> None:
-    page, peer = Page(browser), pool[0]
-    browser.get(f"http://{peer.address}:24007/ui")
+def scene(page: Page, name: str) -> None:
+    """Users' text made no elements, and nothing is wider than a phone."""
+    if folder := os.environ.get("GD2_PICTURES"):
+        page.picture(Path(folder, f"{name}-phone.png"), PHONE, "dark")
+        page.picture(Path(folder, f"{name}.png"))
+    page.resize(PHONE)
+    found = page.run("return [document.querySelector('b'), document.documentElement.scrollWidth]")
+    assert found == [None, PHONE], name
+    page.resize(WIDE)
+
+
+def log_in(page: Page, pool: Pool) -> None:
+    page.open(pool[0].address)
     page.type("secret", "wrong")
     page.click("button", "Log in")
     page.find(".said.wrong", "not right")
-    page.type("secret", (peer.state / "auth").read_text().strip())
-    page.click("button", "Log in")
-    page.find(".verdict.ok", "All is well")
+    scene(page, "login")
+    page.log_in(pool[0].address, (pool[0].state / "auth").read_text().strip())
+    page.find(".verdict.ok")
+    assert page.run("return document.cookie") == ""
+    scene(page, "empty")
+    others = [{"addresses": [peer.address], "zone": MARKUP} for peer in pool.peers[1:]]
+    pool[0].must("POST", "/v1/cluster/peers", {"peers": others})
+    page.find(".events li", f"{pool[1].address}, {pool[2].address}")
+    pool.whole()
 
+
+def create(page: Page, pool: Pool) -> None:
     page.click("nav a", "Volumes")
     page.click("button", "Create a volume")
-    page.type("name", "shown")
-    page.type("bricks", "\n".join(p.brick("shown") for p in pool.peers))
+    page.type("name", NAME)
+    page.type("bricks", "\n".join(peer.brick("b") for peer in pool.peers))
+    page.click("[name=force]")
+    scene(page, "create")
+    page.click("dialog button.primary")
+    page.find(".head .status.ok", "serving")
+    page.click("nav a", "Overview")
+    pool[0].must("POST", f"/v1/volumes/{NAME}/options", {"options": {"user.note": MARKUP}})
+    page.find(".events li", MARKUP)
+    page.find(".verdict.ok")
+    scene(page, "well")
+
+
+def see_the_past(page: Page, pool: Pool) -> None:
+    """What was written before the page is opened is shown."""
+    pool[0].must("POST", f"/v1/volumes/{NAME}/profile/start")
+    mount = pool.mount(NAME)
+
+    def written() -> list[float]:
+        return [each["write-bytes-s"] for each in pool[1].get(f"/ui/history/{NAME}")["samples"]]
+
+    until(written, "bricks are recorded")
+    (mount.path / "file").write_bytes(bytes(1 << 20))
+    until(lambda: sum(written()[:-1]) > 0, "the write is recorded")
+    opened = time.time()
+    assert pool[0].get(f"/ui/history/{NAME}")["samples"][0]["at"] < opened
+    page.click("nav a", "Volumes")
+    page.click("td a", NAME)
+    page.find(".chart", "Throughput")
+    scene(page, "volume")
+    mount.detach()
+
+
+def lose_a_brick(page: Page, pool: Pool) -> None:
+    folder, pids = pool[1].brick_folder("b"), pool.online(NAME)
+    away = folder.rename(folder.with_name("away"))  # so that it can't be started again at once
+    page.run(NOTE_WHEN_RED)
+    pool[1].kill_process(pids[pool[1].brick("b")])
+    killed_at = time.time()
+    took_s = until(lambda: page.run("return window.red_at"), "the brick is red") - killed_at
+    print(f"red, with its event, after {took_s:.2f} s")
+    assert took_s < SHOWN_S * max(1.0, os.getloadavg()[0] / (os.cpu_count() or 1))
+    page.find(".finding .command", f"gd2 volume start {NAME} force")
+    scene(page, "brick-down")
+    page.click(".finding a", "BRICK_OFFLINE")
+    page.click("button", "Mute")
+    page.click("dialog button.primary")
+    page.find(".note", "Muted until")
+    scene(page, "code")
+    page.browser.back()
+    away.rename(folder)
+    pool[0].must("POST", f"/v1/volumes/{NAME}/start", {"force-start-bricks": True})
+    page.find(".head .status.ok", "serving")
+
+
+def act(page: Page, button: str, done: str) -> None:
+    page.click(".actions button", button)
+    page.click("dialog button.primary")
+    until(lambda: page.run("return !document.querySelector('dialog')"), done)
+
+
+def grow(page: Page, pool: Pool) -> None:
+    page.click("button", "Grow")
+    page.type("bricks", "\n".join(peer.brick("more") for peer in pool.peers))
     page.click("[name=force]")
     page.click("dialog button.primary")
-    page.find("h1", "shown")
-    page.find(".status.ok", "serving")
-    pool.online("shown")
+    act(page, "Rebalance", "the rebalance is begun")
+    page.click("nav a", "Jobs")
+    page.find("td", "rebalance")
+    scene(page, "jobs")
+    page.find("td .status.ok", "completed")
+    page.click("td a", NAME)
+    act(page, "Heal", "the heal is begun")
 
+
+def delete(page: Page, pool: Pool) -> None:
+    for button in ("Stop", "Delete"):
+        page.click(".actions button", button)
+        assert not page.find("dialog button.danger").is_enabled(), "its name has to be typed"
+        page.type("confirm", NAME + "\n")
+    page.find(".empty", "no volumes")
+
+
+def lose_the_quorum(page: Page, pool: Pool) -> None:
+    pool.made("home", peers=(1,))
     page.click("nav a", "Overview")
-    folder, pids = pool[1].brick_folder("shown"), pool.online("shown")
-    away = folder.with_name("away")
-    folder.rename(away)  # so that it can't be started again at once
-    killed = time.monotonic()
-    pool[1].kill_process(pids[pool[1].brick("shown")])
-    page.find(".finding", "BRICK_OFFLINE")
-    page.find(".events li", "offline")
-    assert time.monotonic() - killed < BEAT_S
-    away.rename(folder)
-    peer.gd2_done("volume", "start", "shown", "force")
-    page.find(".verdict.ok", "All is well")
-
-    page.click("nav a", "Volumes")
-    page.click("td a", "shown")
-    page.click("button", "Stop")
-    assert not page.find("dialog button.danger").is_enabled(), "its name has to be typed"
-    page.type("confirm", "shown")
-    page.click("dialog button.danger")
-    page.find(".status", "stopped")
-    wrong = [line for line in browser.get_log("browser") if line["source"] != "network"]
-    assert wrong == [], "our scripts, or what the page's policy forbids"
+    for peer in pool.peers[1:]:
+        peer.kill()
+    page.find(".verdict.bad", "No quorum")
+    page.find(".finding", "VOLUME_UNKNOWN")
+    scene(page, "no-quorum")
+    page.click("nav a", "Peers")
+    page.find("figcaption", MARKUP)
+    scene(page, "peers")
+    page.click("nav a", "Overview")
+    pool[0].kill()
+    page.find(".verdict", "not known")
+    scene(page, "no-answer")

@@ -26,7 +26,7 @@ export async function ask(method, path, body) {
     const error = data?.errors?.[0];
     throw new ApiError(answer.status, error?.message ?? `HTTP ${answer.status}`, error?.fields?.hint ?? "");
   }
-  return { data, next: answer.headers.get("X-Gluster-Next-Cursor"), stale: answer.headers.has("X-Gluster-Stale") };
+  return { data, next: answer.headers.get("X-Gluster-Next-Cursor"), revision: answer.headers.get("X-Gluster-Revision"), stale: answer.headers.has("X-Gluster-Stale") };
 }
 
 export const get = (path) => ask("GET", path);

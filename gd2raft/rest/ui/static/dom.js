@@ -19,24 +19,26 @@ export function h(tag, attributes, ...children) {
 // Makes the children of `old` those of `fresh`, keeping the elements that are there: what somebody
 // reads, has selected or types stays as it is while figures change around it.
 export function morph(old, fresh) {
-  const before = [...old.childNodes];
-  [...fresh.childNodes].forEach((next, i) => {
-    const now = before[i];
-    if (!now) old.append(next);
-    else if (now.nodeType !== next.nodeType || now.nodeName !== next.nodeName || key(now) !== key(next)) now.replaceWith(next);
-    else if (now.nodeType === Node.TEXT_NODE) { if (now.data !== next.data) now.data = next.data; }
-    else adopt(now, next);
+  const before = Map.groupBy(old.childNodes, key);
+  const wanted = [...fresh.childNodes].map((next) => {
+    const now = before.get(key(next))?.shift();
+    if (now) adopt(now, next);
+    return now ?? next;
   });
-  before.slice(fresh.childNodes.length).forEach((node) => node.remove());
+  [...before.values()].flat().forEach((node) => node.remove());
+  wanted.forEach((node, i) => old.childNodes[i] === node || old.insertBefore(node, old.childNodes[i] ?? null));
 }
 
 function adopt(now, next) {
-  if (now.hasAttribute("data-keep")) return;
+  if (now.nodeType === Node.TEXT_NODE) {
+    if (now.data !== next.data) now.data = next.data;
+    return;
+  }
   for (const { name } of [...now.attributes]) if (!next.hasAttribute(name) && name !== "open") now.removeAttribute(name);
-  for (const { name, value } of next.attributes) if (now.getAttribute(name) !== value) now.setAttribute(name, value);
+  for (const { name, value } of next.attributes) if (name !== "style" && now.getAttribute(name) !== value) now.setAttribute(name, value);
   if (now.style && next.style) now.style.width = next.style.width;
   for (const handler of HANDLERS) now[handler] = next[handler] ?? null;
   morph(now, next);
 }
 
-const key = (node) => node.dataset?.key ?? "";
+const key = (node) => `${node.nodeName} ${node.dataset?.key ?? ""}`;

@@ -2,23 +2,23 @@
 
 import { h } from "./dom.js";
 import { live } from "./live.js";
-import { events } from "./parts.js";
+import { events, pager } from "./parts.js";
 
 let wanted = "";
+let page = 1;
 let least = "info";
 const RANK = { info: 0, warning: 1, error: 2 };
 
-export const load = () => Promise.resolve();
-
 export function show(redraw) {
-  const found = live.events.filter((e) => RANK[e.severity] >= RANK[least] && `${e.text} ${e.name} ${e.user}`.toLowerCase().includes(wanted.toLowerCase()));
+  const found = live.events.filter((e) => RANK[e.severity] >= RANK[least] && `${e.text} ${e.name} ${e.user} ${e["request-id"]}`.toLowerCase().includes(wanted.toLowerCase()));
+  const { rows, buttons } = pager(found.reverse(), page, 50, (to) => { page = to; redraw(); });
   return [
     h("h1", {}, "Events"),
-    h("section", { class: "card" },
+    h("section", { class: "card unabridged" },
       h("div", { class: "row filters" },
-        h("label", { class: "search" }, "Find", h("input", { type: "search", value: wanted, oninput: (e) => { wanted = e.target.value; redraw(); } })),
-        h("label", {}, "Show", h("select", { onchange: (e) => { least = e.target.value; redraw(); } },
-          h("option", { value: "info" }, "all"), h("option", { value: "warning" }, "warnings and errors"), h("option", { value: "error" }, "errors")))),
-      events(found.slice(-200).reverse())),
+        h("label", { class: "search" }, "Find", h("input", { type: "search", value: wanted, placeholder: "text, user or request id", oninput: (e) => { wanted = e.target.value; page = 1; redraw(); } })),
+        h("label", {}, "Show", h("select", { onchange: (e) => { least = e.target.value; page = 1; redraw(); } },
+          Object.entries({ info: "all", warning: "warnings and errors", error: "errors" }).map(([value, text]) => h("option", { value, selected: value === least }, text))))),
+      events(rows, "No event matches."), buttons),
   ];
 }

@@ -21,7 +21,11 @@ export function ago(moment) {
 }
 
 export const duration = (s) =>
-  s < 90 ? `${Math.round(s)} s` : s < 5400 ? `${Math.round(s / 60)} min` : `${(s / 3600).toFixed(1)} h`;
+  s < 90 ? `${Math.max(1, Math.round(s))} s` : s < 5400 ? `${Math.round(s / 60)} min` : s < 172_800 ? `${(s / 3600).toFixed(1)} h` : `${Math.round(s / 86_400)} days`;
+
+// The daemon's texts begin in lower case; so do commands and programs, which stay as they are.
+export const sentence = (text) => text.replace(/^(?!gluster|quotad|bitd)[a-z](?=[a-z]* )/, (first) => first.toUpperCase());
+export const by_name = new Intl.Collator("en", { numeric: true }).compare;
 
 export const clock = (moment) =>
   new Date(moment).toLocaleString([], { dateStyle: "medium", timeStyle: "medium" });

@@ -1,71 +1,112 @@
-// What the pages show, kept fresh: events come as a stream and say when to look again; a slow beat
-// looks anyway. Only what the page that is open needs is asked for.
+// What the pages show, kept fresh. Events come as a stream and say when to look again. What makes no
+// event (a lost quorum, a daemon that hangs) is noticed by a ping, which costs the pool next to nothing.
 
-import { all, get } from "./api.js";
+import { get } from "./api.js";
 
-const BEAT_MS = 15_000;
-const SETTLE_MS = 250;
-const EVENTS_KEPT = 500;
+const TICK_MS = 1000;
+const PING_MS = 10_000;
+const AT_REST_MS = 60_000;
+const BETWEEN_LOOKS_MS = 500;
+const EVENTS_KEPT = 1000;
 
-export const live = { health: null, events: [], problem: null, stale: false };
+// `problem`: why this peer tells nothing; `page_problem`: why the page has no data; `heard`: when it last did.
+export const live = { health: null, events: [], problem: null, page_problem: null, stale: false, heard: 0 };
+export const all_findings = () => (live.health ? [...live.health.findings, ...live.health.muted] : []);
 
-let page = () => Promise.resolve();
+let page = null;
 let draw = () => {};
 let stream = null;
-let beat = 0;
-let soon = 0;
-let looking = null;
+let revision = null;
+let looked = 0;
+let pinged = 0;
 
-// `load` fetches what the page needs beside health; `show` draws it.
-export function follow(load, show) {
-  page = load;
+export function begin(show) {
   draw = show;
-  return look();
+  setInterval(() => document.hidden || tick(), TICK_MS);
+  document.addEventListener("visibilitychange", () => (document.hidden ? stream?.close() : look()));
+  addEventListener("pagehide", () => stream?.close()); // a browser has six connections for all its tabs
 }
 
-export function begin() {
-  if (stream) return;
-  all("/v1/events?").catch(() => []).then((events) => {
-    live.events = events.slice(-EVENTS_KEPT);
-    const last = live.events.at(-1)?.id;
-    stream = new EventSource(`/v1/events${last ? `?since=${last}` : ""}`);
-    stream.onmessage = (message) => {
-      const event = JSON.parse(message.data);
-      if (live.events.at(-1)?.id >= event.id) return;
-      live.events = [...live.events, event].slice(-EVENTS_KEPT);
-      draw();
-      clearTimeout(soon);
-      soon = setTimeout(look, SETTLE_MS);
-    };
-    draw();
-  });
-  beat = setInterval(() => document.hidden || look(), BEAT_MS);
-  document.addEventListener("visibilitychange", () => document.hidden || look());
+// A page has `show`; `load` if it needs more than health; `every_ms` if its figures change without events.
+export function follow(shown) {
+  page = { load: one_at_a_time(() => load(shown)), shown };
+  live.page_problem = null;
+  look();
 }
 
-export function end() {
-  stream?.close();
-  stream = null;
-  clearInterval(beat);
+export function look() {
+  looked = pinged = Date.now();
+  load_health();
+  load_page();
+  listen();
 }
 
-// One look at a time; a wish for another meanwhile is one more look afterwards.
-export async function look() {
-  if (looking) { looking.again = true; return looking.done; }
-  const mine = (looking = { again: false });
-  mine.done = (async () => {
+export function load_page() {
+  page.loaded = Date.now();
+  page.load();
+}
+
+function tick() {
+  const now = Date.now();
+  if (now - looked >= (live.problem || live.stale ? PING_MS / 2 : AT_REST_MS)) look();
+  else if (now - page.loaded >= (page.shown.every_ms?.() ?? Infinity)) load_page();
+  else if (now - pinged >= PING_MS) ping();
+}
+
+async function ping() {
+  pinged = Date.now();
+  const answer = await get("/ping").catch(() => null);
+  if (answer?.revision !== revision || answer.stale !== live.stale) return look();
+  live.heard = Date.now();
+  draw(); // times grow older
+}
+
+const load_health = one_at_a_time(async () => {
+  try {
+    const answer = await get("/v1/health");
+    revision = answer.revision;
+    Object.assign(live, { health: answer.data, stale: answer.stale, problem: null, heard: Date.now() });
+  } catch (error) {
+    if (error.status === 401) location.reload();
+    live.problem = error;
+  }
+  draw();
+});
+
+async function load(shown) {
+  const problem = await shown.load?.(draw).then(() => null, (error) => error);
+  if (page.shown === shown) live.page_problem = problem;
+  draw();
+}
+
+const listen = one_at_a_time(async () => {
+  if (document.hidden || (stream && stream.readyState !== EventSource.CLOSED)) return;
+  if (!live.events.length) live.events = await get("/v1/events").then((answer) => answer.data, () => []);
+  stream = new EventSource(`/v1/events?since=${live.events.at(-1)?.id ?? 0}`);
+  stream.onerror = ping;
+  stream.onmessage = (message) => {
+    const event = JSON.parse(message.data);
+    if (live.events.at(-1)?.id >= event.id) return;
+    live.events = [...live.events, event].slice(-EVENTS_KEPT);
+    look();
+  };
+  draw();
+});
+
+// Calls that come while it works are one more run afterwards.
+function one_at_a_time(work) {
+  let busy = false, again = false;
+  return async () => {
+    again = true;
+    if (busy) return;
+    busy = true;
     try {
-      const [health] = await Promise.all([get("/v1/health"), page()]);
-      live.health = health.data;
-      live.stale = health.stale;
-      live.problem = null;
-    } catch (error) {
-      if (error.status === 401) { location.hash = ""; location.reload(); return; }
-      live.problem = error;
+      while (again) {
+        again = false;
+        await Promise.all([work(), new Promise((done) => setTimeout(done, BETWEEN_LOOKS_MS))]);
+      }
+    } finally {
+      busy = false;
     }
-    draw();
-  })();
-  await mine.done;
-  looking = null;
-  if (mine.again) await look();
+  };
 }

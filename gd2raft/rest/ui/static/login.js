@@ -14,7 +14,7 @@ export function login(done) {
         done((await ask("POST", "/ui/session", { user, secret })).data);
       } catch (error) {
         said.className = "said wrong";
-        said.textContent = error.status === 401 ? "That is not right. The secret of gd2 is in the file auth of any peer's state folder; another user's was shown when it was made." : error.message;
+        said.textContent = error.status === 401 ? "The user or the secret is not right." : error.message;
       }
     },
   },
@@ -24,7 +24,7 @@ export function login(done) {
       h("a", { href: location.href.replace(/^http:/, "https:") }, "Use HTTPS"))]),
     h("label", {}, "User", h("input", { name: "user", value: "gd2", required: true, autocomplete: "username" })),
     h("label", {}, "Secret", h("input", { name: "secret", type: "password", required: true, autocomplete: "current-password", autofocus: true })),
-    h("p", { class: "quiet" }, "On a peer, as root: ", h("code", {}, "cat /var/lib/gd2raft/auth")),
+    h("p", { class: "quiet" }, "The secret of gd2, as root on any peer:", h("br"), h("code", {}, "cat /var/lib/gd2raft/auth")),
     said,
     h("button", { class: "primary" }, "Log in"));
   return h("main", { class: "center" }, form);

@@ -3,10 +3,14 @@
 import { ask, get } from "./api.js";
 import { h, morph } from "./dom.js";
 import * as events from "./events.js";
-import { begin, end, follow, live } from "./live.js";
+import { clock, sentence } from "./format.js";
+import * as health from "./health.js";
+import * as jobs from "./jobs.js";
+import { begin, follow, live } from "./live.js";
 import { login } from "./login.js";
 import { here, log_in_as, may } from "./me.js";
 import * as overview from "./overview.js";
+import { loading } from "./parts.js";
 import * as peers from "./peers.js";
 import * as volume from "./volume.js";
 import * as volumes from "./volumes.js";
@@ -15,64 +19,76 @@ const PAGES = {
   "": ["Overview", overview],
   volumes: ["Volumes", volumes],
   peers: ["Peers", peers],
-  jobs: ["Jobs", { load: overview.jobs_load, show: overview.jobs_show }],
+  jobs: ["Jobs", jobs],
   events: ["Events", events],
+  health: ["Checks", health],
 };
 
+const app = document.getElementById("app");
+let shown = null;
+
 function route() {
-  const [, first = "", second] = location.hash.split("/").map(decodeURIComponent);
-  if (first === "volumes" && second) {
-    volume.open(second);
-    return { at: first, page: volume, title: second };
-  }
+  const [, first = "", second = ""] = location.hash.split("/"); // names of volumes and codes need no escapes
   const at = Object.hasOwn(PAGES, first) ? first : "";
-  return { at, page: PAGES[at][1], title: PAGES[at][0] };
+  const page = at === "volumes" && second ? volume : PAGES[at][1];
+  page.open?.(second);
+  return { at, page, title: second || PAGES[at][0] };
+}
+
+const alarm = (error, ...more) =>
+  h("div", { class: "note bad", role: "alert", "data-key": "alarm" }, h("strong", {}, sentence(error.message)), h("div", {}, error.hint), more);
+
+function content({ at, page }) {
+  const problem = live.problem ?? live.page_problem;
+  return [
+    problem && alarm(problem, live.problem && live.health && `What follows is as of ${clock(live.heard)}.`),
+    !problem && live.stale && at !== "" && h("p", { class: "note", "data-key": "stale" },
+      "This peer sees no quorum: nothing can be changed, and what it shows may be old. ", h("a", { href: "#/" }, "What to do")),
+    live.health && (live.problem || !problem) ? page.show(draw) : !problem && loading(),
+  ];
 }
 
 function draw() {
-  if (document.querySelector("dialog")) return; // nothing moves below an open one
-  const { at, page, title } = route();
-  const worst = live.problem ? "bad" : !live.health ? "" : live.health.healthy ? "ok" : live.health.findings[0]?.severity === "error" ? "bad" : "warn";
+  const { at, title } = shown;
+  const worst = live.problem ? "bad" : health.overall();
   document.title = `${worst === "bad" ? "● " : ""}${title} · gd2raft`;
   const me = here();
-  const fresh = h("body", {},
+  const fresh = h("div", {},
     h("a", { class: "skip", href: "#main" , onclick: (e) => { e.preventDefault(); document.querySelector("main").focus(); } }, "To the content"),
     h("header", {},
       h("a", { class: "brand", href: "#/" }, h("img", { src: "/ui/icon.svg", alt: "" }), "gd2raft"),
       h("nav", { "aria-label": "Pages" }, Object.entries(PAGES).filter(([name]) => name !== "peers" || may("viewer", true)).map(([name, [label]]) =>
         h("a", { href: `#/${name}`, "aria-current": name === at && "page" }, label, name === "" && worst && h("i", { class: `dot ${worst}`, "aria-hidden": true })))),
       me.needed && h("button", { type: "button", class: "plain", onclick: log_out }, `Log out ${me.user}`)),
-    h("main", { id: "main", tabindex: "-1" },
-      live.problem && h("p", { class: "note bad", role: "alert" }, [live.problem.message, live.problem.hint].filter(Boolean).join(" ")),
-      live.health ? page.show(draw) : h("p", { class: "empty" }, "Looking …")),
+    h("main", { id: "main", tabindex: "-1", class: live.problem && "old", "data-key": title }, content(shown)),
     h("footer", { class: "quiet" }, `gd2raft ${me.version}, answered by peer ${me.peer.slice(0, 8)}`));
-  morph(document.body, fresh);
+  morph(app, fresh);
 }
 
 async function log_out() {
-  end();
   await ask("DELETE", "/ui/session").catch(() => {});
   location.reload();
 }
 
 function start(session) {
   log_in_as(session);
-  draw();
-  begin();
-  turn();
+  begin(draw);
+  navigate();
 }
 
-function turn() {
+function navigate() {
+  shown = route();
+  follow(shown.page);
   draw();
   scrollTo(0, 0);
-  follow(() => route().page.load(), draw);
+  document.querySelector("main").focus({ preventScroll: true }); // a screen reader begins at the new page
 }
 
-addEventListener("hashchange", () => here() && turn());
+addEventListener("hashchange", () => here() && navigate());
 
-const wrong = (error) => document.body.replaceChildren(h("main", { class: "center" }, h("p", { class: "note bad" }, `${error.message} ${error.hint}`)));
+const wrong = (error) => app.replaceChildren(h("main", { class: "center" }, alarm(error)));
 
 get("/ui/session").then(({ data }) => {
   if (data.user) start(data);
-  else document.body.replaceChildren(login((session) => { document.body.replaceChildren(); start(session); }));
+  else app.replaceChildren(login((session) => { app.replaceChildren(); start(session); }));
 }, wrong);

@@ -20,11 +20,12 @@ export const space = (s) =>
 
 export const when = (moment) => (moment ? h("time", { datetime: moment, title: clock(moment) }, ago(moment)) : "");
 
-// What to do, and what to type for it.
-const advice = (text, command) =>
-  h("p", { class: "advice" }, text, command && [h("br"), h("code", {}, command), copy(command)]);
+export const loading = () => h("p", { class: "empty" }, "Loading …");
 
-export function copy(text) {
+// What to type.
+export const command = (text) => h("div", { class: "command" }, h("code", {}, text), copy(text));
+
+function copy(text) {
   return h("button", {
     type: "button", class: "copy", title: `Copy: ${text}`, "aria-label": `Copy ${text}`,
     onclick: async (event) => {
@@ -45,26 +46,17 @@ function select(text) {
   field.remove();
 }
 
-export function finding(found) {
-  return h("li", { class: `finding ${found.severity}`, "data-key": `${found.code} ${found.about.name}` },
-    h("div", { class: "row" },
-      status({ error: "bad", warning: "warn" }[found.severity] ?? "busy", found.code),
-      h("span", { class: "quiet" }, found.since && ["since ", when(found.since)])),
-    h("p", {}, found.what),
-    advice(found.do, found.command));
-}
-
-export function events(list) {
-  if (!list.length) return h("p", { class: "empty" }, "Nothing has happened yet.");
+export function events(list, empty = "Nothing has happened yet.") {
+  if (!list.length) return h("p", { class: "empty" }, empty);
   const kinds = { error: "bad", warning: "warn", info: "" };
   return h("ol", { class: "events", reversed: true }, list.map((e) =>
     h("li", { class: kinds[e.severity], "data-key": e.id },
       when(e.timestamp),
-      h("span", { class: "text" }, e.text, e.count > 1 && ` (${e.count} times)`),
-      h("span", { class: "quiet" }, e.user && `by ${e.user}`))));
+      h("span", { class: "text" }, e.severity !== "info" && h("span", { class: "unseen" }, `${e.severity}: `), e.text),
+      h("span", { class: "quiet", title: e.user && `request ${e["request-id"]}` }, e.user && `by ${e.user}`))));
 }
 
-export const events_of = (list, volume) => list.filter((e) => e.volume === volume).slice(-30).reverse();
+export const events_of = (list, volume) => list.filter((e) => e.volume === volume).slice(-10).reverse();
 
 // A dialog that asks, does it and says what came of it. `confirm`: a name that has to be typed.
 export function dialog({ title, text, fields = [], confirm, verb, danger = false, run }) {
@@ -105,7 +97,7 @@ export function pager(found, page, shown, go) {
   const here = Math.min(page, pages);
   return {
     rows: found.slice((here - 1) * shown, here * shown),
-    buttons: pages > 1 && h("nav", { class: "pager", "aria-label": "Pages" },
+    buttons: pages > 1 && h("nav", { class: "pager", "aria-label": "Pages of the list" },
       h("button", { type: "button", disabled: here === 1, onclick: () => go(here - 1) }, "Back"),
       h("span", {}, `Page ${here} of ${pages}`),
       h("button", { type: "button", disabled: here === pages, onclick: () => go(here + 1) }, "Next")),

@@ -2,31 +2,32 @@
 
 import { all } from "./api.js";
 import { h } from "./dom.js";
-import { count } from "./format.js";
-import { live } from "./live.js";
-import { pager, status, table } from "./parts.js";
+import { by_name, count } from "./format.js";
+import { all_findings, live } from "./live.js";
+import { command, loading, pager, status, table } from "./parts.js";
 
 const SHOWN = 30;
-let peers = [];
+let peers = null;
 let wanted = "";
 let page = 1;
 
 export async function load() {
-  peers = await all("/v1/peers");
+  peers = (await all("/v1/peers")).sort((a, b) => by_name(a.name, b.name));
 }
 
 export function show(redraw) {
+  if (!peers) return loading();
+  const commands = new Map(all_findings().filter((f) => f.code === "PEER_OFFLINE").map((f) => [f.about["peer-id"], f.command]));
   const zones = Map.groupBy(peers, (p) => (p.metadata._zone === p.id ? "" : p.metadata._zone));
-  const sorted = peers.toSorted((a, b) => a.online - b.online || a.name.localeCompare(b.name, "en", { numeric: true }));
+  const sorted = peers.toSorted((a, b) => a.online - b.online);
   const found = sorted.filter((p) => [p.name, p.id, ...p["peer-addresses"], p.metadata._zone].some((t) => t.toLowerCase().includes(wanted.toLowerCase())));
   const { rows, buttons } = pager(found, page, SHOWN, (to) => { page = to; redraw(); });
   const away = peers.filter((p) => !p.online).length;
   return [
     h("h1", {}, "Peers"),
-    live.stale && h("p", { class: "note" }, "This peer sees no quorum: others may well run."),
     h("section", { class: "card" },
-      h("p", {}, away ? `${count(away, "peer")} of ${peers.length} away` : `${count(peers.length, "peer")}, all online`),
-      h("div", { class: "zones" }, [...zones].sort(([a], [b]) => a.localeCompare(b, "en", { numeric: true })).map(([zone, members]) =>
+      h("p", {}, away ? `${away} of ${count(peers.length, "peer")} ${live.stale ? "not seen" : "offline"}` : `${count(peers.length, "peer")}, all online`),
+      h("div", { class: "zones" }, [...zones].sort(([a], [b]) => by_name(a, b)).map(([zone, members]) =>
         h("figure", { "data-key": zone },
           h("figcaption", {}, zone || "No zone", " ", h("span", { class: "quiet" }, `${members.filter((p) => p.online).length}/${members.length}`)),
           h("div", { class: "squares", role: "img", "aria-label": `${members.filter((p) => p.online).length} of ${members.length} online` },
@@ -37,12 +38,12 @@ export function show(redraw) {
         key: p.id,
         cells: [
           h("strong", {}, p.name),
-          p.online ? status("ok", "online") : status("bad", live.stale ? "not seen" : "offline"),
+          p.online ? status("ok", "online") : [status("bad", live.stale ? "not seen" : "offline"), commands.has(p.id) && command(commands.get(p.id))],
           p.metadata._zone === p.id ? "–" : p.metadata._zone,
           p["peer-addresses"].join(", "),
-          h("code", {}, p.id),
+          h("code", { class: "whole", title: p.id }, p.id.slice(0, 8)),
         ],
-      })), "No peer is like that."),
+      })), "No peer matches."),
       buttons),
   ];
 }

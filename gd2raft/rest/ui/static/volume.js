@@ -5,10 +5,11 @@ import { chart } from "./chart.js";
 import { forced, named } from "./create.js";
 import { h } from "./dom.js";
 import { bytesOf, count, size } from "./format.js";
+import { findings } from "./health.js";
 import { live } from "./live.js";
 import { may } from "./me.js";
-import { act, dialog, events, events_of, finding, space, status, table } from "./parts.js";
-import { shape, state_of } from "./volumes.js";
+import { act, dialog, events, events_of, loading, space, status, table } from "./parts.js";
+import { findings_of, shape, state_of } from "./volumes.js";
 
 let name = "";
 let now = {};
@@ -16,36 +17,41 @@ let now = {};
 export const open = (wanted) => { if (name !== wanted) now = {}; name = wanted; };
 const path = (more = "") => `/v1/volumes/${part(name)}${more}`;
 
-export async function load() {
-  const { data: volume } = await get(path());
+export const every_ms = () => 15_000;
+
+// Each part is shown when it comes: a brick that hangs must not hide the others.
+export async function load(redraw) {
+  const mine = now;
+  const volume = (mine.volume = (await get(path())).data);
   const started = volume.state === "Started";
-  const quiet = (wish) => get(wish).then((r) => r.data, () => null);
-  const healing = started && volume.subvols[0].type !== "Distribute";
-  const [bricks, whole, heals, clients, history] = await Promise.all([
-    quiet(path("/bricks")),
-    started && quiet(path("/status")),
-    healing && quiet(path("/heal-count")),
-    started && quiet(path("/status/clients")),
-    started && quiet(`/ui/history/${part(name)}`),
-  ]);
-  now = { volume, bricks, whole, heals, clients, history };
+  const parts = {
+    bricks: path("/bricks"),
+    whole: started && path("/status"),
+    heals: started && volume.subvols[0].type !== "Distribute" && path("/heal-count"),
+    clients: started && path("/status/clients"),
+    history: started && `/ui/history/${part(name)}`,
+  };
+  await Promise.all(Object.entries(parts).map(async ([key, wish]) => {
+    mine[key] = wish && (await get(wish).then((r) => r.data, () => null));
+    redraw();
+  }));
 }
 
 export function show() {
   const { volume, bricks, whole, heals, clients, history } = now;
-  if (!volume) return [h("p", { class: "empty" }, "Looking …")];
-  const mine = [...live.health.findings, ...live.health.muted].filter((f) => f.about.volume === name);
+  if (!volume) return loading();
+  const mine = findings_of(volume);
   const started = volume.state === "Started";
   return [
-    h("p", {}, h("a", { href: "#/volumes" }, "Volumes")),
-    h("div", { class: "row head" }, h("h1", {}, name), state_of(volume, mine), actions(volume)),
+    h("p", { class: "back" }, h("a", { href: "#/volumes" }, "All volumes")),
+    h("div", { class: "row head" }, h("h1", {}, name), status(...state_of(volume)), actions(volume)),
     h("section", { class: "tiles" },
       figure("Type", volume.type.toLowerCase(), shape(volume)),
-      figure("Space", whole?.size ? size(whole.size.free) + " free" : "–", whole && space(whole.size)),
-      heals && figure("To heal", heal_total(heals), "files and folders that a brick lacks"),
+      figure("Space", whole?.size?.capacity ? size(whole.size.free) + " free" : "–", whole && space(whole.size)),
+      heals && figure("To heal", heal_total(heals), "files and folders"),
       clients && figure("Clients", String(clients_of(clients).length), hosts_of(clients_of(clients)).slice(0, 4).join(", ") || "nobody has it mounted")),
-    mine.length > 0 && h("section", { class: "card" }, h("h2", {}, "What to do"), h("ul", { class: "findings" }, mine.map(finding))),
-    h("section", { class: "card" }, h("h2", {}, "Bricks"), brick_table(volume, bricks || [], heals || [])),
+    mine.length > 0 && h("section", { class: "card" }, h("h2", {}, "What to do"), findings(mine)),
+    h("section", { class: "card" }, h("h2", {}, "Bricks"), bricks === undefined ? loading() : brick_table(volume, bricks || [], heals || [])),
     started && h("section", { class: "card" }, h("h2", {}, "The last hour"), busy(history)),
     h("section", { class: "card" }, h("h2", {}, "What has changed"), events(events_of(live.events, name))),
     h("details", { class: "card" }, h("summary", {}, "Options"), table(["Option", "Value"], Object.entries(volume.options).sort().map(([k, v]) => ({ key: k, cells: [h("code", {}, k), v] })), "None are set.")),
@@ -60,7 +66,7 @@ const heal_total = (heals) => heals.reduce((n, b) => n + (b.entries ?? 0), 0).to
 // Mounts and gfapi programs: each is connected to every brick, so the brick that knows most counts.
 const SERVICES = new Set(["glustershd", "quotad", "bitd", "scrubber", "rebalance"]);
 const clients_of = (answers) =>
-  answers.map((b) => (b.details.client ?? []).filter((c) => !SERVICES.has(c.name))).reduce((most, each) => (each.length > most.length ? each : most), []);
+  answers.map((b) => (b.details?.client ?? []).filter((c) => !SERVICES.has(c.name))).reduce((most, each) => (each.length > most.length ? each : most), []);
 const hosts_of = (clients) => [...new Set(clients.map((c) => c.hostname.replace(/:\d+$/, "")))];
 
 function brick_table(volume, bricks, heals) {
@@ -70,26 +76,28 @@ function brick_table(volume, bricks, heals) {
     key: b.info.id,
     cells: [
       [h("strong", {}, b.info.host), `:${b.info.path}`, b.info.type === "arbiter" && h("span", { class: "quiet" }, " arbiter")],
-      b.online ? status("ok", "online") : b.known ? status("bad", volume.state === "Started" ? "down" : "stopped") : status("warn", "not known"),
+      b.online ? status("ok", "online") : volume.state !== "Started" ? status("", "stopped") : b.known ? status("bad", "offline") : status("warn", "unknown"),
       volume.subvols.length > 1 ? String(sets.get(b.info.id)) : "1",
       space(b.size),
       waiting.has(b.info.id) ? String(waiting.get(b.info.id) ?? "?") : "–",
-      b.port ? String(b.port) : "–",
+      b.port ? h("span", { class: "whole" }, b.port) : "–",
     ],
   }));
   return table(["Brick", "State", "Set", "Space", "To heal", "Port"], rows, "Its peers don't answer.");
 }
 
 function busy(history) {
+  if (history === undefined) return loading();
   if (!history) return h("p", { class: "empty" }, "Not known.");
   if (!history.profiled)
-    return [h("p", {}, "Bricks count throughput and latency when they are told to. It costs them little."),
+    return [h("p", {}, "Bricks count throughput and latency when they are told to. Their peers then keep the last hour."),
       may("operator") && h("button", { type: "button", onclick: () => dialog({ title: `Measure ${name}`, text: "Bricks begin to count calls and their latencies.", verb: "Begin", run: () => act(path("/profile/start")) }) }, "Begin to measure")];
-  if (history.samples.length < 2) return h("p", { class: "empty" }, `Measuring since you look: the first figures come in ${2 * history["every-s"]} s.`);
+  if (history.samples.length < 2) return h("p", { class: "empty" }, "No figures yet. Bricks that run tell the first ones within a minute.");
   const of = (key) => history.samples.map((s) => [s.at, s[key]]);
   return h("div", { class: "charts" },
     chart("Throughput", [["read", of("read-bytes-s")], ["written", of("write-bytes-s")]], (v) => `${size(v)}/s`),
-    chart("Latency of a call", [["average", of("latency-us")]], (v) => (v < 1000 ? `${Math.round(v)} µs` : `${(v / 1000).toFixed(1)} ms`)));
+    chart("Latency of a call", [["average", of("latency-us")]], (v) => (!v ? "–" : v < 1000 ? `${Math.round(v)} µs` : `${(v / 1000).toFixed(1)} ms`)),
+    history.missing > 0 && h("p", { class: "quiet" }, `Without ${count(history.missing, "brick")} that told nothing.`));
 }
 
 function actions(volume) {

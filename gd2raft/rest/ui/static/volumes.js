@@ -3,56 +3,75 @@
 import { all, get, part } from "./api.js";
 import { create } from "./create.js";
 import { h } from "./dom.js";
-import { live } from "./live.js";
+import { by_name, count } from "./format.js";
+import { all_findings, load_page } from "./live.js";
 import { may } from "./me.js";
-import { pager, space, status, table } from "./parts.js";
+import { loading, pager, space, status, table } from "./parts.js";
 
 const SHOWN = 25;
-let volumes = [];
-let sizes = new Map();
+let volumes = null;
+const sizes = new Map();
 let wanted = "";
 let page = 1;
 
-export async function load() {
-  volumes = (await all("/v1/volumes")).sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
-  const asked = rows().rows.filter((v) => v.state === "Started");
-  const found = await Promise.all(asked.map((v) => get(`/v1/volumes/${part(v.name)}/status`).then((r) => r.data, () => null)));
-  sizes = new Map(asked.map((v, i) => [v.name, found[i]]));
+export async function load(redraw) {
+  volumes = (await all("/v1/volumes")).sort((a, b) => by_name(a.name, b.name));
+  redraw();
+  for (const volume of rows().rows) { // one by one: health must not queue behind them
+    const asked = volume.state === "Started" && get(`/v1/volumes/${part(volume.name)}/status`).catch(() => null);
+    sizes.set(volume.name, (await asked)?.data);
+  }
 }
 
-const rows = (go) => pager(volumes.filter((v) => v.name.toLowerCase().includes(wanted.toLowerCase())), page, SHOWN, go);
+// Those in trouble first.
+function rows(go) {
+  const trouble = all_findings().filter((f) => f.severity !== "info");
+  const found = volumes.filter((v) => v.name.toLowerCase().includes(wanted.toLowerCase()));
+  const ranks = new Map(found.map((v) => [v, { bad: 0, warn: 1 }[state_of(v, trouble)[0]] ?? 2]));
+  return pager(found.sort((a, b) => ranks.get(a) - ranks.get(b)), page, SHOWN, go);
+}
 
+// Its own, and those of its peers that keep clients from bricks.
+export function findings_of(volume, findings = all_findings()) {
+  const peers = new Set(volume.subvols.flatMap((s) => s.bricks.map((b) => b["peer-id"])));
+  return findings.filter((f) => f.about.volume === volume.name
+    || (f.code === "PEER_OFFLINE" && peers.has(f.about["peer-id"]))
+    || (f.code === "TLS_UNUSABLE" && f.what.includes(`volume ${volume.name} `)));
+}
+
+// [colour, word]
 export function state_of(volume, findings) {
-  if (volume.state !== "Started") return status("", volume.state === "Created" ? "not started" : "stopped");
-  const mine = findings.filter((f) => f.about.volume === volume.name && f.severity !== "info");
-  if (mine.some((f) => f.severity === "error")) return status("bad", "out of reach");
-  return mine.length ? status("warn", "degraded") : status("ok", "serving");
+  if (volume.state !== "Started") return ["", volume.state === "Created" ? "not started" : "stopped"];
+  const mine = findings_of(volume, findings).filter((f) => f.severity !== "info");
+  if (mine.some((f) => f.severity === "error")) return ["bad", "unavailable"];
+  if (mine.some((f) => f.code === "VOLUME_UNKNOWN")) return ["warn", "unknown"];
+  return mine.length ? ["warn", "degraded"] : ["ok", "serving"];
 }
 
 export const shape = (v) => {
   const sets = v["distribute-count"];
   if (v["disperse-count"]) return `${sets} × (${v["disperse-data-count"]} + ${v["disperse-redundancy-count"]})`;
   if (v["replica-count"] > 1) return `${sets} × ${v["arbiter-count"] ? `(${v["replica-count"] - v["arbiter-count"]} + ${v["arbiter-count"]})` : v["replica-count"]}`;
-  return `${sets} bricks`;
+  return count(sets, "brick");
 };
 
 export function show(redraw) {
-  const { rows: shown, buttons } = rows((to) => { page = to; redraw(); load().then(redraw); });
-  const findings = [...live.health.findings, ...live.health.muted];
+  if (!volumes) return loading();
+  const { rows: shown, buttons } = rows((to) => { page = to; redraw(); load_page(); });
   return [
     h("div", { class: "row" }, h("h1", {}, "Volumes"), may("operator", true) && h("button", { type: "button", class: "primary", onclick: create }, "Create a volume")),
     h("section", { class: "card" },
-      volumes.length > SHOWN && h("label", { class: "search" }, "Find", h("input", { type: "search", value: wanted, oninput: (e) => { wanted = e.target.value; page = 1; redraw(); } })),
+      volumes.length > SHOWN && h("label", { class: "search" }, "Find", h("input", { type: "search", value: wanted, oninput: (e) => { wanted = e.target.value; page = 1; redraw(); load_page(); } })),
       table(["Volume", "State", "Type", "Space", "Bricks"], shown.map((v) => ({
         key: v.id,
         cells: [
           h("a", { href: `#/volumes/${part(v.name)}` }, h("strong", {}, v.name)),
-          state_of(v, findings),
+          status(...state_of(v)),
           [v.type.toLowerCase(), " ", h("span", { class: "quiet" }, shape(v))],
           space(sizes.get(v.name)?.size),
           String(v.subvols.reduce((n, s) => n + s.bricks.length, 0)),
         ],
-      })), wanted ? "No volume is called that." : "There are no volumes yet."),
+      })), wanted ? "No volume matches." : "There are no volumes yet."),
       buttons),
   ];
 }

@@ -1,0 +1,46 @@
+// Rebalances and remove-bricks, with their progress.
+
+import { all, part } from "./api.js";
+import { h } from "./dom.js";
+import { count, duration, size } from "./format.js";
+import { bar, command, loading, status, table, when } from "./parts.js";
+
+const COLOURS = { failed: "bad", unknown: "warn", completed: "ok", committed: "ok", stopped: "" };
+let jobs = null;
+
+const runs = ({ status: state }) => ["in progress", "waiting", "unknown"].includes(state);
+export const running = () => (jobs ?? []).filter(runs);
+export const every_ms = () => (running().length ? 3000 : Infinity);
+
+export async function load() {
+  jobs = (await all("/v1/jobs")).sort((a, b) => runs(b) - runs(a) || b.started - a.started);
+}
+
+export const show = () => (jobs ? [h("h1", {}, "Jobs"), h("section", { class: "card" }, job_table(jobs))] : loading());
+
+// GlusterFS estimates the time left only after ten minutes; until then, peers that have ended count.
+function progress(job) {
+  const longest = (key) => Math.max(0, ...job.parts.map((p) => p[key]));
+  const left = longest("time-left-s"), spent = longest("run-time-s");
+  if (!runs(job)) return `took ${duration(spent)}`;
+  if (left) return bar(spent, spent + left, `about ${duration(left)} left`, "busy");
+  const done = job.parts.filter((p) => !runs(p)).length;
+  const scanned = job.parts.reduce((sum, p) => sum + p.lookups, 0);
+  return bar(done, job.parts.length, `${done} of ${count(job.parts.length, "peer")} done, ${count(scanned, "file")} scanned`, "busy");
+}
+
+const status_command = (job) => ["gd2 volume", job.kind, job.volume, ...job.bricks.map((b) => `'${b.replaceAll("'", "'\\''")}'`), "status"].join(" ");
+
+export const job_table = (list) =>
+  table(["Volume", "Job", "State", "Progress", "Moved", "Begun"], list.map((job) => ({
+    key: job.id,
+    cells: [
+      h("a", { href: `#/volumes/${part(job.volume)}` }, job.volume),
+      `${job.kind} ${job.option}`,
+      [status(COLOURS[job.status] ?? "busy", job.status), job.failures > 0 && status("warn", count(job.failures, "failure")),
+        (job.failures > 0 || job.status === "failed") && command(status_command(job))],
+      progress(job),
+      `${count(job.files, "file")}, ${size(job.size)}`,
+      when(new Date(job.started * 1000).toISOString()),
+    ],
+  })), "No jobs yet. Rebalances and removals of bricks are shown here.");
