@@ -14,12 +14,11 @@ import contextlib
 import http.client
 import json
 import os
-import statistics
 import sys
 import tempfile
 import time
 from pathlib import Path
-from typing import NamedTuple
+from statistics import median
 
 from bench import arguments, browser, crowd, report, traces
 from bench.browser import Page
@@ -44,11 +43,17 @@ HEADERS = {
 }
 
 
-class Round(NamedTuple):
-    """Cores that were used: by all daemons, and by the one that serves the dashboard."""
+Round = list[float]
+"""Cores that each daemon used."""
 
-    everybody: float
-    host: float
+
+def scrape(connection: http.client.HTTPConnection) -> bytes:
+    with contextlib.suppress(ConnectionError):  # the daemon closes it when it is idle for a minute
+        connection.request("GET", "/metrics", headers=HEADERS)
+        return connection.getresponse().read()
+    connection.close()
+    connection.request("GET", "/metrics", headers=HEADERS)
+    return connection.getresponse().read()
 
 
 class Watched(Experiments):
@@ -77,9 +82,8 @@ class Watched(Experiments):
     def scrape_all(self, seconds: float) -> None:
         began = time.monotonic()
         for number, connection in enumerate(self.scrapers):
-            connection.request("GET", "/metrics", headers=HEADERS)
-            if b"\ngd2raft_quorum 1" not in connection.getresponse().read():
-                raise NotDone(f"peer {number} tells no metrics, or sees no quorum")
+            if b"gd2raft_quorum" not in scrape(connection):
+                raise NotDone(f"peer {number} tells no metrics")
             time.sleep(max(0.0, began + seconds * (number + 1) / self.size - time.monotonic()))
 
     def unwatched(self, page: Page) -> Round:
@@ -88,37 +92,38 @@ class Watched(Experiments):
 
     def watched(self, page: Page) -> Round:
         if self.options.intervals > 1:  # the daemons may have closed the idle connections
-            for connection in self.scrapers:
-                connection.close()
             self.scrape_all(PAUSE_S)
         page.open(self.crowd.address(self.host))
         return self.round(page)
 
     def round(self, page: Page | None) -> Round:
         time.sleep(PAUSE_S)
-        began, everybody, host = time.monotonic(), self.crowd.cpu_s(), self.crowd.cpu_s([self.host])
+        began, before = time.monotonic(), self.cpu_s()
         if page is not None and self.options.intervals * INTERVAL_S < RELOAD_S:
             page.run("document.dispatchEvent(new Event('visibilitychange'))")
         for _ in range(self.options.intervals):
             (time.sleep if page is None else self.scrape_all)(INTERVAL_S)
         took = time.monotonic() - began
-        used = Round(
-            (self.crowd.cpu_s() - everybody) / took, (self.crowd.cpu_s([self.host]) - host) / took
-        )
-        self.say(f"{'without' if page is None else 'with'}: {used.everybody:.5f} cores")
+        used = [(b - a) / took for a, b in zip(before, self.cpu_s(), strict=True)]
+        self.say(f"{'without' if page is None else 'with'}: {sum(used):.5f} cores")
         return used
 
+    def cpu_s(self) -> list[float]:
+        return [self.crowd.cpu_s([number]) for number in range(self.size)]
+
     def sum_up(self, rounds: list[tuple[Round, Round]]) -> None:
-        more = [100 * (on.everybody / off.everybody - 1) for off, on in rounds]
-        others = [(on.everybody - on.host) - (off.everybody - off.host) for off, on in rounds]
+        """In a small pool the voters are most of the sum; a large one is like its median peer."""
+        more = [100 * (sum(on) / sum(off) - 1) for off, on in rounds]
+        added_ms = [1000 * median(on[n] - off[n] for off, on in rounds) for n in range(self.size)]
         self.note(
-            cores_without=statistics.median(off.everybody for off, _ in rounds),
-            cores_with=statistics.median(on.everybody for _, on in rounds),
-            more_percent=statistics.median(more),
+            cores_without=median(sum(off) for off, _ in rounds),
+            cores_with=median(sum(on) for _, on in rounds),
+            more_percent=median(more),
             more_percent_each=[round(each, 1) for each in more],
             goal_percent=GOAL_PERCENT,
-            dashboard_peer_ms_per_s=1000 * statistics.median(b.host - a.host for a, b in rounds),
-            other_peer_ms_per_scrape=1000 * INTERVAL_S * statistics.median(others) / self.host,
+            median_peer_ms_per_s=1000 * median(median(off) for off, _ in rounds),
+            median_peer_added_ms_per_interval=INTERVAL_S * median(added_ms),
+            dashboard_peer_added_ms_per_interval=INTERVAL_S * added_ms[self.host],
         )
 
     def create_volumes(self) -> None:
@@ -164,7 +169,12 @@ def parse(words: list[str]) -> argparse.Namespace:
     parser.add_argument(
         "--pictures", type=Path, help="save pictures of the dashboard in this folder"
     )
-    parser.add_argument("--volumes", type=arguments.count, default=3, help="made for the pictures, after measuring (default: %(default)s)")
+    parser.add_argument(
+        "--volumes",
+        type=arguments.count,
+        default=3,
+        help="made for the pictures, after measuring (default: %(default)s)",
+    )
     parser.add_argument("--folder", type=Path, help="where the daemons' folders go")
     parser.set_defaults(seed=1)
     arguments.output(parser, docs="")

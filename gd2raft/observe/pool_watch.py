@@ -9,7 +9,7 @@ import contextlib
 import time
 from collections.abc import Callable, Sequence
 
-from gd2raft.core import conditions, jobs, model, webhooks
+from gd2raft.core import conditions, events, jobs, model, webhooks
 from gd2raft.core.conditions import Condition
 from gd2raft.core.events import KINDS, Event
 from gd2raft.core.kv import Event as Change
@@ -23,6 +23,18 @@ ELECTION_S = 5.0
 """So long there may be no quorum without a word: an election looks like that."""
 
 
+def nobody_led(listed: Sequence[events.Listed], since: float) -> bool:
+    """Whether the pool was without a leader for long, and not only this peer cut off from it: then
+    one would have been elected soon, or have missed this peer.
+    """
+    for _, event, _ in listed:
+        if event.name == "LEADER_CHANGED" and event.at > since:
+            return event.at > since + ELECTION_S
+        if event.name == "PEER_DISCONNECT" and event.at > since:
+            break
+    return False
+
+
 class PoolWatch:
     """`leads_now`: called when this peer begins to lead, or ends to."""
 
@@ -34,6 +46,7 @@ class PoolWatch:
         self._notebook = notebook
         self._led = False
         self.lost_since = 0.0  # epoch seconds, 0: there is a quorum
+        self._gap: tuple[float, float] | None = None  # without a quorum, and not told yet
         self._seen: tuple[object, object] = (None, None)
         self._wake = asyncio.Event()
         self._task: asyncio.Task[None] | None = None
@@ -76,10 +89,12 @@ class PoolWatch:
             self.lost_since = 0.0
         elif not pool.store.status().quorum:
             self.lost_since = self.lost_since or time.time()
-        elif leads:
-            self._note_quorum()
-        elif pool.store.status().leader:
+        elif self.lost_since:
+            if time.time() - self.lost_since > ELECTION_S:
+                self._gap = self.lost_since, time.time()
             self.lost_since = 0.0
+        if self._gap is not None:
+            self._note_quorum(*self._gap)
         if leads and pool.current:
             if not self._led:
                 self._note("LEADER_CHANGED", host=pool.view().host(pool.peer_id))
@@ -88,11 +103,17 @@ class PoolWatch:
             self._led = not self._led
             self._leads_now()
 
-    def _note_quorum(self) -> None:
-        if self.lost_since and time.time() - self.lost_since > ELECTION_S:
-            self._note("POOL_QUORUM_LOST", at=self.lost_since)
-            self._note("POOL_QUORUM_REGAINED")
-        self.lost_since = 0.0
+    def _note_quorum(self, lost: float, regained: float) -> None:
+        """Any voter tells it, under the same keys: the new leader may have been down meanwhile."""
+        pool = self._membership
+        if pool.leads() or nobody_led(events.listed(pool.view()), lost):
+            key = f"{model.EVENTS}quorum.{pool.store.status().term}."
+            for name, at in (("POOL_QUORUM_LOST", lost), ("POOL_QUORUM_REGAINED", regained)):
+                event = Event(name=name, at=at, peer_id=pool.peer_id, severity=KINDS[name].severity)
+                self._notebook.note_once(key + name, event)
+        elif time.time() - regained < ELECTION_S:
+            return  # the new leader's event may be on its way
+        self._gap = None
 
     def _note_offline(self, *, anew: bool) -> None:
         """`online()` gives the same object while nobody comes or goes."""
@@ -125,11 +146,11 @@ class PoolWatch:
             ended = "COMPLETE" if status is jobs.Status.COMPLETED else "FAILED"
             self._note(f"VOLUME_REBALANCE_{ended}", volume=job.volume, kind=job.kind.value)
 
-    def _note(self, name: str, at: float = 0.0, volume: str = "", **data: str) -> None:
+    def _note(self, name: str, volume: str = "", **data: str) -> None:
         self._notebook.note(
             Event(
                 name=name,
-                at=at or time.time(),
+                at=time.time(),
                 peer_id=self._membership.peer_id,
                 volume=volume,
                 severity=KINDS[name].severity,

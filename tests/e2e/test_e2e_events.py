@@ -18,6 +18,8 @@ from kit.peer import Peer
 from kit.pool import MakePool, Pool
 from kit.waiting import until
 
+from gd2raft.observe.pool_watch import ELECTION_S
+
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
 SECRET = "s" * 40
@@ -98,6 +100,7 @@ def test_a_killed_brick_is_told_within_a_second_and_nothing_is_lost_with_the_lea
     until(lambda: "VOLUME_START" in receiver.names(), "the start of the volume is told")
     assert receiver.names()[1:3] == ["VOLUME_CREATE", "VOLUME_START"]
     assert receiver.taken[1]["message"]["name"] == "v1"
+    assert {"id", "name", "data", "origin", "timestamp"} <= receiver.taken[1].keys(), "GlusterD2's"
 
     (pid,) = three[1].brick_pids()
     killed_at = time.time()
@@ -136,6 +139,20 @@ def test_a_killed_brick_is_told_within_a_second_and_nothing_is_lost_with_the_lea
     by.gd2_done("health", "unmute", "PEER_OFFLINE")
     by.gd2_done("webhook", "remove", receiver.url)
     assert not by.gd2_done("--json", "webhook", "list").json
+
+    for peer in others:
+        peer.kill()
+    until(lambda: "NO_QUORUM" in codes(leader), "the quorum is missed")
+    lost_at = time.time()
+    until(lambda: time.time() - lost_at > ELECTION_S + 1, "for longer than an election takes")
+    others[0].restart()
+    until(
+        lambda: (
+            [e["name"] for e in leader.get("/v1/events") if "POOL_QUORUM" in e["name"]][-2:]
+            == ["POOL_QUORUM_LOST", "POOL_QUORUM_REGAINED"]
+        ),
+        "it is told afterwards, whoever leads",
+    )
 
 
 def test_events_of_glusterfs_are_taken_in_from_its_processes_only_and_folded(

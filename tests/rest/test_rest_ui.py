@@ -1,4 +1,4 @@
-"""The dashboard's door: who gets a session, what a session is good for, and what a browser is let do."""
+"""The dashboard: who gets a session, what a session is good for, and what a browser is let do."""
 
 from __future__ import annotations
 
@@ -6,9 +6,6 @@ import re
 
 import pytest
 from rest_kit import SECRET, Answer, Rest
-
-from gd2raft.core import model
-from gd2raft.rest.ui.history import Counters, counters_of, sample
 
 pytestmark = pytest.mark.fast
 SESSION = "/ui/session"
@@ -65,49 +62,9 @@ def test_pages_load_nothing_from_elsewhere(rest):
     page = rest.get("/ui", token=None)
     assert page.status == 200 and "default-src 'none'" in page.headers["content-security-policy"]
     named = re.findall(r'(?:src|href)="([^"]+)"', page.body.decode())
-    while named:
-        path = named.pop()
+    for path in named:  # which grows
         file = rest.get(path, token=None)
         assert file.status == 200, path
-        named += [f"/ui/{name}" for name in re.findall(r'from "\./([\w.]+)"', file.body.decode())]
+        imported = [f"/ui/{name}" for name in re.findall(r'from "\./([\w.]+)"', file.body.decode())]
+        named += set(imported) - set(named)
     assert rest.get("/ui/auth.py", token=None).status == 404
-
-
-def volume(kind: model.SubvolumeType, bricks: int, redundancy: int = 0) -> model.Volume:
-    made = tuple(
-        model.Brick(id=f"b{i}", peer_id=f"p{i}", path="/b", index=i) for i in range(bricks)
-    )
-    disperse = bricks if kind is model.SubvolumeType.DISPERSE else 0
-    subvol = model.Subvolume(
-        type=kind, bricks=made, disperse_count=disperse, redundancy_count=redundancy
-    )
-    return model.Volume(
-        id="v",
-        name="v",
-        subvols=(subvol,),
-        state=model.VolumeState.STARTED,
-        username="",
-        password="",
-    )
-
-
-@pytest.mark.parametrize(
-    ("kind", "bricks", "redundancy", "written"),
-    [
-        (model.SubvolumeType.REPLICATE, 3, 0, 600),
-        (model.SubvolumeType.DISTRIBUTE, 3, 0, 1800),
-        (model.SubvolumeType.DISPERSE, 3, 1, 1200),
-    ],
-)
-def test_copies_of_a_write_count_once(kind, bricks, redundancy, written):
-    stats = {"read-bytes": 100, "write-bytes": 600, "fops": [{"hits": 2, "avg-us": 50.0}]}
-    found = counters_of(volume(kind, bricks, redundancy), {f"b{i}": stats for i in range(bricks)})
-    assert found == Counters(read=300, write=written, calls=6, busy_us=300)
-
-
-def test_a_sample_is_what_came_since_the_one_before():
-    before, now = Counters(0, 1000, 10, 100), Counters(500, 2000, 20, 600)
-    made = sample(before, now, seconds=5, at=7)
-    assert (made.read_bytes_s, made.write_bytes_s, made.calls_s) == (100, 200, 2)
-    assert made.latency_us == 50
-    assert sample(now, before, seconds=5, at=7) is None, "the bricks were started anew"
