@@ -3,8 +3,8 @@
 Processor time of all daemons, without and with an open dashboard (a real Chromium) and a scrape of
 every peer every 15 s; alternating, the median of three. Scrapes are made as Prometheus makes them:
 its headers, one kept connection a peer, spread evenly over the interval. They are sent from here,
-so that they begin and end with a round. The dashboard reloads its data once a minute; in a shorter
-round it is made to do so once, which counts against us.
+so that they begin and end with a round. At rest the dashboard asks for health every five minutes,
+which no round is long enough to see: the cost of opening it is measured and spread over that time.
 """
 
 from __future__ import annotations
@@ -29,7 +29,8 @@ from bench.peers_experiments import AFTER_FORMING_S, Experiments
 from bench.sides import NotDone
 
 INTERVAL_S = 15.0
-RELOAD_S = 60.0
+RELOAD_S = 300.0
+"""AT_REST_MS of the dashboard's live.js."""
 ROUNDS = 3
 PAUSE_S = 1.5
 GOAL_PERCENT = 5.0
@@ -63,6 +64,7 @@ class Watched(Experiments):
         at_rest = time.monotonic() + self.options.settle
         os.sched_setscheduler(0, os.SCHED_OTHER, os.sched_param(0))  # the browser would inherit it
         self.host = self.size - 1
+        self.openings: list[tuple[float, float]] = []  # seconds: on the clock, of processors
         self.scrapers = [
             http.client.HTTPConnection(self.crowd.address(number), CLIENT_PORT, timeout=30)
             for number in range(self.size)
@@ -88,19 +90,20 @@ class Watched(Experiments):
 
     def unwatched(self, page: Page) -> Round:
         page.browser.get("about:blank")
+        time.sleep(PAUSE_S)
         return self.round(None)
 
     def watched(self, page: Page) -> Round:
         if self.options.intervals > 1:  # the daemons may have closed the idle connections
             self.scrape_all(PAUSE_S)
+        began, before = time.monotonic(), self.crowd.cpu_s()
         page.open(self.crowd.address(self.host))
+        time.sleep(PAUSE_S)
+        self.openings.append((time.monotonic() - began, self.crowd.cpu_s() - before))
         return self.round(page)
 
     def round(self, page: Page | None) -> Round:
-        time.sleep(PAUSE_S)
         began, before = time.monotonic(), self.cpu_s()
-        if page is not None and self.options.intervals * INTERVAL_S < RELOAD_S:
-            page.run("document.dispatchEvent(new Event('visibilitychange'))")
         for _ in range(self.options.intervals):
             (time.sleep if page is None else self.scrape_all)(INTERVAL_S)
         took = time.monotonic() - began
@@ -113,11 +116,14 @@ class Watched(Experiments):
 
     def sum_up(self, rounds: list[tuple[Round, Round]]) -> None:
         """In a small pool the voters are most of the sum; a large one is like its median peer."""
-        more = [100 * (sum(on) / sum(off) - 1) for off, on in rounds]
+        without = median(sum(off) for off, _ in rounds)
+        opening_s = max(0.0, *(cpu_s - without * took for took, cpu_s in self.openings))
+        more = [100 * ((sum(on) + opening_s / RELOAD_S) / sum(off) - 1) for off, on in rounds]
         added_ms = [1000 * median(on[n] - off[n] for off, on in rounds) for n in range(self.size)]
         self.note(
-            cores_without=median(sum(off) for off, _ in rounds),
-            cores_with=median(sum(on) for _, on in rounds),
+            cores_without=without,
+            cores_with=median(sum(on) for _, on in rounds) + opening_s / RELOAD_S,
+            opening_cpu_ms=1000 * opening_s,
             more_percent=median(more),
             more_percent_each=[round(each, 1) for each in more],
             goal_percent=GOAL_PERCENT,

@@ -5,7 +5,8 @@ import { get } from "./api.js";
 
 const TICK_MS = 1000;
 const PING_MS = 10_000;
-const AT_REST_MS = 60_000;
+const AT_REST_MS = 300_000; // health has peers check each other
+const UNWELL_MS = 30_000;
 const BETWEEN_LOOKS_MS = 500;
 const EVENTS_KEPT = 1000;
 
@@ -48,7 +49,7 @@ export function load_page() {
 
 function tick() {
   const now = Date.now();
-  if (now - looked >= (live.problem || live.stale ? PING_MS / 2 : AT_REST_MS)) look();
+  if (now - looked >= (live.problem || live.stale ? PING_MS / 2 : live.health?.healthy ? AT_REST_MS : UNWELL_MS)) look();
   else if (now - page.loaded >= (page.shown.every_ms?.() ?? Infinity)) load_page();
   else if (now - pinged >= PING_MS) ping();
 }
