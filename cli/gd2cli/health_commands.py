@@ -68,7 +68,7 @@ def health_text(data: dict[str, Any], paint: Paint) -> str:
     now = time.time()
     findings = findings or muted
     rows = [
-        [Cell(f["code"], STYLES.get(f["severity"], "")), f["what"], ago(f.get("since"), now)]
+        [Cell(f["code"], STYLES.get(f["severity"], "")), f["what"], since(f, now)]
         for f in findings[:FINDINGS_SHOWN_MAX]
     ]
     more = len(findings) - FINDINGS_SHOWN_MAX
@@ -82,6 +82,11 @@ def health_text(data: dict[str, Any], paint: Paint) -> str:
     return "\n".join(
         [*lines, *quiet, "", "What to do:", *(f"  {code}: {do}" for code, do in todo.items())]
     )
+
+
+def since(finding: dict[str, Any], now: float) -> str:
+    earlier = "" if finding.get("since-exact", True) else " or earlier"
+    return ago(finding.get("since"), now) + earlier
 
 
 COMMANDS = {

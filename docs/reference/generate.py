@@ -18,7 +18,8 @@ import click
 
 from gd2cli import main as cli
 from gd2raft import config
-from gd2raft.core.findings import CODES
+from gd2raft.core.conditions import EVENTS
+from gd2raft.core.findings import ALWAYS_TOLD, CODES, ON_REQUEST, Code
 from gd2raft.core.options import Option
 from gd2raft.rest.openapi import openapi
 from gd2raft.rest.routes import Endpoint
@@ -35,6 +36,7 @@ def pages() -> dict[str, str]:
         "commands.md": commands(),
         "configuration.md": configuration(),
         "health.md": health(),
+        **{f"health/{code.name}.md": health_code(code) for code in CODES},
         "options.md": options(),
         "rest.md": rest(),
     }
@@ -83,7 +85,9 @@ def configuration() -> str:
 
 
 def health() -> str:
-    rows = [(code.name, code.severity.value, code.means, code.do) for code in CODES]
+    rows = [
+        (f"[{code.name}](health/{code.name}.md)", code.severity.value, code.means) for code in CODES
+    ]
     return "\n\n".join(
         (
             "# Codes of `gd2 health`",
@@ -93,11 +97,33 @@ def health() -> str:
             "**error**: clients can't use a volume, or nothing can be changed. **warning**: it can come"
             " to that.",
             "`gd2 health mute CODE for 2h` takes a code out of the count for a while, `gd2 health unmute"
-            " CODE` brings it back. VOLUME_OFFLINE always counts: `healthy` means that clients can use"
-            " every started volume.",
-            _table(("code", "severity", "meaning", "what to do"), rows),
+            f" CODE` brings it back. {', '.join(sorted(ALWAYS_TOLD))} always count: `healthy` means"
+            " that clients can use every started volume.",
+            _table(("code", "severity", "meaning"), rows),
         )
     )
+
+
+def health_code(code: Code) -> str:
+    command = code.command.format(name="NAME", peer="PEER", volume="VOLUME")
+    metric = f'`gd2raft_health_findings{{code="{code.name}"}}`'
+    counts = "; the pool stays unhealthy" if code.name in ALWAYS_TOLD else ""
+    rows = [
+        ("severity", code.severity.value),
+        ("meaning", code.means.replace("](../", "](../../")),
+        ("what to do", code.do),
+        ("first command", command and f"`{command}`"),
+        ("events", ", then ".join(f"`{name}`" for name in EVENTS.get(code.name, ()))),
+        (
+            "metric",
+            "none: it is looked for when health is asked for"
+            if code.name in ON_REQUEST
+            else metric,
+        ),
+        ("mute it", f"`gd2 health mute {code.name} for 2h`{counts}"),
+    ]
+    table = _table(("", ""), [row for row in rows if row[1]])
+    return f"# {code.name}\n\nOne of the [codes of `gd2 health`](../health.md).\n\n{table}"
 
 
 def options() -> str:
@@ -189,7 +215,7 @@ def main(arguments: list[str]) -> int:
     )
     parser.add_argument("--check", action="store_true", help="write nothing, fail when one differs")
     check = parser.parse_args(arguments).check
-    old = {path.name: path.read_text() for path in HERE.glob("*.md")}
+    old = {str(path.relative_to(HERE)): path.read_text() for path in HERE.rglob("*.md")}
     changed = {name: text for name, text in pages().items() if old.get(name) != text}
     for name, text in changed.items():
         print(f"docs/reference/{name} {'differs: run ./dev docs' if check else 'written'}")

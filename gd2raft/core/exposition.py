@@ -47,6 +47,7 @@ class Piece:
         self._text = b""
 
     def text(self, key: object) -> bytes:
-        if key != self._key:
-            self._text, self._key = self._render().encode(), key
+        if key is not self._key and key != self._key:
+            self._text = self._render().encode()
+        self._key = key
         return self._text

@@ -17,7 +17,7 @@ import msgspec
 
 from gd2raft.core import devices, jobs, model
 from gd2raft.core.availability import usable
-from gd2raft.core.conditions import POOL, Condition, of_peers
+from gd2raft.core.conditions import MACHINE, POOL, Condition, of_peers
 from gd2raft.core.exposure import exposed_volumes
 from gd2raft.core.phases import Leftover, Phase, Transaction
 from gd2raft.core.placement import shown
@@ -62,11 +62,12 @@ CODES = (
         "(these are asked, for a second at most): it neither leads nor acknowledges before there "
         "is space again",
         "free space on the disk of that peer's state folder (localstatedir); it goes on by itself. One that is read-only: stop the daemon, repair and mount the disk, start it",
+        "ssh {peer} df -h",
     ),
     Code(
         "VOLUME_OFFLINE",
         Severity.ERROR,
-        "too few bricks of some set are online to serve it",
+        "too few bricks of some set of a volume are online: clients can't reach its files",
         "too few bricks are online to serve: bring them back first",
         "gd2 volume status {volume}",
     ),
@@ -77,11 +78,20 @@ CODES = (
         "certificate where GlusterFS looks for it, or can't use what is there; or only one of the "
         "two is on; or a peer has `secure-access` without such files. Clients can't use the volume",
         "put the files there, on every peer and client (ssl.own-cert, ssl.private-key and ssl.ca-list name other places), then stop the volume and start it",
+        "ssh {peer} ls -lL /etc/ssl /usr/lib/ssl",
+    ),
+    Code(
+        "VOLUME_UNKNOWN",
+        Severity.WARNING,
+        "a volume needs bricks of peers that are offline. If only their daemons are down, clients "
+        "go on; if the machines are, files can't be reached",
+        "bring the peers of its bricks back first; try a mount to see whether clients are affected",
+        "gd2 volume status {volume}",
     ),
     Code(
         "NO_LEADER",
         Severity.WARNING,
-        "there is none at the moment; an election takes seconds",
+        "the pool has no leader at the moment; an election takes seconds",
         "wait a few seconds; if it stays, look at gd2 cluster status and the daemons' logs",
         "gd2 cluster status",
     ),
@@ -95,12 +105,13 @@ CODES = (
     Code(
         "PEER_STRANGER",
         Severity.WARNING,
-        "at the address of such a peer answers a daemon of another pool: mostly its own machine, "
+        "at the address of an offline peer answers a daemon of another pool: mostly its own machine, "
         "whose disk was wiped and which is a healthy pool of one now. The command that gives it "
         "the lost peer's place and bricks is named ([replace a "
         "peer](../operate/replace.md#a-peer)); with another join secret it has to get the pool's "
         "first. The leader looks every 5 s, and its log says so once",
         "see that it is the right machine, and what became of the old one; then replace the peer, as it says (docs/operate/replace.md)",
+        "gd2 peer status offline",
     ),
     Code(
         "PEER_UNREACHABLE",
@@ -108,6 +119,7 @@ CODES = (
         "a peer is online, but another one can't connect to it: commands fail, or the quorum is "
         "lost, when the leader changes ([networks](../operate/networks.md))",
         "open port 24008 between all peers, in both directions; correct DNS or /etc/hosts where it names them",
+        "gd2 peer status",
     ),
     Code(
         "BRICK_UNREACHABLE",
@@ -136,6 +148,7 @@ CODES = (
         "brought up to date without a word",
         "never put an old copy of a peer's state folder back: replace the peer instead, or its disk if that is the cause. "
         "It is shown until that daemon is started again or the leader changes",
+        "gd2 cluster status",
     ),
     Code(
         "OPTIONS_UNUSABLE",
@@ -143,6 +156,7 @@ CODES = (
         "a started volume has options with which clients fail: taken over from glusterd, set before "
         "an upgrade, or a cache that is larger than the memory of a peer",
         "change the option that is named: gd2 volume set, or gd2 volume reset VOLUME OPTION",
+        "gd2 volume info",
     ),
     Code(
         "SOCKET_LOST",
@@ -150,6 +164,7 @@ CODES = (
         "the run folder was emptied under a running brick or service. Clients go on; profile, top, "
         "status of clients and heal commands can't reach that process",
         "kill PID on that peer: it is started again at once. One brick at a time, with gd2 volume heal VOLUME info empty in between",
+        "gd2 volume status",
     ),
     Code(
         "FOLDER_UNWRITABLE",
@@ -157,14 +172,17 @@ CODES = (
         "a peer's folder for logs, run files or state, or its /tmp, is on a full or read-only disk. All goes on "
         "that can: log lines are lost, and without the run folder no brick is started",
         "free space on that disk, or mount it writable; it goes on by itself",
+        "ssh {peer} df -h",
     ),
     Code(
         "BRICK_OFFLINE",
         Severity.WARNING,
-        "its daemon says that it does not run, and why: how it ended, and the first errors of its "
-        "log",
-        "a disk that is not mounted: mount it, and the brick starts by itself; one that was exchanged for an empty one: gd2 volume reset-brick VOLUME PEER:/path start, then commit. "
-        "Else see the brick's log on its peer; gd2 volume start VOLUME force tries at once (not while server quorum is lost)",
+        "a brick of a started volume does not run. The finding says how it ended, with the first "
+        "errors of its log",
+        "if its disk is not mounted, mount it: the brick starts by itself. If the disk was exchanged "
+        "for an empty one: `gd2 volume reset-brick VOLUME PEER:/path start`, then `commit`. Otherwise "
+        "read the brick's log on its peer; `gd2 volume start VOLUME force` tries at once, unless "
+        "server quorum is lost",
         "gd2 volume start {volume} force",
     ),
     Code(
@@ -172,20 +190,22 @@ CODES = (
         Severity.WARNING,
         "the disk of a brick is 90 % full or more. Its peer looks every 20 s",
         "delete files, or add bricks: gd2 volume add-brick, then gd2 volume rebalance VOLUME start",
+        "gd2 volume status {volume} detail",
     ),
     Code(
         "SERVICE_OFFLINE",
         Severity.WARNING,
-        "a daemon beside the bricks doesn't run: without the self-heal daemon (glustershd) nothing is "
+        "a service of a volume doesn't run: without the self-heal daemon (glustershd) nothing is "
         "healed, without quotad no limit holds",
         "see its log on that peer; gd2 volume start VOLUME force starts it",
-        "gd2 volume start {volume} force",
+        "gd2 volume status",
     ),
     Code(
         "CERTIFICATE_ENDS",
         Severity.WARNING,
         "the certificate with which the bricks of a volume talk TLS on a peer ends within three weeks",
         "put a new one in its place (ssl.own-cert), then stop the volume and start it",
+        "gd2 volume get {volume} ssl.own-cert",
     ),
     Code(
         "DEVICE_FAILED",
@@ -217,6 +237,7 @@ CODES = (
         "a process of a rebalance or remove-brick ended without saying how, and is started again "
         "and again: on which peer, and how it ended",
         "its files wait: see VOLUME-rebalance.log on that peer; stop ends it (gd2 volume rebalance VOLUME stop, or remove-brick ... stop)",
+        "gd2 volume status {volume} tasks",
     ),
     Code(
         "TRANSACTION_STUCK",
@@ -266,9 +287,16 @@ CODES = (
     ),
 )
 BY_NAME: Mapping[str, Code] = {code.name: code for code in CODES}
+ASKED_MAX = 50
+"""In a pool with more peers online, only the voters are asked for their notices."""
+ON_REQUEST = frozenset(
+    {"DISK_FULL", "PEER_STRANGER", "LOG_LOST", "JOB_FAILING"}
+    | {"PEER_UNREACHABLE", "BRICK_UNREACHABLE", "CLIENT_CUT_OFF", "MOUNT_FAILED"}
+)
+"""Found by asking other peers, which a scrape never does: metrics leave them out."""
 _RANK = {code.name: rank for rank, code in enumerate(CODES)}
-ALWAYS_TOLD = frozenset({"VOLUME_OFFLINE"})
-"""Muted or not, a pool with one of these isn't healthy: clients can't use a volume."""
+ALWAYS_TOLD = frozenset({"VOLUME_OFFLINE", "VOLUME_UNKNOWN", "TLS_UNUSABLE"})
+"""Muted or not, a pool with one of these isn't healthy: clients can't use a volume, or may not."""
 
 
 class About(enum.Enum):
@@ -329,7 +357,8 @@ class FailingPart(NamedTuple):
 class Seen(msgspec.Struct, frozen=True, kw_only=True):
     """What a peer knows of the pool beside its state. `disks_full`: ids of the peers with a full
     disk. `bricks_down`: id -> why, of started volumes' bricks whose peer says that they don't run;
-    of a peer that is away nobody knows.
+    of a peer that is away nobody knows. `asked`: the peers whose `notices` these are; of the others
+    counts what they have written down. `quorum_lost_at`: epoch seconds, 0 when that isn't known.
     """
 
     quorum: bool
@@ -340,6 +369,8 @@ class Seen(msgspec.Struct, frozen=True, kw_only=True):
     notices: Sequence[Notice] = ()
     bricks_down: Mapping[str, str] = {}
     failing: Sequence[FailingPart] = ()
+    asked: AbstractSet[str] = frozenset()
+    quorum_lost_at: float = 0.0
 
 
 def findings(view: model.View, seen: Seen, unreachable: Iterable[Finding] = ()) -> list[Finding]:
@@ -359,7 +390,7 @@ def findings(view: model.View, seen: Seen, unreachable: Iterable[Finding] = ()) 
         *_of_devices(view),
         *_of_jobs(view, seen.failing),
         *_of_transactions(view),
-        *_of_conditions(view, said),
+        *_of_conditions(view, said, seen),
     ]
     for exposed in exposed_volumes(view):
         what = f"a former peer knows the keys of volume {exposed.name}"
@@ -373,6 +404,7 @@ def findings(view: model.View, seen: Seen, unreachable: Iterable[Finding] = ()) 
     for volume in view.volumes():
         if volume.state is model.VolumeState.STARTED:
             found += _of_volume(view, volume, down)
+            found += _of_unknown_bricks(volume, down, seen, said)
     found = [finding if finding.since else _dated(finding, said) for finding in found]
     return sorted(found, key=lambda finding: _RANK[finding.code])
 
@@ -387,17 +419,22 @@ def _dated(finding: Finding, said: Said) -> Finding:
     known = said.get((finding.code, POOL, finding.peer_id)) or said.get(
         (finding.code, finding.peer_id, f"/{path}")
     )
+    known = known or said.get((finding.code, finding.peer_id, MACHINE))
     if finding.code == "VOLUME_OFFLINE":  # since the last of its bricks went
         lost = [c for c in said.values() if (c.code, c.volume) == ("BRICK_OFFLINE", finding.volume)]
         known = max(lost, key=lambda condition: condition.since, default=None)
     return finding if known is None else finding._replace(since=known.since)
 
 
-def _of_conditions(view: model.View, said: Said) -> Iterator[Finding]:
+def _of_conditions(view: model.View, said: Said, seen: Seen) -> Iterator[Finding]:
     """What only the peer itself can know."""
+    told = {(notice.code, notice.peer_id) for notice in seen.notices}
     for (code, peer_id, name), condition in said.items():
         host, volume = view.host(peer_id), condition.volume
-        if code == "SERVICE_OFFLINE":
+        if name == MACHINE:
+            if code in BY_NAME and peer_id not in seen.asked and (code, peer_id) not in told:
+                yield Finding(code, condition.why, About.PEER, _name(view, peer_id), peer_id)
+        elif code == "SERVICE_OFFLINE":
             why = f": {condition.why}" if condition.why else ""
             what = f"{name} on peer {host}{why}"
             yield Finding(code, what, About.SERVICE, name, peer_id, since=condition.since)
@@ -421,7 +458,7 @@ def _of_pool(view: model.View, seen: Seen) -> Iterator[Finding]:
             yield Finding(notice.code, notice.what, About.PEER, name, notice.peer_id)
     if not seen.quorum:
         what = f"most of the {seen.voters} voters can't be reached"
-        yield Finding("NO_QUORUM", what, About.POOL)
+        yield Finding("NO_QUORUM", what, About.POOL, since=seen.quorum_lost_at)
     elif not seen.leader:
         yield Finding("NO_LEADER", "no leader is known", About.POOL)
 
@@ -505,6 +542,17 @@ def _of_volume(
     if not usable(volume, down.keys()):
         what = f"volume {volume.name}: a part of its files can't be reached"
         yield Finding("VOLUME_OFFLINE", what, About.VOLUME, volume.name, volume=volume.name)
+
+
+def _of_unknown_bricks(
+    volume: model.Volume, down: Mapping[str, str], seen: Seen, said: Said
+) -> Iterator[Finding]:
+    away = {b.id: b.peer_id for b in volume.bricks() if b.peer_id not in seen.online}
+    if away and usable(volume, down.keys()) and not usable(volume, down.keys() | away.keys()):
+        went = [said.get(("PEER_OFFLINE", POOL, peer_id)) for peer_id in away.values()]
+        since = max(condition.since if condition else seen.quorum_lost_at for condition in went)
+        what = f"volume {volume.name} has {counted(len(away), 'brick')} on offline peers"
+        yield Finding("VOLUME_UNKNOWN", what, About.VOLUME, volume.name, "", volume.name, since)
 
 
 def brick_name(view: model.View, brick: model.Brick) -> str:

@@ -418,7 +418,8 @@ class Daemon:
             api,
             auth_required=config.restauth,
             heketi_keys=Keys(admin=config.heketi_admin_key, user=config.heketi_user_key),
-            metrics=DaemonMetrics(pool, self.processes, self.traffic).text,
+            metrics=DaemonMetrics(pool, self.processes, self.traffic),
+            quorum_lost_at=lambda: self.observer.quorum_lost_at(),
         )
         self.quota_list = glusterd_socket.quota_list(config.glusterdsocket, mounts)
         cli = GlusterCli(api, self.rest.ask, lambda: secrets.token_hex(16), self.quota_list)

@@ -10,14 +10,14 @@ from __future__ import annotations
 import functools
 import os
 import resource
+import sys
 import time
 from collections import Counter
-from collections.abc import Iterable
 from typing import NamedTuple
 
 from gd2raft.core import model, mutes
 from gd2raft.core.exposition import Piece, gauge, head, sample, series
-from gd2raft.core.findings import ALWAYS_TOLD, CODES, Seen, findings
+from gd2raft.core.findings import ALWAYS_TOLD, CODES, ON_REQUEST, Seen, findings
 from gd2raft.core.phases import Phase, Transaction
 from gd2raft.peers.pool_membership import PoolMembership
 from gd2raft.process import ProcessManager
@@ -36,38 +36,30 @@ class Number(NamedTuple):
     value: float
 
 
-def gauges(numbers: Iterable[Number]) -> str:
-    return "".join(gauge(f"gd2raft_{name}", text, value) for name, text, value in numbers)
-
-
 class DaemonMetrics:
-    """See the module's docstring."""
+    """Implements rest.metrics.OfDaemon."""
 
     def __init__(self, pool: PoolMembership, processes: ProcessManager, traffic: Traffic) -> None:
         self._pool = pool
         self._processes = processes
         self._traffic = traffic
-        self._state = Piece(lambda: gauges([*self._of_log(), *self._of_pool()]))
-        self._gluster = Piece(lambda: gauges(self._of_processes()))
-        self._health = Piece(self._of_health)
         self._memory = b""
         self._memory_due = 0.0
         self._counters = Piece(self._counters_template)
         self._tallies: list[Tally] = []
+        self._fields: list[str] = []  # which of each tally
 
-    def text(self) -> bytes:
-        pool = self._pool
-        status = pool.store.status()
-        state = (pool.store, status, pool.online())
-        running = [self._processes.status(key) for key in self._processes.keys()]
-        pieces = (
-            self._state.text(state),
-            self._gluster.text([(s.key, s.online, s.restarts) for s in running]),
-            self._health.text(status.role == "leader" and (state, self._muted())),
-            self._of_memory(),
-            self._of_counters(),
-        )
-        return b"".join(pieces)
+    def state(self) -> object:
+        member, keys = self._pool.member, self._processes.keys()
+        status = member.store.status()
+        running = [(s.key, s.online, s.restarts) for s in map(self._processes.status, keys)]
+        muted = status.role == "leader" and self._muted()
+        return member, member.current, status, member.online(), running, muted
+
+    def gauges(self) -> str:
+        numbers = (*self._of_log(), *self._of_pool(), *self._of_processes())
+        lines = [gauge(f"gd2raft_{name}", text, value) for name, text, value in numbers]
+        return "".join([*lines, self._of_health()])
 
     def _muted(self) -> set[str]:
         return {mute.code for mute in mutes.holding(self._pool.view(), time.time())} - ALWAYS_TOLD
@@ -90,7 +82,7 @@ class DaemonMetrics:
         return family + "".join(
             sample(HEALTH, number[code.name], code=code.name, severity=code.severity.value)
             for code in CODES
-            if code.name not in muted
+            if code.name not in muted and code.name not in ON_REQUEST
         )
 
     def _of_log(self) -> list[Number]:
@@ -161,35 +153,26 @@ class DaemonMetrics:
             ),
         ]
 
-    def _of_memory(self) -> bytes:
+    def counters(self) -> bytes:
         if (now := time.monotonic()) >= self._memory_due:
             self._memory, self._memory_due = _memory_template() % _memory(), now + MEMORY_S
-        return self._memory
-
-    def _of_counters(self) -> bytes:
-        """Those that grow at rest too, so they are filled into a template."""
         template = self._counters.text(len(self._traffic.by_method))
-        frames: list[int] = []
-        sizes: list[int] = []
-        for tally in self._tallies:
-            frames += tally.frames_in, tally.frames_out
-            sizes += tally.bytes_in, tally.bytes_out
-        return template % (*frames, *sizes, *divmod(time.process_time_ns() // 1_000_000, 1000))
+        cpu = divmod(time.process_time_ns() // 1_000_000, 1000)
+        return template % (*map(getattr, self._tallies, self._fields), *cpu) + self._memory
 
     def _counters_template(self) -> str:
-        methods = sorted(self._traffic.by_method)
-        self._tallies = [self._traffic.by_method[method] for method in methods]
-        lines = []
-        for name, text in (
-            ("gd2raft_rpc_frames_total", "Messages between daemons."),
-            ("gd2raft_rpc_bytes_total", "Bytes of these messages."),
+        lines, self._tallies, self._fields = [], [], []
+        for unit, text in (
+            ("frames", "Messages between daemons."),
+            ("bytes", "Bytes of messages between daemons."),
         ):
+            name = f"gd2raft_rpc_{unit}_total"
             lines.append(head(name, "counter", text))
-            lines += [
-                f"{series(name, method=method, direction=direction)} %d.0\n"
-                for method in methods
-                for direction in ("in", "out")
-            ]
+            for method, tally in sorted(self._traffic.by_method.items()):
+                for direction in ("in", "out"):
+                    lines.append(f"{series(name, method=method, direction=direction)} %d.0\n")
+                    self._tallies.append(tally)
+                    self._fields.append(sys.intern(f"{unit}_{direction}"))
         return "".join([*lines, head(CPU, "counter", "User and system time."), f"{CPU} %d.%03d\n"])
 
 

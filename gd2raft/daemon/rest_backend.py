@@ -20,7 +20,7 @@ from gd2raft.commands.peer_replace import PeerReplace
 from gd2raft.commands.peers_add import PeersAdd
 from gd2raft.config import Config
 from gd2raft.core import exposure, jobs, model
-from gd2raft.core.findings import Finding
+from gd2raft.core.findings import ASKED_MAX, Finding
 from gd2raft.core.kv import ABSENT, Commit, Event, Expect, Put
 from gd2raft.core.options import OptionTable
 from gd2raft.core.plan import Failed, Moved, OutcomeUnknown, Refused, Request, Unavailable
@@ -51,7 +51,6 @@ SETTLE_S = 3.0
 """
 KEEP_S = 10.0
 ADD_PEER_S = 90.0
-ASKED_MAX = 50
 
 
 class DaemonApi:

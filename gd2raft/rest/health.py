@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import re
 import time
-from collections.abc import Set
+from collections.abc import Callable, Mapping, Set
 from datetime import UTC, datetime
 from typing import Any
 
@@ -34,8 +35,8 @@ class AboutInfo(Shape, frozen=True, kw_only=True):
 
 class FindingInfo(Shape, frozen=True, kw_only=True):
     """`code`: one of the manual's page. `do`: what an administrator can do; `command`: the first
-    one to type for it, "" where that depends. `since`: none when that
-    isn't known.
+    one to type for it, "" where that depends. `since`: when it began; or,
+    unless `since_exact`, when this peer was first asked and found it.
     """
 
     code: str
@@ -44,7 +45,18 @@ class FindingInfo(Shape, frozen=True, kw_only=True):
     do: str
     about: AboutInfo
     since: datetime | None = None
+    since_exact: bool = True
     command: str = ""
+
+
+class CodeInfo(Shape, frozen=True, kw_only=True):
+    """`always_counts`: a pool with such a finding isn't healthy, muted or not."""
+
+    code: str
+    severity: findings.Severity
+    means: str
+    do: str
+    always_counts: bool
 
 
 class MuteInfo(Shape, frozen=True, kw_only=True):
@@ -72,27 +84,76 @@ class Health(Shape, frozen=True, kw_only=True):
     versions: dict[str, str]
 
 
-async def get_health(call: Call) -> Reply:
-    seen, unreachable = await asyncio.gather(look(call), call.api.unreachable())
-    view, status = call.view(), call.api.cluster_status()
-    volumes = [volume for volume in view.volumes() if call.access.sees(volume.id)]
-    found = findings.findings(view, seen, unreachable)
-    if call.access.volume:
-        found = [f for f in found if f.volume in {volume.name for volume in volumes}]
-    muted = mutes.holding(view, time.time())
-    quiet = {mute.code for mute in muted}
-    return Reply(
-        body=Health(
-            healthy=not any(counts(f.code, quiet) for f in found),
-            peers=len(view.peers()),
-            volumes=len(volumes),
-            started=sum(v.state is model.VolumeState.STARTED for v in volumes),
-            findings=[finding_info(f) for f in found if f.code not in quiet],
-            muted=[finding_info(f) for f in found if f.code in quiet],
-            mutes=[MuteInfo(code=m.code, until=moment(m.until)) for m in muted],
-            upgrade=status.get("upgrade", {}),
-            versions={p["name"]: p.get("version", "") for p in status["peers"]},
+class HealthRoutes:
+    """`quorum_lost_at`: epoch seconds, 0 when that isn't known."""
+
+    def __init__(self, quorum_lost_at: Callable[[], float]) -> None:
+        self._quorum_lost_at = quorum_lost_at
+        self._first_seen: dict[str, float] = {}
+
+    async def get(self, call: Call) -> Reply:
+        status = call.api.cluster_status()
+        looking = look(call, status, self._quorum_lost_at())
+        seen, unreachable = await asyncio.gather(looking, call.api.unreachable())
+        view, now = call.view(), time.time()
+        volumes = [volume for volume in view.volumes() if call.access.sees(volume.id)]
+        found = findings.findings(view, seen, unreachable)
+        self._first_seen = {f.key: self._first_seen.get(f.key, now) for f in found}
+        if call.access.volume:
+            found = [f for f in found if f.volume in {volume.name for volume in volumes}]
+        told = [finding_info(f, self._first_seen[f.key]) for f in found]
+        muted = mutes.holding(view, now)
+        quiet = {mute.code for mute in muted}
+        return Reply(
+            body=Health(
+                healthy=not any(counts(f.code, quiet) for f in found),
+                peers=len(status["peers"]),
+                volumes=len(volumes),
+                started=sum(v.state is model.VolumeState.STARTED for v in volumes),
+                findings=[f for f in told if f.code not in quiet],
+                muted=[f for f in told if f.code in quiet],
+                mutes=[MuteInfo(code=m.code, until=moment(m.until)) for m in muted],
+                upgrade=status.get("upgrade", {}),
+                versions={p["name"]: p.get("version", "") for p in status["peers"]},
+            )
         )
+
+    def endpoints(self) -> list[Endpoint]:
+        return [
+            Endpoint(
+                name="health",
+                method="GET",
+                path="/v1/health",
+                handler=self.get,
+                reply=Health,
+                summary="What is wrong with the pool, since when, and what to do about it.",
+                parameters=READ,
+                scope="any",
+            ),
+            Endpoint(
+                name="health-codes",
+                method="GET",
+                path="/v1/health/codes",
+                handler=list_codes,
+                reply=list[CodeInfo],
+                summary="Every code of a finding: what it means, and what to do.",
+                scope="any",
+            ),
+        ]
+
+
+async def list_codes(call: Call) -> Reply:
+    return Reply(
+        body=[
+            CodeInfo(
+                code=code.name,
+                severity=code.severity,
+                means=re.sub(r"\[(.+?)\]\(.+?\)", r"\1", code.means),  # links within the manual
+                do=code.do,
+                always_counts=code.name in findings.ALWAYS_TOLD,
+            )
+            for code in findings.CODES
+        ]
     )
 
 
@@ -103,7 +164,7 @@ def counts(code: str, muted: Set[str]) -> bool:
     return code not in muted and BY_NAME[code].severity is not findings.Severity.INFO
 
 
-async def look(call: Call) -> Seen:
+async def look(call: Call, status: Mapping[str, Any], quorum_lost_at: float) -> Seen:
     """What this peer sees of the pool, and what others tell it."""
     api, view = call.api, call.view()
     asked = volumes_to_ask_for(view)
@@ -113,12 +174,14 @@ async def look(call: Call) -> Seen:
         failing_parts(call),
         asyncio.gather(*(api.brick_facts(volume) for volume in asked)),
     )
-    status = api.cluster_status()
+    online = api.online().keys()
     return Seen(
         quorum=status["quorum"],
         leader=status["leader"],
         voters=len(status["voters"]),
-        online=api.online().keys(),
+        online=online,
+        asked=online if len(online) <= findings.ASKED_MAX else {api.peer_id},
+        quorum_lost_at=quorum_lost_at,
         disks_full=disks_full,
         notices=[Notice(n["code"], n["peer"], n["what"]) for n in notices],
         bricks_down={
@@ -152,7 +215,7 @@ async def failing_parts(call: Call) -> list[FailingPart]:
     ]
 
 
-def finding_info(finding: Finding) -> FindingInfo:
+def finding_info(finding: Finding, first_seen: float) -> FindingInfo:
     code = BY_NAME[finding.code]
     return FindingInfo(
         code=code.name,
@@ -163,24 +226,10 @@ def finding_info(finding: Finding) -> FindingInfo:
         about=AboutInfo(
             kind=finding.about, name=finding.name, peer_id=finding.peer_id, volume=finding.volume
         ),
-        since=moment(finding.since),
+        since=moment(finding.since or first_seen),
+        since_exact=bool(finding.since),
     )
 
 
 def moment(seconds: float) -> datetime | None:
     return datetime.fromtimestamp(seconds, UTC) if seconds else None
-
-
-def endpoints() -> list[Endpoint]:
-    return [
-        Endpoint(
-            name="health",
-            method="GET",
-            path="/v1/health",
-            handler=get_health,
-            reply=Health,
-            summary="What is wrong with the pool, since when, and what to do about it.",
-            parameters=READ,
-            scope="any",
-        )
-    ]

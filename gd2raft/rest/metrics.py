@@ -10,6 +10,7 @@ from bisect import bisect_left
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator
 from itertools import accumulate
+from typing import Protocol
 
 from gd2raft.core.exposition import Piece, gauge, head, sample
 from gd2raft.rest.backend import Api
@@ -18,16 +19,28 @@ from gd2raft.rest.heketi.metrics import figures
 BUCKETS_S = (0.001, 0.005, 0.02, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 30.0, 120.0)
 
 
-class Metrics:
-    """`connections`: how many are open. `of_daemon`: the metrics of the daemon's other parts."""
+class OfDaemon(Protocol):
+    """The metrics of the daemon's other parts."""
 
-    def __init__(
-        self, api: Api, connections: Callable[[], int], of_daemon: Callable[[], bytes]
-    ) -> None:
+    def state(self) -> object:
+        """Equal while the gauges are, and the pool, its revision and whether that is stale."""
+
+    def gauges(self) -> str: ...
+
+    def counters(self) -> bytes:
+        """What changes at rest too."""
+
+
+class Metrics:
+    """`connections`: how many are open."""
+
+    def __init__(self, api: Api, connections: Callable[[], int], daemon: OfDaemon | None) -> None:
         self.refused = 0
         self._api = api
         self._connections = connections
-        self._of_daemon = of_daemon
+        self.state: Callable[[], object] = daemon.state if daemon else lambda: api.revision()
+        self._gauges: Callable[[], str] = daemon.gauges if daemon else str
+        self._counters: Callable[[], bytes] = daemon.counters if daemon else bytes
         self._answered = 0
         self._requests: Counter[tuple[str, str, int]] = Counter()
         self._buckets: dict[str, list[int]] = defaultdict(lambda: [0] * (len(BUCKETS_S) + 1))
@@ -41,15 +54,15 @@ class Metrics:
         self._buckets[route][bisect_left(BUCKETS_S, seconds)] += 1
         self._seconds[route] += seconds
 
-    def text(self) -> bytes:
+    def text(self, state: object) -> bytes:
+        """`state`: what state() says now."""
         server = self._server.text((self._answered, self.refused, self._connections()))
-        state = self._state.text((self._api.cluster_id(), self._api.revision()))
-        return b"".join((server, state, self._of_daemon()))
+        return b"".join((server, self._state.text(state), self._counters()))
 
     def _of_state(self) -> str:
         api = self._api
         revision = gauge("gd2raft_revision", "Revision of this peer's state.", api.revision())
-        return revision + "".join(figures(api))
+        return revision + "".join(figures(api)) + self._gauges()
 
     def _of_server(self) -> Iterator[str]:
         name = "gd2raft_rest_requests_total"

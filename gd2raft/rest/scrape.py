@@ -24,20 +24,18 @@ class Scrape:
     """One that was answered. Those that repeat it have its request id, with a number."""
 
     def __init__(self, call: Call, metrics: Metrics) -> None:
-        self._api = api = call.api
         self._metrics = metrics
-        self._state = (api.cluster_id(), call.revision, api.stale())
+        self._state = metrics.state()
         self._repeats = 0
-        headers = base_headers(api, f"{call.request_id}.%d", call.revision)
+        headers = base_headers(call.api, f"{call.request_id}.%d", call.revision)
         headers |= {"Connection": "keep-alive", "Content-Type": TEXT_TYPE, "Content-Length": "%d"}
         lines = "".join(f"{name}: {value}\r\n" for name, value in headers.items())
         self._template = f"HTTP/1.1 200 OK\r\n{lines}\r\n%b".encode()
 
     def again(self) -> bytes | None:
         """The whole HTTP reply; None when the request has to be checked anew."""
-        api = self._api
-        if self._state != (api.cluster_id(), api.revision(), api.stale()):
+        if self._metrics.state() != self._state:
             return None
         self._repeats += 1
-        body = self._metrics.text()
+        body = self._metrics.text(self._state)
         return self._template % (self._repeats, len(body), body)

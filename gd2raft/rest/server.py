@@ -45,7 +45,7 @@ from gd2raft.rest.heketi.server import HeketiServer
 from gd2raft.rest.heketi.tokens import Keys
 from gd2raft.rest.http_call import HttpCall
 from gd2raft.rest.local import LocalCall, LocalRequest
-from gd2raft.rest.metrics import Metrics
+from gd2raft.rest.metrics import Metrics, OfDaemon
 from gd2raft.rest.protocol import HttpServer, Protocol
 from gd2raft.rest.read_routes import read_endpoints
 from gd2raft.rest.reply import Internal, Late, NotAllowed, Reply, error_reply
@@ -77,7 +77,8 @@ class RestServer:
         heketi_keys: Keys | None = None,
         limits: Limits | None = None,
         log: Log | None = None,
-        metrics: Callable[[], bytes] = bytes,
+        metrics: OfDaemon | None = None,
+        quorum_lost_at: Callable[[], float] = float,
         commands: Iterable[Command[Any]] | None = None,
     ) -> None:
         self.api = api
@@ -87,6 +88,7 @@ class RestServer:
         self.metrics = Metrics(api, lambda: len(self._http.connections), metrics)
         self._commands = list(all_commands().values() if commands is None else commands)
         self._heketi_keys = (heketi_keys or Keys()) if auth_required else None
+        self._health = health.HealthRoutes(quorum_lost_at)
         self._closing = False
         self._heketi: HeketiServer
 
@@ -112,7 +114,7 @@ class RestServer:
                 *devices.endpoints(),
                 *outlets.endpoints(),
                 *Events(self._watches).endpoints(),
-                *health.endpoints(),
+                *self._health.endpoints(),
                 *webhooks.endpoints(),
                 *accounts.endpoints(),
                 *volume_tls.endpoints(),

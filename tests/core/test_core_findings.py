@@ -7,7 +7,16 @@ import pytest
 
 from gd2raft.core import devices, jobs, kv, model, plan
 from gd2raft.core.availability import usable
-from gd2raft.core.findings import BY_NAME, FailingPart, Finding, Notice, Seen, Severity, findings
+from gd2raft.core.findings import (
+    BY_NAME,
+    CODES,
+    FailingPart,
+    Finding,
+    Notice,
+    Seen,
+    Severity,
+    findings,
+)
 from gd2raft.core.model import Brick, BrickType, Subvolume, SubvolumeType, Volume, VolumeState
 from gd2raft.core.phases import Leftover, Phase, Transaction
 from gd2raft.core.rest_options import PLAIN_HTTP
@@ -53,6 +62,10 @@ def seen(**changes: object) -> Seen:
 
 def test_nothing_is_found_in_a_pool_that_is_well() -> None:
     assert findings(pool(), WELL) == []
+
+
+def test_every_error_says_what_to_type() -> None:
+    assert not [code.name for code in CODES if code.severity.value == "error" and not code.command]
 
 
 def test_the_worst_come_first() -> None:

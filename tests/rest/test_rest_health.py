@@ -5,7 +5,8 @@ from __future__ import annotations
 from rest_kit import OTHER, PEER, Rest
 
 from gd2raft.core import model
-from gd2raft.core.findings import BY_NAME
+from gd2raft.core.conditions import MACHINE, Condition, Conditions, key_of
+from gd2raft.core.findings import ASKED_MAX, BY_NAME
 from gd2raft.core.rest_options import PLAIN_HTTP
 from gd2raft.rest.backend import BrickFacts
 
@@ -41,7 +42,8 @@ def test_a_finding_says_what_it_concerns_how_bad_it_is_and_what_to_do(rest: Rest
         "what": f"peer node2 ({OTHER})",
         "do": BY_NAME["PEER_OFFLINE"].do,
         "about": {"kind": "peer", "name": "node2", "peer-id": OTHER, "volume": ""},
-        "since": None,
+        "since": health(rest)["findings"][0]["since"],
+        "since-exact": False,
         "command": "ssh node2 systemctl restart gd2raft",
     }
 
@@ -70,6 +72,23 @@ def test_a_volume_that_clients_can_not_use_is_never_healthy(rest: Rest):
         assert rest.ask("POST", f"/v1/health/mutes/{code}").status == 204
     told = health(rest)
     assert (told["healthy"], told["findings"], len(told["muted"])) == (False, [], 2)
+
+
+def test_a_volume_on_offline_peers_is_not_called_healthy(rest: Rest):
+    offline(rest)
+    rest.api.facts, rest.api.pids = {}, {}
+    assert rest.ask("POST", "/v1/health/mutes/PEER_OFFLINE").status == 204
+    told = health(rest)
+    assert (told["healthy"], [f["code"] for f in told["findings"]]) == (False, ["VOLUME_UNKNOWN"])
+
+
+def test_of_a_peer_that_is_not_asked_counts_what_it_wrote_down(rest: Rest):
+    wrote = Condition(code="TLS_UNUSABLE", name=MACHINE, why="no key", since=60.0)
+    rest.do(lambda: rest.api.put(key_of(OTHER), Conditions(found=(wrote,))))
+    assert health(rest)["healthy"], "it is asked, and says that all is well by now"
+    rest.api.pids |= {str(number): 0 for number in range(ASKED_MAX)}
+    (found,) = health(rest)["findings"]
+    assert (found["what"], found["since"]) == ("no key", "1970-01-01T00:01:00Z")
 
 
 def test_a_code_that_there_is_not_can_not_be_muted(rest: Rest):

@@ -19,6 +19,6 @@ export function show(redraw) {
         h("label", { class: "search" }, "Find", h("input", { type: "search", value: wanted, placeholder: "text, user or request id", oninput: (e) => { wanted = e.target.value; page = 1; redraw(); } })),
         h("label", {}, "Show", h("select", { onchange: (e) => { least = e.target.value; page = 1; redraw(); } },
           Object.entries({ info: "all", warning: "warnings and errors", error: "errors" }).map(([value, text]) => h("option", { value, selected: value === least }, text))))),
-      events(rows, "No event matches."), buttons),
+      events(rows, `None of the last ${live.events.length} events matches.`), buttons),
   ];
 }

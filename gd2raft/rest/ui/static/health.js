@@ -55,7 +55,7 @@ export function show(redraw) {
   const rows = codes.map((each) => ({
     key: each.code,
     cells: [found.has(each.code) ? badge(each) : link(each.code, status("", each.code)),
-      h("span", { class: "whole" }, `${found.get(each.code)?.length ?? "none"}${mute_of(each) ? ", muted" : ""}`), prose(each.means)],
+      h("span", { class: "whole" }, `${found.get(each.code)?.length ?? "none"}${mute_of(each) ? ", muted" : ""}`), prose(each.means.split(". ")[0])],
   }));
   return [h("h1", {}, "Health checks"), h("section", { class: "card" }, table(["Code", "Found", "Meaning"], rows))];
 }

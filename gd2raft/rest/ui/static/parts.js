@@ -46,7 +46,7 @@ function select(text) {
   field.remove();
 }
 
-export function events(list, empty = "Nothing has happened yet.") {
+export function events(list, empty = "No recent events.") {
   if (!list.length) return h("p", { class: "empty" }, empty);
   const kinds = { error: "bad", warning: "warn", info: "" };
   return h("ol", { class: "events", reversed: true }, list.map((e) =>
