@@ -34,11 +34,12 @@ from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.dispatch import Handlers
 from gd2raft.rpc.fields import cut
 
-FREE_CHECKS = 80
-"""So many are made for every `health`. Each further one puts off the next sample by PAUSE_S, in
-which only what has failed is tried again: a dashboard asks all the time.
+CHECKS_PER_S, CHECKS_SAVED_MAX = 1.0, 150
+"""The budget of `health`, which a dashboard asks for all the time. While it is used up, only what
+has failed is tried again.
 """
-PAUSE_S = 0.5
+OFFLINE_MAX, OFFLINE_S = 4, 1.0
+"""So many offline peers are given so long to show that their daemons run."""
 CONFIRM_S = 0.5
 """A client that is just mounting or unmounting lacks bricks for a moment."""
 START_BRICKS = (VolumeStart, VolumeExpand, VolumeReplaceBrick, VolumeResetBrickCommit)
@@ -105,14 +106,33 @@ class NetworkChecks:
         checks, volumes = self._sample() if time.monotonic() >= self._next_sample else ([], {})
         checks += list(filter(self._is_possible, self._failed))[: reachability.BRICK_CHECKS_MAX]
         volumes |= self._troubled
-        self._failed, of_clients = await asyncio.gather(self._run(checks), self._clients(volumes))
+        self._failed, of_clients, of_offline = await asyncio.gather(
+            self._run(checks), self._clients(volumes), self._ask_offline()
+        )
         if of_clients:
             await asyncio.sleep(CONFIRM_S)
             of_clients = await self._clients({f.volume: volumes[f.volume] for f in of_clients})
         troubled = list(dict.fromkeys(f.volume for f in of_clients))[: reachability.VOLUMES_MAX]
         self._troubled = {name: volumes[name] for name in troubled}
         failed = {check: why for check, why in self._failed.items() if self._is_possible(check)}
-        return [*reachability.of_checks(self._pool.view(), failed), *of_clients]
+        return [*reachability.of_checks(self._pool.view(), failed | of_offline), *of_clients]
+
+    async def _ask_offline(self) -> dict[Check, str]:
+        """A daemon that runs may be offline because it can't reach the leader."""
+        view, target = self._pool.view(), self._pool.store.status().leader or self._pool.peer_id
+        offline = list(self._pool.member.members() - self._pool.online() - {target})
+
+        async def runs(peer: model.Peer) -> str:
+            try:
+                return (
+                    peer.id if await asyncio.wait_for(self._peers.answers(peer), OFFLINE_S) else ""
+                )
+            except TimeoutError:
+                return ""
+
+        some = map(view.peer, random.sample(offline, min(len(offline), OFFLINE_MAX)))
+        running = await asyncio.gather(*map(runs, filter(None, some)))
+        return await self._run(Check(peer, "peer", target) for peer in running if peer)
 
     def _sample(self) -> tuple[list[Check], dict[str, list[str]]]:
         view, online = self._pool.view(), self._online()
@@ -120,7 +140,8 @@ class NetworkChecks:
         volumes = reachability.sample_volumes(random.sample(every, len(every)), online)
         checks = reachability.peer_checks(online) + reachability.brick_checks(view, volumes)
         cost = len(checks) + sum(map(len, volumes.values()))
-        self._next_sample = time.monotonic() + (cost - FREE_CHECKS) * PAUSE_S
+        saved_since = max(self._next_sample, time.monotonic() - CHECKS_SAVED_MAX / CHECKS_PER_S)
+        self._next_sample = saved_since + cost / CHECKS_PER_S
         return checks, volumes
 
     def _is_possible(self, check: Check) -> bool:

@@ -24,7 +24,7 @@ from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.errors import DialFailed, HelloRefused, RemoteError, RpcError
 from gd2raft.rpc.hello import H_CLOSED, H_NOT_GD2R, H_TLS, JoinDial
 from gd2raft.rpc.pool import ConnectionPool
-from gd2raft.transaction.step_runner import StepError
+from gd2raft.steps.step import StepFailed
 
 ASK_TIMEOUT_S = 5.0
 LOOKUP_S = 12.0
@@ -141,23 +141,25 @@ class Prober:
         return await self.find([clone.address])
 
     async def invite(self, address: str, invitation: methods.Invitation) -> None:
-        """Raises StepError."""
+        """Raises StepFailed."""
         try:
             connection = await self._dial(address)
             try:
                 if connection.link.key != self._keys.pop(address, connection.link.key):
-                    raise StepError(
+                    raise StepFailed(
                         f"peer {address} shows another key than a moment ago: it was told nothing",
-                        "does somebody else answer at this address? `gd2 peer invite` makes a join safe on any network",
+                        hint="does somebody else answer at this address? `gd2 peer invite` makes a join safe on any network",
                     )
                 await connection.call(methods.JOIN_INVITE, invitation, timeout_s=15.0)
             finally:
                 await connection.close("invited")
         except RemoteError as error:
-            raise StepError(f"peer {address} does not join: {error.message}") from error
+            raise StepFailed(
+                f"peer {address} does not join: {error.message}", hint=error.fields.get("hint", "")
+            ) from error
         except (RpcError, OSError, TimeoutError) as error:
-            raise StepError(
-                f"peer {address} could not be invited: {error}", "is its daemon still running?"
+            raise StepFailed(
+                f"peer {address} could not be invited: {error}", hint="is its daemon still running?"
             ) from error
 
     async def revoke(self, address: str, peer_id: str, pool_id: str) -> None:
@@ -189,7 +191,7 @@ class Prober:
             )
 
     async def wait_for(self, address: str, peer_id: str, revision: int, timeout_s: float) -> None:
-        """Wait until the peer's state has the revision. Raises StepError."""
+        """Wait until the peer's state has the revision. Raises StepFailed."""
         deadline = asyncio.get_running_loop().time() + timeout_s
         last, pause_s = "no answer yet", WELCOME_EVERY_S[0]
         while asyncio.get_running_loop().time() < deadline:
@@ -205,9 +207,9 @@ class Prober:
                 self._connections.forget([address])
             await asyncio.sleep(pause_s)
             pause_s = min(WELCOME_EVERY_S[1], 1.5 * pause_s)  # many may be joining
-        raise StepError(
+        raise StepFailed(
             f"peer {address} did not catch up within {timeout_s:.0f} s: {last}",
-            "it goes on trying; `gd2 peer status` shows it",
+            hint="it goes on trying; `gd2 health` says whom it can't reach",
         )
 
 

@@ -20,6 +20,7 @@ from gd2raft.peers.identity import Identity
 from gd2raft.peers.own_info import OwnInfo
 from gd2raft.peers.pool_membership import PoolMembership
 from gd2raft.peers.pool_switch import PoolSwitch
+from gd2raft.peers.reach import why_no_seed
 from gd2raft.rpc import methods
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.dispatch import Handlers
@@ -89,6 +90,9 @@ class Probed:
                 tls = await self._pool.tls_of(invitation.pool_id, invitation.pool_key.hex())
                 if not self._is_of_token(tls.authority):
                     raise RpcRefusal("refuses", "the invitation is not of the token's pool")
+            if why := await why_no_seed(invitation.seeds):
+                hint = "peers connect in both directions: open that port for it, and probe again"
+                raise RpcRefusal("refuses", f"it can't reach the pool: {why}", {"hint": hint})
             log.info("joining a pool", pool=invitation.pool_id, seeds=invitation.seeds)
             joined = Identity(
                 peer_id=identity.peer_id,

@@ -29,6 +29,7 @@ CONNECT_S = 1.5
 SLICES = 10
 """CONNECT_S is waited in parts, so that a stall of this process is not blamed on the network."""
 CHECK_S = LOOKUP_S + ANSWER_S + CONNECT_S + 0.5
+SEED_S, SEEDS_MAX = 6.0, 32
 SOMEBODY_ELSE = (H_WRONG_PEER, H_WRONG_KEY, H_NOT_GD2R)
 
 
@@ -84,7 +85,9 @@ class Reach:
             version = "IPv6" if family == "inet6" else "IPv4"
             return f"{host} has no {version} address, and the volume's {ADDRESS_FAMILY} is {family}"
         port = port_of(peer.client_addresses[0])
-        tries = (_connect_brick(ip, port, brick.path) for ip in ips)
+        # a brick logs each connection, and no firewall is between it and its own peer
+        own = peer.id == self._membership.peer_id
+        tries = (_connect(ip, port) if own else _connect_brick(ip, port, brick.path) for ip in ips)
         return _unless_one_works(await asyncio.gather(*tries))
 
     async def _addresses(self, peer: model.Peer, host: str) -> tuple[str, ...]:
@@ -97,23 +100,41 @@ class Reach:
         return ips
 
 
+async def why_no_seed(seeds: Sequence[str]) -> str:
+    """Why none of these members (HOST:PORT) takes a connection; "" as soon as one does."""
+    if not await _connect(host_of(seeds[0]), port_of(seeds[0])):
+        return ""
+    tries = [
+        asyncio.create_task(_connect(host_of(s), port_of(s), SEED_S)) for s in seeds[:SEEDS_MAX]
+    ]
+    try:
+        for ended in asyncio.as_completed(tries):
+            if not await ended:
+                return ""
+        return _unless_one_works([one.result() for one in tries[:3]])
+    finally:
+        for one in tries:
+            one.cancel()
+
+
 async def _connect_brick(ip: str, daemon_port: int, path: str) -> str:
     port = await port_of_brick(ip, path, ANSWER_S, daemon_port)
     return await _connect(ip, port or daemon_port)
 
 
-async def _connect(ip: str, port: int) -> str:
+async def _connect(ip: str, port: int, timeout_s: float = CONNECT_S) -> str:
     connecting = asyncio.ensure_future(asyncio.open_connection(ip, port))
     try:
         for _ in range(SLICES):
-            await asyncio.wait([connecting], timeout=CONNECT_S / SLICES)
+            await asyncio.wait([connecting], timeout=timeout_s / SLICES)
             if connecting.done():
                 break
         else:
             return f"{join_address(ip, port)} does not answer (a firewall, or a wrong address)"
         connecting.result()[1].close()
     except OSError as error:
-        return f"{join_address(ip, port)}: {os.strerror(error.errno) if error.errno else error}"
+        cause = os.strerror(error.errno) if error.errno and error.errno > 0 else error.strerror
+        return f"{join_address(ip, port)}: {cause or error}"
     finally:
         connecting.cancel()
     return ""

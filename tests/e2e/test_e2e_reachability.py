@@ -27,7 +27,18 @@ NODES = ("node1", "node2", "node3")
 def test_firewalls_between_members_are_named_by_probe_start_and_health(make_pool: MakePool) -> None:
     pool = defaults(make_pool(3, "namespaces")).start()
     first, second, third = pool.peers
+    one_way, closed = (
+        "tcp dport 24008 reject with tcp reset",
+        f"{first.address}:24008: Connection refused",
+    )
+    with firewall(first.machine, one_way):
+        refused = first.call("POST", "/v1/peers", {"addresses": ["peer2"]}).message
+        assert closed in refused and "both directions" in refused and len(first.peers()) == 1
     assert probe(first, "peer2") == ""
+    with firewall(first.machine, one_way):
+        health_says(first, "PEER_OFFLINE", "peer2")
+        health_says(first, "PEER_UNREACHABLE", "from peer2", closed)
+    pool.whole([first, second])
     with firewall(third.machine, f"ip saddr {second.address} tcp dport 24008 drop"):
         closed = f"peer peer3 can't be reached from peer2: {third.address}:24008"
         assert closed in probe(first, "peer3")
