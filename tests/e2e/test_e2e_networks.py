@@ -9,6 +9,7 @@ import contextlib
 import shutil
 from concurrent.futures import ThreadPoolExecutor
 
+import pytest
 from kit.heketi import Heketi
 from kit.machine import run_well
 from kit.network import (
@@ -28,6 +29,8 @@ from kit.pool import MakePool
 from kit.waiting import pause, until
 
 from gd2raft.sunrpc.backend import Limits
+
+pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
 
 def test_clients_have_another_network_than_servers_and_reach_every_brick(

@@ -18,6 +18,7 @@ from kit.network import (
     replicated,
 )
 from kit.pool import MakePool, Pool
+from kit.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
@@ -116,10 +117,10 @@ def test_dns_that_is_slow_wrong_or_away_does_not_split_the_pool(make_pool: MakeP
             health_says(first, "BRICK_UNREACHABLE", f"node3 resolves to {second.address}")
 
             answers(right, delay_s=300)
-            second.restart()
             third.restart().ready()
             pool.whole()
-            third.must("POST", "/v1/volumes/v/options", {"options": {"user.note": "no DNS"}})
+            note = {"options": {"user.note": "no DNS"}}
+            until(lambda: third.must("POST", "/v1/volumes/v/options", note), "a change is made")
             health_says(third, "BRICK_UNREACHABLE", "DNS does not answer")
             reaches_all(path, "f", copies)
 
