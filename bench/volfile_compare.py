@@ -310,6 +310,13 @@ INTENDED: tuple[Deviation, ...] = (
         parts=True,
     ),
     Deviation(
+        "a folder that is not empty replaces no brick, since self-heal would trust what is in it; glusterd takes it",
+        lambda words, theirs, ours, before: (
+            words[0] == "replace-brick" and theirs.accepted and "is not empty" in ours.text
+        ),
+        parts=True,
+    ),
+    Deviation(
         "a user.* option can be reset alone; glusterd sets it, and then says that it does not exist",
         lambda words, theirs, ours, before: (
             words[0] == "reset" and words[2].startswith("user.") and "does not exist" in theirs.text

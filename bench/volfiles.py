@@ -41,7 +41,9 @@ from bench.volfile_compare import (
     volfiles_meant_to_differ,
 )
 from bench.volfile_sides import Ours, Outcome, Theirs
+from gd2raft.commands.op_versions import WITHOUT_NFS
 from gd2raft.core.options import OptionTable
+from gd2raft.process import installed
 from gd2volgen.tables import option_table
 
 PEERS = 3
@@ -227,6 +229,9 @@ def _said(outcome: Outcome) -> str:
 
 def run_cases(pair: Pair, seeds: Iterable[int], shrink: bool) -> None:
     table = option_table()
+    if installed.op_version() >= WITHOUT_NFS:  # each of them would end its case early
+        known = {name: o for name, o in table.options.items() if not name.startswith("nfs.")}
+        table = OptionTable(known, table.groups)
     for seed in seeds:
         began = time.monotonic()
         life = _lived(pair, seed, table)

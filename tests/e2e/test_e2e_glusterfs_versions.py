@@ -1,0 +1,156 @@
+"""Debian 13 (GlusterFS 11, Python 3.13), pools of GlusterFS 10 and 11, and clients of 9 to 11."""
+
+from __future__ import annotations
+
+import os
+import signal
+from pathlib import Path
+
+import pytest
+from kit.machine import Machine, run_well
+from kit.peer import Answer, Peer
+from kit.pool import MakePool
+from kit.traffic import Writer
+from kit.waiting import until
+
+from bench import debian
+
+# on a new machine the first of them waits for debootstrap
+pytestmark = [pytest.mark.real, pytest.mark.timeout(1500)]
+OPTION_OF_10, OPTION_OF_11 = "rebalance.ensure-durability", "cluster.rmdir-optimize"
+
+
+def op_versions(peer: Peer) -> tuple[int, int]:
+    """The pool's, and the highest possible."""
+    found = {option["key"]: option["value"] for option in peer.get("/v1/cluster/options")}
+    return int(found["cluster.op-version"]), int(found["cluster.max-op-version"])
+
+
+def switch_on(peer: Peer, option: str) -> Answer:
+    return peer.call("POST", "/v1/volumes/v/options", {"options": {option: "on"}})
+
+
+def raise_to_11(peer: Peer) -> Answer:
+    return peer.call("POST", "/v1/cluster/options", {"options": {"cluster.op-version": "110000"}})
+
+
+def has_simple_quota(peer: Peer) -> bool:
+    (pid,) = peer.brick_pids()
+    return "simple-quota.so" in peer.machine.seen(Path(f"/proc/{pid}/maps")).read_text()
+
+
+def mounted(client: Machine, server: Peer) -> Path | None:
+    """Where the test sees volume v on that machine; None when the mount failed."""
+    target, log = client.folder / "v", client.folder / "v.log"
+    target.mkdir(exist_ok=True)
+    source = f"{server.address}:/v"
+    done = client.run(["mount", "-t", "glusterfs", "-o", f"log-file={log}", source, target])
+    return None if done.returncode else client.seen(target)
+
+
+def debian_12(machine: Machine) -> None:
+    if debian.running() != 12:
+        machine.install_debian(12)
+
+
+def test_the_life_of_a_volume_on_debian_13(make_pool: MakePool) -> None:
+    pool = make_pool(2, "namespaces")
+    first, second = pool.peers
+    for peer in pool.peers:
+        peer.machine.install_debian(13)
+    pool.start().form()
+    assert os.readlink(f"/proc/{first.pid}/exe") == "/usr/bin/python3.13"
+    assert op_versions(first) == (110000, 110000)
+    pool.made("v", replica=2)
+    pool.online("v")
+    assert has_simple_quota(first)
+    assert switch_on(first, OPTION_OF_11).status == 200
+    first.gd2_done("volume", "profile", "v", "start")
+    writer = Writer(pool.mount("v").path)
+    for number in range(20):
+        writer.write(f"d/{number}")
+    assert "WRITE" in first.gluster("volume", "profile", "v", "info").out
+
+    first.gd2_done(
+        "volume", "replace-brick", "v", second.brick("v"), second.brick("new"), "commit", "force"
+    )
+    healed = second.brick_folder("new")
+    until(lambda: [f.stat().st_size for f in healed.glob("d/*")] == [3000] * 20, "it is healed")
+    until(
+        lambda: (
+            first.gluster("volume", "heal", "v", "statistics", "heal-count").out.count("entries: 0")
+            == 2
+        ),
+        "no heal is pending",
+    )
+
+    first.must(
+        "POST",
+        "/v1/volumes/v/expand",
+        {"bricks": [peer.brick("more") for peer in pool.peers], "force": True},
+    )
+    first.gd2_done("volume", "rebalance", "v", "start", "force")
+    until(
+        lambda: first.gluster("volume", "rebalance", "v", "status").out.count("completed") == 2,
+        "it is balanced",
+    )
+    assert any(first.brick_folder("more").glob("d/*"))
+    writer.check()
+    pool.remove("v")
+    assert not first.brick_pids() and not second.brick_pids()
+
+
+def test_a_pool_goes_from_glusterfs_10_to_11_under_an_old_client(make_pool: MakePool) -> None:
+    pool = make_pool(2, "namespaces", spare=1)
+    (new, old), (client,) = pool.peers, pool.spare
+    new.machine.install_debian(13)
+    debian_12(old.machine)
+    # by hand: GD2_E2E_CLIENT=11 is GlusterFS 9, which costs another debootstrap
+    nine = os.environ.get("GD2_E2E_CLIENT") == "11"
+    if nine:
+        client.install_debian(11)
+    else:
+        debian_12(client)
+    too_old = f"client {client.address} has GlusterFS {9 if nine else 10}"
+    pool.start().form()
+    assert op_versions(new) == (100000, 100000)
+    pool.made("v", replica=2)
+    pids = pool.online("v")
+    assert has_simple_quota(new) and not has_simple_quota(old)
+    path = mounted(client, new)
+    assert path
+    writer = Writer(path, every_s=0.5)
+    writer.start()
+    (pool.mount("v").path / "by-11").write_text("new client")
+    assert (old.brick_folder("v") / "by-11").read_text() == "new client"
+    (path / "by-11").unlink()
+    for refusal in (switch_on(new, OPTION_OF_11), raise_to_11(new)):
+        assert f"peer {old.address} goes to 100000 (GlusterFS 10)" in refusal.message
+    answer = switch_on(old, OPTION_OF_10)
+    assert too_old in answer.message if nine else answer.status == 200
+
+    old.machine.install_debian(13)
+    old.restart().ready()
+    until(lambda: op_versions(new) == (100000, 110000), "the pool knows of the upgrade")
+    new.gd2_done("volume", "profile", "v", "start")
+    until(
+        lambda: new.gluster("volume", "profile", "v", "info", "cumulative").out.count("WRITE") == 2,
+        "the brick of GlusterFS 10 that still runs follows options",
+    )
+    assert pool.online("v") == pids
+    old.kill_process(pids[old.brick("v")], signal.SIGTERM)
+    until(lambda: pool.online("v") != pids, "the brick is started again")
+    assert has_simple_quota(old)
+
+    assert "gd2 volume set all cluster.op-version 110000" in switch_on(new, OPTION_OF_11).message
+    assert raise_to_11(old).status == 200
+    refusal = switch_on(old, OPTION_OF_11)
+    assert refusal.code == "old-client" and f"volume v: {too_old} (" in refusal.message
+    writer.end()
+    writer.check()
+    run_well(client, ["umount", client.folder / "v"])
+    until(lambda: switch_on(new, OPTION_OF_11).status == 200, "it is set without that client")
+    assert not mounted(client, new)
+    assert "op-version which is not supported" in (client.folder / "v.log").read_text()
+    new.must("DELETE", "/v1/volumes/v/options", {"options": [OPTION_OF_11]})
+    assert mounted(client, new)
