@@ -136,7 +136,7 @@ def certificate(session: Session, words: Parsed) -> None:
         {"name": name, "folder": str(folder)},
         lambda _: (
             f"{', '.join(FILES.values())} are in {folder}. On {name}, put them where its GlusterFS looks:\n"
-            "/usr/lib/ssl on Debian and Ubuntu, /etc/ssl elsewhere; readable for root only"
+            "/usr/lib/ssl on Debian 12, /etc/ssl on Debian 13, in doubt both; readable for root only"
         ),
     )
 

@@ -17,12 +17,13 @@ from kit.traffic import Writer
 from kit.volfile import volfile
 from kit.waiting import until
 
+from bench import debian
 from gd2raft.certificates.orders import Order, fill
 from gd2raft.gluster.tls_files import SECURE_ACCESS
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
 
-LOOKED_FOR = Path("/usr/lib/ssl")
+LOOKED_FOR = Path("/usr/lib/ssl" if debian.running() == 12 else "/etc/ssl")
 """Where Debian's GlusterFS looks for the certificates of a client."""
 
 
