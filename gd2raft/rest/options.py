@@ -10,32 +10,36 @@ from gd2raft.core.plan import NotFound
 from gd2raft.rest.schemas import GlobalOptionInfo, OptionHelp, OptionInfo
 
 
-def volume_options(table: OptionTable, volume: model.Volume) -> list[OptionInfo]:
+def volume_options(table: OptionTable, volume: model.Volume, op_version: int) -> list[OptionInfo]:
     """All options that the volume could have, and those that it has."""
     kind = volume.subvols[0].type.value
     possible = [o for o in table.options.values() if o.scope == "volume" and o.only in (None, kind)]
-    shown = {o.name: _info(o, volume) for o in possible}
+    shown = {o.name: _info(o, volume, op_version) for o in possible}
     for name in volume.options:
         if name not in shown:
             shown[name] = _info(
-                table.options.get(name, Option(name=name, documented=False)), volume
+                table.options.get(name, Option(name=name, documented=False)), volume, op_version
             )
     return list(shown.values())
 
 
-def volume_option(table: OptionTable, volume: model.Volume, name: str) -> OptionInfo:
+def volume_option(
+    table: OptionTable, volume: model.Volume, op_version: int, name: str
+) -> OptionInfo:
     """One option; raises NotFound with what may have been meant."""
     if name in volume.options and name not in table.options:
-        return _info(Option(name=name, documented=False), volume)
+        return _info(Option(name=name, documented=False), volume, op_version)
     try:
-        return _info(find(table, name), volume)
+        return _info(find(table, name), volume, op_version)
     except OptionRefused as error:
         raise NotFound(str(error), code="option-not-found") from None
 
 
-def _info(option: Option, volume: model.Volume) -> OptionInfo:
+def _info(option: Option, volume: model.Volume, op_version: int) -> OptionInfo:
     subvol = volume.subvols[0]
     default = default_of(option, subvol.type.value, subvol.replica_count)
+    if option.op_version > op_version:  # the pool doesn't have it yet
+        default = ""
     value = volume.options.get(option.name)
     return OptionInfo(
         name=option.name,

@@ -91,12 +91,14 @@ async def get_description(call: Call) -> Reply:
 
 async def get_options(call: Call) -> Reply:
     volume = lookup.volume(call.view(), call.fields["volume"])
-    return Reply(body=options.volume_options(call.api.option_table, volume))
+    version = lookup.op_version(call.view())
+    return Reply(body=options.volume_options(call.api.option_table, volume, version))
 
 
 async def get_option(call: Call) -> Reply:
     volume = lookup.volume(call.view(), call.fields["volume"])
-    return Reply(body=options.volume_option(call.api.option_table, volume, call.fields["option"]))
+    version, name = lookup.op_version(call.view()), call.fields["option"]
+    return Reply(body=options.volume_option(call.api.option_table, volume, version, name))
 
 
 async def get_option_help(call: Call) -> Reply:
