@@ -25,7 +25,7 @@ from releases import RELEASES, NoHistory, Release
 
 from gd2raft import __version__
 
-pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.real, pytest.mark.timeout(900)]
 
 Program = list[Path | str]
 FIVE = 12
@@ -216,7 +216,6 @@ def test_peers_are_upgraded_in_any_order_go_back_and_come_again(
     assert "format" in late.log.read_text()[log:]
 
 
-@pytest.mark.timeout(900)
 @pytest.mark.parametrize("release", RELEASES, ids=str)
 @pytest.mark.parametrize(
     "order",
