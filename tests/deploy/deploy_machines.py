@@ -118,6 +118,7 @@ class Machines:
             f"[defaults]\ninventory = {self.files}/inventory.yml\nroles_path = {DEPLOY}/roles\nforks = {len(self.hosts)}\n"
             f"local_tmp = {self.files}/tmp\nretry_files_enabled = false\nnocows = true\ninterpreter_python = /usr/bin/python3\n"
             f"gathering = explicit\nstdout_callback = default\ntimeout = 10\ndeprecation_warnings = true\n"
+            f"internal_poll_interval = 0.02\ncallback_plugins = {Path(__file__).parent}/callback_plugins\n"
             f"[ssh_connection]\npipelining = true\ntransfer_method = piped\nssh_args = {ssh}\ncontrol_path_dir = {self.files}/cp\n"
         )
 
