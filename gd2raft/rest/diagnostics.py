@@ -193,8 +193,9 @@ async def dump(call: Call) -> Reply:
     dumps = [peer_dump(p, answered) for p, answered in found.items()]
     if not any(d.dumps for d in dumps):
         hint = f"gd2 volume status {volume.name}"
-        if why := next((d.error for d in dumps if d.error), ""):
-            raise Failed(f"no statedump was written: {why}", hint=hint, code="no-dump")
+        if failed := next((answered for answered in found.values() if answered.error), None):
+            hint = failed.value.get("hint") or hint
+            raise Failed(f"no statedump was written: {failed.error}", hint=hint, code="no-dump")
         raise Refused(
             "no statedump was written: none of these processes runs", hint=hint, code="no-dump"
         )
