@@ -73,7 +73,8 @@ def hosts_in(request: Request) -> list[str]:
 def _hosts(value: object, field: str = "") -> Iterator[str]:
     if isinstance(value, dict):
         for key, each in value.items():
-            yield from _hosts(each, key)
+            if key not in ("found", "trades"):  # the daemon has just reached those
+                yield from _hosts(each, key)
     elif isinstance(value, list | tuple):
         for each in value:
             yield from _hosts(each, field)
