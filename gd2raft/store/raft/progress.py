@@ -108,6 +108,14 @@ class Transfer:
         self.sent_at = 0.0
 
 
+class Incoming:
+    """The same at the follower: what of it has arrived."""
+
+    def __init__(self, chunk: SnapshotChunk, leader: str) -> None:
+        self.key = (leader, chunk.term, chunk.index, chunk.last_term, chunk.total)
+        self.data = bytearray()
+
+
 class Sender:
     """Sends on behalf of a leader.
 

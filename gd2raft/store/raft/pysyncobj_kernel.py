@@ -216,6 +216,28 @@ class Kernel:
         self._transport.deliver(peer, message)
         return self._take()
 
+    def append(
+        self,
+        peer: str,
+        term: int,
+        prev: tuple[int, int] | None,
+        entries: list[Entry],
+        commit: int,
+        now: float,
+    ) -> list[tuple[str, dict[str, Any]]]:
+        """An append_entries; without `prev` it does not look at its log (a
+        heartbeat).
+        """
+        message: dict[str, Any] = {
+            "type": "append_entries",
+            "term": term,
+            "commit_index": commit,
+            "entries": entries,
+        }
+        if prev is not None:
+            message["prevLogIdx"], message["prevLogTerm"] = prev
+        return self.receive(peer, message, now)
+
     def acknowledge(self, peer: str, match: int, now: float) -> None:
         """Another voter has the leader's entries up to `match`: to be counted by a tick, once a
         majority has more than is committed.

@@ -32,7 +32,7 @@ from gd2raft.store.raft.instructions import (
 )
 from gd2raft.store.raft.log import Config, Entry, Log, config_command
 from gd2raft.store.raft.messages import Message
-from gd2raft.store.raft.progress import Progress, Sender, State
+from gd2raft.store.raft.progress import Incoming, Progress, Sender, State
 from gd2raft.store.raft.pysyncobj_kernel import FOLLOWER, LEADER, Kernel
 from gd2raft.store.raft.settings import Settings
 
@@ -45,14 +45,6 @@ SPARE_BUSY_S = 0.04
 """In such a time, and spare voters have several entries to take at once."""
 LEAVING_S = 10.0
 """How long a leader goes on telling a removed voter that it was removed, unless it knows."""
-
-
-class Incoming:
-    """A log snapshot that is arriving."""
-
-    def __init__(self, chunk: m.SnapshotChunk, leader: str) -> None:
-        self.key = (leader, chunk.term, chunk.index, chunk.last_term, chunk.total)
-        self.data = bytearray()
 
 
 class RaftCore:
@@ -287,7 +279,7 @@ class RaftCore:
     def _hear_leader(self, peer: str, term: int, quorum: bool, now: float) -> None:
         """A leader of our term, or a newer one, is followed by whoever hears it (Raft, 5.2)."""
         if (self.kernel.state, self.kernel.leader, self.kernel.term) != (FOLLOWER, peer, term):
-            self._kernel_append(peer, term, None, [], 0, now)
+            self.kernel.append(peer, term, None, [], 0, now)
         self.election.hear_leader(quorum, now)
 
     def _match(self, peer: str, message: m.Append, now: float) -> None:
@@ -317,7 +309,7 @@ class RaftCore:
             self.outbox.send_when_durable(peer, m.AppendReply(self.term, message.round, last, 0))
             self._agreed = peer, self.term, message.round, last
             return
-        self._kernel_append(peer, message.term, None, [], commit, now)
+        self.kernel.append(peer, message.term, None, [], commit, now)
         if message.entries or not self._has_agreed(peer, message.round, last):
             self._reply_append(peer, message.round, min(last, self.log.durable_index), 0)
 
@@ -345,32 +337,10 @@ class RaftCore:
         assert entries[0].index > self.commit_index, (
             f"{peer} wants to replace the committed entry {entries[0].index}"
         )
-        replies = self._kernel_append(peer, term, (prev, prev_term), entries, commit, now)
+        replies = self.kernel.append(peer, term, (prev, prev_term), entries, commit, now)
         assert [r["success"] for _, r in replies] == [True] and self.log.last_index == entries[
             -1
         ].index, "the kernel refused entries"
-
-    def _kernel_append(
-        self,
-        peer: str,
-        term: int,
-        prev: tuple[int, int] | None,
-        entries: list[Entry],
-        commit: int,
-        now: float,
-    ) -> list[tuple[str, dict[str, Any]]]:
-        """An append_entries for the kernel; without `prev` it does not look at its log (a
-        heartbeat).
-        """
-        message: dict[str, Any] = {
-            "type": "append_entries",
-            "term": term,
-            "commit_index": commit,
-            "entries": entries,
-        }
-        if prev is not None:
-            message["prevLogIdx"], message["prevLogTerm"] = prev
-        return self.kernel.receive(peer, message, now)
 
     def _has_agreed(self, peer: str, round_: int, match: int) -> bool:
         """Whether the leader has been answered already, in this round, that we have everything up
