@@ -19,7 +19,9 @@ LOOSE = re.compile(
 SAMPLED = re.compile(r" (profile|top|inode|fd|callpool|statistics(?! heal-count))( |$)")
 HEAL_INFO = re.compile(r" heal \S+ info")
 """Its files are in the order of their random ids."""
-SAMPLE = re.compile(r".*ns .*|N\t\t.*| N [/<].*|Count\t.*|MBps .*|[= ]+|.*/(fop|block|file)(/.*)?")
+SAMPLE = re.compile(
+    r".*ns .*|N\t\t.*| N [/<].*|Count\t.*|MBps .*| ?(Block Size|No. of \w+):.*|[= ]+|.*/(fop|block|file)(/.*)?"
+)
 """A row of operations or files, or the head of such rows."""
 NUMBERS = {"pid", "port", "tcp", "size", "free", "sizeTotal", "sizeFree", "runtime", "lookups"}
 """XML elements; their 0 and N/A stay."""

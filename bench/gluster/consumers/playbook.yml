@@ -24,5 +24,6 @@
       block:
         - name: No volume
           gluster.gluster.gluster_volume: { state: absent, name: gv0, host: peer1 }
-        - name: A peer less
-          gluster.gluster.gluster_peer: { state: absent, nodes: [peer3] }
+    - name: A peer less (a second time the module fails, with glusterd too)
+      tags: [detach]
+      gluster.gluster.gluster_peer: { state: absent, nodes: [peer3] }
