@@ -197,6 +197,9 @@ def printed(cluster: Cluster, volumes: Sequence[str]) -> dict[str, list[str]]:
     """Lines by command. glusterd lists services as their peers happen to answer: those are sorted."""
     commands = ["volume info", "volume get all all", *(f"volume get {v} all" for v in volumes)]
     found = {command: cluster.gluster(*command.split()).splitlines() for command in commands}
+    if "glusterfs 10" not in cluster.peers[0].run(["gluster", "--version"]).stdout:
+        # glusterd 11 does not store it: the line is gone after its own restart, too
+        found["volume info"] = [line for line in found["volume info"] if line != "nfs.disable: on"]
     found["pool list"] = cluster.gluster("pool", "list").splitlines()
     for volume in volumes:
         lines = cluster.gluster("volume", "status", volume).splitlines()

@@ -1,4 +1,4 @@
-"""What `gluster volume get VOLUME all` lists, and in which order: as glusterd 10.3 does (seen). PURE.
+"""What `gluster volume get VOLUME all` lists, and in which order: as glusterd 10.3 and 11.1 do (seen). PURE.
 
 It leaves out options that are there all the same, and has some twice.
 """
@@ -6,7 +6,8 @@ It leaves out options that are there all the same, and has some twice.
 from __future__ import annotations
 
 _LISTED = """
-cluster.lookup-unhashed cluster.lookup-optimize cluster.min-free-disk cluster.min-free-inodes
+cluster.lookup-unhashed cluster.lookup-optimize cluster.rmdir-optimize
+cluster.min-free-disk cluster.min-free-inodes
 cluster.rebalance-stats cluster.subvols-per-directory cluster.readdir-optimize
 cluster.rsync-hash-regex cluster.extra-hash-regex cluster.dht-xattr-name
 cluster.randomize-hash-range-by-gfid cluster.rebal-throttle cluster.lock-migration=
@@ -111,7 +112,8 @@ delay-gen.enable disperse.parallel-writes disperse.quorum-count features.sdfs=
 features.cloudsync= features.ctime= ctime.noatime= features.cloudsync-storetype
 features.enforce-mandatory-lock= config.global-threading= config.client-threads=
 config.brick-threads= features.cloudsync-remote-read= features.cloudsync-store-id
-features.cloudsync-product-id features.acl= cluster.use-anonymous-inode=
+features.cloudsync-product-id features.acl=
+feature.simple-quota-pass-through= feature.simple-quota.use-backend= cluster.use-anonymous-inode=
 rebalance.ensure-durability
 """
 
@@ -125,6 +127,12 @@ AGAIN = {
 }
 """(name, which time) -> default, of those that stand for two xlators with two defaults, or whose
 xlator has another default than a new volume is given."""
+GLUSTER_11 = 110000
+GONE_IN_11 = frozenset({"nfs.disable"})
+AGAIN_IN_11 = AGAIN | {
+    ("network.compression.min-size", 1): "1024 (DEFAULT)",
+    ("network.compression.compression-level", 1): "1 (DEFAULT)",
+}
 OF_POOL = (
     "cluster.server-quorum-ratio",
     "cluster.enable-shared-storage",
