@@ -3,7 +3,7 @@
 Processor time of all daemons, without and with an open dashboard (a real Chromium) and a scrape of
 every peer every 15 s; alternating, the median of three. Scrapes are made as Prometheus makes them:
 its headers, one kept connection a peer, spread evenly over the interval. They are sent from here,
-so that they begin and end with a round. At rest the dashboard asks for health every five minutes,
+so that they begin and end with a round. At rest the dashboard asks for health every 15 minutes,
 which no round is long enough to see: the cost of opening it is measured and spread over that time.
 """
 
@@ -29,7 +29,7 @@ from bench.peers_experiments import AFTER_FORMING_S, Experiments
 from bench.sides import NotDone
 
 INTERVAL_S = 15.0
-RELOAD_S = 300.0
+RELOAD_S = 900.0
 """AT_REST_MS of the dashboard's live.js."""
 ROUNDS = 3
 PAUSE_S = 1.5

@@ -5,7 +5,7 @@ import { get } from "./api.js";
 
 const TICK_MS = 1000;
 const PING_MS = 10_000;
-const AT_REST_MS = 300_000; // health has peers check each other
+const AT_REST_MS = 900_000; // health has peers check each other
 const UNWELL_MS = 30_000;
 const BETWEEN_LOOKS_MS = 500;
 const EVENTS_KEPT = 1000;
