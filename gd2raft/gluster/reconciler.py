@@ -9,6 +9,7 @@ the state came about.
 from __future__ import annotations
 
 import asyncio
+import heapq
 import errno
 import re
 from collections.abc import Callable, Iterable, Mapping
@@ -481,11 +482,7 @@ class Reconciler:
         """
         view, online = self._membership.view(), self._membership.online()
         owners = [p for p in volume.peer_ids() if p in online]
-        others = (
-            [p.id for p in view.peers() if p.id in online and p.id not in owners]
-            if len(owners) < SERVERS_LISTED_MAX
-            else []
-        )
+        others = heapq.nsmallest(SERVERS_LISTED_MAX - len(owners), online - set(owners))
         peers = [view.peer(p) for p in (*owners, *others)[:SERVERS_LISTED_MAX]]
         chosen = {brick.peer_id: brick.host for brick in volume.bricks() if brick.host}
         listed = ""

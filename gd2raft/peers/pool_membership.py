@@ -114,7 +114,12 @@ class PoolMembership:
 
     def addresses_beside(self, address: str) -> Sequence[str]:
         """All addresses of the peer that is known by this one."""
-        peers = self.view().peers() if self.is_open else ()
+        if not self.is_open:
+            return ()
+        # Only records with its text are decoded: after a leader's death every peer asks this.
+        text = address.encode()
+        stored = self.store.list(model.PEERS)
+        peers = (model.load(key, item.value, model.Peer) for key, item in stored if text in item.value)
         return next((peer.addresses for peer in peers if address in peer.addresses), ())
 
     def feature_level(self) -> int:
