@@ -115,10 +115,12 @@ class Sight:
         return self._below
 
     def _note(self, seen: set[str], now: float) -> None:
-        for peer in seen:
-            self._seen_since.setdefault(peer, now)
+        for peer in seen.difference(self._seen_since):
+            self._seen_since[peer] = now
             self._gone_since.pop(peer, None)
-        for peer in [p for p in self._seen_since if p not in seen]:
+        if len(self._seen_since) == len(seen):
+            return
+        for peer in self._seen_since.keys() - seen:
             self._went(peer, now)
 
     def _went(self, peer: str, now: float) -> None:

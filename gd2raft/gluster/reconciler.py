@@ -9,8 +9,8 @@ the state came about.
 from __future__ import annotations
 
 import asyncio
-import heapq
 import errno
+import heapq
 import re
 from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path

@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-from bisect import bisect_right
-
 from gd2raft.core import model
 from gd2raft.gluster_cli.call import NO_VOLUME, Call, Refusal
 from gd2raft.gluster_cli.wire import Values
+from gd2raft.rest import schemas
 from gd2raft.rest.schemas import VolumeInfo
 
 STATES = {
@@ -28,17 +27,17 @@ async def volume_list(call: Call) -> Values:
 
 async def volume_info(call: Call) -> Values:
     """Of all volumes: `gluster` asks for one after the other, until there is none."""
+    await call.api.settled()
     view, name = call.view(), call.values.get("volname", "")
     if call.number("flags", ONE) == NEXT:
-        names = [volume.name for volume in view.volumes()]
-        left = names[bisect_right(names, name) :] if name else names
-        if not left:
+        following = view.reader.list(model.VOLUMES, after=model.VOLUMES + name, limit=1)
+        if not following:
             return {"count": "0"}
-        name = left[0]
-    elif view.volume(name) is None:
+        name = following[0][0].removeprefix(model.VOLUMES)
+    if (volume := view.volume(name)) is None:
         raise Refusal("Volume does not exist", NO_VOLUME, {"count": "0"})
-    info: VolumeInfo = await call.get("/v1/volumes/{volume}", volume=name)
-    order = volume.option_order if (volume := view.volume(name)) else ()
+    info = schemas.volume_info(volume, schemas.hosts_of_volume(view, volume))
+    order = volume.option_order
     listed = sorted(info.options, key=lambda key: order.index(key) if key in order else -1)
     options = {key: info.options[key] for key in listed}
     me = view.peer(call.api.peer_id)

@@ -64,10 +64,14 @@ class Notebook:
             self._once.setdefault(key, event)
             self._wake.set()
 
+    def found(self, whose: str) -> Conditions:
+        """What was last said to be wrong, stored or not."""
+        return self._found.get(whose) or conditions.stored(self._membership.view(), whose)
+
     def conditions(self, whose: str, found: Iterable[Condition], well: AbstractSet[str]) -> None:
         """What is wrong now, of a peer or of the pool."""
         view, now = self._membership.view(), time.time()
-        before = self._found.get(whose) or conditions.stored(view, whose)
+        before = self.found(whose)
         changed = conditions.update(before, found, well, now)
         if changed.now == before:
             return

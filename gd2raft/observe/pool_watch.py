@@ -16,6 +16,8 @@ from gd2raft.core.kv import Event as Change
 from gd2raft.membership import Membership
 from gd2raft.observe.notebook import Notebook
 
+OFFLINE_MAX = 2000
+"""So many are noted with their time and an event: more would not fit into a value of the store."""
 LOOK_S = 1.0
 URGENT_LOOK_S = 0.25
 """For a leader that has webhooks to tell within a second."""
@@ -122,9 +124,10 @@ class PoolWatch:
         if not anew and self._seen == (online, guard):
             return
         self._seen = online, guard
-        members = [peer.id for peer in pool.view().peers()]
-        found = [Condition(code="PEER_OFFLINE", name=p) for p in members if p not in online]
-        well = {Condition(code="PEER_OFFLINE", name=p).key for p in members if p in online}
+        ids = [key[len(model.PEERS) :] for key, _ in pool.store.list(model.PEERS)]
+        offline = [peer_id for peer_id in ids if peer_id not in online][:OFFLINE_MAX]
+        found = [Condition(code="PEER_OFFLINE", name=peer_id) for peer_id in offline]
+        well = {c.key for c in self._notebook.found(conditions.POOL).found if c.name in online}
         self._notebook.conditions(conditions.POOL, found, well)
 
     def on_results(self, changes: Sequence[Change]) -> None:

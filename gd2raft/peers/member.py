@@ -8,6 +8,7 @@ stays.
 from __future__ import annotations
 
 import asyncio
+import itertools
 import random
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
@@ -18,8 +19,8 @@ import structlog
 from gd2raft.commands.registry import commands
 from gd2raft.core import features, model
 from gd2raft.core.changes import Changes
-from gd2raft.core.kv import Commit, Event, Expect, Put
-from gd2raft.core.membership import Candidate, VotersWished, upstreams
+from gd2raft.core.kv import Commit, Event, Expect, Put, Versioned
+from gd2raft.core.membership import VOTERS_MAX, Candidate, VotersWished, upstreams, voters_wanted
 from gd2raft.core.options import OptionTable
 from gd2raft.core.phases import StepOutcome
 from gd2raft.gluster.hooks import Hooks
@@ -38,7 +39,7 @@ from gd2raft.peers.upgrade import PoolUpgrade
 from gd2raft.process import installed
 from gd2raft.replication.catch_up import Missed
 from gd2raft.replication.fan_out import FanOut
-from gd2raft.replication.feed import Feed, State
+from gd2raft.replication.feed import LARGE_POOL, Feed, State
 from gd2raft.replication.follower import Follower, Upstream
 from gd2raft.replication.null_log import NoLog
 from gd2raft.replication.raft_transport import RaftTransport
@@ -121,7 +122,7 @@ class Member:
         self.online_peers = OnlinePeers(identity.peer_id)
         self.sight = self.online_peers.sight
         self.member_list = MemberList(store)
-        self._fed: frozenset[str] = frozenset()
+        self._fed: Versioned | None = None  # the peers' guard when followers were last checked
         self.standing = Standing(lambda: self.identity, self.view, self.member_list)
         self._seen_status: tuple[object, ...] = ()
         self._renewal = asyncio.Event()
@@ -284,10 +285,11 @@ class Member:
 
     def leave_out_gone(self) -> None:
         """Before entries are sent on: who is removed by one of them must not get what follows it."""
-        if (members := self.member_list.members()) is not self._fed:
-            self._fed = members
-            for peer_id in self.member_list.known_since.keys() - members:
-                self.feed.drop(peer_id)
+        if (guard := self.store.get(PEERS_GUARD)) is not self._fed:
+            self._fed = guard
+            for peer_id in self.feed.followers:
+                if self.store.get(model.peer_key(peer_id)) is None:
+                    self.feed.drop(peer_id)
 
     def _note_membership(self, events: Sequence[Event] | None) -> None:
         """What happened to peers' records; None: anything may have."""
@@ -378,8 +380,6 @@ class Member:
 
     def candidates_for_vote(self) -> list[Candidate]:
         now = self._now()
-        self.online()
-        view = self.view()
         return [
             Candidate(
                 id=peer.id,
@@ -392,8 +392,19 @@ class Member:
                 seen_s=self.sight.seen_s(peer.id, now),
                 unbroken=self.sight.unbroken(peer.id),
             )
-            for peer in view.peers()
+            for peer in self._peers_to_weigh()
         ]
+
+    def _peers_to_weigh(self) -> list[model.Peer]:
+        """All; but in a large pool whose voters could be no better, these and a few others."""
+        view, online, voters, size = self.view(), self.online(), self.voters(), len(self.members())
+        if size > LARGE_POOL and len(voters) == voters_wanted(size, self.wished().voters):
+            voting = list(filter(None, map(view.peer, voters & online)))
+            if len({peer.zone or peer.id for peer in voting}) == len(voters):
+                others = list(itertools.islice((p for p in online if p not in voters), VOTERS_MAX))
+                if len(others) == VOTERS_MAX:  # or the pool would seem small, and want fewer
+                    return [*voting, *filter(None, map(view.peer, others))]
+        return view.peers()
 
     def wished(self) -> VotersWished:
         """How many voters the pool was told to have."""

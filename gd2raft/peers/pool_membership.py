@@ -119,7 +119,9 @@ class PoolMembership:
         # Only records with its text are decoded: after a leader's death every peer asks this.
         text = address.encode()
         stored = self.store.list(model.PEERS)
-        peers = (model.load(key, item.value, model.Peer) for key, item in stored if text in item.value)
+        peers = (
+            model.load(key, item.value, model.Peer) for key, item in stored if text in item.value
+        )
         return next((peer.addresses for peer in peers if address in peer.addresses), ())
 
     def feature_level(self) -> int:

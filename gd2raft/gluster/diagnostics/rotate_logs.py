@@ -6,6 +6,7 @@ The old ones stay beside them, with the time in their names, as glusterd leaves 
 from __future__ import annotations
 
 import asyncio
+import itertools
 import os
 import signal
 import time
@@ -29,9 +30,8 @@ async def _rotate(here: Here, brick: model.Brick) -> Answer:
     log = here.processes.log_of(brick.path)
     if not log:
         return {"error": "the brick is not running"}
-    kept = f"{log}.{int(time.time())}"
-    if os.path.lexists(kept):
-        return {"error": f"{kept} is there: it was rotated a moment ago"}
+    names = (f"{log}.{second}" for second in itertools.count(int(time.time())))
+    kept = next(name for name in names if not os.path.lexists(name))
     try:
         await asyncio.to_thread(os.rename, log, kept)
     except OSError as error:
