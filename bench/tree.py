@@ -18,7 +18,7 @@ from collections.abc import Callable
 
 from bench import arguments, report
 from bench.report import percentile
-from gd2raft.core.liveness import Sight
+from gd2raft.core.liveness import Liveness
 from gd2raft.core.membership import FAN_OUT, choices, voters_wanted
 from gd2raft.replication.feed import STATE_AT_REST_S
 from gd2raft.replication.follower import LEASE_EVERY_S, RETRY_S
@@ -47,7 +47,9 @@ class Tree:
         self.candidates = {p: choices(rank, voters, learners) for rank, p in enumerate(learners)}
         self.candidates |= {p: [self.leader] for p in voters if p != self.leader}
         self.upstream = {p: found[0] for p, found in self.candidates.items()}
-        self.sights = {p: Sight(p) for p in {self.leader, *self.voters, *self.upstream.values()}}
+        self.liveness = {
+            p: Liveness(p) for p in {self.leader, *self.voters, *self.upstream.values()}
+        }
         self.told: dict[str, frozenset[str]] = {}
         self.dead: set[str] = set()
         self.messages = 0
@@ -112,7 +114,7 @@ class Tree:
         if peer in self.dead:
             return
         upstream = self.upstream[peer]
-        below = self.sights[peer].below(self.now) if peer in self.sights else frozenset()
+        below = self.liveness[peer].below(self.now) if peer in self.liveness else frozenset()
         before = self.told.get(peer)
         came, went = (below, frozenset()) if before is None else (below - before, before - below)
         self.told[peer] = below
@@ -132,7 +134,7 @@ class Tree:
         went: frozenset[str],
     ) -> None:
         if upstream not in self.dead and self.upstream[peer] == upstream:
-            self.sights.setdefault(upstream, Sight(upstream)).lease(
+            self.liveness.setdefault(upstream, Liveness(upstream)).lease(
                 peer, below, self.now, came=came, went=went
             )
 
@@ -141,7 +143,7 @@ class Tree:
         orphans = self.followers(peer)
         self.dead.add(peer)
         up = self.upstream[peer]
-        self.after(self.delay(peer, up), lambda: self.sights[up].lost(peer, self.now))
+        self.after(self.delay(peer, up), lambda: self.liveness[up].lost(peer, self.now))
         for orphan in orphans:
             to = next(p for p in self.candidates[orphan] if p not in self.dead)
             wait = (
@@ -154,10 +156,10 @@ class Tree:
     def rehome(self, peer: str, to: str) -> None:
         self.upstream[peer] = to
         self.told.pop(peer, None)
-        self.sights.setdefault(to, Sight(to)).lease(peer, (), self.now)
+        self.liveness.setdefault(to, Liveness(to)).lease(peer, (), self.now)
 
     def online(self) -> frozenset[str]:
-        return self.sights[self.leader].online(self.now)
+        return self.liveness[self.leader].online(self.now)
 
     def run(self) -> dict[str, object]:
         for peer in self.upstream:

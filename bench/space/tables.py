@@ -59,7 +59,7 @@ def rows(outcome: Outcome) -> list[list[str]]:
 def verdict(outcome: Outcome) -> str:
     return (
         f"{outcome.total('created')} volumes created, {outcome.total('expanded')} enlarged, {outcome.total('deleted')} deleted, {outcome.kills} daemons killed: "
-        f"{len(outcome.violations)} differences between books and disks, or other violations"
+        f"{len(outcome.violations)} differences between allocation records and disks, or other violations"
     )
 
 
@@ -71,7 +71,7 @@ def show(outcome: Outcome) -> None:
 
 def full(outcome: Outcome) -> str:
     return (
-        f"at most {100 * outcome.fullest:.0f} % of the devices were given away in {outcome.looks} looks at the books; "
+        f"at most {100 * outcome.fullest:.0f} % of the devices were given away in {outcome.looks} looks at the allocation records; "
         f"{outcome.comparisons} comparisons with the disks, of {outcome.compared_bricks} bricks with {outcome.compared_bytes} bytes in all"
     )
 

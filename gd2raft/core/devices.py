@@ -5,7 +5,7 @@ placed by size holds a Space of its device: a claim of its own, made in the comm
 command, so that two commands can't give the same bytes away. What is free is never stored: it is
 the device's size less its spaces. A space that is `leaving` belongs to nobody any more, but its
 file or logical volume is still there: the peer takes that away, then deletes the record. So the
-books say what the disks say, whoever dies in between. Names and keys: docs/design/placement.md.
+allocation records say what the disks say, whoever dies in between. Names and keys: docs/design/placement.md.
 
 Keys:
     devices/ID              Device;     guard key: devices

@@ -29,7 +29,7 @@ class _Lease(msgspec.Struct):
     below: frozenset[str] = frozenset()
 
 
-class Sight:
+class Liveness:
     """What one peer knows of the peers below it."""
 
     def __init__(self, me: str) -> None:

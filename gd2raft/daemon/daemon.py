@@ -300,7 +300,7 @@ class Daemon:
             explain=explain,
             jitter=random.Random(),
             on_refused=self._refused,
-            others=lambda at: (*pool.addresses_beside(at), *self.names.remembered(at)),
+            others=lambda at: (*pool.all_addresses(at), *self.names.remembered(at)),
             standing=pool,
             tls=lambda: pool.tls.dialer,
             clear_text=pool.clear_text,

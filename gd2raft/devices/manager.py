@@ -206,7 +206,7 @@ class Storage:
         await self._provisioner(gone.provisioner).drop(gone)
 
     async def make(self, part: MakeStorage) -> None:
-        async with self._turn(part):
+        async with self._locked(part):
             await self._provisioner(part.provisioner).make(part)
 
     async def freeze(self, wanted: FreezeStorage) -> None:
@@ -228,7 +228,7 @@ class Storage:
     async def copy(self, part: CloneStorage) -> None:
         if (still := self._still.get(part.source)) is None:
             raise not_still(part)
-        async with self._turn(part):
+        async with self._locked(part):
             await self._loop(part).copy(part, still.hold.left_s())
         still.hold.left_s()
         still.copy = part.brick
@@ -247,7 +247,7 @@ class Storage:
                     )
             finally:
                 await still.hold.release()
-        async with self._turn(part):
+        async with self._locked(part):
             if mounts.is_mounted(part.mount):
                 return  # it was done before
             if still is None:
@@ -255,11 +255,11 @@ class Storage:
             await self._loop(part).adopt(part)
 
     async def unmake(self, part: MakeStorage) -> None:
-        async with self._turn(part):
+        async with self._locked(part):
             await self._provisioner(part.provisioner).unmake(part)
 
     async def undo_make(self, part: MakeStorage) -> None:
-        async with self._turn(part):
+        async with self._locked(part):
             try:
                 await self._provisioner(part.provisioner).undo_make(part)
             except DeviceAway:
@@ -322,7 +322,7 @@ class Storage:
 
     async def _mount(self, part: MakeStorage) -> bool:
         try:
-            async with self._turn(part):
+            async with self._locked(part):
                 await self._provisioner(part.provisioner).mount(part)
         except ProvisionFailed as error:
             log.warning(
@@ -431,7 +431,7 @@ class Storage:
         )
 
     @contextlib.asynccontextmanager
-    async def _turn(self, part: MakeStorage) -> AsyncIterator[None]:
+    async def _locked(self, part: MakeStorage) -> AsyncIterator[None]:
         """One at a time for a brick, a few for a peer."""
         lock = self._busy.setdefault(part.brick, asyncio.Lock())
         async with lock, self._few:

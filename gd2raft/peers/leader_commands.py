@@ -11,7 +11,7 @@ import msgspec
 from gd2raft.commands.peer_remove import PeerRemove, check_removable
 from gd2raft.commands.peer_replace import PeerReplace, check_lost
 from gd2raft.core import model
-from gd2raft.core.liveness import LOST_GRACE_S, Sight
+from gd2raft.core.liveness import LOST_GRACE_S, Liveness
 from gd2raft.core.plan import NotFound, Refused, View
 from gd2raft.membership import Membership
 from gd2raft.peers.autopilot import Autopilot
@@ -23,7 +23,7 @@ from gd2raft.transaction.messages import CommandCall, Done, NotLeader
 
 
 class LeaderCommands:
-    """`sight`: which peers the leader takes for online."""
+    """`liveness`: which peers the leader takes for online."""
 
     def __init__(
         self,
@@ -32,14 +32,14 @@ class LeaderCommands:
         engine: LeaderEngine,
         autopilot: Autopilot,
         peers: PeerClient,
-        sight: Sight,
+        liveness: Liveness,
     ) -> None:
         self._membership = membership
         self._store = store
         self._engine = engine
         self._autopilot = autopilot
         self._peers = peers
-        self._sight = sight
+        self._liveness = liveness
 
     async def run(self, call: CommandCall) -> Done:
         """Raises CommandError."""
@@ -72,7 +72,7 @@ class LeaderCommands:
         if peer.id in view.online and not await self._answers(peer):
             # The lease of one that has just died runs on for some seconds. It has a moment left to
             # show that it is there, as when its connection breaks.
-            self._sight.lost(peer.id, asyncio.get_running_loop().time())
+            self._liveness.lost(peer.id, asyncio.get_running_loop().time())
             await asyncio.sleep(LOST_GRACE_S)
             view.online = self._membership.online()
         check_lost(view, peer)

@@ -120,13 +120,13 @@ class Member:
         self._arrive = arrive
         self._cache: model.Cache = {}
         self.online_peers = OnlinePeers(identity.peer_id)
-        self.sight = self.online_peers.sight
+        self.liveness = self.online_peers.liveness
         self.member_list = MemberList(store)
         self._fed: Versioned | None = None  # the peers' guard when followers were last checked
         self.standing = Standing(lambda: self.identity, self.view, self.member_list)
         self._seen_status: tuple[object, ...] = ()
         self._renewal = asyncio.Event()
-        self.feed = Feed(self.log, self.sight, state=self.soft_state, online=self.online)
+        self.feed = Feed(self.log, self.liveness, state=self.soft_state, online=self.online)
         self._fan_out = FanOut(self.feed, self)
         self.snapshots = SnapshotServer(self.log)
         self.follower = Follower(
@@ -156,7 +156,7 @@ class Member:
             online=self.online,
         )
         self.commands = LeaderCommands(
-            self, store, self.engine, self.autopilot, surroundings.peers, self.sight
+            self, store, self.engine, self.autopilot, surroundings.peers, self.liveness
         )
         self.initiator = Initiator(
             store,
@@ -299,12 +299,12 @@ class Member:
         touched = came if events is None else {event.key[len(model.PEERS) :] for event in events}
         self._around.connections.forget(self.address_of(peer_id) for peer_id in touched)
         if went or events is None:
-            self.sight.forget(self.members())
+            self.liveness.forget(self.members())
         for peer_id in went:
             self.feed.drop(peer_id)
         # it was just probed, so it is there; its first lease may be a second on its way
         if leads and not first:
-            self.sight.joined(frozenset(came), now)
+            self.liveness.joined(frozenset(came), now)
         if leads:
             self.health_notices.wake()
             self.autopilot.wake()
@@ -386,11 +386,11 @@ class Member:
                 zone=peer.zone or peer.id,
                 gone_s=0.0
                 if peer.id == self.identity.peer_id
-                else self.sight.gone_s(
+                else self.liveness.gone_s(
                     peer.id, now, self.member_list.known_since.get(peer.id, now)
                 ),
-                seen_s=self.sight.seen_s(peer.id, now),
-                unbroken=self.sight.unbroken(peer.id),
+                seen_s=self.liveness.seen_s(peer.id, now),
+                unbroken=self.liveness.unbroken(peer.id),
             )
             for peer in self._peers_to_weigh()
         ]
@@ -481,7 +481,7 @@ class Member:
         await self.log.accept_entries(entries)
 
     def below(self) -> frozenset[str]:
-        return self.sight.below(self._now())
+        return self.liveness.below(self._now())
 
     def heard(self, state: methods.PoolState | None) -> None:
         if state is None:

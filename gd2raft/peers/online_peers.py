@@ -11,7 +11,7 @@ from collections.abc import Callable, Sequence
 
 import structlog
 
-from gd2raft.core.liveness import Sight, Told
+from gd2raft.core.liveness import Liveness, Told
 from gd2raft.rpc import methods
 
 STATE_VALID_S = 5.0
@@ -24,10 +24,10 @@ log = structlog.get_logger("member")
 
 
 class OnlinePeers:
-    """`sight`: the peers below this one."""
+    """`liveness`: the peers below this one."""
 
     def __init__(self, me: str) -> None:
-        self.sight = Sight(me)
+        self.liveness = Liveness(me)
         self._me = me
         self._told = Told()
         self._state: methods.PoolState | None = None
@@ -54,7 +54,7 @@ class OnlinePeers:
         """This peer leads now: it begins with who was online when the last leader was heard,
         however long ago. Where none ever was, the voters are taken to be there. (Not in any case:
         one that is down would be online again, for a moment, in each new term.)"""
-        self.sight.seed(self._told.online or voters, now)
+        self.liveness.seed(self._told.online or voters, now)
 
     @property
     def told_voters(self) -> Sequence[str]:
@@ -75,7 +75,7 @@ class OnlinePeers:
         if not leads and not self.is_old(now):
             seen, inside = self._told.online, None
         else:
-            seen, inside = self.sight.online(now), members() if leads else None
+            seen, inside = self.liveness.online(now), members() if leads else None
         if self._from and self._from[0] is seen and self._from[1] is inside:
             return self._last
         self._from = seen, inside

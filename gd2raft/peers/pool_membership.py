@@ -112,7 +112,7 @@ class PoolMembership:
         """Also while the log is opened for the first time, when nobody's is known."""
         return self.member.address_of(peer_id) if self.is_open else ""
 
-    def addresses_beside(self, address: str) -> Sequence[str]:
+    def all_addresses(self, address: str) -> Sequence[str]:
         """All addresses of the peer that is known by this one."""
         if not self.is_open:
             return ()

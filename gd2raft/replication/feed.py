@@ -18,7 +18,7 @@ from typing import Any, Protocol
 import msgspec
 import structlog
 
-from gd2raft.core.liveness import Sight
+from gd2raft.core.liveness import Liveness
 from gd2raft.rpc import methods
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.wire import Notice, encode_notify
@@ -110,13 +110,13 @@ class Feed:
     def __init__(
         self,
         source: Source,
-        sight: Sight,
+        liveness: Liveness,
         *,
         state: Callable[[], State],
         online: Callable[[], frozenset[str]],
     ) -> None:
         self._source = source
-        self._sight = sight
+        self._liveness = liveness
         self._state = state
         self._online = online
         self._subscribers: dict[Connection, Subscriber] = {}
@@ -165,7 +165,7 @@ class Feed:
         self._came += 1
         self._subscribers[connection] = subscriber
         self._followed.set()
-        self._sight.lease(peer_id, (), self._now())
+        self._liveness.lease(peer_id, (), self._now())
         self.tell_all()
         if entries:
             self._spawn(self._catch_up(subscriber))
@@ -175,11 +175,11 @@ class Feed:
         if subscriber is not None and all(
             s.peer_id != subscriber.peer_id for s in self._subscribers.values()
         ):
-            self._sight.lost(subscriber.peer_id, self._now())
+            self._liveness.lost(subscriber.peer_id, self._now())
 
     def lease(self, connection: Connection, lease: methods.Lease) -> None:
         if (subscriber := self._subscribers.get(connection)) is not None:
-            self._sight.lease(
+            self._liveness.lease(
                 subscriber.peer_id, lease.below, self._now(), came=lease.came, went=lease.went
             )
 
@@ -195,7 +195,7 @@ class Feed:
         for connection, subscriber in list(self._subscribers.items()):
             if subscriber.peer_id == peer_id:
                 del self._subscribers[connection]
-                self._sight.lease(peer_id, None, self._now())
+                self._liveness.lease(peer_id, None, self._now())
                 self._spawn(connection.close("too many followers: follow your own upstream"))
 
     # entries

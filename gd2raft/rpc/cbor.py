@@ -1,4 +1,4 @@
-"""CBOR for strangers' bytes: cbor2 with every surprise switched off.
+"""CBOR for untrusted bytes: cbor2 with every surprise switched off.
 
 Only null, booleans, integers of 64 bits, floats, text, bytes, arrays and maps with text or byte
 keys exist on our wire. Tags (dates, big numbers, shared references, MIME messages, ...), indefinite

@@ -187,7 +187,7 @@ class Connection(asyncio.BufferedProtocol):
     def describe(self) -> str:
         return f"peer {self.peer.peer_id} at {self.remote}"
 
-    # -- for Inbox
+    # -- for IncomingCalls
     # -----------------------------------------------------------------------------------------------
 
     def send_frame(self, frame: wire.Frame, name: str) -> None:

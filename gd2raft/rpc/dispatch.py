@@ -183,7 +183,7 @@ class IncomingCalls:
                     errors.BUSY,
                     f"{len(self)} calls of this connection are in progress: try again later",
                 )
-            if self._is_stranger(served.method):
+            if self._lacks_membership(served.method):
                 self._start_call(frame, served.method, self._once_member(served, request))
                 return
             reply = served.handler(self._connection, request)
@@ -206,7 +206,7 @@ class IncomingCalls:
         name = served.method.name if served else "unknown"
         try:
             served, message = self._prepare(served, frame.method, frame.body, one_way=True)
-            if self._is_stranger(served.method):
+            if self._lacks_membership(served.method):
                 raise self._no_member(served.method)
             work = served.handler(self._connection, message)
             if work is None or not inspect.iscoroutine(work):
@@ -250,7 +250,7 @@ class IncomingCalls:
         except (msgspec.ValidationError, ValueError, TypeError) as error:
             raise RpcRefusal(errors.BAD_REQUEST, f"{method.name}: {error}") from None
 
-    def _is_stranger(self, method: Method[Any, Any]) -> bool:
+    def _lacks_membership(self, method: Method[Any, Any]) -> bool:
         return not (
             self._connection.join_mode
             or self._endpoint.is_member(self._connection)

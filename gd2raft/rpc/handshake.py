@@ -11,7 +11,7 @@ is decoded.
 
 A proof is HMAC-SHA256(key, role | dialer's preface | listener's preface): it is bound to protocol
 version, mode, key id and both nonces, and the role keeps a proof from being reflected to its maker.
-The dialer proves first, so a listener gives a stranger nothing to guess keys with. Status bytes are
+The dialer proves first, so a listener gives an unauthenticated caller nothing to guess keys with. Status bytes are
 not authenticated: they only choose an error text.
 
 Inside TLS the proofs are bound to the listener's certificate too (`binding` follows the prefaces):
@@ -222,7 +222,7 @@ def _raise_status(status: int, version: int) -> None:
 def _listener_steps(
     policy: HelloPolicy, nonce: bytes, limits: RpcLimits, link_now: LinkNow
 ) -> Steps:
-    # first the magic alone: strangers are turned away before they send more
+    # first the magic alone: unauthenticated callers are turned away before they send more
     magic = yield b"", len(MAGIC)
     if magic != MAGIC:
         raise HelloRefused(

@@ -18,7 +18,9 @@ class RpcLimits:
 
     # both ends of a connection must agree on it, so it is one for the pool
     frame_bytes_max: int = 4 * MIB
-    join_frame_bytes_max: int = 256 * KIB  # a stranger may be at the other end: give little room
+    join_frame_bytes_max: int = (
+        256 * KIB
+    )  # an unauthenticated caller may be at the other end: give little room
     hello_bytes_max: int = 16 * KIB
     depth_max: int = 32  # nested CBOR containers, the frame's own array included
 
@@ -30,7 +32,7 @@ class RpcLimits:
     call_deadline_s_max: float = 600.0  # a handler never gets more, whatever the caller asks for
 
     connections_max: int = 4096
-    # past it the oldest unfinished handshake is dropped, so strangers cannot take all seats
+    # past it the oldest unfinished handshake is dropped, so unauthenticated callers cannot take all slots
     handshakes_max: int = 256
     calls_in_max: int = 256  # per connection, calls being served; past it the answer is "busy"
     calls_out_max: int = 1024  # per connection, calls waiting for an answer

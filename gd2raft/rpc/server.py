@@ -1,7 +1,7 @@
 """The listening side of the peer RPC: accepts, limits, and hands agreed connections to the daemon.
 
-Strangers get a seat for handshake_deadline_s at most, in a room of handshakes_max seats from which
-the oldest is dropped when it is full; they never take the seats of agreed connections, and they
+Unauthenticated callers get a slot for handshake_deadline_s at most, one of handshakes_max, of which
+the oldest is dropped when it is full; they never take the slots of agreed connections, and they
 cannot fill the log. This file must not know what the methods mean.
 """
 
@@ -220,7 +220,7 @@ class RpcServer:
 
 
 class _LogBudget:
-    """Token bucket: strangers decide how often they knock, not how much we log."""
+    """Token bucket: unauthenticated callers decide how often they knock, not how much we log."""
 
     def __init__(self) -> None:
         self._tokens = float(LOG_BURST)

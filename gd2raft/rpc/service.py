@@ -56,7 +56,7 @@ class Method(Generic[Req, Rep]):
                 f"method {self.name}: number {self.number} is not within 1..{NUMBER_MAX}"
             )
         if not _NAME.fullmatch(self.name):
-            raise ValueError(f"method name {self.name!r} is not like 'room.verb'")
+            raise ValueError(f"method name {self.name!r} is not like 'service.verb'")
         for message in (self.request, self.reply):
             check_message_type(message)
 

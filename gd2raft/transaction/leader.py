@@ -208,12 +208,12 @@ class LeaderEngine:
         while not isinstance(planned, Done):
             try:
                 async with self._queue.take(queued_for(planned.life.plan), LOCK_WAIT_S, deadline):
-                    planned = await self._in_turn(command, request, call, planned, deadline)
+                    planned = await self._with_locks(command, request, call, planned, deadline)
             except Busy as error:
                 raise self._locked(error.name) from error
         return planned
 
-    async def _in_turn(
+    async def _with_locks(
         self,
         command: Command[Any],
         request: object,

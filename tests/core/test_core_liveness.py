@@ -8,36 +8,36 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from gd2raft.core.liveness import LEASE_S, LOST_GRACE_S, Sight, Told
+from gd2raft.core.liveness import LEASE_S, LOST_GRACE_S, Liveness, Told
 
 pytestmark = pytest.mark.fast
 
 
-def sight(*followers: str, now: float = 0.0) -> Sight:
-    made = Sight("me")
+def liveness(*followers: str, now: float = 0.0) -> Liveness:
+    made = Liveness("me")
     for follower in followers:
         made.lease(follower, (), now)
     return made
 
 
 def test_a_peer_sees_itself() -> None:
-    assert Sight("me").online(0.0) == {"me"}
+    assert Liveness("me").online(0.0) == {"me"}
 
 
 def test_a_follower_is_in_sight_for_as_long_as_its_lease() -> None:
-    seen = sight("a")
+    seen = liveness("a")
     assert seen.online(LEASE_S - 0.1) == {"me", "a"}
     assert seen.online(LEASE_S) == {"me"}
 
 
 def test_a_lease_of_an_earlier_leadership_does_not_hide_what_the_last_leader_saw() -> None:
-    seen = sight("a")  # it followed us, then it led itself, and now we lead again
+    seen = liveness("a")  # it followed us, then it led itself, and now we lead again
     seen.seed({"a"}, 100.0)
     assert seen.online(100.0) == {"me", "a"}
 
 
 def test_a_follower_brings_the_peers_below_it_and_takes_them_with_it() -> None:
-    seen = Sight("me")
+    seen = Liveness("me")
     seen.lease("a", ["b", "c"], 0.0)
     seen.lease("a", None, 4.0)
     assert seen.online(8.0) == {"me", "a", "b", "c"}
@@ -47,7 +47,7 @@ def test_a_follower_brings_the_peers_below_it_and_takes_them_with_it() -> None:
 
 
 def test_a_follower_whose_connection_broke_has_a_moment_to_come_back_another_way() -> None:
-    seen = sight("a")
+    seen = liveness("a")
     seen.lost("a", 1.0)
     assert "a" in seen.online(1.0 + LOST_GRACE_S - 0.1) and "a" not in seen.online(
         1.0 + LOST_GRACE_S
@@ -55,19 +55,19 @@ def test_a_follower_whose_connection_broke_has_a_moment_to_come_back_another_way
 
 
 def test_a_broken_connection_never_lengthens_a_lease() -> None:
-    seen = sight("a")
+    seen = liveness("a")
     seen.lost("a", LEASE_S - 0.1)
     assert "a" not in seen.online(LEASE_S)
 
 
 def test_the_loss_of_a_stranger_is_no_matter() -> None:
-    seen = sight("a")
+    seen = liveness("a")
     seen.lost("b", 0.0)
     assert seen.online(0.0) == {"me", "a"}
 
 
 def test_a_new_leader_trusts_the_last_one_for_one_lease() -> None:
-    seen = sight("a", now=0.0)
+    seen = liveness("a", now=0.0)
     seen.seed(["a", "b", "me"], 4.0)
     assert seen.online(4.5) == {"me", "a", "b"}
     assert seen.online(LEASE_S) == {"me", "b"}, "what it heard itself counts more"
@@ -75,7 +75,7 @@ def test_a_new_leader_trusts_the_last_one_for_one_lease() -> None:
 
 
 def test_who_follows_again_when_this_peer_leads_again_counts_from_then() -> None:
-    seen = sight("a")
+    seen = liveness("a")
     seen.online(0.0)
     seen.seed({"a"}, 100.0)  # nobody looked meanwhile
     seen.online(100.0)
@@ -83,7 +83,7 @@ def test_who_follows_again_when_this_peer_leads_again_counts_from_then() -> None
 
 
 def test_one_that_joined_is_unbroken_until_it_is_out_of_sight_for_the_first_time() -> None:
-    seen = sight("a")
+    seen = liveness("a")
     seen.joined(frozenset({"b", "c"}), 1.0)
     seen.online(1.0)
     assert [seen.unbroken(p) for p in "abc"] == [False, True, True], (
@@ -100,7 +100,7 @@ def test_one_that_joined_is_unbroken_until_it_is_out_of_sight_for_the_first_time
 
 
 def test_it_knows_for_how_long_somebody_has_been_in_sight_or_gone() -> None:
-    seen = sight("a")
+    seen = liveness("a")
     seen.online(0.0)
     assert (seen.seen_s("a", 3.0), seen.gone_s("a", 3.0, 0.0)) == (3.0, 0.0)
     seen.online(10.0)
@@ -111,12 +111,12 @@ def test_it_knows_for_how_long_somebody_has_been_in_sight_or_gone() -> None:
 
 
 def test_somebody_who_was_never_seen_is_gone_since_it_is_known() -> None:
-    assert Sight("me").gone_s("x", 50.0, 20.0) == 30.0
-    assert Sight("me").gone_s("x", 20.0, 20.0) > 0, "never 0: that would mean online"
+    assert Liveness("me").gone_s("x", 50.0, 20.0) == 30.0
+    assert Liveness("me").gone_s("x", 20.0, 20.0) > 0, "never 0: that would mean online"
 
 
 def test_what_is_known_of_former_members_is_dropped() -> None:
-    seen = sight("a", "b")
+    seen = liveness("a", "b")
     seen.online(0.0)
     seen.forget(frozenset({"me", "a"}))
     assert seen.online(0.0) == {"me", "a"} and seen.seen_s("b", 9.0) == 0.0
@@ -136,7 +136,7 @@ EVENTS = st.lists(
 def test_nobody_is_in_sight_without_a_word_within_a_lease_and_nobody_is_both_seen_and_gone(
     events: list[Any],
 ) -> None:
-    seen, now = Sight("me"), 0.0
+    seen, now = Liveness("me"), 0.0
     heard: dict[str, float] = {}
     for what, who, pause in events:
         now += pause

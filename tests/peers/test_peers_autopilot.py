@@ -24,7 +24,7 @@ class Pool:
         self.votes = {"a"}
         self.seen_s = dict.fromkeys(names, STABLE_S)
         self.looks = 0
-        self.sight = frozenset(names)
+        self.liveness = frozenset(names)
         self.pilot = Autopilot(self, self, "a", VotersWished)
 
     def leads(self) -> bool:
@@ -33,7 +33,7 @@ class Pool:
     def candidates_for_vote(self) -> list[Candidate]:
         self.looks += 1
         return [
-            Candidate(id=n, zone=n, gone_s=0.0 if n in self.sight else 99.0, seen_s=s)
+            Candidate(id=n, zone=n, gone_s=0.0 if n in self.liveness else 99.0, seen_s=s)
             for n, s in self.seen_s.items()
         ]
 
@@ -41,7 +41,7 @@ class Pool:
         return frozenset(self.votes)
 
     def online(self) -> frozenset[str]:
-        return self.sight
+        return self.liveness
 
     async def lag(self, peer_id: str) -> int:
         return 0
@@ -56,7 +56,7 @@ class Pool:
 
     async def looks_no_more(self) -> None:
         """For many turns in which it could have."""
-        await until(lambda: self.pilot._settled is self.sight)
+        await until(lambda: self.pilot._settled is self.liveness)
         before = self.looks
         await asyncio.sleep(20 * autopilot.EVERY_S)
         assert self.looks == before
@@ -74,13 +74,13 @@ def test_it_looks_at_everybody_until_nothing_is_left_to_wait_for_and_again_when_
             await until(lambda: len(pool.votes) == 3)
             await pool.looks_no_more()
             # who is new may vote later: that is waited for
-            pool.seen_s["late"], pool.sight = 0.0, pool.sight | {"late"}
+            pool.seen_s["late"], pool.liveness = 0.0, pool.liveness | {"late"}
             before = pool.looks
             await until(lambda: pool.looks > before + 5)
             pool.seen_s["late"] = STABLE_S
             await pool.looks_no_more()
             gone = max(pool.votes - {"a"})
-            pool.sight -= {gone}
+            pool.liveness -= {gone}
             await until(lambda: gone not in pool.votes and len(pool.votes) == 3)
         finally:
             await pool.pilot.close()

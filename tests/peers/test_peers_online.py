@@ -28,11 +28,11 @@ def seen(
 def test_a_peer_that_follows_sees_whom_its_upstream_sees_until_that_is_silent_for_long() -> None:
     online_peers = OnlinePeers("me")
     online_peers.hear(state(["a", "b"]), 0.0)
-    online_peers.sight.lease("below", (), 0.0)
+    online_peers.liveness.lease("below", (), 0.0)
     assert seen(online_peers, 1.0) == {"me", "a", "b"}
     online_peers.hear(state(None, ["c"], ["a"]), 1.0)
     assert seen(online_peers, 1.0 + STATE_VALID_S) == {"me", "b", "c"}
-    online_peers.sight.lease("below", (), 6.0)
+    online_peers.liveness.lease("below", (), 6.0)
     assert seen(online_peers, 6.5) == {"me", "below"}, "only whom it sees itself"
 
 
@@ -43,7 +43,7 @@ def test_a_new_leader_begins_with_those_whom_the_last_one_saw() -> None:
     online_peers.hear(state(["me", "a", "b", "old-leader"]), 0.0)
     online_peers.take_over(["me", "a", "old-leader", "dead-voter"], 9.0)
     assert seen(online_peers, 9.1, leads=True, members=members) == {"me", "a", "b", "old-leader"}
-    online_peers.sight.lease("a", ("b",), 10.0)
+    online_peers.liveness.lease("a", ("b",), 10.0)
     assert seen(online_peers, 14.5, leads=True, members=members) == {"me", "a", "b"}
 
 
@@ -66,7 +66,7 @@ def test_what_the_upstream_said_counts_as_long_as_it_sends_anything() -> None:
 def test_a_leader_sees_who_holds_a_lease_and_is_a_member() -> None:
     online_peers = OnlinePeers("me")
     online_peers.hear(state(["a"]), 0.0)
-    online_peers.sight.lease("b", ("c", "stranger"), 0.0)
+    online_peers.liveness.lease("b", ("c", "stranger"), 0.0)
     assert seen(online_peers, 0.1, leads=True, members=("me", "a", "b", "c")) == {"me", "b", "c"}
 
 
@@ -87,7 +87,7 @@ def test_many_who_come_at_once_are_one_line_but_on_the_leader(
 ) -> None:
     online_peers = OnlinePeers("me")
     for peer in MANY[:count]:
-        online_peers.sight.lease(peer, (), 0.0)
+        online_peers.liveness.lease(peer, (), 0.0)
     online_peers.hear(state(MANY[:count]), 0.0)
     with capture_logs() as logged:
         seen(online_peers, 0.1, leads=leads, members=tuple(MANY))

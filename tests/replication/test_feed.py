@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from gd2raft.core.kv import Event
-from gd2raft.core.liveness import LOST_GRACE_S, Sight
+from gd2raft.core.liveness import LOST_GRACE_S, Liveness
 from gd2raft.core.membership import FAN_OUT
 from gd2raft.peers.pool_switch import leaves_open
 from gd2raft.replication import fan_out
@@ -89,7 +89,7 @@ def with_feed(test: Any) -> Any:
         async def body() -> None:
             source, online = Source(), {"leader"}
             feed = Feed(
-                source, Sight("leader"), state=lambda: STATE, online=lambda: frozenset(online)
+                source, Liveness("leader"), state=lambda: STATE, online=lambda: frozenset(online)
             )
             try:
                 await test(feed, source, online)
@@ -411,13 +411,13 @@ def test_a_rate_counts_the_last_second_only() -> None:
 
 
 def test_changes_below_a_follower_are_added_to_what_it_said_before() -> None:
-    sight = Sight("me")
-    sight.lease("a", ["b", "c"], 0.0)
-    sight.lease("a", None, 1.0, came=["d"], went=["b"])
-    assert sight.online(1.0) == {"me", "a", "c", "d"}
-    assert sight.online(100.0) == {"me"}
-    sight.lease("a", None, 101.0)
-    assert sight.online(101.0) == {"me", "a", "c", "d"}, (
+    liveness = Liveness("me")
+    liveness.lease("a", ["b", "c"], 0.0)
+    liveness.lease("a", None, 1.0, came=["d"], went=["b"])
+    assert liveness.online(1.0) == {"me", "a", "c", "d"}
+    assert liveness.online(100.0) == {"me"}
+    liveness.lease("a", None, 101.0)
+    assert liveness.online(101.0) == {"me", "a", "c", "d"}, (
         "it had only slept: what it said before still holds"
     )
 
@@ -439,7 +439,7 @@ async def test_too_many_followers_are_sent_to_their_places_once_and_stay_online(
         limit._shed()
     assert feed.followers == names[:FAN_OUT] + names[2 * FAN_OUT :]
     feed.unsubscribe(lines[FAN_OUT])
-    assert names[FAN_OUT] in feed._sight.online(feed._now() + 2 * LOST_GRACE_S)
+    assert names[FAN_OUT] in feed._liveness.online(feed._now() + 2 * LOST_GRACE_S)
     await live(feed, names[FAN_OUT])
     limit._shed()
     assert names[FAN_OUT] in feed.followers

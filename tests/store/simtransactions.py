@@ -139,7 +139,7 @@ class Engine:
             commands=COMMANDS,
             step_kinds=KINDS,
             options=None,
-            online=lambda: world.sight[name],
+            online=lambda: world.liveness[name],
         )
         self.initiator = initiator.Initiator(store, self.leader, self._forward, peer_id=name)
         self.undo_worker = undo_worker.UndoWorker(known, self._do, KINDS, locks, NoNotes())
@@ -270,7 +270,7 @@ class Transactions(sim.Sim):
         super().__init__(seed, peers=peers, duration_s=duration_s, trace=trace)
         self.engines: dict[str, Engine] = {}
         self.things: dict[str, set[str]] = {name: set() for name in self.peers}
-        self.sight = {name: frozenset(self.peers) for name in self.peers}
+        self.liveness = {name: frozenset(self.peers) for name in self.peers}
         # a command needs some time without faults to come through
         self.fault_pause_s = self.rng.choice([1.5, 5.0])
         self.step_trouble = self.rng.choice([0.0, 0.02, 0.1])
@@ -321,7 +321,7 @@ class Transactions(sim.Sim):
         """Who sees whom, half a second late at most."""
         while True:
             for me in self.peers:
-                self.sight[me] = frozenset(
+                self.liveness[me] = frozenset(
                     p.name
                     for p in self.peers.values()
                     if p.store and p.frozen is None and not {(me, p.name), (p.name, me)} & self.cut

@@ -45,7 +45,7 @@ def test_what_is_committed_is_never_undone_again() -> None:
     ("pattern", "value"),
     [
         (r"waited for up to (\d+) s", LOCK_WAIT_S),
-        (r"out of sight for (\d+) s", LEASE_S),
+        (r"offline for (\d+) s", LEASE_S),
         (r"commit has (\d+) s", leader.COMMIT_TIMEOUT_S),
         (r"tries its undos again every (\d+) s", undo_worker.RETRY_S),
         (r"last (\d+) answers", leader.RESULTS_KEPT),

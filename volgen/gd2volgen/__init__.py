@@ -1,7 +1,7 @@
 """gd2volgen: volfiles as a pure function of a volume's description and the peer it is made for.
 
     tables.py       the option table and the graph tables (TOML), loaded once
-    description.py  what a volume is, as VOLUME.json tells it, checked at the door
+    description.py  what a volume is, as VOLUME.json tells it, checked when it is read
     graph.py        description -> blocks; pure
     render.py       blocks -> text; one function for each kind of volfile
 

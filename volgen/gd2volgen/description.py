@@ -1,5 +1,5 @@
 """What a volume is, as far as its volfiles are concerned: the records behind VOLUME.json, checked
-at the door.
+when it is read.
 
 Everything after `decode` trusts these records. It must not know how a volume came about: names,
 indexes and credentials are given, not chosen here.

@@ -87,7 +87,7 @@ async def offline(call: Call, view: model.View, volume: model.Volume) -> AsyncIt
 
 
 async def check(call: Call) -> Reply:
-    """Whether the books agree: every placed brick has its space, every space its brick, and no
+    """Whether the allocation records agree: every placed brick has its space, every space its brick, and no
     device is given away twice.
     """
     view = call.view()
@@ -225,7 +225,7 @@ def endpoints(exports: Exports) -> list[Endpoint]:
             "/db/check",
             "db-check",
             check,
-            "Whether the books of devices and volumes agree.",
+            "Whether the allocation records of devices and volumes agree.",
             reply=dict[str, Any],
         ),
         route(
