@@ -5,10 +5,11 @@ Codes are stable: scripts and runbooks may rely on them.
 
 from __future__ import annotations
 
+import sys
 import time
 from typing import TYPE_CHECKING, Any
 
-from gd2cli.problems import Problem
+from gd2cli.problems import Problem, clean
 from gd2cli.spec import Spec
 from gd2cli.tables import Cell, Paint, counted, table
 from gd2cli.times import ago, parse_duration
@@ -29,11 +30,27 @@ def health(session: Session, words: Parsed) -> None:
         return
     answer = session.get("health")
     session.show(answer, lambda shown: whole_text(shown, session.paint))
+    if answer.data["healthy"] and session.settings.output not in ("json", "yaml"):
+        print_notices(answer.data["findings"])
     if not answer.data["healthy"] and words.flag("check"):
         raise Problem(
             "not healthy",
             hint="without --check the exit code only says whether the pool could be asked",
         )
+
+
+def print_notices(findings: list[dict[str, Any]]) -> None:
+    """Findings of a healthy pool. On standard error: programs compare the line on standard output."""
+    shown = findings[:FINDINGS_SHOWN_MAX]
+    lines = []
+    for code, last in {f["code"]: f for f in shown}.items():
+        lines += [f"notice {code}: {clean(f['what'])}" for f in shown if f["code"] == code]
+        lines += [f"  {clean(text)}" for text in (last["do"], last.get("command")) if text]
+    if more := len(findings) - len(shown):
+        lines.append(f"... and {more} more (--json shows all)")
+    if lines:
+        print(end="", flush=True)  # the verdict comes first where both go to one pipe
+        print("\n".join(lines), file=sys.stderr)
 
 
 def change(session: Session, words: Parsed) -> None:

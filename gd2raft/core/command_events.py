@@ -31,6 +31,43 @@ NAMES: Mapping[str, str] = {
 }
 """glustereventsd's names, where a command's own in capitals isn't one."""
 BRICKS_NAMED = 20
+ARGUMENTS: Mapping[str, str] = {
+    "bitrot-edit": "signing_time signer_threads scrub_throttle scrub_frequency scrub",
+    "cluster-voters": "voters replace_after_s",
+    "device-add": "peer device size tags",
+    "device-edit": "peer device state",
+    "device-remove": "peer device force",
+    "device-resync": "peer device",
+    "device-tags": "peer device change_type tags",
+    "health-mute": "seconds",
+    "option-group-create": "name",
+    "option-group-delete": "group",
+    "peer-edit": "zone address state tags",
+    "peer-remove": "force keep_secret",
+    "peer-replace": "addresses force",
+    "quota-edit": "default_soft_limit soft_timeout hard_timeout alert_time",
+    "quota-limit": "path size objects soft_percent",
+    "quota-remove": "path objects",
+    "rebalance-start": "option",
+    "remove-brick-commit": "replica force",
+    "remove-brick-start": "bricks replica",
+    "remove-brick-stop": "bricks",
+    "takeover-back": "peer",
+    "transaction-abort": "transaction",
+    "transaction-forget": "transaction",
+    "transaction-resume": "transaction",
+    "user-add": "volume",
+    "volume-clone": "volume",
+    "volume-edit": "metadata delete_metadata",
+    "volume-expand": "replica arbiter size",
+    "volume-reset-brick-commit": "peerid path",
+    "volume-reset-brick-start": "peerid path",
+    "volume-start": "force_start_bricks",
+    "volume-tls": "tls",
+}
+"""Fields of requests that events show. They are listed because other fields hold secrets."""
+LABELS: Mapping[str, str] = {"volume": "of-volume", "peerid": "peer"}
+"""`volume` in an event's data is the one that was changed, whose users see the event."""
 
 
 def name_of(command: str) -> str:
@@ -41,10 +78,12 @@ def name_of(command: str) -> str:
     return NAMES.get(command) or command.upper().replace("-", "_")
 
 
-def about(view: model.View, plan: Plan) -> dict[str, str]:
+def about(
+    view: model.View, plan: Plan, command: str = "", request: object = None
+) -> dict[str, str]:
     """What the plan changes, before it does: texts for the event's data. Never a secret."""
     found: dict[str, str] = {}
-    for change in plan.changes:
+    for change in (*plan.changes, *plan.last):
         if change.key.startswith(model.VOLUMES):
             found |= _of_volume(view, change)
         elif change.key.startswith(model.PEERS) and "host" not in found:
@@ -59,6 +98,7 @@ def about(view: model.View, plan: Plan) -> dict[str, str]:
         elif change.key == model.GLOBAL_OPTIONS:
             found["options"] = _options(view.global_options(), _dict(change.record, "options"))
     found |= _of_newcomers(view, plan)
+    found |= _arguments(view, command, request)
     for lock in plan.locks:
         if lock.startswith("volume/"):
             found.setdefault("volume", lock.removeprefix("volume/"))
@@ -80,6 +120,20 @@ def event_of(record: Transaction, ended: Remembered, *, undone: bool, now: float
     )
 
 
+def _arguments(view: model.View, command: str, request: object) -> dict[str, str]:
+    found = {}
+    for field in ARGUMENTS.get(command, "").split():
+        label, value = LABELS.get(field, field.replace("_", "-")), getattr(request, field, None)
+        if not value:
+            continue
+        if label == "peer" and view.peer(value) is not None:
+            value = view.host(value)
+        elif isinstance(value, list | tuple | dict):  # of tags and metadata, only the keys
+            value = _listed([str(each) for each in value])
+        found[label] = "yes" if value is True else str(getattr(value, "value", value))
+    return found
+
+
 def _of_volume(view: model.View, change: Change) -> dict[str, str]:
     name = change.key.removeprefix(model.VOLUMES)
     old, new = view.volume(name), change.record
@@ -88,11 +142,19 @@ def _of_volume(view: model.View, change: Change) -> dict[str, str]:
         return found
     if old is not None:
         found["options"] = _options(old.options, _dict(new, "options"))
+        found["step"] = _tls_step(view, old, new)
     before = {b.id: (b.peer_id, b.path) for b in old.bricks()} if old is not None else {}
     after = dict(_bricks(new))
     added = [place for brick, place in after.items() if brick not in before]
     removed = [place for brick, place in before.items() if brick not in after]
     return found | {"bricks": _places(view, added), "removed-bricks": _places(view, removed)}
+
+
+def _tls_step(view: model.View, old: model.Volume, new: Mapping[str, Any]) -> str:
+    """A started volume changes to TLS, or back, with one command for each brick of a set."""
+    after = {b["id"]: b.get("tls") for subvol in new.get("subvols", ()) for b in subvol["bricks"]}
+    changed = [(b.peer_id, b.path) for b in old.bricks() if (after.get(b.id) or b.tls) != b.tls]
+    return f"for {_places(view, changed)}" if changed else ""
 
 
 def _bricks(volume: Mapping[str, Any]) -> Iterator[tuple[str, tuple[str, str]]]:

@@ -29,7 +29,7 @@ MACHINE = "machine"
 class Condition(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     """`code`: of core.findings. `name`: of the thing in its place: a peer's id, a brick's path.
 
-    `brick`: its id. `why`: in words, as it was when it began.
+    `brick`: its id. `why`: in words, as it was when it began; of a full disk, as it is now.
     """
 
     code: str
@@ -99,7 +99,9 @@ def update(
     now, events = {}, []
     for condition in found:
         if condition.key in old:
-            now[condition.key] = old[condition.key]
+            known = old[condition.key]
+            why = condition.why if condition.code == "BRICK_FULL" else known.why
+            now[condition.key] = msgspec.structs.replace(known, why=why)
             continue
         now[condition.key] = begun = msgspec.structs.replace(condition, since=at)
         if condition.code in EVENTS:

@@ -442,7 +442,8 @@ def _of_conditions(view: model.View, said: Said, seen: Seen) -> Iterator[Finding
             what = f"the certificate of volume {volume} on peer {host}: {condition.why}"
             yield Finding(code, what, About.VOLUME, volume, peer_id, volume, condition.since)
         elif code in ("BRICK_FULL", "HEAL_PENDING"):
-            what = f"volume {volume}: brick {host}:{name}"
+            why = f": {condition.why}" if condition.why else ""
+            what = f"volume {volume}: brick {host}:{name}{why}"
             brick = f"{host}:{name}"
             yield Finding(code, what, About.BRICK, brick, peer_id, volume, condition.since)
 

@@ -12,9 +12,11 @@ from __future__ import annotations
 
 import re
 import zlib
+from collections import deque
+from collections.abc import Callable, Container
 from typing import NamedTuple
 
-from gd2raft.core import events, model
+from gd2raft.core import conditions, events, model
 from gd2raft.core.events import Event, Severity
 
 PORT = 55555
@@ -22,6 +24,8 @@ PORT = 55555
 DATAGRAM_BYTES_MAX = 8192
 PAIRS_MAX = 40
 WINDOW_S = 60
+SWITCH_S = 60
+SWITCHES_MAX = 1000
 
 _I, _W, _E = Severity.INFO, Severity.WARNING, Severity.ERROR
 TAKEN: dict[int, tuple[str, Severity]] = {
@@ -70,9 +74,15 @@ class Taken(NamedTuple):
 class Settling:
     """Lets out what is still so after a while: that a set of bricks is down, and that it is up again
     if it was told to be down.
+
+    A client that gets a new volfile says "up" of its new graph, then "down" of the old one. So each
+    "up" cancels one "down" within SWITCH_S, provided that the volume is `intact`.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, intact: Callable[[str], bool]) -> None:
+        self._intact = intact
+        self._ups: dict[str, deque[Taken]] = {}
+        self._cancelled_by: dict[str, Taken] = {}
         self._latest: dict[str, Taken] = {}
         self._down: set[str] = set()
 
@@ -83,14 +93,40 @@ class Settling:
             return ""
         about = f"{ENDS.get(name, name)} {data.get('subvol') or data.get('subvolume')}"
         self._latest[about] = taken
+        self._cancelled_by.pop(about, None)
+        if name in ENDS:
+            self._ups.setdefault(about, deque(maxlen=SWITCHES_MAX)).append(taken)
+        elif (ups := self._ups.get(about)) and taken.event.at - ups[-1].event.at < SWITCH_S:
+            self._cancelled_by[about] = ups.pop()
         return about
 
     def settled(self, about: str) -> Taken | None:
         taken = self._latest.pop(about, None)
-        if taken is None or (taken.event.name in ENDS) == (about not in self._down):
+        if taken is None:
+            return None
+        oldest = taken.event.at - SWITCH_S
+        self._ups = {
+            key: ups for key, ups in self._ups.items() if ups and ups[-1].event.at > oldest
+        }
+        if (up := self._cancelled_by.pop(about, None)) and self._intact(up.event.volume):
+            taken = up
+        if (taken.event.name in ENDS) == (about not in self._down):
             return None  # nothing new
         self._down ^= {about}
         return taken
+
+
+def is_intact(view: model.View, name: str, online: Container[str]) -> bool:
+    """The volume is started, and none of its bricks has failed. `online`: ids of peers."""
+    volume = view.volume(name)
+    if volume is None or volume.state is not model.VolumeState.STARTED:
+        return False
+    peers, wanted = volume.peer_ids(), {brick.id for brick in volume.bricks() if not brick.reset}
+    return all(peer in online for peer in peers) and not any(
+        found.code == "BRICK_OFFLINE" and found.brick in wanted
+        for peer in peers
+        for found in conditions.stored(view, peer).found
+    )
 
 
 def parse(datagram: bytes, peer_id: str, now: float) -> Taken | None:

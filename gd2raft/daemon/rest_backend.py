@@ -46,6 +46,7 @@ from gd2raft.transaction.wait_for_revision import ON_ITS_WAY_S, expected
 from gd2volgen.tables import option_table
 
 ONLINE_S, ONLINE_EVERY_S = 2.0, 0.05
+CATCH_UP_S = 10.0
 SETTLE_S = 3.0
 """After its start a peer's answers wait so long, at most, for what was decided while it was away.
 """
@@ -118,6 +119,9 @@ class DaemonApi:
 
     async def join(self, token: str) -> None:
         await self._tokens.join(token)
+        with contextlib.suppress(TimeoutError):  # it has joined; the answer is marked as stale
+            async with asyncio.timeout(CATCH_UP_S):
+                await self._pool.member.became_current.wait()
 
     async def add_peer(self, request: PeerAdd | PeerReplace, user: str) -> None:
         """As if this user had asked for it. Raises CommandError."""

@@ -15,7 +15,7 @@ from typing import Any
 
 import structlog
 
-from gd2raft.core.gluster_events import PORT, Settling, parse
+from gd2raft.core.gluster_events import PORT, Settling, is_intact, parse
 from gd2raft.membership import Membership
 from gd2raft.observe.notebook import Notebook
 from gd2raft.sunrpc.addresses import normalised
@@ -45,7 +45,9 @@ class GlusterEvents(asyncio.DatagramProtocol):
         self._known: frozenset[str] = frozenset()
         self._known_at = self._second = 0.0
         self._taken = 0
-        self._settling = Settling()
+        self._settling = Settling(
+            lambda name: is_intact(membership.view(), name, membership.online())
+        )
         self._transport: asyncio.DatagramTransport | None = None
         self._task: asyncio.Task[None] | None = None
 

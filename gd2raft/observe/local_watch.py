@@ -109,7 +109,8 @@ class LocalWatch:
             yield down, self._is_down(key)
             if (disk := self._disks.get(key)) is not None:
                 plain = msgspec.structs.replace(down, why="")
-                yield msgspec.structs.replace(plain, code="BRICK_FULL"), disk.full
+                used = f"{disk.percent} % used"
+                yield msgspec.structs.replace(plain, code="BRICK_FULL", why=used), disk.full
                 yield msgspec.structs.replace(plain, code="HEAL_PENDING"), disk.heals
         for notice in self._notices:
             yield Condition(code=notice.code, name=MACHINE, why=notice.what), True
@@ -166,17 +167,22 @@ class LocalWatch:
 
 
 class _Disk:
-    """What was seen of a brick's disk. `waiting`: some of the files that its index names."""
+    """What was seen of a brick's disk. `waiting`: some of the files that its index names.
+    `percent`: how much is used; 0 unless it is full, so that a disk with space changes nothing.
+    """
 
     def __init__(
-        self, full: bool = False, heals: bool = False, waiting: frozenset[str] = frozenset()
+        self, percent: int = 0, heals: bool = False, waiting: frozenset[str] = frozenset()
     ) -> None:
-        self.full = full
+        self.percent = percent
+        self.full = percent > 0
         self.heals = heals
         self.waiting = waiting
 
     def __eq__(self, other: object) -> bool:
-        return isinstance(other, _Disk) and (self.full, self.heals) == (other.full, other.heals)
+        return (
+            isinstance(other, _Disk) and self.percent == other.percent and self.heals == other.heals
+        )
 
 
 def look_at_all(paths: Sequence[str], before: Mapping[str, _Disk]) -> dict[str, _Disk]:
@@ -194,7 +200,8 @@ def look_at(path: str, before: _Disk) -> _Disk:
     share = 1 - found.f_bavail / max(1, found.f_blocks - found.f_bfree + found.f_bavail)
     waiting = frozenset(_index_of(path))
     heals = bool(waiting & before.waiting) if waiting else False
-    return _Disk(share >= (ROOM_SHARE if before.full else FULL_SHARE), heals, waiting)
+    full = share >= (ROOM_SHARE if before.full else FULL_SHARE)
+    return _Disk(round(share * 100) if full else 0, heals, waiting)
 
 
 INDEX_READ_MAX = 1000

@@ -14,6 +14,8 @@ _BYTES_MAX = 64 * 1024
 _LINES_MAX = 3
 _TEXT_MAX = 600
 _LINE = re.compile(r"^\[[^\]]*\] [EC] (?:\[MSGID: \d+\] )?\[[^\]]*\] \S+: (.*)$", re.MULTILINE)
+_HUNG_UP = "SSL routines::unexpected eof"
+"""Logged as an error whenever a client of a TLS brick leaves."""
 _FOLLOWS = ("Initialization of volume failed", "initializing translator failed", "init failed")
 
 
@@ -52,7 +54,10 @@ def first_errors(text: str) -> str:
     """
     >>> first_errors("[2024-01-01 00:00:00.1 +0000] E [index.c:2427:init] 0-v-index: Failed to find parent dir [No such file or directory]")
     'Failed to find parent dir [No such file or directory]'
+    >>> first_errors("[2024-01-01] E [socket.c:1:f] 0-v: error:0A000126:SSL routines::unexpected eof")
+    ''
     """
-    messages = dict.fromkeys(message.strip().rstrip(".") for message in _LINE.findall(text))
+    lines = (line for line in _LINE.findall(text) if _HUNG_UP not in line)
+    messages = dict.fromkeys(message.strip().rstrip(".") for message in lines)
     causes = [message for message in messages if not message.startswith(_FOLLOWS)] or list(messages)
     return "; ".join(causes[:_LINES_MAX])[:_TEXT_MAX]

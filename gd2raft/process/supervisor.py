@@ -401,9 +401,12 @@ class Supervisor:
         self._touch()
 
     def _died(self, handle: Handle) -> None:
+        """The log of a process that was serving doesn't say why somebody killed it."""
         if self._online_at is None:
             self._port = 0  # its port may be why
-        errors = log_errors.errors_since(handle.line.log_file, self._log_offset)
+        errors = ""
+        if handle.exit_code != -signal.SIGKILL or self._online_at is None:
+            errors = log_errors.errors_since(handle.line.log_file, self._log_offset)
         self._fail(
             f"{describe_exit(handle.exit_code)}{': ' if errors else ''}{errors}", pid=handle.pid
         )

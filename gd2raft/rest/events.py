@@ -8,6 +8,8 @@ and a client that goes on at another one with `since` or Last-Event-ID misses no
 from __future__ import annotations
 
 import re
+import time
+import uuid
 from collections.abc import Sequence
 from datetime import UTC, datetime
 
@@ -69,6 +71,21 @@ def event_info(pool_id: str, listed: Listed) -> EventInfo:
         request_id=event.request_id,
         count=event.count,
     )
+
+
+async def record_event(call: Call, name: str, data: dict[str, str]) -> None:
+    """For a request that hands out a credential without running a command. Raises CommandError:
+    what can't be recorded isn't handed out.
+    """
+    event = events.Event(
+        name=name,
+        at=time.time(),
+        peer_id=call.api.peer_id,
+        data=events.cut({key: value for key, value in data.items() if value}),
+        user=call.user,
+        request_id=call.request_id,
+    )
+    await call.api.keep(f"{model.EVENTS}{uuid.uuid4()}", event, revision=0)
 
 
 class Events:

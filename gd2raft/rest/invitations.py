@@ -14,6 +14,7 @@ from gd2raft.core.invitations import Invitation, Token
 from gd2raft.core.plan import Refused, Request
 from gd2raft.rest import accounts, body, schemas
 from gd2raft.rest.call import Call
+from gd2raft.rest.events import record_event
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import Endpoint
 
@@ -78,6 +79,7 @@ async def invite(call: Call) -> Reply:
     )
     name = invitations.id_of(token.secret).hex()
     await call.api.keep(invitations.key_of(name), invitation, revision=0)
+    await record_event(call, "PEER_INVITE", {"host": request.host, "replaces": request.replace})
     info = TokenInfo(
         token=token.word(),
         until=until,

@@ -16,6 +16,7 @@ from gd2raft.core.volume_tls import KEY, PEER_NAMES, Authority, current
 from gd2raft.rest import accounts
 from gd2raft.rest.body import decode_object, to_request
 from gd2raft.rest.call import Call
+from gd2raft.rest.events import record_event
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import READ, Endpoint
 from gd2raft.rest.schemas import Shape
@@ -84,6 +85,7 @@ async def make_certificate(call: Call) -> Reply:
         signer = secrets.token_hex(16)
         await call.api.keep(KEY, Authority(name=signer), revision=0)
     key, certificate, authority = await call.api.client_certificate(name, signer)
+    await record_event(call, "CLIENT_CERTIFICATE", {"host": name})
     return Reply(
         body=ClientCertificate(name=name, certificate=certificate, key=key, authority=authority)
     )
@@ -110,6 +112,6 @@ def endpoints() -> list[Endpoint]:
             request=CertificateWish,
             reply=ClientCertificate,
             summary="A new certificate with which a machine mounts volumes that talk TLS.",
-            errors=(400, 403, 500),
+            errors=(400, 403, 500, 503),
         ),
     ]

@@ -18,11 +18,12 @@ import msgspec
 from gd2raft.core import model
 from gd2raft.core.kv import Event
 from gd2raft.core.plan import CommandError, Refused
-from gd2raft.rest import schemas
+from gd2raft.rest import auth, schemas
 from gd2raft.rest.backend import Watch
 from gd2raft.rest.call import Call
 from gd2raft.rest.reply import Internal, Reply, Sink, error_body
 from gd2raft.rest.routes import REVISION_MAX
+from gd2raft.rest.ui import sessions
 
 STREAM_TYPE = "text/event-stream; charset=utf-8"
 Show = Callable[[Sequence[Event]], bytes]
@@ -105,6 +106,8 @@ class Watches:
                     timeout=call.limits.heartbeat_s,
                     return_when=asyncio.FIRST_COMPLETED,
                 )
+                if call.user != auth.ANYBODY:
+                    sessions.authenticate(call)  # a dashboard's stream ends with its session
                 if not following.done():
                     if not (ended.done() or gone.done()):
                         await sink.write(b": still here\n\n")

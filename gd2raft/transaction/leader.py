@@ -332,7 +332,7 @@ class LeaderEngine:
             request_id=call.request_id,
             user=call.user,
             digest=call.digest,
-            about=command_events.about(view.glance, plan),
+            about=command_events.about(view.glance, plan, call.command, request),
         )
         owner = f"{call.command} of {call.request_id}"
         return Life(

@@ -561,6 +561,15 @@ def test_health_shows_what_is_wrong_since_when_and_what_to_do_once_a_code(gd2, p
     assert json.loads(gd2("health", "--json", peers=peer).out) == health_of(*found)
 
 
+def test_notices_of_a_healthy_pool_go_to_standard_error(gd2, peer):
+    notice = finding("PLAIN_HTTP", "it is open", severity="info")
+    peer.answers["GET /v1/health"] = (200, health_of(notice) | {"healthy": True})
+    told = gd2("health", "--check", peers=peer)
+    assert (told.code, told.out) == (0, "healthy: 2 peers, 1 volume (1 started)\n")
+    assert told.err == "notice PLAIN_HTTP: it is open\n  mend PLAIN_HTTP\n"
+    assert not gd2("health", "--json", peers=peer).err
+
+
 def test_check_tells_it_by_the_exit_code(gd2, peer):
     peer.answers["GET /v1/health"] = (200, health_of(finding("DISK_FULL", "node1")))
     assert gd2("health", "--check", peers=peer).code == 1

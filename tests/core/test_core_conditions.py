@@ -72,3 +72,10 @@ def test_a_body_is_glustereventsds_with_an_id() -> None:
         "event": "VOLUME_START",
         "message": {"volume": "v1", "name": "v1"},
     }
+
+
+def test_a_disk_that_fills_further_shows_it_without_another_event() -> None:
+    first, later = (Condition(code="BRICK_FULL", name="/b", why=f"{n} % used") for n in (90, 95))
+    changed = update(update(Conditions(), [first], set(), 1.0).now, [later], set(), 2.0)
+    assert [(c.why, c.since) for c in changed.now.found] == [("95 % used", 1.0)]
+    assert not changed.events

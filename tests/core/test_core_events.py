@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import importlib
+
 import pytest
 
 from gd2raft.core import events, kv, model
-from gd2raft.core.command_events import about, event_of
+from gd2raft.core.command_events import ARGUMENTS, about, event_of
 from gd2raft.core.events import Event, Place, place_of
 from gd2raft.core.phases import Phase, Remembered, Transaction
 from gd2raft.core.plan import Change, Plan
@@ -92,3 +94,9 @@ def test_the_end_of_a_command_says_who_did_it_and_how_it_went() -> None:
     failed = Remembered(command="volume-start", error={"message": "disk gone"})
     event = event_of(record, failed, undone=True, now=2.0)
     assert (event.name, event.data["error"]) == ("VOLUME_START_FAILED", "disk gone")
+
+
+def test_the_arguments_that_events_show_are_fields_of_the_requests() -> None:
+    for name, fields in ARGUMENTS.items():
+        command = importlib.import_module(f"gd2raft.commands.{name.replace('-', '_')}").COMMAND
+        assert set(fields.split()) <= set(command.request.__struct_fields__), name

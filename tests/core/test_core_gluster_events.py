@@ -44,7 +44,7 @@ def test_what_is_no_event_or_is_told_by_ourselves_is_passed_over(data: bytes) ->
 
 def test_a_client_that_starts_says_down_and_up_and_nothing_is_told() -> None:
     down, up = (taken(f"1 {number} subvol=v1-replicate-0") for number in (109, 108))
-    settling = Settling()
+    settling = Settling(lambda _: False)
     about = settling.put(down)
     assert settling.put(up) == about and settling.settled(about) is None
     settling.put(down)
@@ -54,3 +54,17 @@ def test_a_client_that_starts_says_down_and_up_and_nothing_is_told() -> None:
     settling.put(up)
     assert settling.settled(about) == up
     assert settling.put(taken("1 110 subvol=v1-replicate-0")) == ""
+
+
+@pytest.mark.parametrize(
+    ("intact", "downs", "after_s", "told"),
+    [(True, 1, 1, False), (False, 1, 1, True), (True, 2, 1, True), (True, 1, 100, True)],
+)
+def test_the_end_of_a_clients_old_graph_is_no_outage(
+    intact: bool, downs: int, after_s: int, told: bool
+) -> None:
+    settling = Settling(lambda _: intact)
+    about = settling.put(taken("1 108 subvol=v1-replicate-0", 0.0))
+    for _ in range(downs):
+        settling.put(taken("1 109 subvol=v1-replicate-0", after_s))
+    assert (settling.settled(about) is not None) == told

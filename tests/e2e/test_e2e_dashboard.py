@@ -139,6 +139,7 @@ def grow(page: Page, pool: Pool) -> None:
     page.type("bricks", "\n".join(peer.brick("more") for peer in pool.peers))
     page.click("[name=force]")
     page.click("dialog button.primary")
+    page.find(".events li", pool[0].brick("more"))
     act(page, "Rebalance", "the rebalance is begun")
     page.click("nav a", "Jobs")
     page.find("td", "rebalance")

@@ -28,6 +28,8 @@ def test_a_user_made_at_one_peer_is_known_at_all_and_may_do_what_the_role_says(
     assert refused.code == 1 and "it takes the role admin" in refused.err
     events = pool[0].gd2_done("--json", "events").out
     assert '"user":"ann"' in events and '"account":"ann"' in events
+    pool[0].gd2_done("user", "add", "bob", "role", "viewer", "volume", "v")
+    assert "account bob, of-volume v, role viewer" in pool[0].gd2_done("events").out
     pool[0].gd2_done("user", "remove", "ann")
     assert pool[0].gd2(*ann, "volume", "list").code != 0
     for peer in pool:

@@ -75,6 +75,9 @@ def test_a_volume_changes_to_tls_and_back_while_a_client_writes(make_pool: MakeP
             assert {talks_tls(peer, ports[peer.id]) for peer in pool} == {wanted == "on"}
         writer.end()
         writer.check()
+        told = pool[0].gd2_done("events").out
+        assert "client certificate app1, by gd2" in told
+        assert all(f"step for {peer.brick('v')}, tls on" in told for peer in pool)
         run_well(client, ["umount", target])
 
 

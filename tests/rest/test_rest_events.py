@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from rest_kit import PEER, Rest, make_token
+from rest_kit import PEER, SECRET, Rest, make_token
 from test_rest_watch import Stream
 
 from gd2raft.core import events, model
@@ -48,13 +48,15 @@ def test_a_query_that_is_not_understood_is_refused(rest: Rest, query: str):
     assert rest.get(f"/v1/events?{query}").status == 400
 
 
-def stream(rest: Rest, last: str = "", query: str = "") -> Stream:
+def stream(rest: Rest, last: str = "", query: str = "", cookie: str = "") -> Stream:
     sock = rest.connect()
     lines = [
         f"GET /v1/events{query} HTTP/1.1",
         "Host: x",
         "Accept: text/event-stream",
-        f"Authorization: Bearer {make_token('GET', '/v1/events')}",
+        f"Cookie: {cookie}"
+        if cookie
+        else f"Authorization: Bearer {make_token('GET', '/v1/events')}",
         *([f"Last-Event-ID: {last}"] if last else []),
     ]
     sock.sendall("\r\n".join(lines).encode() + b"\r\n\r\n")
@@ -87,4 +89,15 @@ def test_a_stream_may_be_of_one_volume(rest: Rest):
     add(rest, "A", volume="v2")
     add(rest, "B", volume="v1")
     assert following.event()["data"]["name"] == "B"
+    following.close()
+
+
+def test_the_stream_of_a_dashboard_ends_with_its_session(rest: Rest):
+    session = rest.ask("POST", "/ui/session", {"secret": SECRET.decode()}, token=None)
+    following = stream(rest, cookie=session.headers["set-cookie"].partition(";")[0])
+    add(rest, "A")
+    assert following.event()["data"]["name"] == "A"
+    rest.api.secret = lambda: b"another" * 8
+    add(rest, "B")
+    assert "the session is over" in str(following.event()["data"])
     following.close()

@@ -2,7 +2,7 @@
 
 import { h } from "./dom.js";
 import { live } from "./live.js";
-import { events, pager } from "./parts.js";
+import { events, newest_first, pager } from "./parts.js";
 
 let wanted = "";
 let page = 1;
@@ -11,7 +11,7 @@ const RANK = { info: 0, warning: 1, error: 2 };
 
 export function show(redraw) {
   const found = live.events.filter((e) => RANK[e.severity] >= RANK[least] && `${e.text} ${e.name} ${e.user} ${e["request-id"]}`.toLowerCase().includes(wanted.toLowerCase()));
-  const { rows, buttons } = pager(found.reverse(), page, 50, (to) => { page = to; redraw(); });
+  const { rows, buttons } = pager(newest_first(found), page, 50, (to) => { page = to; redraw(); });
   return [
     h("h1", {}, "Events"),
     h("section", { class: "card unabridged" },

@@ -3,12 +3,13 @@
 import { all, part } from "./api.js";
 import { h } from "./dom.js";
 import { count, duration, size } from "./format.js";
-import { bar, command, loading, status, table, when } from "./parts.js";
+import { may } from "./me.js";
+import { act, bar, command, dialog, loading, status, table, when } from "./parts.js";
 
 const COLOURS = { failed: "bad", unknown: "warn", completed: "ok", committed: "ok", stopped: "" };
 let jobs = null;
 
-const runs = ({ status: state }) => ["in progress", "waiting", "unknown"].includes(state);
+export const runs = ({ status: state }) => ["in progress", "waiting", "unknown"].includes(state);
 export const running = () => (jobs ?? []).filter(runs);
 export const every_ms = () => (running().length ? 3000 : Infinity);
 
@@ -18,7 +19,7 @@ export async function load() {
 
 export const show = () => (jobs ? [h("h1", {}, "Jobs"), h("section", { class: "card" }, job_table(jobs))] : loading());
 
-// GlusterFS estimates the time left only after ten minutes; until then, peers that have ended count.
+// GlusterFS estimates the time left only after ten minutes; until then nobody knows what share is done.
 function progress(job) {
   const longest = (key) => Math.max(0, ...job.parts.map((p) => p[key]));
   const left = longest("time-left-s"), spent = longest("run-time-s");
@@ -26,8 +27,17 @@ function progress(job) {
   if (left) return bar(spent, spent + left, `about ${duration(left)} left`, "busy");
   const done = job.parts.filter((p) => !runs(p)).length;
   const scanned = job.parts.reduce((sum, p) => sum + p.lookups, 0);
-  return bar(done, job.parts.length, `${done} of ${count(job.parts.length, "peer")} done, ${count(scanned, "file")} scanned`, "busy");
+  return h("div", { class: "space" },
+    h("div", { class: "bar indeterminate", role: "progressbar", "aria-label": "No estimate yet" }),
+    h("span", { class: "quiet" }, `${count(scanned, "file")} scanned, ${done} of ${count(job.parts.length, "peer")} done`));
 }
+
+const stop_button = (job) =>
+  h("button", { type: "button", onclick: () => dialog({
+    title: `Stop the ${job.kind} of ${job.volume}`, verb: "Stop",
+    text: "Files that have moved stay where they are now, and the volume keeps all its bricks. Clients go on.",
+    run: () => act(`/v1/volumes/${part(job.volume)}/${job.kind}/stop`),
+  }) }, `Stop ${job.kind}`);
 
 const status_command = (job) => ["gd2 volume", job.kind, job.volume, ...job.bricks.map((b) => `'${b.replaceAll("'", "'\\''")}'`), "status"].join(" ");
 
@@ -39,7 +49,7 @@ export const job_table = (list) =>
       `${job.kind} ${job.option}`,
       [status(COLOURS[job.status] ?? "busy", job.status), job.failures > 0 && status("warn", count(job.failures, "failure")),
         (job.failures > 0 || job.status === "failed") && command(status_command(job))],
-      progress(job),
+      h("div", { class: "row" }, progress(job), runs(job) && may("operator") && stop_button(job)),
       `${count(job.files, "file")}, ${size(job.size)}`,
       when(new Date(job.started * 1000).toISOString()),
     ],

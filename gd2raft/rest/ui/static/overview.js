@@ -6,7 +6,7 @@ import { findings, overall } from "./health.js";
 import * as jobs from "./jobs.js";
 import { all_findings, live } from "./live.js";
 import { may } from "./me.js";
-import { command, events } from "./parts.js";
+import { command, events, newest_first } from "./parts.js";
 
 export const { load, every_ms } = jobs;
 
@@ -30,7 +30,7 @@ export function show() {
     wrong.length > 0 && card("What to do", findings(wrong)),
     running.length > 0 && card("Running", jobs.job_table(running)),
     volumes === 0 && may("admin") && overall() === "ok" && first_steps(peers),
-    card("What has changed", events(live.events.slice(-8).reverse()), h("p", { class: "more" }, h("a", { href: "#/events" }, "All events"))),
+    card("What has changed", events(newest_first(live.events).slice(0, 8)), h("p", { class: "more" }, h("a", { href: "#/events" }, "All events"))),
     notes.length > 0 && card("Good to know", findings(notes)),
     muted.length > 0 && h("details", { class: "card" }, h("summary", {}, `${count(muted.length, "finding")} muted`), findings(muted)),
   ];

@@ -56,7 +56,9 @@ export function events(list, empty = "No recent events.") {
       h("span", { class: "quiet", title: e.user && `request ${e["request-id"]}` }, e.user && `by ${e.user}`))));
 }
 
-export const events_of = (list, volume) => list.filter((e) => e.volume === volume).slice(-10).reverse();
+// Events arrive in the order in which they were stored: those of a time without quorum come late.
+export const newest_first = (list) => [...list].reverse().sort((a, b) => Date.parse(b.timestamp) - Date.parse(a.timestamp));
+export const events_of = (list, volume) => newest_first(list.filter((e) => e.volume === volume)).slice(0, 10);
 
 // A dialog that asks, does it and says what came of it. `confirm`: a name that has to be typed.
 export function dialog({ title, text, fields = [], confirm, verb, danger = false, run }) {

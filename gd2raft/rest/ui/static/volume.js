@@ -6,6 +6,7 @@ import { forced, named } from "./create.js";
 import { h } from "./dom.js";
 import { bytesOf, count, size } from "./format.js";
 import { findings } from "./health.js";
+import { job_table, runs } from "./jobs.js";
 import { live } from "./live.js";
 import { may } from "./me.js";
 import { act, dialog, events, events_of, loading, space, status, table } from "./parts.js";
@@ -17,7 +18,8 @@ let now = {};
 export const open = (wanted) => { if (name !== wanted) now = {}; name = wanted; };
 const path = (more = "") => `/v1/volumes/${part(name)}${more}`;
 
-export const every_ms = () => 15_000;
+const running = () => (now.jobs || []).filter(runs);
+export const every_ms = () => (running().length ? 5000 : 15_000);
 
 // Each part is shown when it comes: a brick that hangs must not hide the others.
 export async function load(redraw) {
@@ -26,6 +28,7 @@ export async function load(redraw) {
   const started = volume.state === "Started";
   const parts = {
     bricks: path("/bricks"),
+    jobs: started && `/v1/jobs?volume=${part(name)}`,
     whole: started && path("/status"),
     heals: started && volume.subvols[0].type !== "Distribute" && path("/heal-count"),
     clients: started && path("/status/clients"),
@@ -51,6 +54,7 @@ export function show() {
       heals && figure("To heal", heal_total(heals), "files and folders"),
       clients && figure("Clients", String(clients_of(clients).length), hosts_of(clients_of(clients)).slice(0, 4).join(", ") || "nobody has it mounted")),
     mine.length > 0 && h("section", { class: "card" }, h("h2", {}, "What to do"), findings(mine)),
+    running().length > 0 && h("section", { class: "card" }, h("h2", {}, "Running"), job_table(running())),
     h("section", { class: "card" }, h("h2", {}, "Bricks"), bricks === undefined ? loading() : brick_table(volume, bricks || [], heals || [])),
     started && h("section", { class: "card" }, h("h2", {}, "The last hour"), busy(history)),
     h("section", { class: "card" }, h("h2", {}, "What has changed"), events(events_of(live.events, name))),
@@ -108,7 +112,7 @@ function actions(volume) {
   return h("div", { class: "actions" },
     !started && button("Start", simple(`Start ${name}`, "Its bricks are started; clients can mount it.", "Start", "/start"), "primary"),
     started && volume.subvols[0].type !== "Distribute" && button("Heal", simple(`Heal ${name}`, "What a brick lacks is brought to it now, not at the next round.", "Heal", "/heal")),
-    started && volume["distribute-count"] > 1 && button("Rebalance", simple(`Rebalance ${name}`, "Files move to where the layout wants them. Clients go on.", "Rebalance", "/rebalance/start")),
+    started && volume["distribute-count"] > 1 && !running().length && button("Rebalance", simple(`Rebalance ${name}`, "Files move to where the layout wants them. Clients go on.", "Rebalance", "/rebalance/start")),
     may("operator", true) && button("Grow", grow(volume)),
     started && button("Stop", { title: `Stop ${name}`, text: "Everybody who has it mounted loses its files until it is started again.", verb: "Stop", danger: true, confirm: name, run: () => act(path("/stop")) }),
     !started && may("admin") && button("Delete", {

@@ -39,13 +39,17 @@ export function findings_of(volume, findings = all_findings()) {
     || (f.code === "TLS_UNUSABLE" && f.what.includes(`volume ${volume.name} `)));
 }
 
+// Warnings with which a volume still has all its bricks and copies.
+const INTACT = { BRICK_FULL: "nearly full", CERTIFICATE_ENDS: "certificate ends", JOB_FAILING: "job failing" };
+
 // [colour, word]
 export function state_of(volume, findings) {
   if (volume.state !== "Started") return ["", volume.state === "Created" ? "not started" : "stopped"];
   const mine = findings_of(volume, findings).filter((f) => f.severity !== "info");
   if (mine.some((f) => f.severity === "error")) return ["bad", "unavailable"];
   if (mine.some((f) => f.code === "VOLUME_UNKNOWN")) return ["warn", "unknown"];
-  return mine.length ? ["warn", "degraded"] : ["ok", "serving"];
+  if (mine.some((f) => !(f.code in INTACT))) return ["warn", "degraded"];
+  return mine.length ? ["warn", INTACT[mine[0].code]] : ["ok", "serving"];
 }
 
 export const shape = (v) => {
