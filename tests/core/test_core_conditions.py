@@ -7,7 +7,7 @@ import pytest
 from gd2raft.core import conditions, events, kv, model, webhooks
 from gd2raft.core.conditions import Condition, Conditions, update
 from gd2raft.core.events import Event, Listed, Place
-from gd2raft.core.webhooks import Hook, Reached, Webhook
+from gd2raft.core.webhooks import Reached
 
 pytestmark = pytest.mark.fast
 
@@ -52,13 +52,12 @@ def test_many_alike_are_one_and_few_stay_as_they_are() -> None:
 
 def test_a_webhook_that_was_away_too_long_is_told_how_many_events_are_gone() -> None:
     gone = [Listed(Place(n), Event(name="A", at=0.0)) for n in range(1, 11)]
-    webhook = Webhook(url="http://a/")
-    first = webhooks.without(Hook(webhook, Reached(revision=4)), gone)
+    first = webhooks.without(Reached(revision=4), gone)
     assert (first.place, first.missed) == (Place(10), 6)
     later = [Listed(Place(n), Event(name="A", at=0.0)) for n in range(11, 14)]
-    assert webhooks.without(Hook(webhook, first), later).missed == 9
+    assert webhooks.without(first, later).missed == 9
     current = Reached(revision=99)
-    assert webhooks.without(Hook(webhook, current), gone) is current
+    assert webhooks.without(current, gone) is current
     body = webhooks.body_of("c" * 36, webhooks.missed_event(first, 5.0))
     assert (body["event"], body["message"]) == ("EVENTS_MISSED", {"count": "6"})
 
