@@ -13,7 +13,7 @@ from types import FrameType
 BENCHMARKS = {
     "commands": (
         "bench.commands",
-        "create, start, set, info, stop, delete of a volume (--all: the others), against the real glusterd",
+        "the commands that both have, against the real glusterd: where do we lose?",
     ),
     "volfiles": (
         "bench.volfiles",

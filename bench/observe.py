@@ -19,6 +19,7 @@ import tempfile
 import time
 from pathlib import Path
 from statistics import median
+from typing import Any
 
 from bench import arguments, browser, crowd, report, traces
 from bench.browser import Page
@@ -157,6 +158,25 @@ class Watched(Experiments):
             page.picture(folder / f"{name}.png")
 
 
+def write_docs(found: dict[str, Any]) -> None:
+    names = {
+        "cores_without": "cores of all daemons, unwatched",
+        "cores_with": "watched",
+        "more_percent": f"more, % (goal: below {GOAL_PERCENT:g})",
+        "median_peer_added_ms_per_interval": "a scrape costs the median peer, ms",
+    }
+    rows = [
+        ["", f"{found['peers']} peers"],
+        *([text, f"{found[name]:.3g}"] for name, text in names.items()),
+    ]
+    facts = [
+        f"A pool at rest, without and with an open dashboard in Chromium and a scrape of each peer every {INTERVAL_S:g} s, sent as Prometheus sends it.",
+        f"Median of {ROUNDS} alternating rounds ({', '.join(map(str, found['more_percent_each']))} %).",
+    ]
+    repeat = f"observe --peers {found['peers']}"
+    report.write_section("observe", "Being watched", facts, report.markdown(rows), repeat=repeat)
+
+
 def parse(words: list[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="bench observe", description=__doc__)
     parser.add_argument("--peers", type=int, default=30, help="how many (default: %(default)s)")
@@ -183,7 +203,7 @@ def parse(words: list[str]) -> argparse.Namespace:
     )
     parser.add_argument("--folder", type=Path, help="where the daemons' folders go")
     parser.set_defaults(seed=1)
-    arguments.output(parser, docs="")
+    arguments.output(parser)
     options = parser.parse_args(words)
     if options.peers < 3:
         parser.error("--peers: 3 or more")
@@ -210,6 +230,8 @@ def main(words: list[str]) -> int:
     found |= {"name": "observe", "commit": report.commit(), "machine": report.machine()}
     rows = [[k, f"{v:.4g}" if isinstance(v, float) else str(v)] for k, v in found.items()]
     report.show([["what", "measured"], *rows])
+    if options.write_docs:
+        write_docs(found)
     if options.json:
         print(json.dumps(found))
     return 0
