@@ -37,6 +37,7 @@ rm -f etc/fstab
 [ "$base" != / ] || rm -f var/lib/apt/lists/*_*  # no way to Debian anyway, and apt reads them all again each time
 touch etc/fstab
 cp "$folder/hosts" etc/hosts
+uname -n > etc/hostname
 mkdir -p bricks run/sshd var/cache/compiled "$checkout/.dev/compiled"
 mount --bind "$checkout/.dev/compiled" var/cache/compiled
 for python in etc/python3.*/; do

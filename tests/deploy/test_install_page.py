@@ -107,7 +107,7 @@ def test_the_page_installs_upgrades_and_removes_word_for_word_and_systemd_does_w
     what_systemd_does(machine, brick)
 
     said = typed(machine, UPGRADE, REMOVAL)
-    assert said[-1].startswith("healthy: 1 peer, 1 volume (1 started)")
+    assert said[-1].startswith("healthy: 1 peer, 1 volume (1 started)"), said[-1]
     assert machine.done("gd2 --version") == f"gd2 {NEWER}" and bricks(machine) == brick
 
     machine.done("gd2 -y volume stop v1 && gd2 -y volume delete v1")

@@ -180,6 +180,7 @@ EXAMPLES: dict[str, tuple[Example, ...]] = {
         Example({"volume": "v1", "signing-time": 10, "scrub": "pause"}, (CREATED, STARTED, BITROT)),
     ),
     "bitrot-enable": (Example({"volume": "v1"}, (CREATED, STARTED)),),
+    "cluster-rekey": (Example({}, (all_features,)),),
     "cluster-voters": (Example({"voters": 3}),),
     "takeover-back": (Example({"peer": "node1"}, (taken_over,)),),
     "takeover-finish": (Example({}, (taken_over,)),),
@@ -256,6 +257,7 @@ EXAMPLES: dict[str, tuple[Example, ...]] = {
     "user-add": (Example(USER, (all_features,)),),
     "user-renew": (Example({"name": "ann"}, (all_features, ("user-add", USER))),),
     "user-remove": (Example({"name": "ann"}, (all_features, ("user-add", USER))),),
+    "volume-rekey": (Example({"volume": "v1"}, (CREATED, all_features)),),
     "volume-tls": (
         Example({"volume": "v1", "tls": "on"}, (CREATED, all_features)),
         Example({"volume": "v1", "tls": "on"}, (CREATED, STARTED, all_features)),
