@@ -4,11 +4,13 @@ option table can't say. PURE.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 
 from gd2raft.core import option_conflicts
+from gd2raft.core.addresses import hosts_of, ip_address
 from gd2raft.core.model import Volume
 from gd2raft.core.option_values import ValueRefused, integer
+from gd2raft.core.options import ADDRESS_FAMILY
 from gd2raft.core.plan import Refused, View
 
 READ_SUBVOLUME = "cluster.read-subvolume"
@@ -169,3 +171,17 @@ def number(changed: Mapping[str, str], name: str) -> int | None:
         return integer(changed[name]) if name in changed else None
     except ValueRefused:
         return None  # the option table has its say before
+
+
+def check_family(options: Mapping[str, str], peers: Iterable[model.Peer]) -> None:
+    """Raises Refused if a peer has reported its addresses, and none is of the volume's family."""
+    family = options.get(ADDRESS_FAMILY, "inet")
+    version = 6 if family == "inet6" else 4
+    for peer in peers:
+        versions = {address.version for address in map(ip_address, hosts_of(peer)) if address}
+        if any(map(ip_address, peer.own_names)) and version not in versions:
+            raise Refused(
+                f"with {ADDRESS_FAMILY} {family} no client would reach the bricks of {peer.name}: it has no IPv{version} address",
+                hint="give it one first; the pool notices it within 15 seconds",
+                code="bad-option",
+            )

@@ -467,7 +467,10 @@ def options_of(
     stored = options.defaults_on_create(shape.type.value)
     if any(only_ipv6(b.peer, b.host or b.peer.hostname, view.resolved) for b in bricks):
         stored[options.ADDRESS_FAMILY] = "inet6"  # its bricks listen on IPv4, too
-    return with_options(view, stored, request.options, shape.type.value, replicas=shape.set_size)
+    found = with_options(view, stored, request.options, shape.type.value, replicas=shape.set_size)
+    if found[options.ADDRESS_FAMILY] != stored[options.ADDRESS_FAMILY]:
+        option_checks.check_family(found, (brick.peer for brick in bricks))
+    return found
 
 
 def with_options(

@@ -8,6 +8,7 @@ from gd2raft.commands import lookup, option_checks
 from gd2raft.commands.hooked import around, pairs
 from gd2raft.commands.volume_create import with_options
 from gd2raft.core import model, plan, volume_tls
+from gd2raft.core.options import ADDRESS_FAMILY
 from gd2raft.core.plan import Command, Ids, NotFound, Plan, Refused, Request, Route, View
 
 
@@ -39,6 +40,8 @@ def plan_set(view: View, request: VolumeSet, ids: Ids) -> Plan:
         volume,
         {name: value for name, value in changed.items() if volume.options.get(name) != value},
     )
+    if changed.get(ADDRESS_FAMILY) != volume.options.get(ADDRESS_FAMILY):
+        option_checks.check_family(changed, filter(None, map(view.peer, volume.peer_ids())))
     volume_tls.check_options(volume, changed)
     updated = msgspec.structs.replace(volume, options=changed)
     return Plan(

@@ -14,11 +14,13 @@ in which `*` stands for any text, also for several groups of an address.
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
+from fnmatch import fnmatchcase
 from ipaddress import IPv4Network, IPv6Address, IPv6Network, ip_address, ip_network
 from typing import NamedTuple
 
 ALLOW, REJECT = "auth.allow", "auth.reject"
+LOOPBACK = "127.0.0.1"
 PATTERNS_MAX = 256
 """For one network. Each is compared with each new client, and logged by the brick."""
 GROUPS = 8
@@ -82,6 +84,32 @@ def as_glusterfs_reads(options: Mapping[str, str]) -> Mapping[str, str]:
     if exceptions:
         found[REJECT] = ",".join([*([found[REJECT]] if REJECT in found else []), *exceptions])
     return found
+
+
+def with_loopback(options: Mapping[str, str], hosts: Collection[str]) -> str:
+    """auth.allow, with 127.0.0.1 wherever it lets in the machine with these names and addresses."""
+    value = options[ALLOW]
+    if _lists(options.get(REJECT, ""), hosts):
+        return value
+
+    def extended(entries: str, separator: str) -> str:
+        lacks = _lists(entries, hosts) and not _lists(entries, [LOOPBACK])
+        return f"{entries}{separator}{LOOPBACK}" if lacks else entries
+
+    if "(" in value:
+        return _OF_DIRECTORY.sub(lambda m: f"{m[1]}({extended(m[2], '|')})", value)
+    return extended(value, ",")
+
+
+def _lists(entries: str, hosts: Collection[str]) -> bool:
+    return any(_means(e, host) for e in re.split(r"[|,()]", entries) for host in hosts)
+
+
+def _means(entry: str, host: str) -> bool:
+    try:
+        return ip_address(host) in ip_network(entry, strict=False)
+    except ValueError:
+        return fnmatchcase(host, entry.lower())
 
 
 def _written(value: str) -> tuple[str, tuple[str, ...]]:

@@ -16,13 +16,16 @@ from collections.abc import Iterator
 
 import msgspec
 
-from gd2raft.core import jobs, model, server_quorum
+from gd2raft.core import jobs, model, own_bricks, server_quorum
+from gd2raft.core.client_addresses import as_glusterfs_reads
 from gd2raft.core.plan import Refused, View
 from gd2raft.core.wording import counted
 
 KEY = "takeover"
 ALLOWED = frozenset({"takeover-back", "takeover-finish", "peer-edit", "cluster-voters"})
 NAMED_MAX = 5
+LINE_BYTES_MAX = 8190
+"""Of NAME=VALUE in glusterd's files."""
 
 
 class Takeover(model.Record, frozen=True, kw_only=True, omit_defaults=True):
@@ -84,6 +87,11 @@ def digest(view: model.View) -> str:
     return hashlib.sha256(msgspec.json.encode(alike, order="sorted")).hexdigest()
 
 
+def options_for_glusterd(view: model.View, volume: model.Volume) -> dict[str, str]:
+    """As the bricks have them now: glusterd copies values into volfiles without translating."""
+    return dict(as_glusterfs_reads({**volume.options, **own_bricks.allowing(view, volume)}))
+
+
 def against_going_back(view: model.View) -> Iterator[str]:
     """What glusterd could not go on with, each with the way out."""
     for volume in view.volumes():
@@ -94,5 +102,8 @@ def against_going_back(view: model.View) -> Iterator[str]:
             yield f"volume {name} is being rebalanced (wait, or gd2 volume rebalance {name} stop)"
         if any(brick.reset for brick in volume.bricks()):
             yield f"a brick of volume {name} is being reset (gd2 volume reset-brick ... commit)"
+        for option, value in options_for_glusterd(view, volume).items():
+            if len(f"{option}={value}".encode()) > LINE_BYTES_MAX:
+                yield f"{option} of volume {name}, written out, is too long for glusterd (shorten it; networks of /8, /16 and /24 are shortest)"
         if volume.tls:
             yield f"volume {name} has certificates of the pool (gd2 volume tls {name} off)"

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import gd2volgen
 from gd2raft.certificates import volume_tls
-from gd2raft.core import model
+from gd2raft.core import model, own_bricks
 from gd2raft.core.volume_tls import with_peers_allowed
 from gd2volgen.description import BrickDescription, Description, Subvol, ThinArbiter
 
@@ -68,7 +68,11 @@ class Describer:
             certificates=str(volume_tls.folder(Path(self._workdir), volume.tls))
             if volume.tls
             else None,
-            options={**self._pool_options(), **with_peers_allowed(volume)},
+            options={
+                **self._pool_options(),
+                **with_peers_allowed(volume),
+                **own_bricks.allowing(self._view, volume, self._peer_id),
+            },
             subvols=tuple(self._subvol(s) for s in volume.subvols),
         )
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Any
 
 from gd2raft.core import model
@@ -59,9 +59,20 @@ class Call:
         self._timeout_s = timeout_s
         self._key = key
         self._requests = 0
+        self._resolved: Mapping[str, Sequence[str]] = {}
 
     def view(self) -> model.View:
-        return self.api.view()
+        view = self.api.view()
+        view.resolved = self._resolved
+        return view
+
+    async def look_up_bricks(self) -> None:
+        """From now on the view finds the peers of the command's bricks by names that only DNS knows."""
+        words = [w for key, value in self.values.items() if "brick" in key for w in value.split()]
+        hosts = [word.partition(":/")[0] for word in words if ":/" in word]
+        hosts += self.values.get("per-replica-cmd-hostname", "").split()
+        if hosts:
+            self._resolved = await self.api.look_up(hosts)
 
     # the request's dict
 

@@ -236,6 +236,8 @@ def parse_address(text: str, default: int = PEER_PORT) -> tuple[str, int]:
 
     >>> parse_address("node1"), parse_address("10.0.0.1:2"), parse_address("[::1]:3"), parse_address("::1")
     (('node1', 24008), ('10.0.0.1', 2), ('::1', 3), ('::1', 24008))
+    >>> parse_address("node1.example.org.")
+    ('node1.example.org', 24008)
     """
     host, port = text, default
     if text.startswith("["):
@@ -245,6 +247,7 @@ def parse_address(text: str, default: int = PEER_PORT) -> tuple[str, int]:
     elif text.count(":") == 1:
         host, _, tail = text.partition(":")
         port = _port(text, tail)
+    host = host.removesuffix(".")
     if not host or len(host) > 255 or not re.fullmatch(r"[A-Za-z0-9._:%-]+", host):
         raise Refused(
             f"{text[:80]!r} is not an address", hint="HOST or HOST:PORT", code="bad-address"

@@ -33,6 +33,9 @@ UNCACHED = (
 """Who uses a mount after somebody else must see what other clients have done in between."""
 END_BY_ITSELF_S, END_S = 1.0, 10.0
 FUSE = "/dev/fuse"
+REJECTED = (
+    "if auth.reject lists this peer, take it out: it also shuts out quota, self-heal and rebalance"
+)
 
 
 class MountFailed(Exception):
@@ -167,9 +170,9 @@ async def _until_mounted(
         async with asyncio.timeout(timeout_s):
             while True:
                 if process.returncode is not None:
-                    raise MountFailed(
-                        f"volume {volume} can't be mounted: {errors() or 'its client ended'}"
-                    )
+                    why = errors() or "its client ended"
+                    hint = REJECTED if "Authentication failed" in why else ""
+                    raise MountFailed(f"volume {volume} can't be mounted: {why}", hint)
                 if folder_is_mounted(folder):
                     try:
                         await asyncio.to_thread(os.stat, folder)

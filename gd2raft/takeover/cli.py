@@ -119,10 +119,15 @@ def run(config: Config, options: argparse.Namespace) -> Outcome:
 
 def undo(config: Config, options: argparse.Namespace) -> Outcome:
     journal = going_back.undo(config)
-    lines = [
-        "This peer is glusterd's again; its bricks and clients run on.",
-        "Do the same on each other peer that is gd2raft's: gd2 takeover undo",
-    ]
+    lines = ["This peer is glusterd's again; its bricks and clients run on."]
+    last = False
+    with contextlib.suppress(FolderError):  # glusterd is writing in there
+        last = all(peer.owner == "glusterd" for peer in states.owners(config))
+    lines.append(
+        "All peers are glusterd's."
+        if last
+        else "Do the same on each other peer that is gd2raft's: gd2 takeover undo"
+    )
     with contextlib.suppress(FolderError):  # glusterd is writing in there
         known = folder.read(Path(journal.workdir))
         lines += [f"Note: {n.message}\n  {n.hint}" for n in checks.of_quota_daemon(known)]

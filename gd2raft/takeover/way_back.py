@@ -129,7 +129,8 @@ def _volume(view: model.View, volume: model.Volume, old: GlusterdVolume | None) 
         return {}
     folder = f"vols/{volume.name}"
     bricks = {_file_of(b): b for b in (_brick(view, volume, brick) for brick in volume.bricks())}
-    values = info(volume, old.info if old else NEW_VOLUME, bricks)
+    handed = msgspec.structs.replace(volume, options=takeover.options_for_glusterd(view, volume))
+    values = info(handed, old.info if old else NEW_VOLUME, bricks)
     before = old.bricks if old else {}
     if (thin := volume.subvols[0].thin_arbiter) is not None:
         place = {"hostname": thin.host, "path": thin.path, "brick-id": f"{volume.name}-ta-2"}

@@ -15,7 +15,7 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from gd2raft.core.client_addresses import AddressRefused, as_glusterfs_reads, check
+from gd2raft.core.client_addresses import AddressRefused, as_glusterfs_reads, check, with_loopback
 
 ADDR = sorted(Path("/usr/lib").glob("*/glusterfs/*/auth/addr.so"))
 ACCEPT, REJECT, DONT_CARE = range(3)
@@ -225,3 +225,21 @@ def test_the_real_module_agrees(value: str) -> None:
             assert [c for c in clients if lets_in(options, c, directory, real_glusterfs())] == [
                 c for c in clients if lets_in(options, c, directory)
             ]
+
+
+@pytest.mark.parametrize(
+    ("allow", "reject", "wanted"),
+    [
+        ("10.0.0.0/255.255.255.0", "", "10.0.0.0/255.255.255.0,127.0.0.1"),
+        ("NODE3", "", "NODE3,127.0.0.1"),
+        ("/a(10.0.*),/(10.1.*)", "", "/a(10.0.*|127.0.0.1),/(10.1.*)"),
+        ("10.0.*", "10.0.0.3", "10.0.*"),
+        ("10.0.0.4", "", "10.0.0.4"),
+        ("*", "", "*"),
+    ],
+)
+def test_loopback_is_allowed_only_where_its_machine_is(
+    allow: str, reject: str, wanted: str
+) -> None:
+    options = {"auth.allow": allow, "auth.reject": reject}
+    assert with_loopback(options, ["node3", "10.0.0.3"]) == wanted

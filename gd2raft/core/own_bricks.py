@@ -1,0 +1,31 @@
+"""A peer that auth.allow lets in is let in by its own bricks too. PURE.
+
+Where /etc/hosts gives a machine's name to 127.0.1.1, as Debian's does, its bricks see its mounts
+come from 127.0.0.1, and not from the address that was allowed.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from gd2raft.core import model
+from gd2raft.core.addresses import canonical, hosts_of, identifies, ip_address, short
+from gd2raft.core.client_addresses import ALLOW, with_loopback
+
+
+def allowing(view: model.View, volume: model.Volume, peer_id: str = "") -> Mapping[str, str]:
+    """auth.allow for the bricks of one peer, or one value for all; empty when it isn't set."""
+    if ALLOW not in volume.options:
+        return {}
+    options = dict(volume.options)
+    for brick in volume.bricks():
+        peer = view.peer(brick.peer_id) if peer_id in ("", brick.peer_id) else None
+        if peer is not None and _is_host_name(peer, view.brick_host(brick)):
+            hosts = {canonical(host) for host in hosts_of(peer) if identifies(host)}
+            options[ALLOW] = with_loopback(options, hosts)
+    return {ALLOW: options[ALLOW]}
+
+
+def _is_host_name(peer: model.Peer, host: str) -> bool:
+    own = {short(name) or canonical(name) for name in peer.own_names}
+    return ip_address(host) is None and (short(host) or canonical(host)) in own
