@@ -8,7 +8,7 @@ from collections.abc import Iterable, Mapping
 
 from gd2raft.core import option_conflicts
 from gd2raft.core.addresses import hosts_of, ip_address
-from gd2raft.core.model import Volume
+from gd2raft.core.model import Peer, Volume
 from gd2raft.core.option_values import ValueRefused, integer
 from gd2raft.core.options import ADDRESS_FAMILY
 from gd2raft.core.plan import Refused, View
@@ -173,7 +173,7 @@ def number(changed: Mapping[str, str], name: str) -> int | None:
         return None  # the option table has its say before
 
 
-def check_family(options: Mapping[str, str], peers: Iterable[model.Peer]) -> None:
+def check_family(options: Mapping[str, str], peers: Iterable[Peer]) -> None:
     """Raises Refused if a peer has reported its addresses, and none is of the volume's family."""
     family = options.get(ADDRESS_FAMILY, "inet")
     version = 6 if family == "inet6" else 4

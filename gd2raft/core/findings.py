@@ -15,7 +15,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from gd2raft.core import devices, jobs, model
+from gd2raft.core import devices, jobs, model, takeover
 from gd2raft.core.availability import usable
 from gd2raft.core.conditions import MACHINE, POOL, Condition, of_peers
 from gd2raft.core.exposure import exposed_volumes
@@ -315,6 +315,7 @@ class Finding(NamedTuple):
     """`name`: of the thing that it concerns: a peer's or volume's, PEER:/path of a brick or device.
 
     `peer_id`, `volume`: where that is, "" for none. `since`: epoch seconds, 0 when that isn't known.
+    `do`: in place of its code's advice and command.
     """
 
     code: str
@@ -324,10 +325,13 @@ class Finding(NamedTuple):
     peer_id: str = ""
     volume: str = ""
     since: float = 0.0
+    do: str = ""
 
     @property
     def command(self) -> str:
         """The first one to type; "" where that depends."""
+        if self.do:
+            return ""
         code, peer = BY_NAME[self.code], self.name.partition(":/")[0]
         names = {"name": self.name, "peer": peer, "volume": self.volume}
         return code.command.format(**{k: shlex.quote(v) for k, v in names.items()})
@@ -470,8 +474,19 @@ def _of_peers(view: model.View, seen: Seen) -> Iterator[Finding]:
         if seen.quorum
         else ", perhaps: without quorum the asked peer doesn't see everybody that is there"
     )
+    going = takeover.of(view.reader) or takeover.Takeover()
     for peer in view.peers():
-        if peer.id not in seen.online:
+        if peer.id in seen.online:
+            continue
+        if peer.id in going.glusterds:
+            what = f"peer {peer.name} runs glusterd: a takeover is under way"
+            do = (
+                "gd2 takeover undo on the remaining peers"
+                if going.back
+                else "gd2 takeover run on this peer prints the line to type there"
+            )
+            yield Finding("PEER_OFFLINE", what, About.PEER, peer.name, peer.id, do=do)
+        else:
             what = f"peer {peer.name} ({peer.id}){perhaps}"
             yield Finding("PEER_OFFLINE", what, About.PEER, peer.name, peer.id)
 

@@ -10,7 +10,7 @@ from typing import Any
 
 import msgspec
 
-from gd2raft.core import features, model
+from gd2raft.core import features, model, takeover
 from gd2raft.core.membership import voters_wanted
 from gd2raft.peers.member import Member
 
@@ -21,6 +21,7 @@ def cluster_status(member: Member) -> dict[str, Any]:
     online = member.online()
     view = member.view()
     peers = view.peers()
+    glusterds = set((takeover.of(view.reader) or takeover.Takeover()).glusterds)
     known = member.known_voters() if member.replicates else ()
     voters = [p.id for p in peers if p.id in known] or list(known)
     return {
@@ -54,7 +55,7 @@ def cluster_status(member: Member) -> dict[str, Any]:
                 "name": p.name,
                 "zone": p.zone or p.id,
                 "online": p.id in online,
-                "version": features.version_of(p.steps),
+                "version": "glusterd" if p.id in glusterds else features.version_of(p.steps),
                 "role": role_of(p.id, status.leader, known)
                 if member.replicates or p.id == status.leader
                 else "follower",

@@ -221,7 +221,7 @@ def finding_info(finding: Finding, first_seen: float) -> FindingInfo:
         code=code.name,
         severity=code.severity,
         what=finding.what,
-        do=code.do,
+        do=finding.do or code.do,
         command=finding.command,
         about=AboutInfo(
             kind=finding.about, name=finding.name, peer_id=finding.peer_id, volume=finding.volume

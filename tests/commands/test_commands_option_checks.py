@@ -11,6 +11,7 @@ import pytest
 from pool_kit import Pool
 
 from gd2raft.commands import option_checks
+from gd2raft.commands.option_checks import check_family
 from gd2raft.core import model, option_conflicts
 from gd2raft.core.plan import Refused
 
@@ -218,3 +219,10 @@ def test_a_brick_that_an_option_needs_goes_once_that_is_reset(name: str, value: 
         pool.plan("remove-brick-commit", **request)
     pool.do("volume-reset", None, volume="v", options=[caught.value.hint.split()[-1]])
     pool.plan("remove-brick-commit", **request)
+
+
+def test_ipv6_is_for_peers_that_have_it() -> None:
+    peer, six = Pool().view().peers()[0], {"transport.address-family": "inet6"}
+    check_family(six, [msgspec.structs.replace(peer, own_names=("10.0.0.1", "fd00::1"))])
+    with pytest.raises(Refused, match="no IPv6 address"):
+        check_family(six, [msgspec.structs.replace(peer, own_names=("10.0.0.1",))])

@@ -138,3 +138,15 @@ def test_there_is_no_way_back_in_the_middle_of_a_rebalance() -> None:
     del found[jobs.result_key("j", KNOWN.own["UUID"])]
     (told,) = takeover.against_going_back(model.View(records.state_of(found)))
     assert "arb is being rebalanced" in told
+
+
+def test_glusterd_gets_addresses_as_bricks_read_them_if_its_files_can_hold_them() -> None:
+    def allowing(value: str) -> model.View:
+        volume = records.volume_of(KNOWN.volumes[0])
+        changed = msgspec.structs.replace(volume, options={"auth.allow": value})
+        return model.View(records.state_of(all_over() | {model.volume_key("arb"): changed}))
+
+    made = way_back.files(allowing("10.9.0.0/255.255.255.0,10.8.0.4/32"), KNOWN, {})
+    assert b"auth.allow=10.9.0.*,10.8.0.4\n" in (made["vols/arb/info"] or b"")
+    (told,) = takeover.against_going_back(allowing(",".join(f"10.9.{n}.0/25" for n in range(9))))
+    assert "too long" in told
