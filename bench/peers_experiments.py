@@ -214,13 +214,14 @@ class Experiments(Pool):
         larger pool is to be compared with.
         """
         hosts = [leader, *others]
-        frames = {}
-        for what, method, path, body in self.life_of("benchled", hosts, 3):
-            self.everybody_current(30, every=0.1)
-            before, _ = self.said(hosts)
-            self.crowd.ask(leader, method, path, body)
-            frames[f"messages_per_{what}_on_leader"] = self.said(hosts)[0] - before
-        self.note(**frames)
+        frames: dict[str, list[int]] = defaultdict(list)
+        for number in range(3):  # the least: what else is said meanwhile, such as events, only adds
+            for what, method, path, body in self.life_of(f"benchled{number}", hosts, 3):
+                self.everybody_current(30, every=0.1)
+                before, _ = self.said(hosts)
+                self.crowd.ask(leader, method, path, body)
+                frames[f"messages_per_{what}_on_leader"].append(self.said(hosts)[0] - before)
+        self.note(**{name: min(counts) for name, counts in frames.items()})
 
     def thirty(self) -> None:
         """Volumes of thirty bricks, on as many peers as there are for them."""

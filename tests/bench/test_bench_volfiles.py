@@ -10,7 +10,7 @@ import pytest
 
 from bench import ours, theirs, volfiles
 from bench.namespaces import why_not
-from bench.volfile_cases import Case, Seen
+from bench.volfile_cases import BRICKS, HOSTS, VOLUME, Case, Seen
 from bench.volfile_compare import (
     Before,
     asked_xlators,
@@ -20,7 +20,7 @@ from bench.volfile_compare import (
     volfile_differences,
     volfiles_meant_to_differ,
 )
-from bench.volfile_sides import Outcome
+from bench.volfile_sides import Ours, Outcome, Theirs
 from gd2volgen.tables import option_table
 
 VOLFILE = "volume a\n    type storage/posix\n    option x 1\nend-volume\nvolume b\n    type debug/io-stats\n    subvolumes a\nend-volume\n"
@@ -197,15 +197,17 @@ def test_that_second_copies_come_first_is_meant_for_add_brick_only() -> None:
     bool(why_not() or theirs.why_not() or ours.why_not()),
     reason="needs root, glusterd and this package installed",
 )
-def test_some_random_volumes_are_equal_on_both_sides(
-    tmp_path: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
-    assert (
-        volfiles.main(["--random", "5", "--seed", "110", "--json", "--folder", str(tmp_path)]) == 0
-    )
-    shown = capsys.readouterr().out
-    assert '{"name": "volfiles", "cases": 5, "different": 0, "seed": 110}' in shown
-    assert "meant to differ, 1 times: a value of the wrong type" in shown
-    assert " 0 ended early" in shown, (
-        "glusterd took a value that ours refused, and it was not taken from it again"
-    )
+def test_some_random_volumes_are_equal_on_both_sides(tmp_path: Path) -> None:
+    tally = volfiles.Tally()
+    with ours.Gd2raft(3, tmp_path) as our, theirs.RealGlusterd(3, tmp_path, hooks=False) as their:
+        pair = volfiles.Pair(Theirs(their), Ours(our), tally)
+        only_glusterd_takes = [
+            ("create", VOLUME, f"{HOSTS[0]}:{BRICKS}/{VOLUME}_0", "force"),
+            ("set", VOLUME, "disperse.eager-lock", "maybe"),
+            ("set", VOLUME, "performance.io-cache", "on"),
+        ]
+        assert pair.live(only_glusterd_takes) == volfiles.Life(only_glusterd_takes, [])
+        (why,) = tally.deviations
+        assert why.startswith("a value of the wrong type")
+        volfiles.run_cases(pair, range(110, 114), shrink=False)
+    assert (tally.cases, tally.different) == (4, []) and tally.parted <= 1

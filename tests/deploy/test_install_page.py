@@ -63,7 +63,6 @@ def machine(bundle: Path) -> Iterator[SystemdMachine]:
     if why := why_not():
         pytest.skip(why)
     with systemd_machine(DISK_BYTES) as made:
-        made.done("hostname peer1")  # which /etc/hosts knows
         home = made.path("/root/here")
         (home / bundle.name).write_bytes(bundle.read_bytes())
         newer(bundle, home / f"gd2raft-{NEWER}.tar")

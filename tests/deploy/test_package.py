@@ -52,7 +52,6 @@ def machine(packages: Path) -> Iterator[SystemdMachine]:
     with systemd_machine(DISK_BYTES) as made:
         for file in packages.iterdir():
             shutil.copyfile(file, made.path("/root/here") / file.name)
-        made.done("hostname peer1")  # which /etc/hosts knows
         made.done("rm -f /usr/sbin/policy-rc.d")  # in containers it forbids to start services
         made.done("rm -f /var/lib/man-db/auto-update")  # an index of all pages, three times
         made.done("rm -f /etc/apt/apt.conf.d/70debconf")  # unpacks each package once more
