@@ -31,7 +31,7 @@ from gd2raft.core import model
 from gd2raft.core.membership import STABLE_S
 from gd2raft.store.raft import snapshot
 
-SIZES = "10,100,1000,3000,10000"
+SIZES = "10,100,1000,10000"
 FOUNDERS, ROUNDS = 7, 3
 REST_S, JOINED_S, COMMITS_S = 4.0, 2.5, 3.0
 PANELS = {

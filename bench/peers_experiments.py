@@ -352,11 +352,7 @@ class Experiments(Pool):
         """
         status = self.status(self.alive()[0])
         voters = {self.number_of(peer) for peer in status["voters"]}
-        relays = (
-            [n for n in self.alive() if n not in voters and self.status(n)["followers"]][:1]
-            if self.size > 200
-            else []
-        )
+        relays = sorted(self.feeders() - voters)
         relay = relays[0] if relays else next(n for n in sorted(voters) if n != self.leader())
         self.crowd.kill([relay])
         through = self.alive()[:3]

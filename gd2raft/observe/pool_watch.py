@@ -18,6 +18,10 @@ from gd2raft.observe.notebook import Notebook
 
 OFFLINE_MAX = 2000
 """So many are noted with their time and an event: more would not fit into a value of the store."""
+PAUSE_EACH_S = 0.05
+"""For each of them, until they are noted again: the record goes whole to every peer, and while a
+large pool starts it would do so every second.
+"""
 LOOK_S = 1.0
 URGENT_LOOK_S = 0.25
 """For a leader that has webhooks to tell within a second."""
@@ -47,6 +51,7 @@ class PoolWatch:
         self._membership = membership
         self._notebook = notebook
         self._led = False
+        self._not_before = 0.0
         self.lost_since = 0.0  # epoch seconds, 0: there is a quorum
         self._gap: tuple[float, float] | None = None  # without a quorum, and not told yet
         self._seen: tuple[object, object] = (None, None)
@@ -121,11 +126,12 @@ class PoolWatch:
         """`online()` gives the same object while nobody comes or goes."""
         pool = self._membership
         online, guard = pool.online(), pool.store.get("peers")
-        if not anew and self._seen == (online, guard):
+        if not anew and (self._seen == (online, guard) or time.monotonic() < self._not_before):
             return
         self._seen = online, guard
         ids = [key[len(model.PEERS) :] for key, _ in pool.store.list(model.PEERS)]
         offline = [peer_id for peer_id in ids if peer_id not in online][:OFFLINE_MAX]
+        self._not_before = time.monotonic() + PAUSE_EACH_S * len(offline) - LOOK_S
         found = [Condition(code="PEER_OFFLINE", name=peer_id) for peer_id in offline]
         well = {c.key for c in self._notebook.found(conditions.POOL).found if c.name in online}
         self._notebook.conditions(conditions.POOL, found, well)

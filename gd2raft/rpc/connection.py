@@ -30,6 +30,7 @@ OnClose = Callable[["Connection"], None]
 NO_BUFFER = memoryview(b"")
 READ_BYTES = 64 * 1024
 """Read at once where the transport doesn't say how much it has."""
+WRITE_BYTES = 32 * 1024
 GATHER_CALLS_MIN = 8
 GATHER_BYTES_MAX = 32 * 1024
 """Larger things are sent at once, so that a peer that does not read is noticed."""
@@ -346,7 +347,7 @@ class Connection(asyncio.BufferedProtocol):
         # Only among other calls is more likely to follow. Log entries must not wait for the end of
         # this turn: the leader's fsync comes first, and the followers' would begin after it.
         if not self._gathered and self.calls_in_progress < GATHER_CALLS_MIN:
-            self._transport.write(data)
+            _write_in_pieces(self._transport, data)
             return True
         if not self._gathered:
             self._loop.call_soon(self._flush)
@@ -360,7 +361,7 @@ class Connection(asyncio.BufferedProtocol):
         """Send what was gathered: hundreds of small answers are one system call."""
         gathered, self._gathered, self._gathered_bytes = self._gathered, [], 0
         if gathered and self._transport is not None and not self._transport.is_closing():
-            self._transport.write(b"".join(gathered))
+            _write_in_pieces(self._transport, b"".join(gathered))
 
     def _shut(self, reason: str) -> None:
         """First step of every way to close: no new work, nobody waits in vain."""
@@ -413,6 +414,13 @@ class Connection(asyncio.BufferedProtocol):
                 self.send_frame(wire.Ping(), "ping")
             wait_s = min(self._limits.keepalive_s, self._limits.dead_after_s - silent_s)
             self._timer = self._loop.call_later(wait_s, self._keepalive)
+
+
+def _write_in_pieces(transport: asyncio.Transport, data: bytes) -> None:
+    """OpenSSL's buffer stays as large as the largest write was, for each connection."""
+    for start in range(0, len(data), WRITE_BYTES):
+        if not transport.is_closing():
+            transport.write(data[start : start + WRITE_BYTES])
 
 
 def address_text(name: Any) -> str:
