@@ -20,6 +20,8 @@ from gd2raft.observe.notebook import Notebook
 from gd2raft.process import ProcessManager
 from gd2raft.rpc.methods import Notice
 
+SHARE_MAX = 0.05
+"""Of the daemon's time: a look goes through all its volumes, and each change asks for one."""
 LOOK_S = 2.0
 DISKS_S = 20.0
 START_S = 5.0
@@ -72,9 +74,11 @@ class LocalWatch:
 
     async def _run(self) -> None:
         while True:
+            began = time.thread_time()
             if self._membership.current:
                 self._look()
             self._wake.clear()
+            await asyncio.sleep(min(LOOK_S, (time.thread_time() - began) / SHARE_MAX))
             try:
                 async with asyncio.timeout(
                     LOOK_S if self._missed or not self._membership.current else None
