@@ -25,7 +25,7 @@ from bench.life.orders import Orders
 from bench.namespaces import why_not as no_rig
 from bench.proof import proved
 from bench.sides import BRICK, NotDone, count, wait_for
-from bench.space import books, tables, volumes
+from bench.space import allocations, tables, volumes
 from bench.space.tables import Outcome
 from bench.space.volumes import Client, Ledger
 
@@ -241,7 +241,7 @@ class Space:
             with contextlib.suppress(NotDone):
                 devices = orders.read("/v1/devices")
                 self._looks += 1
-                for text in books.sums(devices):
+                for text in allocations.sums(devices):
                     self._violate(text)
                 total = sum(device["size"]["capacity"] for device in devices)
                 self._fullest = max(
@@ -294,10 +294,12 @@ class Space:
         disks = {}
         for identity, host in hosts.items():
             mine = [device for device in devices if device["peer-id"] == identity]
-            disks[mine[0]["host"]] = books.look(host, [Path(device["device"]) for device in mine])
+            disks[mine[0]["host"]] = allocations.look(
+                host, [Path(device["device"]) for device in mine]
+            )
         images = sum(len(disk.images) for folders in disks.values() for disk in folders.values())
-        held = books.loops_below(self._pool.hosts[0].folder.parent)
-        found = books.differences(devices, there, disks)
+        held = allocations.loops_below(self._pool.hosts[0].folder.parent)
+        found = allocations.differences(devices, there, disks)
         if len(held) != images:
             found.append(
                 f"the kernel holds {len(held)} loop devices, the disks {images} images: {held[:3]}"
@@ -313,7 +315,7 @@ class Space:
         for device in self._asker.latest("/v1/devices").body:
             if device["size"]["free"] != self._options.gib * volumes.GIB:
                 self._violate(
-                    f"{books.name_of(device)}: {device['size']['free']} bytes are free, {self._options.gib} GiB were"
+                    f"{allocations.name_of(device)}: {device['size']['free']} bytes are free, {self._options.gib} GiB were"
                 )
         try:
             wait_for("no brick runs", lambda: not count(self._pool.hosts, BRICK), END_S, every=0.5)

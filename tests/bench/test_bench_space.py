@@ -12,8 +12,8 @@ from typing import Any
 
 import pytest
 
-from bench.space import books, run, volumes
-from bench.space.books import Disk
+from bench.space import allocations, run, volumes
+from bench.space.allocations import Disk
 
 GIB = 1 << 30
 Json = dict[str, Any]
@@ -170,6 +170,6 @@ def test_a_difference_between_books_and_disks_is_found(
     spoil: Callable[[list[Json], list[Json], dict[str, dict[str, Disk]]], None], told: str
 ) -> None:
     devices, there, disks = pool()
-    assert books.differences(devices, there, disks) == []
+    assert allocations.differences(devices, there, disks) == []
     spoil(devices, there, disks)
-    assert told in books.differences(devices, there, disks)
+    assert told in allocations.differences(devices, there, disks)

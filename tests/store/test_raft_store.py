@@ -510,7 +510,7 @@ def test_a_process_killed_while_writing_loses_nothing_that_it_acknowledged(tmp_p
     scene(tmp_path, body)
 
 
-def test_strangers_other_pools_and_garbage_change_nothing(tmp_path: Path) -> None:
+def test_non_members_other_pools_and_garbage_change_nothing(tmp_path: Path) -> None:
     from gd2raft.store.raft import messages as m
 
     async def body(pool: Pool) -> None:
