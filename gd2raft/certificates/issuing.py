@@ -1,39 +1,86 @@
-"""Has orders for certificates filled by a process of its own, which ends with it: the daemon never
-loads cryptography, which is larger than all that it does with it once a month.
+"""Has orders for certificates filled by a child process: the daemon never loads cryptography, which
+is larger than all that it does with it once a month.
 
-Where it is loaded already (in a process that many peers are forked from), it is used at once.
+Starting the child costs far more than an order, and a first start or a join brings several
+orders within seconds. So the child stays for a moment. Where cryptography is loaded already (in a
+process that many peers are forked from), it is used at once.
 """
 
 from __future__ import annotations
 
 import asyncio
+import atexit
 import json
+import select
 import subprocess
 import sys
+import threading
 
 from gd2raft.certificates.orders import Issued, Order, fill
 
 TIMEOUT_S = 60.0
+STAYS_S = 5.0
 
 
 class CannotIssue(Exception):
     """No certificate was made: says why."""
 
 
+class Issuer:
+    """The child. For threads: no pipe to it goes through the event loop."""
+
+    def __init__(self, stays_s: float = STAYS_S) -> None:
+        self._stays_s = stays_s
+        self._lock = threading.RLock()
+        self._timer: threading.Timer | None = None
+        self.process: subprocess.Popen[bytes] | None = None
+
+    def fill(self, order: Order) -> Issued:
+        """Raises CannotIssue."""
+        with self._lock:
+            if self._timer is not None:
+                self._timer.cancel()
+            try:
+                answer = self._exchange(json.dumps(order._asdict()).encode())
+            except OSError as error:
+                raise CannotIssue(f"no certificate could be made: {self.end() or error}") from error
+            self._timer = threading.Timer(self._stays_s, self.end)
+            self._timer.daemon = True
+            self._timer.start()
+            return Issued(**json.loads(answer))
+
+    def end(self) -> str:
+        """Returns the last line of its errors."""
+        with self._lock:
+            if (process := self.process) is None:
+                return ""
+            self.process = None
+            process.kill()
+            return process.communicate()[1].decode(errors="replace").strip().rpartition("\n")[2]
+
+    def _exchange(self, line: bytes) -> bytes:
+        if self.process is None or self.process.poll() is not None:
+            self.end()
+            words, pipe = [sys.executable, "-m", "gd2raft.certificates.orders"], subprocess.PIPE
+            self.process = subprocess.Popen(words, stdin=pipe, stdout=pipe, stderr=pipe)
+        assert self.process.stdin and self.process.stdout
+        self.process.stdin.write(line + b"\n")
+        self.process.stdin.flush()
+        poll = select.poll()
+        poll.register(self.process.stdout, select.POLLIN)
+        if not poll.poll(TIMEOUT_S * 1000):
+            raise TimeoutError(f"its process did not answer within {TIMEOUT_S:.0f} s")
+        if not (answer := self.process.stdout.readline()).endswith(b"\n"):
+            raise ChildProcessError("its process ended without an answer")
+        return answer
+
+
+_issuer = Issuer()
+atexit.register(_issuer.end)
+
+
 async def issue(order: Order) -> Issued:
     """Raises CannotIssue."""
     if "cryptography.x509" in sys.modules:
         return fill(order)
-    words = [sys.executable, "-m", "gd2raft.certificates.orders"]
-    said = json.dumps(order._asdict()).encode()
-    try:
-        # In a thread: no pipe to it goes through the event loop, which writes the log meanwhile.
-        done = await asyncio.to_thread(
-            subprocess.run, words, input=said, capture_output=True, timeout=TIMEOUT_S
-        )
-    except (OSError, subprocess.TimeoutExpired) as error:
-        raise CannotIssue(f"no certificate could be made: {error}") from error
-    if done.returncode:
-        last = done.stderr.decode(errors="replace").strip().rpartition("\n")[2]
-        raise CannotIssue(f"no certificate could be made: {last or done.returncode}")
-    return Issued(**json.loads(done.stdout))
+    return await asyncio.to_thread(_issuer.fill, order)

@@ -1,5 +1,5 @@
 """Orders for certificates, and the process that fills them: `python -m gd2raft.certificates.orders`
-reads an Order and writes the Issued, in JSON, so that no secret is in a command line or a file.
+reads Orders and writes the Issued, a line of JSON each: no secret is in a command line or a file.
 
 It starts often enough to import little.
 """
@@ -69,7 +69,9 @@ def fill(order: Order) -> Issued:
 
 
 def main() -> None:
-    json.dump(fill(Order(**json.load(sys.stdin)))._asdict(), sys.stdout)
+    for line in sys.stdin:
+        sys.stdout.write(json.dumps(fill(Order(**json.loads(line)))._asdict()) + "\n")
+        sys.stdout.flush()
 
 
 if __name__ == "__main__":
