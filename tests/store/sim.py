@@ -268,7 +268,7 @@ class Sim(Faults):
                         counts[event.value] = counts.get(event.value, 0) + 1
         for peer in self.peers.values():
             assert peer.store is not None
-            mine = peer.store._state_machine.state
+            mine = peer.store._local.state_machine.state
             assert mine.freeze() == state.freeze(), (
                 f"the state of {peer.name} is not what the log says"
             )

@@ -456,7 +456,7 @@ def kill(store: RaftStore) -> None:
     """What kill -9 does, as far as this process can: nothing of the store runs any more."""
     if store._voter is not None:
         store._voter.stop()
-    if store._storage is not None:
-        store._storage.abandon()
-    for task in [*store._tasks, *([store._compacting] if store._compacting else [])]:
+    if store._local.storage is not None:
+        store._local.storage.abandon()
+    for task in [*store._tasks, *([store._local._compacting] if store._local._compacting else [])]:
         task.cancel()

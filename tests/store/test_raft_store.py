@@ -215,13 +215,13 @@ def test_a_learner_takes_no_entries_behind_what_it_has_not_applied_and_none_of_a
         await learner.reset_to_learner(POOL)
         frames = list(first.entries_after(0, 1_000_000) or ())
         assert learner.take_entries(frames[:-1])
-        assert learner._log is not None
+        assert learner._local.log is not None
         lost = put("k4", b"never committed")
         operation = batch.join([batch.encode_operation(Operation(commit=lost))])
-        learner._log.append(
+        learner._local.log.append(
             Entry(command(OPERATIONS, operation), frames[-1].index, frames[-1].term)
         )
-        learner._log.set_hard(HardState(frames[-1].term + 1, ""))
+        learner._local.log.set_hard(HardState(frames[-1].term + 1, ""))
         behind = Entry(command(NOOP, b""), frames[-1].index + 1, frames[-1].term + 1)
         with pytest.raises(ValueError, match="skips from entry"):
             learner.take_entries([behind])
@@ -272,7 +272,7 @@ def test_a_learner_has_the_end_of_its_log_in_memory_and_all_of_it_in_its_file(
         await until(lambda: learner.kept_index == learner.last_applied[0])
         await fill(first, 25, "more")
         await learner.wait_revision(325, timeout_s=T)
-        assert learner._log is not None and len(learner._log.entries) <= 2 * 10 + 25
+        assert learner._local.log is not None and len(learner._local.log.entries) <= 2 * 10 + 25
 
         late = await pool.start("m")  # what it follows has not got the beginning any more
         await late.reset_to_learner(POOL)
@@ -318,9 +318,9 @@ def test_peers_compact_at_entries_of_their_own_no_later_than_twice_as_many(tmp_p
     async def body(pool: Pool) -> None:
         for peer in ("a", "b", "c", "d"):
             (store,) = await pool.form(peer)
-            while store._snapshot_meta is None:
+            while store._local.snapshot_meta is None:
                 await store.commit(put("k"), timeout_s=T)
-            found[peer] = store._snapshot_meta.index
+            found[peer] = store._local.snapshot_meta.index
             await pool.stop(peer)
 
     scene(tmp_path, body, SMALL)

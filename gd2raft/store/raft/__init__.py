@@ -43,7 +43,7 @@ What is of the paper, and where
     election.py              votes, pre-votes, stickiness, check-quorum   Raft 5.2, 5.4.1; thesis 4.2.3, 6.2, 9.6
     raft_core.py             replication, commit rule, reads, who votes   Raft 5.3, 5.4.2; thesis 3.10, 4, 6.4
     progress.py              what each follower has, pipelining           Raft 5.3; thesis 10.2.1
-    pysyncobj_kernel.py             roles, and counting of votes and copies        Raft, figure 2
+    pysyncobj_kernel.py      roles, and counting of votes and copies        Raft, figure 2
     snapshot.py              the state in place of the log's beginning    Raft 7; thesis 5
     client.py, forwarding.py exactly once: sessions and sequence numbers  Raft 8; thesis 6.3
     read_index.py            linearizable reads from any peer             Raft 8; thesis 6.4

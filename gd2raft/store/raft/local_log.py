@@ -1,8 +1,7 @@
 """The log of one peer, on its disk and applied: reading it, compacting it, feeding others and being
 fed. The same for voters and learners.
 
-It must not know of elections or clients: what votes and who asks is raft_store.py's, which fills in
-the hooks at the end of the class.
+It must not know of elections or clients: what votes and who asks is raft_store.py's, the `Owner`.
 """
 
 from __future__ import annotations
@@ -12,10 +11,11 @@ import errno
 import logging
 import random
 from collections.abc import AsyncIterator, Iterator, Sequence
+from typing import Protocol
 
 import msgspec
 
-from gd2raft.core.kv import Event, Result, Versioned
+from gd2raft.core.kv import Result
 from gd2raft.store.raft import snapshot
 from gd2raft.store.raft.callbacks import Links
 from gd2raft.store.raft.disk import Disk, DiskFull
@@ -24,7 +24,6 @@ from gd2raft.store.raft.log import KERNEL_PREFIX, Entry, HardState, Log, Run
 from gd2raft.store.raft.settings import Settings
 from gd2raft.store.raft.state_machine import StateMachine
 from gd2raft.store.raft.storage import SNAPSHOT, Storage
-from gd2raft.store.watch import HistoryWatch
 
 logger = logging.getLogger(__name__)
 
@@ -35,85 +34,84 @@ class Diverged(StorageError):
     """A learner was fed with something that contradicts what it applied."""
 
 
-class Replicated:
+class Owner(Protocol):
+    """What the log needs of the store around it."""
+
+    @property
+    def is_voter(self) -> bool:
+        """Whether a Raft core runs here."""
+
+    def follow_mode(self) -> None:
+        """The log changed: vote or learn by its configuration."""
+
+    @property
+    def awaits_results(self) -> bool:
+        """Whether somebody waits for results of what is applied now."""
+
+    def take_results(self, index: int, term: int, results: Sequence[Result]) -> None:
+        """An entry was applied."""
+
+    def log_compacted(self) -> None:
+        """The log begins later now."""
+
+    def fail(self, error: StorageError) -> None:
+        """Stop: the disk failed, or something impossible happened."""
+
+    def require_running(self) -> None:
+        """Raise StoreError when there is nothing to ask."""
+
+
+class LocalLog:
     """See the module's docstring."""
 
-    def __init__(self, disk: Disk, settings: Settings, rng: random.Random, links: Links) -> None:
+    def __init__(
+        self, owner: Owner, disk: Disk, settings: Settings, rng: random.Random, links: Links
+    ) -> None:
+        self._owner = owner
         self._disk = disk
         self.settings = settings
         self._rng = rng
         self._links = links
-        self._storage: Storage | None = None
-        self._state_machine = StateMachine(settings)
-        self._snapshot_meta: snapshot.Meta | None = None
+        self.storage: Storage | None = None
+        self.state_machine = StateMachine(settings)
+        self.snapshot_meta: snapshot.Meta | None = None
         self._compacting: asyncio.Task[None] | None = None
-        self._lock = asyncio.Lock()  # one change of the log as a whole at a time
+        self.lock = asyncio.Lock()  # one change of the log as a whole at a time
         self._snapshotting = asyncio.Lock()
-        self._failed: StorageError | None = None
+        self.failed: StorageError | None = None
 
-    def _attach(self, storage: Storage) -> None:
-        self._storage = storage
-        storage.on_fatal = self._fail
+    def attach(self, storage: Storage) -> None:
+        self.storage = storage
+        storage.on_fatal = self._owner.fail
         storage.on_kept = lambda: self._links.on_kept()
         storage.lazy_s = self.settings.learner_write_s
 
-    def _new_nonce(self) -> bytes:
+    def new_nonce(self) -> bytes:
         return self._rng.randbytes(8)
 
     @property
-    def revision(self) -> int:
-        return self._state_machine.state.revision
-
-    def get(self, key: str) -> Versioned | None:
-        return self._state_machine.state.get(key)
-
-    def list(
-        self, prefix: str, *, after: str = "", limit: int | None = None
-    ) -> list[tuple[str, Versioned]]:
-        return self._state_machine.state.list(prefix, after=after, limit=limit)
-
-    @property
-    def last_events(self) -> Sequence[Event]:
-        """What the newest revision changed."""
-        return self._state_machine.history.last
-
-    def watch(self, prefix: str = "", from_revision: int | None = None) -> HistoryWatch:
-        return self._state_machine.history.watch(prefix, from_revision)
-
-    async def wait_revision(self, revision: int, *, timeout_s: float = 3600.0) -> None:
-        async with asyncio.timeout(timeout_s):
-            await self._state_machine.wait_revision(revision)
-
-    @property
-    def _log(self) -> Log | None:
-        return self._storage.log if self._storage else None
+    def log(self) -> Log | None:
+        return self.storage.log if self.storage else None
 
     @property
     def pool(self) -> str:
         """The pool that this peer's log belongs to, "" when there is none yet."""
-        return self._storage.identity.pool if self._storage else ""
+        return self.storage.identity.pool if self.storage else ""
 
-    @property
-    def kept_index(self) -> int:
-        """Entries up to this one are in this peer's file: see Storage."""
-        return self._storage.kept_index if self._storage else 0
-
-    @property
-    def last_applied(self) -> tuple[int, int]:
-        return self._state_machine.applied
-
-    def _apply_until(self, index: int) -> None:
-        assert self._storage is not None
-        applied = self._state_machine.applied[0]
+    def apply_until(self, index: int) -> None:
+        assert self.storage is not None
+        applied = self.state_machine.applied[0]
         if index <= applied:
             return
-        entries = self._storage.log.between(applied, index)
+        entries = self.storage.log.between(applied, index)
         try:
-            self._state_machine.apply(entries, self._results if self._awaits_results else None)
+            self.state_machine.apply(
+                entries, self._owner.take_results if self._owner.awaits_results else None
+            )
         except msgspec.DecodeError as error:
-            self._fail(
+            self._owner.fail(
                 StorageError(
-                    f"entry {self._state_machine.applied[0] + 1} of the log can't be read ({error}): was it written by a newer daemon?"
+                    f"entry {self.state_machine.applied[0] + 1} of the log can't be read ({error}): was it written by a newer daemon?"
                 )
             )
             return
@@ -126,36 +124,36 @@ class Replicated:
         """Committed entries after `index`, at least one if there is one; None when they were
         compacted: use a snapshot.
         """
-        if self._log is None or index < self._log.base_index:
+        if self.log is None or index < self.log.base_index:
             return None
-        if index >= self._state_machine.applied[0]:
+        if index >= self.state_machine.applied[0]:
             return []
-        return self._log.after(index, bytes_max, self._state_machine.applied[0])
+        return self.log.after(index, bytes_max, self.state_machine.applied[0])
 
     async def snapshot_for_learner(self) -> tuple[bytes, AsyncIterator[bytes]]:
         """The log snapshot:
 
         (its meta as bytes, chunks). entries_after(its index) goes on from it.
         """
-        index, term, data = await self._read_snapshot()
+        index, term, data = await self.read_snapshot()
         return msgspec.msgpack.encode((self.pool, index, term, len(data))), _chunks(data)
 
     def export(self) -> Iterator[bytes]:
         """The state as it is now, as the pieces of a log snapshot file; small ones, to be sent with
         pauses in between.
         """
-        self._require_running()
-        assert self._log is not None
-        index, term = self._state_machine.applied
-        frozen = self._state_machine.state.freeze()
+        self._owner.require_running()
+        assert self.log is not None
+        index, term = self.state_machine.applied
+        frozen = self.state_machine.state.freeze()
         return snapshot.encode(
-            snapshot.make_meta(self.pool, index, term, self._log.config_at(index), frozen), frozen
+            snapshot.make_meta(self.pool, index, term, self.log.config_at(index), frozen), frozen
         )
 
-    async def _read_snapshot(self) -> tuple[int, int, bytes]:
-        self._require_running()
-        if self._snapshot_meta is None or (
-            self._log is not None and self._snapshot_meta.index < self._log.base_index
+    async def read_snapshot(self) -> tuple[int, int, bytes]:
+        self._owner.require_running()
+        if self.snapshot_meta is None or (
+            self.log is not None and self.snapshot_meta.index < self.log.base_index
         ):
             await self.compact()  # whoever takes it goes on with the entries behind it
         data = await self._disk.read_later(SNAPSHOT)
@@ -184,26 +182,26 @@ class Replicated:
                 raise BadMessage("a log snapshot is longer than announced")
         if len(data) != size:
             raise BadMessage("a log snapshot is shorter than announced")
-        async with self._lock:
-            if not self.is_voter and index > self._state_machine.applied[0]:
+        async with self.lock:
+            if not self._owner.is_voter and index > self.state_machine.applied[0]:
                 await self._install_or_fail(index, term, bytes(data))
 
     async def _install_or_fail(self, index: int, term: int, data: bytes) -> None:
         try:
-            await self._install(index, term, data)
+            await self.install(index, term, data)
         except DiskFull as error:
             raise OSError(errno.ENOSPC, f"no space for the log snapshot: {error}") from error
         except OSError as error:
             failed = StorageError(f"installing a log snapshot failed: {error}")
-            self._fail(failed)
+            self._owner.fail(failed)
             raise failed from error
 
-    async def _install(self, index: int, term: int, data: bytes) -> None:
+    async def install(self, index: int, term: int, data: bytes) -> None:
         """First the snapshot, then the log: a crash in between leaves a log that ends before its
         snapshot, which load() resolves.
         """
-        assert self._storage is not None
-        await self._stop_compacting()
+        assert self.storage is not None
+        await self.stop_compacting()
         try:
             meta, frozen = await self._disk.compute(lambda: snapshot.decode("from a peer", data))
         except SnapshotCorrupt as error:
@@ -215,40 +213,40 @@ class Replicated:
         async with self._snapshotting:
             # While this waits, a voter goes on applying what it has: its state, and perhaps its own
             # snapshot, may be newer by now.
-            if index <= self._state_machine.applied[0]:
+            if index <= self.state_machine.applied[0]:
                 return
-            await self._storage.save_snapshot_bytes(data)
-            self._snapshot_meta = meta
-            if index <= self._state_machine.applied[0]:
+            await self.storage.save_snapshot_bytes(data)
+            self.snapshot_meta = meta
+            if index <= self.state_machine.applied[0]:
                 return  # the log, which begins before this snapshot, goes on behind it
-            log = self._storage.log
+            log = self.storage.log
             if log.term_at(index) == term:
                 log.compact(index)
             else:
                 log.reset(index, term, meta.config)
-            self._state_machine.replace(frozen, (index, term))
-            self._storage.rewrite()
-            await self._storage.flush()
-        self._follow_mode()
+            self.state_machine.replace(frozen, (index, term))
+            self.storage.rewrite()
+            await self.storage.flush()
+        self._owner.follow_mode()
 
     def raise_format(self, format: int) -> None:
         """From now on only daemons that know this format can open the log on this peer's disk."""
-        if self._storage is not None:
-            self._storage.raise_format(format)
+        if self.storage is not None:
+            self.storage.raise_format(format)
 
     async def accept_entries(self, entries: Sequence[Entry]) -> None:
         """Learner: take over committed entries and apply them.
 
         Raises ValueError on a gap, Diverged when they contradict ours.
         """
-        async with self._lock:
+        async with self.lock:
             storage = self._learns_into()
             if storage is None:
                 return
             self._append_entries(storage, entries)
             await storage.written()
             self._apply_entries(storage, entries)
-        self._follow_mode()
+        self._owner.follow_mode()
 
     def take_entries(self, entries: Sequence[Entry]) -> bool:
         """The same without waiting.
@@ -257,21 +255,21 @@ class Replicated:
         it). Raises as that.
         """
         storage = self._learns_into()
-        if storage is None or self._lock.locked():
+        if storage is None or self.lock.locked():
             return False
         self._append_entries(storage, entries)
         if not storage.may_apply:
             return False
         self._apply_entries(storage, entries)
-        self._follow_mode()
+        self._owner.follow_mode()
         return True
 
     def _learns_into(self) -> Storage | None:
         """None when entries are not for this peer (now)."""
-        return None if self.is_voter or self._failed is not None else self._storage
+        return None if self._owner.is_voter or self.failed is not None else self.storage
 
     def _append_entries(self, storage: Storage, entries: Sequence[Entry]) -> None:
-        log, applied = storage.log, self._state_machine.applied[0]
+        log, applied = storage.log, self.state_machine.applied[0]
         # a voter that was cut off may have more in its log, which the pool never committed
         if entries and entries[0].index > applied + 1:
             raise ValueError(f"the feed skips from entry {applied} to {entries[0].index}")
@@ -291,8 +289,8 @@ class Replicated:
         storage.kick()
 
     def _apply_entries(self, storage: Storage, entries: Sequence[Entry]) -> None:
-        if not self.is_voter and entries:
-            self._apply_until(min(entries[-1].index, storage.log.last_index))
+        if not self._owner.is_voter and entries:
+            self.apply_until(min(entries[-1].index, storage.log.last_index))
             self._forget_old(storage)
 
     def _forget_old(self, storage: Storage) -> None:
@@ -310,14 +308,14 @@ class Replicated:
         )
         if len(log.entries) > 2 * entries or log.bytes > 2 * size:
             base = _new_base(
-                log, min(self._state_machine.applied[0], storage.written_index), entries, size
+                log, min(self.state_machine.applied[0], storage.written_index), entries, size
             )
             if base > log.base_index:
                 log.forget(base)
 
     def _accept(self, log: Log, entry: Entry) -> None:
         if (
-            entry.index <= max(self._state_machine.applied[0], log.base_index)
+            entry.index <= max(self.state_machine.applied[0], log.base_index)
             or log.term_at(entry.index) == entry.term
         ):
             if log.term_at(entry.index) not in (None, entry.term):
@@ -337,16 +335,16 @@ class Replicated:
     # compaction
 
     def _maybe_compact(self) -> None:
-        assert self._storage is not None
-        log, settings = self._storage.log, self.settings
-        since = self._snapshot_meta.index if self._snapshot_meta else 0
-        patience = 1 + self._storage.share
+        assert self.storage is not None
+        log, settings = self.storage.log, self.settings
+        since = self.snapshot_meta.index if self.snapshot_meta else 0
+        patience = 1 + self.storage.share
         entries_max = min(
             settings.compact_entries,
-            settings.compact_entries_least + len(self._state_machine.state),
+            settings.compact_entries_least + len(self.state_machine.state),
         )
         grown = (
-            self._state_machine.applied[0] - since > entries_max * patience
+            self.state_machine.applied[0] - since > entries_max * patience
             or log.bytes + log.forgotten_bytes
             > settings.compact_bytes * patience + settings.keep_bytes
         )
@@ -364,7 +362,7 @@ class Replicated:
                 "no space for a log snapshot: the log is not compacted", extra={"error": str(error)}
             )
         elif isinstance(error, AssertionError | StorageError | OSError):
-            self._fail(StorageError(f"compacting the log failed: {error}"))
+            self._owner.fail(StorageError(f"compacting the log failed: {error}"))
 
     async def compact(self) -> None:
         """Write a log snapshot and cut the log now."""
@@ -374,62 +372,30 @@ class Replicated:
 
     async def _compact(self) -> None:
         """The snapshot is durable before the log is cut, and the log is cut by one rename."""
-        storage = self._storage
+        storage = self.storage
         assert storage is not None
         # or an older snapshot could take the place of one that was installed meanwhile
         async with self._snapshotting:
-            index, term = self._state_machine.applied
-            frozen = self._state_machine.state.freeze()
+            index, term = self.state_machine.applied
+            frozen = self.state_machine.state.freeze()
             meta = snapshot.make_meta(self.pool, index, term, storage.log.config_at(index), frozen)
             await storage.save_snapshot(meta, frozen)
-            self._snapshot_meta = meta
+            self.snapshot_meta = meta
             log = storage.log
             base = max(
                 log.base_index,
                 _new_base(log, index, self.settings.keep_entries, self.settings.keep_bytes),
             )
-            if storage is self._storage and (base > log.base_index or log.forgotten_bytes):
+            if storage is self.storage and (base > log.base_index or log.forgotten_bytes):
                 log.compact(base)
-                self._log_compacted()
+                self._owner.log_compacted()
                 # A learner keeps entries for its followers in memory only: after its restart they
                 # hardly ever need them.
-                storage.rewrite(after=0 if self.is_voter else index)
+                storage.rewrite(after=0 if self._owner.is_voter else index)
 
-    async def _stop_compacting(self) -> None:
+    async def stop_compacting(self) -> None:
         while self._compacting is not None:
             await asyncio.wait([self._compacting])
-
-    # hooks
-
-    @property
-    def is_voter(self) -> bool:
-        """Whether a Raft core runs here."""
-        raise NotImplementedError
-
-    def _follow_mode(self) -> None:
-        """The log changed: vote or learn by its configuration."""
-        raise NotImplementedError
-
-    @property
-    def _awaits_results(self) -> bool:
-        """Whether somebody waits for results of what is applied now."""
-        raise NotImplementedError
-
-    def _results(self, index: int, term: int, results: Sequence[Result]) -> None:
-        """An entry was applied."""
-        raise NotImplementedError
-
-    def _log_compacted(self) -> None:
-        """The log begins later now."""
-        raise NotImplementedError
-
-    def _fail(self, error: StorageError) -> None:
-        """Stop: the disk failed, or something impossible happened."""
-        raise NotImplementedError
-
-    def _require_running(self) -> None:
-        """Raise StoreError when there is nothing to ask."""
-        raise NotImplementedError
 
 
 def _new_base(log: Log, index: int, entries_max: int, bytes_max: int) -> int:

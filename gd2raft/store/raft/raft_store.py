@@ -14,7 +14,7 @@ import os
 import random
 from collections.abc import Awaitable, Callable, Sequence
 
-from gd2raft.core.kv import Commit, Result
+from gd2raft.core.kv import Commit, Event, Result, Versioned
 from gd2raft.store.interface import NoLeader, StoreError, StoreStatus
 from gd2raft.store.raft import forwarding, messages, wal
 from gd2raft.store.raft import read_index as reads
@@ -26,7 +26,7 @@ from gd2raft.store.raft.election import MISSED_HEARTBEATS_MAX
 from gd2raft.store.raft.errors import BadMessage, StorageError, WalCorrupt
 from gd2raft.store.raft.forward_batches import ForwardBatches
 from gd2raft.store.raft.instructions import Install
-from gd2raft.store.raft.local_log import Diverged, Replicated
+from gd2raft.store.raft.local_log import Diverged, LocalLog
 from gd2raft.store.raft.log import Config, HardState, Log
 from gd2raft.store.raft.proposer import Proposer, Waiting
 from gd2raft.store.raft.raft_core import RaftCore
@@ -35,13 +35,14 @@ from gd2raft.store.raft.state_machine import StateMachine
 from gd2raft.store.raft.storage import SNAPSHOT, WAL, Loaded, Storage, load
 from gd2raft.store.raft.voter import Voter
 from gd2raft.store.raft.voter_changes import VoterChanges
+from gd2raft.store.watch import HistoryWatch
 
 __all__ = ["Diverged", "Links", "RaftStore"]
 
 logger = logging.getLogger(__name__)
 
 
-class RaftStore(Replicated):
+class RaftStore:
     """See the module's docstring.
 
     Made by open(); `bootstrap`, `reset_to_*` decide what an empty one becomes.
@@ -58,7 +59,20 @@ class RaftStore(Replicated):
     ) -> None:
         self._clock = clock
         self.now = clock.now
-        super().__init__(disk, settings, rng, links)
+        self._disk = disk
+        self.settings = settings
+        self._rng = rng
+        self._links = links
+        self._local = local = LocalLog(self, disk, settings, rng, links)
+        # what is the same for voters and learners
+        self.entries_after = local.entries_after
+        self.take_entries = local.take_entries
+        self.accept_entries = local.accept_entries
+        self.snapshot_for_learner = local.snapshot_for_learner
+        self.install_snapshot = local.install_snapshot
+        self.export = local.export
+        self.compact = local.compact
+        self.raise_format = local.raise_format
         self.peer = peer
         self._voter: Voter | None = None
         self._proposer = Proposer(settings)
@@ -76,7 +90,6 @@ class RaftStore(Replicated):
         # of the Raft core, when it was looked at last
         self._standing: tuple[int, bool, object] = (0, False, None)
         self._hint = ("", 0, True)  # learner: leader, term, quorum, as the feed says
-        self._hint_at = 0.0
         self._tasks: dict[asyncio.Task[None], None] = {}
         self._closed = False
         self._passive_since = 0.0
@@ -128,11 +141,11 @@ class RaftStore(Replicated):
             logger.warning(
                 "cut off a torn tail of the log: it had not been acknowledged", extra=where
             )
-        storage = Storage(self._disk, loaded.identity, loaded.log, self._new_nonce)
-        self._attach(storage)
+        storage = Storage(self._disk, loaded.identity, loaded.log, self._local.new_nonce)
+        self._local.attach(storage)
         if loaded.meta is not None and loaded.frozen is not None:
-            self._snapshot_meta = loaded.meta
-            self._state_machine = StateMachine(
+            self._local.snapshot_meta = loaded.meta
+            self._local.state_machine = StateMachine(
                 self.settings, loaded.frozen, (loaded.meta.index, loaded.meta.term)
             )
         if loaded.reset:
@@ -142,8 +155,8 @@ class RaftStore(Replicated):
         index, term = known_committed
         # that very entry, so everything before it too (log matching)
         if loaded.log.term_at(index) == term:
-            self._apply_until(index)
-        self._follow_mode()
+            self._local.apply_until(index)
+        self.follow_mode()
 
     def _check_committed(self, loaded: Loaded, index: int) -> None:
         """A voter's log that ends before an entry that it had on its disk, committed, was cut:
@@ -170,8 +183,45 @@ class RaftStore(Replicated):
 
     # Store: reading
 
+    @property
+    def revision(self) -> int:
+        return self._local.state_machine.state.revision
+
+    def get(self, key: str) -> Versioned | None:
+        return self._local.state_machine.state.get(key)
+
+    def list(
+        self, prefix: str, *, after: str = "", limit: int | None = None
+    ) -> list[tuple[str, Versioned]]:
+        return self._local.state_machine.state.list(prefix, after=after, limit=limit)
+
+    @property
+    def last_events(self) -> Sequence[Event]:
+        """What the newest revision changed."""
+        return self._local.state_machine.history.last
+
+    def watch(self, prefix: str = "", from_revision: int | None = None) -> HistoryWatch:
+        return self._local.state_machine.history.watch(prefix, from_revision)
+
+    async def wait_revision(self, revision: int, *, timeout_s: float = 3600.0) -> None:
+        async with asyncio.timeout(timeout_s):
+            await self._local.state_machine.wait_revision(revision)
+
+    @property
+    def kept_index(self) -> int:
+        """Entries up to this one are in this peer's file: see Storage."""
+        return self._local.storage.kept_index if self._local.storage else 0
+
+    @property
+    def last_applied(self) -> tuple[int, int]:
+        return self._local.state_machine.applied
+
+    @property
+    def pool(self) -> str:
+        return self._local.pool
+
     def status(self) -> StoreStatus:
-        log, applied = self._log, self._state_machine.applied[0]
+        log, applied = self._local.log, self._local.state_machine.applied[0]
         voters, last = (log.config.voters, log.last_index) if log else ((), 0)
         if self._voter is None:
             return StoreStatus(
@@ -188,7 +238,7 @@ class RaftStore(Replicated):
         core = self._voter.core
         role, full = (
             core.role if core.votes else "learner",
-            self._storage is not None and self._storage.full,
+            self._local.storage is not None and self._local.storage.full,
         )
         quorum = core.has_quorum(self.now())
         return StoreStatus(
@@ -212,11 +262,11 @@ class RaftStore(Replicated):
     # Store: changing
 
     async def commit(self, commit: Commit, *, timeout_s: float) -> Result:
-        self._require_running()
+        self.require_running()
         return await self._client.commit(commit, timeout_s)
 
     async def linearizable(self, *, timeout_s: float) -> int:
-        self._require_running()
+        self.require_running()
         await reads.wait_linearizable(self, timeout_s, self.settings.leader_wait_s)
         return self.revision
 
@@ -225,10 +275,10 @@ class RaftStore(Replicated):
         reply = await self._links.forward_read(leader, b"", deadline - self.now())
         return forwarding.decode_answer(reply).index or None
 
-    def _require_running(self) -> None:
-        if self._failed is not None:
-            raise StoreError(str(self._failed))
-        if self._storage is None or self._closed:
+    def require_running(self) -> None:
+        if self._local.failed is not None:
+            raise StoreError(str(self._local.failed))
+        if self._local.storage is None or self._closed:
             raise StoreError("this peer has no store yet: it belongs to no pool")
 
     # client.Router
@@ -252,7 +302,7 @@ class RaftStore(Replicated):
 
     def is_full(self) -> bool:
         """Our disk is full, and nobody else leads (a leader whose disk is full steps down)."""
-        return self._storage is not None and self._storage.full and not self.leader()
+        return self._local.storage is not None and self._local.storage.full and not self.leader()
 
     def submit(self, operation: bytes, deadline: float) -> asyncio.Future[Result]:
         answer: asyncio.Future[Result] = asyncio.get_running_loop().create_future()
@@ -329,8 +379,8 @@ class RaftStore(Replicated):
             logger.warning("dropped a message of %s: %s", peer, error)
             return
         if (
-            self._storage is None
-            or envelope.pool != self._storage.identity.pool
+            self._local.storage is None
+            or envelope.pool != self._local.storage.identity.pool
             or envelope.to != self.peer
             or peer == self.peer
         ):
@@ -353,7 +403,7 @@ class RaftStore(Replicated):
 
     async def bootstrap(self, pool: str) -> None:
         """First start: a pool of one, whose only voter is this peer."""
-        assert self._storage is None, "this peer has a store already"
+        assert self._local.storage is None, "this peer has a store already"
         await self._create(pool, Log(0, 0, Config(0, (self.peer,))))
 
     async def reset_to_learner(self, pool: str) -> None:
@@ -366,8 +416,8 @@ class RaftStore(Replicated):
 
     async def _reset(self, pool: str, voters: tuple[str, ...]) -> None:
         """One rename decides: before it the old pool's log is there, after it the new one's."""
-        async with self._lock:
-            hard = self._log.hard if self._log and self.pool == pool else None
+        async with self._local.lock:
+            hard = self._local.log.hard if self._local.log and self.pool == pool else None
             await self._stop_parts()
             await self._disk.archive([WAL, SNAPSHOT], f"left-{self._rng.randbytes(4).hex()}")
             # The same pool again: we may have voted in the terms until now, so we never do again (a
@@ -378,23 +428,23 @@ class RaftStore(Replicated):
                 Config(0, voters),
                 HardState(hard.term, self.peer) if hard and hard.term else HardState(0, ""),
             )
-            self._state_machine.replace(StateMachine(self.settings).state.freeze(), (0, 0))
-            self._snapshot_meta = None
+            self._local.state_machine.replace(StateMachine(self.settings).state.freeze(), (0, 0))
+            self._local.snapshot_meta = None
             self._hint = ("", 0, True)
             self._client = self._new_client()
             await self._create(pool, log)
             await self._disk.remove(SNAPSHOT)
 
     async def _create(self, pool: str, log: Log) -> None:
-        storage = Storage(self._disk, wal.Identity(pool, self.peer), log, self._new_nonce)
+        storage = Storage(self._disk, wal.Identity(pool, self.peer), log, self._local.new_nonce)
         await storage.create()
-        self._attach(storage)
-        self._follow_mode()
+        self._local.attach(storage)
+        self.follow_mode()
 
-    def _follow_mode(self) -> None:
+    def follow_mode(self) -> None:
         """Vote or learn, by the configuration of our own log."""
-        assert self._storage is not None
-        log = self._storage.log
+        assert self._local.storage is not None
+        log = self._local.storage.log
         if self._voter is None and self.peer in log.config.voters:
             if log.durable_index == log.last_index:
                 self._start_voter()
@@ -407,7 +457,7 @@ class RaftStore(Replicated):
         """Stop the Raft core of a voter that was removed, or of a learner that no leader talks to (it
         was to become a voter, and didn't).
         """
-        removed = self._voted and core.log.config.index <= self._state_machine.applied[0]
+        removed = self._voted and core.log.config.index <= self._local.state_machine.applied[0]
         silent = (
             self.now() - max(core.election.leader_heard, self._passive_since)
             > MISSED_HEARTBEATS_MAX * self.settings.heartbeat_s
@@ -416,13 +466,13 @@ class RaftStore(Replicated):
             self._become_learner()
 
     async def _become_voter(self) -> None:
-        if self._switching or self._voter is not None or self._storage is None:
+        if self._switching or self._voter is not None or self._local.storage is None:
             return
         self._switching = True
         try:
-            async with self._lock:
-                self._storage.lazy_s = None
-                await self._storage.flush()
+            async with self._local.lock:
+                self._local.storage.lazy_s = None
+                await self._local.storage.flush()
                 if self._voter is None and not self._closed:
                     self._start_voter()
         except StorageError:
@@ -431,38 +481,38 @@ class RaftStore(Replicated):
             self._switching = False
 
     def _start_voter(self) -> None:
-        assert self._storage is not None
-        self._storage.lazy_s = None
+        assert self._local.storage is not None
+        self._local.storage.lazy_s = None
         self._passive_since = self.now()
         self._voted = False
         self._standing = (0, False, None)
         core = RaftCore(
             self.peer,
-            self._storage.log,
-            self._state_machine.applied[0],
+            self._local.storage.log,
+            self._local.state_machine.applied[0],
             self.settings,
             self._rng,
             self.now(),
         )
         self._voter = Voter(
             core,
-            self._storage,
+            self._local.storage,
             self._clock,
             self._links.send,
             self._on_progress,
-            self._read_snapshot,
+            self._local.read_snapshot,
             self._install_from_leader,
-            self._fail,
+            self.fail,
             self._links.on_forgetful,
         )
         self._on_progress()
 
     def _become_learner(self) -> None:
-        assert self._voter is not None and self._storage is not None
+        assert self._voter is not None and self._local.storage is not None
         self._hint = (self._voter.core.leader, self._voter.core.term, True)
         self._voter.stop()
         self._voter = None
-        self._storage.lazy_s = self.settings.learner_write_s
+        self._local.storage.lazy_s = self.settings.learner_write_s
         self._proposer.fail("this peer votes no more")
         self._wake()
 
@@ -470,14 +520,14 @@ class RaftStore(Replicated):
 
     def _on_progress(self) -> None:
         voter = self._voter
-        if voter is None or self._storage is None:
+        if voter is None or self._local.storage is None:
             return
         core, before = voter.core, self._standing
         standing = self._standing = core.standing()
         commit_index, votes, rest = standing
         if votes and standing == before:
             return  # as after most events
-        self._apply_until(commit_index)
+        self._local.apply_until(commit_index)
         if rest != before[2]:
             self._follow_role(core)
         self._voted = self._voted or votes
@@ -504,9 +554,9 @@ class RaftStore(Replicated):
         self._links.on_change()
 
     async def _install_from_leader(self, install: Install) -> bool:
-        async with self._lock:
-            if install.index > self._state_machine.applied[0]:
-                await self._install(install.index, install.last_term, install.data)
+        async with self._local.lock:
+            if install.index > self._local.state_machine.applied[0]:
+                await self._local.install(install.index, install.last_term, install.data)
             return True
 
     def note_leader(self, leader: str, term: int, quorum: bool) -> None:
@@ -516,7 +566,7 @@ class RaftStore(Replicated):
             self._wake()
 
     def require_leader(self) -> Voter:
-        self._require_running()
+        self.require_running()
         if self._voter is None or not self._voter.core.is_leader:
             raise NoLeader("this peer does not lead: ask the leader")
         return self._voter
@@ -528,9 +578,9 @@ class RaftStore(Replicated):
         self._tasks[task] = None
         task.add_done_callback(lambda done: self._tasks.pop(done, None))
 
-    def _fail(self, error: StorageError) -> None:
-        if self._failed is None:
-            self._failed = error
+    def fail(self, error: StorageError) -> None:
+        if self._local.failed is None:
+            self._local.failed = error
             logger.critical("the store stops: %s", error)
             if self._voter is not None:
                 self._voter.stop()
@@ -543,10 +593,10 @@ class RaftStore(Replicated):
             self._voter.stop()
             self._voter = None
         self._proposer.fail("the store is closed")
-        await self._stop_compacting()
-        if self._storage is not None:
-            await self._storage.close()
-            self._storage = None
+        await self._local.stop_compacting()
+        if self._local.storage is not None:
+            await self._local.storage.close()
+            self._local.storage = None
 
     async def close(self) -> None:
         """Stop; what was acknowledged is on the disk already."""
@@ -555,7 +605,7 @@ class RaftStore(Replicated):
         for task in list(self._tasks):
             task.cancel()
         await self._stop_parts()
-        self._state_machine.history.close()
+        self._local.state_machine.history.close()
         self._wake()
         self._disk.close()
 
@@ -564,7 +614,7 @@ class RaftStore(Replicated):
         return self._voter is voter
 
     async def wait_applied(self, index: int) -> None:
-        await self._state_machine.wait_applied(index)
+        await self._local.state_machine.wait_applied(index)
 
     # membership
 
@@ -589,15 +639,15 @@ class RaftStore(Replicated):
         """
         await self._changes.transfer_leadership(to, timeout_s)
 
-    # hooks of Replicated
+    # local_log.Owner
 
     @property
-    def _awaits_results(self) -> bool:
+    def awaits_results(self) -> bool:
         return self._proposer.awaits
 
-    def _results(self, index: int, term: int, results: Sequence[Result]) -> None:
+    def take_results(self, index: int, term: int, results: Sequence[Result]) -> None:
         self._proposer.applied(index, term, list(results))
 
-    def _log_compacted(self) -> None:
+    def log_compacted(self) -> None:
         if self._voter is not None:
             self._voter.core.compacted()
