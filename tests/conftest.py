@@ -8,9 +8,13 @@ not here.
 
 from __future__ import annotations
 
+import fcntl
+import gc
 import os
 import shutil
 import signal
+import sys
+from collections.abc import Generator
 from pathlib import Path
 from typing import TypeVar
 
@@ -48,6 +52,10 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 
 def pytest_configure(config: pytest.Config) -> None:
+    # Many containers set this. Every worker would compile all tests, and every program its imports.
+    os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
+    sys.dont_write_bytecode = False
+    gc.set_threshold(50_000)
     os.environ["PATH"] = f"{os.environ.get('PATH', '')}:{SYSTEM_PATH}"
     # from a shell script with `&`: what the tests start would ignore it too
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
@@ -58,6 +66,20 @@ def pytest_configure(config: pytest.Config) -> None:
     structlog.configure(
         [*structlog.get_config()["processors"][:-1], plain]
     )  # rich ones, with every variable, hold up an event loop for seconds
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_make_collect_report(collector: pytest.Collector) -> Generator[None, object, object]:
+    """One worker at a time imports a test file: the first compiles it, the others read the cache."""
+    if not isinstance(collector, pytest.Module):
+        return (yield)
+    with collector.path.open() as file:
+        fcntl.flock(file, fcntl.LOCK_EX)
+        return (yield)
+
+
+def pytest_collection_finish() -> None:
+    gc.freeze()  # modules and tests stay: no collection needs to look through them
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:

@@ -51,7 +51,7 @@ def until_asleep(peer: Peer, most: int, what: str) -> None:
 def test_a_pool_of_one_and_a_learner_wake_up_seldom_when_nothing_happens(
     make_pool: MakePool,
 ) -> None:
-    leader, learner = make_pool(2).start().peers
+    leader, learner = make_pool(2).without_forks().start().peers
     until_asleep(learner, ALONE_MAX, "a pool of one sleeps")
     leader.must("POST", "/v1/peers", {"addresses": [learner.address]})
     until(

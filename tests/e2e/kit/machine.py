@@ -14,27 +14,30 @@ import random
 import socket
 import subprocess
 import tempfile
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
-from typing import Protocol
+from typing import IO, Any, Protocol
 
 from bench.namespaces import Host, Process, Rig, RigError
+
+from .forked import BY_DEFAULT, Command, Forked, can_fork
 
 NETWORK = "127.18"
 """Each pool of loopback machines has its own 127.18.N.0/24."""
 CLAIM_HOST, CLAIM_PORT = 254, 24009
 """127.18.N.254:24009 is bound as long as a pool uses the net N."""
 
-Command = Sequence[str | os.PathLike[str]]
+Running = subprocess.Popen[bytes] | Forked
 
 
 class Machine(Protocol):
-    """`folder`: the same path inside and outside of the machine."""
+    """`folder`: the same path inside and outside of the machine. `forks`: see forked.py."""
 
     address: str
     folder: Path
+    forks: bool
 
-    def start(self, command: Command, log: Path) -> subprocess.Popen[bytes]:
+    def start(self, command: Command, log: Path) -> Running:
         """Start a program; its output goes to `log`."""
 
     def run(self, command: Command, timeout_s: float = 60.0) -> subprocess.CompletedProcess[str]:
@@ -48,7 +51,7 @@ class Machine(Protocol):
     def move_to(self, address: str) -> None:
         """Another address instead of the one that it has."""
 
-    def pid(self, process: subprocess.Popen[bytes]) -> int:
+    def pid(self, process: Running) -> int:
         """What `start` gave, as the test finds it in its own /proc."""
 
     def seen(self, path: Path) -> Path:
@@ -66,22 +69,21 @@ class Machine(Protocol):
         """What is started from now on has that release's GlusterFS and Python; namespaces only."""
 
 
-def run_to_end(command: Command, timeout_s: float) -> subprocess.CompletedProcess[str]:
+def run_to_end(
+    spawn: Callable[[Command, IO[Any], IO[Any]], Running], command: Command, timeout_s: float
+) -> subprocess.CompletedProcess[str]:
     """Output goes through files: a process that the command leaves behind can't hold us by a pipe."""
-    with tempfile.TemporaryFile("w+") as out, tempfile.TemporaryFile("w+") as err:
-        done = subprocess.run(
-            command,
-            stdin=subprocess.DEVNULL,
-            stdout=out,
-            stderr=err,
-            timeout=timeout_s,
-            check=False,
-        )
+    with tempfile.TemporaryFile() as out, tempfile.TemporaryFile() as err:
+        process = spawn(command, out, err)
+        try:
+            code = process.wait(timeout_s)
+        finally:
+            process.kill()
         texts = []
         for file in (out, err):
             file.seek(0)
-            texts.append(file.read())
-    return subprocess.CompletedProcess(list(command), done.returncode, *texts)
+            texts.append(file.read().decode(errors="replace"))
+    return subprocess.CompletedProcess(list(command), code, *texts)
 
 
 def run_well(machine: Machine, command: Command, timeout_s: float = 20.0) -> None:
@@ -118,16 +120,22 @@ class Loopback:
     def __init__(self, address: str, folder: Path) -> None:
         self.address = address
         self.folder = folder
+        self.forks = BY_DEFAULT
         folder.mkdir(parents=True, exist_ok=True)
 
-    def start(self, command: Command, log: Path) -> subprocess.Popen[bytes]:
+    def start(self, command: Command, log: Path) -> Running:
         with log.open("ab") as sink:
-            return subprocess.Popen(
-                command, stdin=subprocess.DEVNULL, stdout=sink, stderr=sink, start_new_session=True
-            )
+            return self._spawn(command, sink, sink)
+
+    def _spawn(self, command: Command, out: IO[Any], err: IO[Any]) -> Running:
+        if self.forks and can_fork(command):
+            return Forked(command, out, err, None)
+        return subprocess.Popen(
+            command, stdin=subprocess.DEVNULL, stdout=out, stderr=err, start_new_session=True
+        )
 
     def run(self, command: Command, timeout_s: float = 60.0) -> subprocess.CompletedProcess[str]:
-        return run_to_end(command, timeout_s)
+        return run_to_end(self._spawn, command, timeout_s)
 
     def connect(self, port: int, timeout_s: float = 20.0) -> socket.socket:
         return socket.create_connection((self.address, port), timeout_s)
@@ -138,7 +146,7 @@ class Loopback:
     def move_to(self, address: str) -> None:
         self.address = address
 
-    def pid(self, process: subprocess.Popen[bytes]) -> int:
+    def pid(self, process: Running) -> int:
         return process.pid
 
     def seen(self, path: Path) -> Path:
@@ -185,12 +193,19 @@ class Namespaced:
         self._host = host
         self.address = host.address
         self.folder = host.folder
+        self.forks = BY_DEFAULT
 
-    def start(self, command: Command, log: Path) -> subprocess.Popen[bytes]:
-        return self._host.popen(command, log=log)
+    def start(self, command: Command, log: Path) -> Running:
+        with log.open("ab") as sink:
+            return self._spawn(command, sink, sink)
+
+    def _spawn(self, command: Command, out: IO[Any], err: IO[Any]) -> Running:
+        if self.forks and can_fork(command):
+            return Forked(command, out, err, self._host.pid)
+        return self._host.popen(command, stdout=out, stderr=err)
 
     def run(self, command: Command, timeout_s: float = 60.0) -> subprocess.CompletedProcess[str]:
-        return self._host.run(command, timeout_s=timeout_s, check=False)
+        return run_to_end(self._spawn, command, timeout_s)
 
     def connect(self, port: int, timeout_s: float = 20.0) -> socket.socket:
         return self._host.connect(port, timeout_s=timeout_s)
@@ -203,9 +218,8 @@ class Namespaced:
         self._host.move_to(address)
         self.address = address
 
-    def pid(self, process: subprocess.Popen[bytes]) -> int:
-        assert isinstance(process, Process)
-        return process.inner_pid
+    def pid(self, process: Running) -> int:
+        return process.inner_pid if isinstance(process, Process) else process.pid
 
     def seen(self, path: Path) -> Path:
         return self._host.path(str(path))
@@ -221,6 +235,7 @@ class Namespaced:
 
     def install_debian(self, release: int) -> None:
         self._host.install_debian(release)
+        self.forks = False
 
 
 @contextlib.contextmanager

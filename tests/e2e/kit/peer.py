@@ -19,7 +19,7 @@ from urllib.parse import quote, urlencode
 
 from gd2cli import token
 
-from .machine import Machine
+from .machine import Machine, Running
 from .waiting import DEADLINE_S, until
 
 BIN = Path(os.environ.get("GD2_BIN") or Path(sys.executable).parent)
@@ -80,7 +80,7 @@ class Peer:
         self.bricks.mkdir(exist_ok=True)
         self.config = self.folder / "gd2raft.toml"
         self.log = self.folder / "daemon.log"
-        self.process: subprocess.Popen[bytes] | None = None
+        self.process: Running | None = None
         self.cut_off = False
         self.program: list[Path | str] = [BIN / "gd2raft"]
         self.configure(**settings)

@@ -79,6 +79,12 @@ class Pool:
 
     # forming
 
+    def without_forks(self) -> Pool:
+        """Its programs are executed, as on a user's machine: see forked.py."""
+        for peer in self.peers:
+            peer.machine.forks = False
+        return self
+
     def start(self) -> Pool:
         for peer in self.peers:
             peer.start()

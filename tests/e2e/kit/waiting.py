@@ -12,6 +12,8 @@ T = TypeVar("T")
 DEADLINE_S = 40.0
 """Generous: machines of CI are slow and shared. No test measures time with it."""
 POLL_S = 0.05
+POLL_S_MAX = 0.25
+"""A long wait looks less often, after a tenth of the time so far: each look is work for daemons."""
 NOT_YET = (OSError, http.client.HTTPException, LookupError, ValueError, AssertionError)
 """What a condition may raise while the world isn't there yet."""
 
@@ -21,7 +23,7 @@ def until(
 ) -> T:
     """The first true value of `condition`; AssertionError that says what was missing, and the last
     thing seen, after `seconds`. `every`: more where looking is work for bricks."""
-    deadline = time.monotonic() + seconds
+    began = time.monotonic()
     while True:
         try:
             value = condition()
@@ -30,9 +32,9 @@ def until(
             last = repr(value)
         except NOT_YET as error:
             last = f"{type(error).__name__}: {error}"
-        if time.monotonic() >= deadline:
+        if (waited_s := time.monotonic() - began) >= seconds:
             raise AssertionError(f"not within {seconds:g} s: {what}; last seen: {last[:2000]}")
-        time.sleep(every)
+        time.sleep(max(every, min(waited_s / 10, POLL_S_MAX)))
 
 
 def pause(seconds: float) -> None:

@@ -1,0 +1,113 @@
+"""`gd2raft` and `gd2` as forks of a process that has imported them (fork_server.py).
+
+Imports are most of the CPU time of a daemon that lives for one test. A fork is the whole program,
+in a process of its own. What it can't show is the start itself, its memory, and peers with different
+hash seeds: tests of these set `Machine.forks` to False. GD2_E2E_EXEC=1 does so for all tests.
+"""
+
+from __future__ import annotations
+
+import atexit
+import contextlib
+import functools
+import json
+import os
+import select
+import signal
+import socket
+import subprocess
+import sys
+import threading
+from collections.abc import Sequence
+from pathlib import Path
+from typing import IO, Any
+
+Command = Sequence[str | os.PathLike[str]]
+
+BY_DEFAULT = not os.environ.get("GD2_E2E_EXEC")
+PROGRAMS = [Path(sys.executable).with_name(name) for name in ("gd2raft", "gd2")]
+PYTHONPATH = os.environ.get("PYTHONPATH")
+_SENDING = threading.Lock()
+
+
+def can_fork(command: Command) -> bool:
+    """Whether it is one of our programs, and would import what the fork server has."""
+    return Path(command[0]) in PROGRAMS and os.environ.get("PYTHONPATH") == PYTHONPATH
+
+
+class Forked:
+    """A running program, with the methods of subprocess.Popen that tests use.
+
+    `namespaces_of`: a process whose namespaces it runs in. `pid` is that in the test's /proc.
+    """
+
+    def __init__(
+        self, command: Command, out: IO[Any], err: IO[Any], namespaces_of: int | None
+    ) -> None:
+        self.args = [os.fspath(word) for word in command]
+        self.returncode: int | None = None
+        self._reading = threading.Lock()
+        request = {
+            "argv": self.args,
+            "cwd": os.getcwd(),
+            "environment": dict(os.environ),
+            "namespaces_of": namespaces_of,
+        }
+        self._answers, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
+        with theirs, _SENDING:
+            descriptors = [file.fileno() for file in (theirs, out, err)]
+            server = _server(Path(command[0]).name)
+            socket.send_fds(server, [json.dumps(request).encode()], descriptors)
+        self.pid = self._answer()
+
+    def __del__(self) -> None:
+        self._answers.close()
+
+    def _answer(self) -> int:
+        if not (answer := self._answers.recv(32)):
+            raise RuntimeError(f"the fork server failed to run {self.args}: see stderr")
+        return int(answer)
+
+    def _has_answer(self, within_s: float | None) -> bool:
+        poller = select.poll()
+        poller.register(self._answers, select.POLLIN)
+        return bool(poller.poll(None if within_s is None else within_s * 1000))
+
+    def poll(self) -> int | None:
+        with self._reading:
+            if self.returncode is None and self._has_answer(0):
+                self.returncode = self._answer()
+        return self.returncode
+
+    def wait(self, timeout: float | None = None) -> int:
+        self._has_answer(timeout)
+        if (code := self.poll()) is None:
+            raise subprocess.TimeoutExpired(self.args, timeout or 0)
+        return code
+
+    def send_signal(self, sig: int) -> None:
+        if self.poll() is None:
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(self.pid, sig)
+
+    def terminate(self) -> None:
+        self.send_signal(signal.SIGTERM)
+
+    def kill(self) -> None:
+        self.send_signal(signal.SIGKILL)
+
+
+@functools.cache
+def _server(program: str) -> socket.socket:
+    """One for each program and test process. It ends when this socket closes."""
+    ours, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
+    with theirs:
+        process = subprocess.Popen(
+            [sys.executable, "-P", Path(__file__).with_name("fork_server.py"), program],
+            stdin=theirs.fileno(),
+            stdout=subprocess.DEVNULL,
+            start_new_session=True,
+        )
+    atexit.register(process.wait)
+    atexit.register(ours.close)
+    return ours
