@@ -73,6 +73,7 @@ def _load() -> None:
     import structlog  # noqa: F401
 
     import gd2raft.daemon.lean_imports  # noqa: F401
+    from gd2raft.certificates import authority  # noqa: F401  # else each daemon starts a child
     from gd2raft.commands.registry import commands
     from gd2raft.daemon import daemon, logs  # noqa: F401
     from gd2raft.steps.registry import steps
