@@ -106,13 +106,15 @@ class Describer:
         )
 
     def _shared(self, brick: model.Brick) -> int:
-        """Bricks of this peer on the same file system; 0 for bricks of other peers
-        (facts/glusterfs.md 1.1).
+        """Bricks of the same volume on its file system, by which a brick divides what `df` shows;
+        0 for bricks of other peers.
         """
         if brick.peer_id != self._peer_id:
             return 0
         if self._sharing is None:
             claims = self._view.brick_claims(self._peer_id)
-            counts = Counter(c.fsid for c in claims.values())
-            self._sharing = {path: counts[c.fsid] if c.fsid else 1 for path, c in claims.items()}
+            counts = Counter((c.volume, c.fsid) for c in claims.values())
+            self._sharing = {
+                path: counts[c.volume, c.fsid] if c.fsid else 1 for path, c in claims.items()
+            }
         return self._sharing.get(brick.path, 1)

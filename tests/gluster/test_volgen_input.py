@@ -85,3 +85,9 @@ def test_a_brick_that_was_named_by_another_name_of_its_peer_is_signed_there() ->
     made = described(pool)
     assert made.subvols[0].bricks[0].host == "alias"
     assert "remote-subvolume /b/1" in gd2volgen.bitd_volfile([made])
+
+
+def test_bricks_of_other_volumes_on_the_same_disk_do_not_make_a_volume_smaller() -> None:
+    pool = pool_of("node1:/b/1", "node1:/b/2")
+    pool.volume("other", "node1:/b/3", force=True)
+    assert [b.shared_brick_count for b in described(pool).subvols[0].bricks] == [2, 2]
