@@ -13,8 +13,8 @@ import contextlib
 import os
 import time
 
-from gd2raft.devices import mounts
 from gd2raft.devices.run_command import SYSTEM_PATH, ProvisionFailed, Words
+from gd2raft.mount_table import is_mounted
 
 HOLD_S = 10
 """glusterfsd ends itself when a file of its health check can't be written for 20 s."""
@@ -132,7 +132,7 @@ def _opened(mount: str) -> int:
         raise ProvisionFailed(f"{mount} can't be opened: {error.strerror}") from error
     with contextlib.suppress(OSError):
         if (
-            mounts.is_mounted(mount)
+            is_mounted(mount)
             and os.fstat(descriptor).st_dev != os.stat(os.path.dirname(mount)).st_dev
         ):
             return descriptor

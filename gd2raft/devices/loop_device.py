@@ -30,6 +30,7 @@ from gd2raft.core.paths import overlap
 from gd2raft.core.placement import shown
 from gd2raft.devices import command_lines, mounts
 from gd2raft.devices.run_command import DeviceAway, ProvisionFailed, run
+from gd2raft.mount_table import is_mounted
 
 MARK = ".gd2-device.json"
 SIZE_MIN = 1 << 30
@@ -76,7 +77,7 @@ class Loop:
         await asyncio.to_thread(self._unmark, gone.path, gone.device)
 
     async def make(self, part: MakeStorage) -> None:
-        if mounts.is_mounted(part.mount):
+        if is_mounted(part.mount):
             return
         await asyncio.to_thread(check_mark, part.device_path, part.device)
         await self.unmake(part)
@@ -103,7 +104,7 @@ class Loop:
         await self.mount(part)
 
     async def mount(self, part: MakeStorage) -> None:
-        if not mounts.is_mounted(part.mount):
+        if not is_mounted(part.mount):
             if not os.path.exists(command_lines.image(part)):
                 raise ProvisionFailed(
                     f"{command_lines.image(part)} is not there",

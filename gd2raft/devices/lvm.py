@@ -15,6 +15,7 @@ import msgspec
 from gd2raft.commands.step_kinds import DropDevice, MakeStorage, MeasureDevice, SetUpDevice
 from gd2raft.devices import command_lines, mounts
 from gd2raft.devices.run_command import NotInstalled, ProvisionFailed, run, run_all
+from gd2raft.mount_table import is_mounted
 
 
 class _Group(msgspec.Struct, frozen=True):
@@ -55,14 +56,14 @@ class Lvm:
             await run_all(command_lines.lvm_drop(gone.device, gone.path))
 
     async def make(self, part: MakeStorage) -> None:
-        if mounts.is_mounted(part.mount):
+        if is_mounted(part.mount):
             return
         await self.unmake(part)
         await run_all(command_lines.lvm_make(part))
         await mounts.mount(command_lines.lvm_mount(part), part.mount)
 
     async def mount(self, part: MakeStorage) -> None:
-        if not mounts.is_mounted(part.mount):
+        if not is_mounted(part.mount):
             await run(command_lines.lvm_activate(part))
             await mounts.mount(command_lines.lvm_mount(part), part.mount)
 

@@ -32,12 +32,12 @@ from gd2raft.core import devices, model
 from gd2raft.core.devices import Device, Space
 from gd2raft.core.kv import Event, Expect
 from gd2raft.core.plan import Change, make_commit
-from gd2raft.devices import mounts
 from gd2raft.devices.freeze import Hold, freeze
 from gd2raft.devices.loop_device import Loop
 from gd2raft.devices.lvm import Lvm
 from gd2raft.devices.run_command import DeviceAway, ProvisionFailed
 from gd2raft.membership import Membership
+from gd2raft.mount_table import is_mounted
 from gd2raft.store.interface import StoreError
 
 MOUNTS = "mounts"
@@ -248,7 +248,7 @@ class Storage:
             finally:
                 await still.hold.release()
         async with self._locked(part):
-            if mounts.is_mounted(part.mount):
+            if is_mounted(part.mount):
                 return  # it was done before
             if still is None:
                 raise not_still(part)

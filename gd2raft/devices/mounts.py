@@ -1,20 +1,14 @@
-"""What is mounted on this peer, told by the kernel's table: asking a file system could hang."""
+"""Mounting and unmounting the file system of a brick, with its folder."""
 
 from __future__ import annotations
 
 import os
-from pathlib import Path
 
 from gd2raft.devices import command_lines
 from gd2raft.devices.run_command import ProvisionFailed, Words, run
+from gd2raft.mount_table import is_mounted
 
 UMOUNT_S = 20.0
-
-
-def is_mounted(mount: str) -> bool:
-    return any(
-        line.split()[4] == mount for line in Path("/proc/self/mountinfo").read_text().splitlines()
-    )
 
 
 async def mount(words: Words, folder: str) -> None:

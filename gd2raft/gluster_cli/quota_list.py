@@ -14,7 +14,8 @@ from pathlib import Path
 import structlog
 
 from gd2raft.core.quotas import QuotaLimit
-from gd2raft.process.mount import MountFailed, MountPlace, folder_is_mounted
+from gd2raft.mount_table import is_mounted
+from gd2raft.process.mount import MountFailed, MountPlace
 
 RUN = Path("/var/run/gluster")
 WORKDIR = "/var/lib/glusterd"
@@ -67,7 +68,7 @@ class QuotaList:
     async def _hold(self, volume: str, folder: Path, mounted: asyncio.Future[None]) -> None:
         """Until `gluster` has unmounted it; not for ever if it never does."""
         try:
-            if folder_is_mounted(folder):  # by an earlier daemon
+            if is_mounted(folder):  # by an earlier daemon
                 mounted.set_result(None)
                 return
             async with self._mounts.mounted(

@@ -15,6 +15,7 @@ from collections.abc import AsyncIterator, Callable, Sequence
 from pathlib import Path
 
 from gd2raft.core.model import Volume
+from gd2raft.mount_table import is_mounted
 from gd2raft.process import log_errors
 from gd2raft.process.command_line import NO_LOG
 from gd2raft.process.shared_mount import SharedMount
@@ -173,7 +174,7 @@ async def _until_mounted(
                     why = errors() or "its client ended"
                     hint = REJECTED if "Authentication failed" in why else ""
                     raise MountFailed(f"volume {volume} can't be mounted: {why}", hint)
-                if folder_is_mounted(folder):
+                if is_mounted(folder):
                     try:
                         await asyncio.to_thread(os.stat, folder)
                         return
@@ -183,14 +184,6 @@ async def _until_mounted(
                 pause_s = min(1.1 * pause_s, POLL_S[1])
     except TimeoutError:
         raise MountFailed(f"volume {volume} is not there within {timeout_s:g} s: {last}") from None
-
-
-def folder_is_mounted(folder: Path) -> bool:
-    """Told by the kernel's table: asking the file system could hang."""
-    return any(
-        line.split()[4] == str(folder)
-        for line in Path("/proc/self/mountinfo").read_text().splitlines()
-    )
 
 
 async def _end(process: asyncio.subprocess.Process, folder: Path) -> None:

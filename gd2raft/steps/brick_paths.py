@@ -8,13 +8,13 @@ from __future__ import annotations
 import contextlib
 import errno
 import os
-import re
 import stat
 from collections.abc import Iterable
 from pathlib import Path
 from typing import NamedTuple
 
 from gd2raft.core.paths import overlap, within
+from gd2raft.mount_table import mount_points
 from gd2raft.steps.step import DiskAway, StepFailed
 
 VOLUME_ID = "trusted.glusterfs.volume-id"
@@ -297,17 +297,11 @@ def check_xattrs(path: str) -> None:
 def mount_of(path: str) -> str:
     """Where the file system that has this path is mounted, as the kernel's table says."""
     real = os.path.realpath(path)
-    mounts = [
-        _plain(line.split()[4]) for line in Path("/proc/self/mountinfo").read_text().splitlines()
-    ]
     return max(
-        (m for m in mounts if m == "/" or real == m or within(m, real)), key=len, default="/"
+        (m for m in mount_points() if m == "/" or real == m or within(m, real)),
+        key=len,
+        default="/",
     )
-
-
-def _plain(field: str) -> str:
-    """The table writes blanks and the like as three octal digits."""
-    return re.sub(r"\\([0-7]{3})", lambda found: chr(int(found[1], 8)), field)
 
 
 def check_there(path: str, mount: str) -> None:

@@ -20,11 +20,12 @@ from memberships import KnownPool
 
 from gd2raft.commands.step_kinds import CloneStorage, FreezeStorage, MakeStorage, SetUpDevice
 from gd2raft.core.kv import KeyValueState
-from gd2raft.devices import command_lines, freeze, mounts
+from gd2raft.devices import command_lines, freeze
 from gd2raft.devices.freeze import Hold
 from gd2raft.devices.loop_device import Loop
 from gd2raft.devices.manager import Storage
 from gd2raft.devices.run_command import ProvisionFailed
+from gd2raft.mount_table import is_mounted
 
 DEVICE, SOURCE, COPY = "d" * 32, "a" * 32, "b" * 32
 GIB, MIB = 1 << 30, 1 << 20
@@ -118,7 +119,7 @@ def test_a_brick_is_copied_as_it_was_when_it_stood_still(folder: Path, storage: 
         await storage.freeze(still(folder))
         writer.start()
         await storage.copy(clone_of(folder))
-        assert not mounts.is_mounted(str(copy)) and writer.is_alive(), (
+        assert not is_mounted(str(copy)) and writer.is_alive(), (
             "nothing is written to the source meanwhile"
         )
         await storage.thaw(clone_of(folder))
@@ -177,7 +178,7 @@ def test_a_copy_that_takes_longer_than_writes_may_wait_is_no_clone(
             await storage.copy(clone_of(folder, "c" * 32))
 
     asyncio.run(late())
-    assert not mounts.is_mounted(part(folder, COPY).mount)
+    assert not is_mounted(part(folder, COPY).mount)
 
 
 @pytest.mark.real
@@ -193,9 +194,7 @@ def test_what_was_let_go_between_two_freezes_is_no_clone(folder: Path, storage: 
             await storage.thaw(clone_of(folder))
 
     asyncio.run(twice())
-    assert not is_frozen(part(folder, SOURCE).mount) and not mounts.is_mounted(
-        part(folder, COPY).mount
-    )
+    assert not is_frozen(part(folder, SOURCE).mount) and not is_mounted(part(folder, COPY).mount)
 
 
 @pytest.mark.real

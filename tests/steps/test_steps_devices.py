@@ -19,10 +19,11 @@ from brick_kit import ME, Context
 from gd2raft.commands.step_kinds import DropDevice, MakeStorage, MeasureDevice, SetUpDevice
 from gd2raft.core.devices import Device
 from gd2raft.core.model import BrickClaim
-from gd2raft.devices import command_lines, mounts
+from gd2raft.devices import command_lines
 from gd2raft.devices.loop_device import MARK, Loop, Mark, make_sparse, write_mark
 from gd2raft.devices.lvm import Lvm, check_disk, facts_of
 from gd2raft.devices.run_command import DeviceAway, NotInstalled, ProvisionFailed, run
+from gd2raft.mount_table import is_mounted
 from gd2raft.steps import storage_steps
 from gd2raft.steps.step import StepFailed
 
@@ -371,7 +372,7 @@ def test_a_brick_in_a_file_is_made_mounted_again_and_taken_away(folder: Path) ->
         (folder / f"{BRICK}.img.new").write_text("half made by a daemon that died")
         await work.make(brick)
         await work.make(brick)
-        assert mounts.is_mounted(brick.mount)
+        assert is_mounted(brick.mount)
         Path(brick.mount, "file").write_text("kept")
         assert os.stat(folder / f"{BRICK}.img").st_blocks * 512 < 200 * MIB, "the file is sparse"
         await run(command_lines.umount(brick.mount))
@@ -379,7 +380,7 @@ def test_a_brick_in_a_file_is_made_mounted_again_and_taken_away(folder: Path) ->
         assert Path(brick.mount, "file").read_text() == "kept"
         with Path(brick.mount, "file").open(), pytest.raises(ProvisionFailed, match="umount"):
             await work.unmake(brick)
-        assert mounts.is_mounted(brick.mount) and (folder / f"{BRICK}.img").exists(), (
+        assert is_mounted(brick.mount) and (folder / f"{BRICK}.img").exists(), (
             "what is in use stays whole"
         )
         await work.unmake(brick)
