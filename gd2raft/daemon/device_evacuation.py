@@ -10,7 +10,6 @@ can't be moved yet stays, its reason stands in the device's note, and it is trie
 from __future__ import annotations
 
 import asyncio
-import contextlib
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from typing import Protocol, TypeVar
 
@@ -24,6 +23,7 @@ from gd2raft.core.kv import Event, Expect
 from gd2raft.core.plan import CommandError, Request, make_commit, put
 from gd2raft.membership import Membership
 from gd2raft.store.interface import StoreError
+from gd2raft.tasks import cancel_tasks, wait_event
 
 EVERY_S = 5.0
 TELL_EVERY_S = 30.0
@@ -76,9 +76,7 @@ class Evacuation:
         self._task = asyncio.create_task(self._run(), name="evacuation")
 
     async def close(self) -> None:
-        if self._task is not None:
-            self._task.cancel()
-            await asyncio.gather(self._task, return_exceptions=True)
+        await cancel_tasks(self._task)
 
     def on_events(self, events: Sequence[Event] | None) -> None:
         """The state changed (None: anything may have).
@@ -116,9 +114,7 @@ class Evacuation:
 
     async def _run(self) -> None:
         while True:
-            with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(EVERY_S if self._failed or self._filling else None):
-                    await self._wake.wait()
+            await wait_event(self._wake, EVERY_S if self._failed or self._filling else None)
             self._wake.clear()
             if not self._membership.leads():
                 continue

@@ -39,6 +39,7 @@ from gd2raft.devices.run_command import DeviceAway, ProvisionFailed
 from gd2raft.membership import Membership
 from gd2raft.mount_table import is_mounted
 from gd2raft.store.interface import StoreError
+from gd2raft.tasks import cancel_tasks, wait_event
 
 MOUNTS = "mounts"
 START_S = 60.0
@@ -130,10 +131,7 @@ class Storage:
         self._wake.set()
 
     async def close(self) -> None:
-        tasks = [task for task in (self._task, self._watcher) if task is not None]
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+        await cancel_tasks(self._task, self._watcher)
 
     def on_events(self, events: Sequence[Event] | None) -> None:
         """The state changed (None: anything may have).
@@ -165,9 +163,7 @@ class Storage:
     async def _run(self) -> None:
         pause: float | None = None
         while True:
-            with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(pause):
-                    await self._wake.wait()
+            await wait_event(self._wake, pause)
             self._wake.clear()
             try:
                 missing = await self._mount_missing()

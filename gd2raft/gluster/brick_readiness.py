@@ -15,6 +15,7 @@ from collections.abc import Callable, Sequence
 import structlog
 
 from gd2raft.sunrpc.portmap import port_of_brick
+from gd2raft.tasks import cancel_tasks
 
 WAIT_S = 10.0
 """So long a job waits for bricks; then it begins without them, and the others of their sets move
@@ -39,9 +40,7 @@ class BrickReadiness:
         self._missing: dict[str, list[Where]] = {}
 
     async def close(self) -> None:
-        for task in list(self._tasks.values()):
-            task.cancel()
-        await asyncio.gather(*self._tasks.values(), return_exceptions=True)
+        await cancel_tasks(*self._tasks.values())
 
     def complete(self, volume: str, job: str, bricks: Sequence[Where]) -> bool:
         """Whether the job may begin. Asks for the bricks when it is asked first."""

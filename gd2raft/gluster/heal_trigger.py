@@ -19,6 +19,7 @@ from gd2raft.gluster.diagnostics.self_heal import indexed
 from gd2raft.membership import Membership
 from gd2raft.process import ProcessManager
 from gd2raft.sunrpc.brickop import BrickOpClient, BrickOpFailed, HealOp
+from gd2raft.tasks import cancel_tasks
 
 FIRST_S, MOST_S = 2.0, 60.0
 EMPTY_ROUNDS = 3
@@ -42,9 +43,7 @@ class HealTrigger:
         self._tasks[name] = asyncio.create_task(self._keep(name), name=f"heal {name}")
 
     async def close(self) -> None:
-        for task in self._tasks.values():
-            task.cancel()
-        await asyncio.gather(*self._tasks.values(), return_exceptions=True)
+        await cancel_tasks(*self._tasks.values())
 
     async def _keep(self, name: str) -> None:
         loop = asyncio.get_running_loop()

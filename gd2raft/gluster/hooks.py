@@ -28,6 +28,7 @@ from gd2raft.core.phases import Remembered
 from gd2raft.membership import Membership
 from gd2raft.process.inotify import FolderWatch
 from gd2raft.process.script_runner import Scripts, may_be_script
+from gd2raft.tasks import cancel_tasks, wait_event
 
 BEFORE_SCRIPT_S, BEFORE_ALL_S = 20.0, 45.0
 """A command waits for the scripts before it for no longer than that, on all its peers at the same
@@ -93,9 +94,7 @@ class Hooks:
         ]
 
     async def close(self) -> None:
-        for task in self._tasks:
-            task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await cancel_tasks(*self._tasks)
 
     # which there are
 
@@ -137,9 +136,7 @@ class Hooks:
         cheaper than to look into them.
         """
         while not self._look.is_set() and (seen is None or self._times() == seen):
-            with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(every_s):
-                    await self._look.wait()
+            await wait_event(self._look, every_s)
             if seen is None:
                 break
         self._look.clear()

@@ -40,6 +40,7 @@ from gd2raft.process.mount import MountPlace
 from gd2raft.sunrpc.backend import ConnectionInfo, GetspecReply, GetspecRequest
 from gd2raft.sunrpc.brickop import BrickOpClient, BrickOpFailed, HealOp, StatusOf
 from gd2raft.sunrpc.server import SunRpcServer
+from gd2raft.tasks import cancel_tasks
 
 SERVERS_LISTED_MAX = 16
 BREATH_S = 0.01
@@ -143,9 +144,7 @@ class Reconciler:
             )
 
     async def close(self) -> None:
-        if self._task is not None:
-            self._task.cancel()
-            await asyncio.gather(self._task, return_exceptions=True)
+        await cancel_tasks(self._task)
         await self.rebalances.close()
         await self.crawls.close()
 

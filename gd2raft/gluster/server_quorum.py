@@ -15,6 +15,7 @@ import structlog
 from gd2raft.core import model, takeover
 from gd2raft.core.server_quorum import RATIO, Judge, Standing, asks, needed
 from gd2raft.membership import Membership
+from gd2raft.tasks import cancel_tasks
 
 LOOK_EVERY_S = 1.0
 
@@ -47,9 +48,7 @@ class ServerQuorum:
         self._task = asyncio.create_task(self._run(), name="server quorum")
 
     async def close(self) -> None:
-        if self._task is not None:
-            self._task.cancel()
-            await asyncio.gather(self._task, return_exceptions=True)
+        await cancel_tasks(self._task)
 
     def decide(self, volumes: Sequence[model.Volume]) -> None:
         """`volumes`: all that are started and have bricks here."""

@@ -16,6 +16,7 @@ from gd2raft.core import model, throughput
 from gd2raft.core.throughput import SLOT_S, SLOTS_KEPT, Load
 from gd2raft.membership import Membership
 from gd2raft.rest.backend import Answered
+from gd2raft.tasks import cancel_tasks
 
 AskHere = Callable[[str, str, Mapping[str, Any]], Awaitable[Answered]]
 """(volume, ask of gluster/diagnostics, arguments) -> this peer's answer."""
@@ -47,9 +48,7 @@ class BrickHistory:
         self._task = asyncio.create_task(self._run(), name="history of bricks")
 
     async def close(self) -> None:
-        if self._task is not None:
-            self._task.cancel()
-            await asyncio.gather(self._task, return_exceptions=True)
+        await cancel_tasks(self._task)
 
     def changed(self) -> None:
         self._wake.set()

@@ -8,7 +8,6 @@ same commit whom that costs how many.
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import time
 
 import structlog
@@ -20,6 +19,7 @@ from gd2raft.core.webhooks import REACHED, Hook, Reached, Webhook, body_of, miss
 from gd2raft.membership import Membership
 from gd2raft.rest.webhooks import NotTaken, Sender
 from gd2raft.store.interface import StoreError
+from gd2raft.tasks import cancel_tasks, wait_event
 
 FORGET_S = 10.0
 SAVE_S = 2.0
@@ -43,9 +43,7 @@ class Delivery:
         self._task = asyncio.create_task(self._run(), name="webhooks")
 
     async def close(self) -> None:
-        if self._task is not None:
-            self._task.cancel()
-            await asyncio.gather(self._task, return_exceptions=True)
+        await cancel_tasks(self._task)
         await self._follow([])
 
     def wake(self) -> None:
@@ -63,9 +61,7 @@ class Delivery:
             if due:
                 self._forgot_at = time.monotonic()
                 await self._forget_oldest()
-            with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(FORGET_S if leads and not due else None):
-                    await self._wake.wait()
+            await wait_event(self._wake, FORGET_S if leads and not due else None)
 
     async def _follow(self, hooks: list[Hook]) -> None:
         wanted = {hook.webhook for hook in hooks}
@@ -113,8 +109,7 @@ class _Receiver:
         self._task = asyncio.create_task(self._run(), name="webhook")
 
     async def close(self) -> None:
-        self._task.cancel()
-        await asyncio.gather(self._task, return_exceptions=True)
+        await cancel_tasks(self._task)
 
     def _stored(self) -> Reached | None:
         """None: the webhook is gone."""

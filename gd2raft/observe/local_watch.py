@@ -19,6 +19,7 @@ from gd2raft.membership import Membership
 from gd2raft.observe.notebook import Notebook
 from gd2raft.process import ProcessManager
 from gd2raft.rpc.methods import Notice
+from gd2raft.tasks import cancel_tasks
 
 SHARE_MAX = 0.05
 """Of the daemon's time: a look goes through all its volumes, and each change asks for one."""
@@ -65,9 +66,7 @@ class LocalWatch:
         self._tasks = [asyncio.create_task(work) for work in (self._run(), self._look_at_disks())]
 
     async def close(self) -> None:
-        for task in self._tasks:
-            task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await cancel_tasks(*self._tasks)
 
     def changed(self) -> None:
         self._wake.set()

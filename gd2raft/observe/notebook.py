@@ -22,6 +22,7 @@ from gd2raft.core.events import Event
 from gd2raft.core.kv import Commit, Put
 from gd2raft.membership import Membership
 from gd2raft.store.interface import StoreError
+from gd2raft.tasks import cancel_tasks
 
 EVERY_S = 1.0
 BURST = 5
@@ -48,9 +49,7 @@ class Notebook:
         self._task = asyncio.create_task(self._run(), name="events")
 
     async def close(self) -> None:
-        if self._task is not None:
-            self._task.cancel()
-            await asyncio.gather(self._task, return_exceptions=True)
+        await cancel_tasks(self._task)
 
     def note(self, *noted: Event) -> None:
         self._waiting += noted

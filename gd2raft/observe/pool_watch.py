@@ -5,7 +5,6 @@ and the end of long work, which the last peer that worked at it tells.
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import time
 from collections.abc import Callable, Sequence
 
@@ -15,6 +14,7 @@ from gd2raft.core.events import KINDS, Event
 from gd2raft.core.kv import Event as Change
 from gd2raft.membership import Membership
 from gd2raft.observe.notebook import Notebook
+from gd2raft.tasks import cancel_tasks, wait_event
 
 OFFLINE_MAX = 2000
 """So many are noted with their time and an event: more would not fit into a value of the store."""
@@ -62,17 +62,13 @@ class PoolWatch:
         self._task = asyncio.create_task(self._run(), name="pool watch")
 
     async def close(self) -> None:
-        if self._task is not None:
-            self._task.cancel()
-            await asyncio.gather(self._task, return_exceptions=True)
+        await cancel_tasks(self._task)
 
     async def _run(self) -> None:
         while True:
             self._look()
             self._wake.clear()
-            with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(self._pause_s()):
-                    await self._wake.wait()
+            await wait_event(self._wake, self._pause_s())
 
     def _pause_s(self) -> float | None:
         """None where nothing can be seen: a pool of one sleeps until somebody joins, a learner

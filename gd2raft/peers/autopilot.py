@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
 from collections.abc import Callable
 from typing import Protocol
 
@@ -11,6 +10,7 @@ import structlog
 
 from gd2raft.core.membership import STABLE_S, Candidate, VotersWished, next_voter_change
 from gd2raft.store.interface import StoreError
+from gd2raft.tasks import cancel_tasks, wait_event
 
 EVERY_S = 1.0
 """While this peer leads others: who comes and goes is seen by looking.
@@ -65,9 +65,7 @@ class Autopilot:
         self._task = asyncio.create_task(self._run(), name="autopilot")
 
     async def close(self) -> None:
-        if self._task is not None:
-            self._task.cancel()
-            await asyncio.gather(self._task, return_exceptions=True)
+        await cancel_tasks(self._task)
 
     def wake(self) -> None:
         self._settled = None
@@ -76,9 +74,7 @@ class Autopilot:
     async def _run(self) -> None:
         pause: float | None = EVERY_S
         while True:
-            with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(pause):
-                    await self._wake.wait()
+            await wait_event(self._wake, pause)
             self._wake.clear()
             pause = None
             if not self._lead.leads():

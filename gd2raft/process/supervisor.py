@@ -25,6 +25,7 @@ from gd2raft.process.inherited import Inherited
 from gd2raft.process.ports import PortRange
 from gd2raft.process.spawn import Spawned, adopted, forget_files, spawn
 from gd2raft.process.specs import Log, Problem, ProcessStatus, Refusal, State, Timing
+from gd2raft.tasks import cancel_tasks
 
 Terminate = Callable[[str, str, float], Awaitable[object]]
 _STARTS_BEFORE_A_PROBLEM = 2  # one start may lose a race for its port
@@ -159,8 +160,7 @@ class Supervisor:
 
     async def close(self) -> None:
         """Lets go; the process keeps running."""
-        self._task.cancel()
-        await asyncio.gather(self._task, return_exceptions=True)
+        await cancel_tasks(self._task)
         if self.handle is not None:
             self.handle.release()
 

@@ -17,6 +17,7 @@ from gd2raft.rpc import methods
 from gd2raft.rpc.errors import RpcError
 from gd2raft.rpc.pool import ConnectionPool
 from gd2raft.store.raft.log import entries_of
+from gd2raft.tasks import cancel_tasks
 
 ASK_S = 2.0
 
@@ -55,9 +56,7 @@ class Missed:
                 self._sink.take_entries(entries_of(entries))
 
     async def close(self) -> None:
-        if self._task is not None:
-            self._task.cancel()
-            await asyncio.gather(self._task, return_exceptions=True)
+        await cancel_tasks(self._task)
 
     async def _fetch(self) -> None:
         try:

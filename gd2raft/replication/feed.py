@@ -24,6 +24,7 @@ from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.wire import Notice, encode_notify
 from gd2raft.store.raft.log import Entry
 from gd2raft.store.raft.wal import pack
+from gd2raft.tasks import cancel_tasks
 
 BATCH_BYTES = 512 * 1024
 PENDING_BYTES_MAX = 4 * 1024 * 1024
@@ -139,9 +140,7 @@ class Feed:
         if self._timer is not None:
             self._timer.cancel()
         tasks = [*self._tasks, *([self._heart] if self._heart else [])]
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+        await cancel_tasks(*tasks)
         for subscriber in list(self._subscribers.values()):
             await subscriber.connection.close("this peer leaves the pool or stops")
         self._subscribers.clear()

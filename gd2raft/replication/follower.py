@@ -9,7 +9,6 @@ away.
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import random
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Protocol
@@ -22,6 +21,7 @@ from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.errors import RpcError
 from gd2raft.store.raft.errors import StorageError
 from gd2raft.store.raft.log import Entry
+from gd2raft.tasks import cancel_tasks, wait_event
 
 LEASE_EVERY_S = 2.0
 LEASE_LATE_S = 0.25
@@ -142,9 +142,7 @@ class Follower:
     async def close(self) -> None:
         if self._telling is not None:
             self._telling.cancel()
-        if self._task is not None:
-            self._task.cancel()
-            await asyncio.gather(self._task, return_exceptions=True)
+        await cancel_tasks(self._task)
 
     def wake(self) -> None:
         """Something changed (role, leader, membership, a connection that broke): look again."""
@@ -257,9 +255,7 @@ class Follower:
     async def _pause(self, seconds: float | None) -> None:
         """Until something changes; `seconds` None: only then."""
         self._wake.clear()
-        with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(seconds):
-                await self._wake.wait()
+        await wait_event(self._wake, seconds)
 
     async def _try(self, upstream: Upstream) -> bool:
         """Whether it was followed for a while."""

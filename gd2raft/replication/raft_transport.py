@@ -17,6 +17,7 @@ import structlog
 from gd2raft.rpc import methods
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.errors import RpcError
+from gd2raft.tasks import cancel_tasks
 
 DIAL_PAUSE_S = (0.05, 1.0)
 WAITING_MAX = 256
@@ -124,8 +125,7 @@ class RaftTransport:
     async def close(self) -> None:
         for line in self._lines.values():
             if line.dialling is not None:
-                line.dialling.cancel()
-                await asyncio.gather(line.dialling, return_exceptions=True)
+                await cancel_tasks(line.dialling)
             if line.connection is not None:
                 await line.connection.close("this peer leaves the pool or stops")
         self._lines.clear()

@@ -26,6 +26,7 @@ from gd2raft.rpc.link import DialerTls
 from gd2raft.rpc.service import Method, Rep, Req
 from gd2raft.rpc.traffic import Traffic
 from gd2raft.rpc.ways import Ways
+from gd2raft.tasks import cancel_tasks
 
 GRACE_S = 0.5  # between `get` and the first call a connection looks idle
 
@@ -215,9 +216,7 @@ class ConnectionPool:
         opened, self._open = self._open, OrderedDict()
         self._used_at.clear()
         self._failures.clear()
-        for task in dials.values():
-            task.cancel()
-        await asyncio.gather(*dials.values(), return_exceptions=True)
+        await cancel_tasks(*dials.values())
         await asyncio.gather(*(connection.close(why) for connection in opened.values()))
 
     async def _dial_once(self, address: str, peer_id: str | None) -> Connection:

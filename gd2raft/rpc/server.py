@@ -27,6 +27,7 @@ from gd2raft.rpc.limits import RpcLimits
 from gd2raft.rpc.link import ListenerTls
 from gd2raft.rpc.opening import Opening, tls_refused
 from gd2raft.rpc.traffic import Traffic
+from gd2raft.tasks import cancel_tasks
 
 log = structlog.get_logger("gd2raft.rpc")
 
@@ -120,9 +121,7 @@ class RpcServer:
 
     async def close(self) -> None:
         """Stop listening and close every connection, within close_timeout_s."""
-        for task in self._accepting:
-            task.cancel()
-        await asyncio.gather(*self._accepting, return_exceptions=True)
+        await cancel_tasks(*self._accepting)
         for opening in list(self._openings):
             opening.fail(HelloRefused(hello.H_CLOSED, "this peer is stopping"), abort=True)
         await asyncio.gather(

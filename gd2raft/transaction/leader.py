@@ -45,6 +45,7 @@ from gd2raft.core.plan import (
 from gd2raft.core.transaction import Finish, Instruction, Life, Propose, Run, describe
 from gd2raft.store.interface import NoLeader, NoQuorum, Store, StoreError
 from gd2raft.store.interface import OutcomeUnknown as StoreOutcomeUnknown
+from gd2raft.tasks import cancel_tasks
 from gd2raft.transaction.lock_queue import Busy, LockQueue
 from gd2raft.transaction.messages import CommandCall, Done, NotLeader, RunStep, StepCall
 from gd2raft.transaction.plan_checks import broken_plans, check_result, check_undoable
@@ -182,10 +183,7 @@ class LeaderEngine:
 
     async def close(self) -> None:
         """Stop driving; what is under way is left in the state for the next leader."""
-        tasks = list(self._running.values())
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+        await cancel_tasks(*self._running.values())
 
     def _check_leading(self) -> None:
         status = self._store.status()
@@ -435,9 +433,7 @@ class LeaderEngine:
             return tuple([await task for task in tasks])
         finally:
             watch.close()
-            for future in (moving, *tasks):
-                future.cancel()
-            await asyncio.gather(moving, *tasks, return_exceptions=True)
+            await cancel_tasks(moving, *tasks)
 
     async def _run_one(self, life: Life, step: Step, run: Run) -> StepOutcome:
         kind = self._step_kinds.get(step.kind)  # None: a daemon of another version has planned it

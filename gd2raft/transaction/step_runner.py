@@ -16,6 +16,7 @@ from gd2raft.core import model
 from gd2raft.core.phases import StepOutcome, StepProblem, fence
 from gd2raft.core.plan import StepKind
 from gd2raft.membership import Membership
+from gd2raft.tasks import cancel_tasks
 from gd2raft.transaction.messages import StepCall
 from gd2raft.transaction.step_locks import StepLocks
 from gd2raft.transaction.wait_for_revision import expected
@@ -72,9 +73,7 @@ class StepRunner:
         return await asyncio.shield(task)
 
     async def close(self) -> None:
-        for task in list(self._tasks):
-            task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await cancel_tasks(*self._tasks)
 
     async def _logged(self, call: StepCall) -> StepOutcome:
         began = time.monotonic()

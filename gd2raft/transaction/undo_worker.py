@@ -10,7 +10,6 @@ committed or undone, and the note is of no use. A state that may be old says not
 from __future__ import annotations
 
 import asyncio
-import contextlib
 from collections.abc import Mapping, Sequence
 from typing import Any, Protocol
 
@@ -23,6 +22,7 @@ from gd2raft.core.phases import Leftover, Transaction, Undo, held_on
 from gd2raft.core.plan import Change, StepKind, make_commit
 from gd2raft.membership import Membership
 from gd2raft.store.interface import StoreError
+from gd2raft.tasks import cancel_tasks, wait_event
 from gd2raft.transaction.step_locks import StepLocks
 from gd2raft.transaction.step_runner import Do, StepError
 
@@ -71,9 +71,7 @@ class UndoWorker:
         self._task = asyncio.create_task(self._run(), name="undo-worker")
 
     async def close(self) -> None:
-        if self._task is not None:
-            self._task.cancel()
-            await asyncio.gather(self._task, return_exceptions=True)
+        await cancel_tasks(self._task)
 
     def on_events(self, events: Sequence[Event] | None) -> None:
         """The state changed (None: anything may have)."""
@@ -86,11 +84,9 @@ class UndoWorker:
 
     async def _run(self) -> None:
         while True:
-            with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(
-                    RETRY_S if self._membership.current and self._has_leftovers() else None
-                ):
-                    await self._wake.wait()
+            await wait_event(
+                self._wake, RETRY_S if self._membership.current and self._has_leftovers() else None
+            )
             self._wake.clear()
             # an old state has leftovers that were seen to long ago; it is told when the state is
             # current

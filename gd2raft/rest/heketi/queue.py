@@ -25,6 +25,7 @@ from gd2raft.rest.call import Call
 from gd2raft.rest.heketi.replies import Busy, id_not_found, text_reply, told
 from gd2raft.rest.heketi.work import Operate, Work, clock
 from gd2raft.rest.reply import Reply
+from gd2raft.tasks import cancel_tasks
 
 WAITING_MAX = 64
 """Operations of one peer that haven't ended; more are refused."""
@@ -54,13 +55,7 @@ class Queue:
 
     async def close(self) -> None:
         """What isn't at its end is gone on with by whoever finds it in the state."""
-        tasks = [
-            *self._working.values(),
-            *([self._supervisor] if self._supervisor is not None else []),
-        ]
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+        await cancel_tasks(*self._working.values(), self._supervisor)
 
     def on_events(self, events: Sequence[Event] | None) -> None:
         """The state changed (None: anything may have)."""

@@ -9,7 +9,6 @@ stops leading by its own clock before etcd lets another one lead.
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import random
 from collections.abc import Callable
 
@@ -21,6 +20,7 @@ from gd2raft.store.etcd.layout import Layout
 from gd2raft.store.etcd.lease import Lease
 from gd2raft.store.etcd.messages import TxnAnswer, compare, put
 from gd2raft.store.etcd.mirror import Leader
+from gd2raft.tasks import cancel_tasks, wait_event
 
 LOOK_EVERY_S = 0.5
 SEEN_TIMEOUT_S = 2.0
@@ -63,9 +63,7 @@ class Election:
         return self._task
 
     async def close(self) -> None:
-        if self._task is not None:
-            self._task.cancel()
-            await asyncio.gather(self._task, return_exceptions=True)
+        await cancel_tasks(self._task)
         await self._resign()
 
     @property
@@ -101,9 +99,7 @@ class Election:
 
     async def _wait(self, seconds: float) -> None:
         self._wake.clear()
-        with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(max(0.01, seconds)):
-                await self._wake.wait()
+        await wait_event(self._wake, max(0.01, seconds))
 
     async def _campaign(self) -> None:
         """Put the key if nobody holds it. Raises EtcdError."""

@@ -15,6 +15,7 @@ import structlog
 from gd2raft.store.etcd.errors import EtcdError, Rejected
 from gd2raft.store.etcd.gateway import GRANT, KEEP_ALIVE, REVOKE, Gateway
 from gd2raft.store.etcd.messages import KeepAliveAnswer, LeaseAnswer
+from gd2raft.tasks import cancel_tasks
 
 MARGIN = 0.15
 """Share of the time to live that is left unused: clocks run at different speeds, and this process
@@ -82,7 +83,6 @@ class Lease:
     async def release(self) -> None:
         """Give it up now; etcd does by itself later if it can't be told."""
         self._gone = True
-        self._task.cancel()
-        await asyncio.gather(self._task, return_exceptions=True)
+        await cancel_tasks(self._task)
         with contextlib.suppress(EtcdError):
             await self._gateway.call(REVOKE, {"ID": self.id}, LeaseAnswer, timeout_s=1.0)

@@ -24,6 +24,7 @@ from gd2raft.store.etcd.local_copy import Copy
 from gd2raft.store.etcd.messages import EtcdEvent, KeyValue, RangeAnswer, WatchPart
 from gd2raft.store.interface import StoreError
 from gd2raft.store.watch import History, bytes_of
+from gd2raft.tasks import cancel_tasks
 
 PAGE_KEYS = 256
 LOAD_TIMEOUT_S = 10.0
@@ -158,9 +159,7 @@ class Mirror:
         return self._task
 
     async def close(self) -> None:
-        if self._task is not None:
-            self._task.cancel()
-            await asyncio.gather(self._task, return_exceptions=True)
+        await cancel_tasks(self._task)
         self.history.close()
 
     def reconnect(self) -> None:

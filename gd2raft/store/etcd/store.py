@@ -34,6 +34,7 @@ from gd2raft.store.etcd.mirror import Mirror, Replaced
 from gd2raft.store.interface import NoLeader, NoQuorum, StoreError, StoreStatus
 from gd2raft.store.raft.disk import Disk
 from gd2raft.store.watch import HistoryWatch
+from gd2raft.tasks import cancel_tasks
 
 OUT_OF_RANGE = 11
 """gRPC's code for a revision that is compacted."""
@@ -218,9 +219,7 @@ class EtcdStore:
 
     async def close(self) -> None:
         tasks = [task for task in (self._health, self._supervisor) if task is not None]
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+        await cancel_tasks(*tasks)
         await self._election.close()
         await self._commits.close()
         await self._mirror.close()
