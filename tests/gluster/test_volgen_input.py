@@ -91,3 +91,10 @@ def test_bricks_of_other_volumes_on_the_same_disk_do_not_make_a_volume_smaller()
     pool = pool_of("node1:/b/1", "node1:/b/2")
     pool.volume("other", "node1:/b/3", force=True)
     assert [b.shared_brick_count for b in described(pool).subvols[0].bricks] == [2, 2]
+
+
+def test_a_removed_brick_stops_counting_when_the_volume_changes_not_when_its_claim_goes() -> None:
+    pool = pool_of("node1:/b/1")
+    leaving = model.BrickClaim(volume="v", brick="gone", fsid=7, leaving=True)
+    pool.store(model.brick_key(peer_id(1), "/b/2"), leaving)
+    assert described(pool).subvols[0].bricks[0].shared_brick_count == 1
