@@ -182,7 +182,7 @@ def main(words: list[str]) -> int:
         _plot(found)
         facts = [
             "One pool that grows. Five voters, the learner and those that join are real daemons. The other peers are **simulated**: "
-            "each has its record in the store, and 32 for each voter really follow it in TLS and hold leases for the rest.",
+            "each has its record in the store, and 28 for each voter really follow it in TLS and hold leases for the rest.",
             f"Medians of {ROUNDS}; commits at 50 a second; bytes without TLS's own. The last row is a model of the tree with 0.2 to 2 ms a hop and no busy processor.",
             "Growth is over the last factor of ten: n^0 is constant, n^1 linear. What follows from it: [many peers](design/many-peers.md).",
         ]

@@ -29,6 +29,8 @@ from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.dispatch import Handlers
 
 AT_ONCE = 100
+REAL_FOLLOWERS = 4
+"""Places below each voter that are left to real learners."""
 CALL_S = 60.0
 FEED = (methods.FOLLOW_FRAMES, methods.FOLLOW_RUN, methods.FOLLOW_STATE)
 
@@ -58,7 +60,7 @@ class StandIns:
             asyncio.run_coroutine_threadsafe(some, self._loop).result()
 
     async def _add(self, count: int, leader: str, voters: list[str]) -> None:
-        first, direct = len(self.ids), len(voters) * FAN_OUT
+        first, direct = len(self.ids), len(voters) * (FAN_OUT - REAL_FOLLOWERS)
         records = [self._record(number) for number in range(first, first + count)]
         self.ids += [record.id for record in records]
         puts = [Put(model.peer_key(record.id), model.dump(record)) for record in records]
@@ -76,7 +78,8 @@ class StandIns:
         host = f"{self._network}.{100 + number // 250}.{number % 250 + 1}"
         return msgspec.structs.replace(
             self._like,
-            id=str(uuid.uuid4()),
+            # in order and after the real ones, so that each has the place that the tree gives it
+            id=f"ffff{number:04x}{str(uuid.uuid4())[8:]}",
             name=host,
             hostname=host,
             addresses=(f"{host}:{PEER_PORT}",),
