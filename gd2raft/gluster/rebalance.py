@@ -74,7 +74,7 @@ class Note(msgspec.Struct, frozen=True):
 class Run(msgspec.Struct):
     """The process of a volume that runs, or ran last. `commit_hash`: of its command line, by which
     an event tells whose end it is; `log_bytes`: how long its log was when it was seen first;
-    `judged`: it is known where it lists directories."""
+    `judged`: it is known to list directories where all of them are."""
 
     pid: int
     commit_hash: str
@@ -255,8 +255,8 @@ class Rebalances:
         if told.status is Status.FAILED and self._may_run_again(job):
             self._runs_again(job, result, misled=False)
             return
-        if told.status is Status.COMPLETED and not run.judged and lists_well(run, volume) is False:
-            run.judged = True
+        by_us = told.status is Status.STOPPED and job.phase is Phase.WANTED  # see _end_misled
+        if (told.status is Status.COMPLETED or by_us) and lists_well(run, volume) is False:
             if self._may_run_again(job):
                 self._runs_again(job, result, misled=True)
                 return
@@ -331,7 +331,7 @@ class Rebalances:
                     await asyncio.sleep(RETRY_S)
                     continue
                 await self._ask(job)
-                self._end_misled(job)
+                await self._end_misled(job)
             except (
                 Exception
             ) as error:  # the store may be without a leader; nothing of this may be lost
@@ -354,9 +354,9 @@ class Rebalances:
                 Commit((Expect(key, item.modified),), (put,)), timeout_s=REPORT_TIMEOUT_S
             )
 
-    def _end_misled(self, job: Job) -> None:
+    async def _end_misled(self, job: Job) -> None:
         """A process that lists directories at the wrong place may move files for days before it
-        says so by its end.
+        says so by its end. It is asked to stop, not killed: then it finishes the files in hand.
         """
         run, volume = self._runs.get(job.volume), self._membership.view().volume(job.volume)
         running = run is not None and run.pid == self._processes.status(key_of(job.volume)).pid
@@ -368,9 +368,9 @@ class Rebalances:
             or (well := lists_well(run, volume)) is None
         ):
             return
-        run.judged = True
-        if not well and self._may_run_again(job):
-            self._runs_again(job, self._note(job).seen.plus(self._note(job).earlier), misled=True)
+        run.judged = well
+        if not well:
+            await self._command(job.volume, STOP)
 
     def wake(self, volume: str) -> None:
         """The state of its job changed: look now, not at the next poll."""

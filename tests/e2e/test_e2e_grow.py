@@ -6,6 +6,7 @@ from __future__ import annotations
 
 import os
 import re
+import shutil
 import signal
 import warnings
 from collections.abc import Iterator
@@ -125,7 +126,7 @@ def left_the_volume(pool: Pool, volume: str, brick: str) -> None:
         return pool[1].call("POST", f"{path}/commit", bricks)
 
     try:
-        until(lambda: commit().status == 200, "the commit is done", 15.0)
+        until(lambda: commit().status == 200, "the commit is done", 10.0, every=1.0)
     except AssertionError:
         refusal = commit()
         assert "still holds files" in refusal.message and "start it again" in refusal.message, (
@@ -391,12 +392,25 @@ def test_a_commit_is_refused_while_a_file_is_left_on_the_brick(make_pool: MakePo
     third = pool[0].brick("v-2")
     pool[0].must("POST", "/v1/volumes/v/remove-brick/start", {"bricks": [third]})
     over(pool[0], "v", "remove-brick")
+    mount = pool.mount("v").path
     forgotten = pool[0].brick_folder("v-2") / "forgotten"
     forgotten.write_bytes(b"precious")
     refused = pool[0].call("POST", "/v1/volumes/v/remove-brick/commit", {"bricks": [third]})
     assert refused.status == 500 and "forgotten" in refused.message, refused.message
     assert len(pool.online("v")) == 3
     forgotten.unlink()
+    # What kill -9 of a rebalance process leaves of a move: its source, or a link file with a size.
+    for name, mode in (("source", 0o3644), ("link", 0o1000), ("not-arrived", 0o3644)):
+        (mount / name).write_bytes(b"moved")
+        (new,) = [p for b in ("v", "v-1") if (p := pool[0].brick_folder(b) / name).exists()]
+        left = Path(shutil.copy2(new, forgotten.parent))
+        os.setxattr(left, "trusted.glusterfs.dht.linkto", b"v-client-0\0")
+        left.chmod(mode)
+    os.setxattr(new, "trusted.glusterfs.dht.linkto", b"v-client-2\0")
+    new.chmod(0o1000)
+    refused = pool[0].call("POST", "/v1/volumes/v/remove-brick/commit", {"bricks": [third]})
+    assert refused.status == 500 and "not-arrived" in refused.message, refused.message
+    new.chmod(0o644)
     pool[0].must("POST", "/v1/volumes/v/remove-brick/commit", {"bricks": [third]})
     assert len(pool.online("v")) == 2
 

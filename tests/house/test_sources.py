@@ -61,7 +61,7 @@ def test_no_python_file_has_grown_to_two_jobs():
 ONLY_LOOK = {
     ("mark_pending_heal.py", "_connected"),
     ("brick_check.py", "_check_mark"),
-    ("brick_leave.py", "first_file"),
+    ("brick_emptied.py", "search"),
     ("brick_leave.py", "listed"),
     ("replica_mark.py", "_begun"),
     ("notes.py", "work"),  # of transactions that are over

@@ -18,7 +18,7 @@ from brick_kit import ME, OURS
 
 from gd2raft.commands.step_kinds import MarkReplica
 from gd2raft.steps import replica_mark
-from gd2raft.steps.brick_leave import first_file
+from gd2raft.steps.brick_emptied import search
 from gd2raft.steps.brick_paths import VOLUME_ID
 from gd2raft.steps.registry import steps
 from gd2raft.steps.step import StepFailed
@@ -35,7 +35,7 @@ def brick(tmp_path: Path) -> Path:
 
 
 def look(brick: Path, seconds: float = 10.0) -> str | None:
-    return first_file(str(brick), time.monotonic() + seconds)
+    return search(str(brick), time.monotonic() + seconds)[0]
 
 
 def test_a_brick_of_empty_folders_is_empty(brick: Path) -> None:
@@ -75,7 +75,7 @@ def test_the_look_ends_in_time(brick: Path) -> None:
         (brick / f"pointer{number}").touch()
         (brick / f"pointer{number}").chmod(0o1000)
     (brick / "z").write_text("x")
-    assert first_file(str(brick), time.monotonic() - 1) is None
+    assert look(brick, -1) is None
 
 
 class Heals:
