@@ -448,7 +448,8 @@ def test_a_process_that_looks_for_directories_on_a_new_brick_is_not_let_run_to_i
         peer.runs(5)
         made.process_changed(KEY)
         another = f"*dht.commit-hash={jobs.commit_hash_again(77, 1)}"
-        await until(lambda: another in made.spec(peer.volume).xlator_options)
+        await until(lambda: rebalance.STOP in peer.asked)
+        assert another not in made.spec(peer.volume).xlator_options, "it would be killed for that"
         made.event(0, {**DONE, "status": "2"})  # as it ends
         Path(peer.processes.log).write_text(log_of(6, "37.1", "37.2"))
         peer.runs(6, jobs.commit_hash_again(77, 1))
