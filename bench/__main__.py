@@ -62,7 +62,7 @@ BENCHMARKS = {
     ),
     "space": (
         "bench.space.run",
-        "volumes by size come, grow and go under kill -9 of daemons: do the books say what the disks say?",
+        "volumes by size come, grow and go under kill -9 of daemons: do the records say what the disks say?",
     ),
     "openapi": (
         "bench.openapi.run",

@@ -453,7 +453,7 @@ def perform(folder: Path, once: bool) -> int:
         return 0 if done else 130
     except (Failed, OSError, ValueError, KeyError, subprocess.SubprocessError) as error:
         say(
-            f"\nThe demo failed: {error or type(error).__name__}\nThe logs stay in {folder} until ./dev clean."
+            f"\nThe demo failed: {str(error) or type(error).__name__}\nThe logs stay in {folder} until ./dev clean."
         )
         return 1
     return 0

@@ -262,7 +262,9 @@ class Glusterd:
             self._socket.sendall(struct.pack(">I", LAST_FRAGMENT | len(record)) + record)
             return self._reply(deadline)
         except OSError as error:
-            raise GlusterdBroken(f"procedure {procedure}: {error or 'no answer in time'}") from None
+            raise GlusterdBroken(
+                f"procedure {procedure}: {str(error) or 'no answer in time'}"
+            ) from None
 
     def _reply(self, deadline: float) -> bytes:
         """The results of our call. glusterd also calls us on this connection (FETCHSPEC); those

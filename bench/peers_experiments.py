@@ -182,13 +182,13 @@ class Experiments(Pool):
         hosts = others[:3] if len(others) >= 3 else self.alive()[:3]
         self.crowd.go_first(hosts)
         leader = self.leader()
-        strangers = [n for n in self.alive() if n not in hosts and n not in voters][:10]
+        unconcerned = [n for n in self.alive() if n not in hosts and n not in voters][:10]
         concerned = [leader, *(n for n in hosts if n != leader)]
         times: dict[str, list[float]] = defaultdict(list)
         # messages and bytes of each of those concerned
         said: dict[str, list[list[tuple[int, int]]]] = defaultdict(list)
         cpu: list[float] = []
-        bystanders = self.said(strangers)
+        bystanders = self.said(unconcerned)
         for number in range(COMMANDS):
             for what, method, path, body in self.life_of(f"bench{number}", hosts, 3):
                 # what the last one left to do is not this one's
@@ -204,7 +204,7 @@ class Experiments(Pool):
             **{f"{what}_ms": 1000 * statistics.median(found) for what, found in times.items()},
             **per_command(said, "messages", 0),
             **per_command(said, "bytes", 1),
-            messages_of_bystanders=self.said(strangers)[0] - bystanders[0],
+            messages_of_bystanders=self.said(unconcerned)[0] - bystanders[0],
             leader_cpu_ms_per_create=1000 * statistics.median(cpu),
         )
         self.commands_on_the_leader(leader, [n for n in hosts if n != leader][:2])

@@ -50,9 +50,9 @@ class Appender:
     `state`: the state folder of a peer that it acts as. `fates`: what it was told; `twice`: keys that were there already.
     """
 
-    def __init__(self, name: str, beside: Host, peers: Sequence[Host], state: Path) -> None:
+    def __init__(self, name: str, host: Host, peers: Sequence[Host], state: Path) -> None:
         self._name = name
-        self._beside = beside
+        self._host = host
         self._state = state
         self._addresses = [f"{host.address}:{PEER_PORT}" for host in peers]
         self._turn = 0
@@ -67,12 +67,12 @@ class Appender:
         """In a thread of its own, which lives in the network of one host: its way to the leader is
         as bad as that host's.
         """
-        with self._beside.network():
+        with self._host.network():
             asyncio.run(self._append(until, per_s))
 
     def fill(self, count: int) -> None:
         """Write so many keys, many in a commit. Raises NotDone when one is not acknowledged."""
-        with self._beside.network():
+        with self._host.network():
             asyncio.run(self._fill(count))
 
     async def _fill(self, count: int) -> None:

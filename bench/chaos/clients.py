@@ -54,7 +54,7 @@ class LocalRead(NamedTuple):
     answered: float = 0.0
 
 
-class Book:
+class Results:
     """What all clients saw. Safe for threads."""
 
     def __init__(self) -> None:
@@ -164,16 +164,23 @@ class Client:
     """One thread that works on registers: mostly through one peer, sometimes through another."""
 
     def __init__(
-        self, name: str, pool: Pool, book: Book, home: int, seed: str, per_s: float, began: float
+        self,
+        name: str,
+        pool: Pool,
+        results: Results,
+        home: int,
+        seed: str,
+        per_s: float,
+        began: float,
     ) -> None:
         self._name = name
         self._pool = pool
-        self._book = book
+        self._results = results
         self._home = home
         self._per_s = per_s
         self._began = began
         self._dice = random.Random(seed)
-        self._door = RestClient(pool.daemons)
+        self._rest = RestClient(pool.daemons)
         self._number = 0
         self._known: dict[str, tuple[str | None, int]] = {}
 
@@ -184,7 +191,7 @@ class Client:
             stop.wait(
                 max(0.0, self._dice.uniform(0.5, 1.5) / self._per_s - (time.monotonic() - began))
             )
-        self._door.close()
+        self._rest.close()
 
     def _turn(self) -> None:
         generation = int((time.monotonic() - self._began) / GENERATION_S)
@@ -209,13 +216,13 @@ class Client:
 
     def _write(self, register: str) -> None:
         value = self._value()
-        number = self._book.invoke(self._name, "write", register, value.encode())
+        number = self._results.invoke(self._name, "write", register, value.encode())
         self._end(
             "write",
             number,
             register,
             value,
-            insist(self._door, self._choose, "POST", f"/v1/volumes/{register}/edit", _body(value)),
+            insist(self._rest, self._choose, "POST", f"/v1/volumes/{register}/edit", _body(value)),
         )
 
     def _compare_and_set(self, register: str) -> None:
@@ -227,62 +234,62 @@ class Client:
         seen, etag = self._known[register]
         value = self._value()
         expected = None if seen is None else seen.encode()
-        number = self._book.invoke(self._name, "cas", register, value.encode(), expected)
+        number = self._results.invoke(self._name, "cas", register, value.encode(), expected)
         path, headers = f"/v1/volumes/{register}/edit", {"If-Match": f'"{etag}"'}
-        sent = insist(self._door, self._choose, "POST", path, _body(value), headers, final=(412,))
+        sent = insist(self._rest, self._choose, "POST", path, _body(value), headers, final=(412,))
         if sent.outcome == "final":
-            self._book.done(number, "conflict")
-            self._book.note("cas conflict")
+            self._results.done(number, "conflict")
+            self._results.note("cas conflict")
             return
         self._end("cas", number, register, value, sent)
 
     def _end(self, kind: str, number: int, register: str, value: str, sent: Sent) -> None:
-        self._book.note(f"{kind} {sent.outcome}")
+        self._results.note(f"{kind} {sent.outcome}")
         if sent.outcome == "done":
-            self._book.done(number)
+            self._results.done(number)
         elif sent.outcome == "refused":
-            self._book.forget(number)
-            self._book.refuse(value)
+            self._results.forget(number)
+            self._results.refuse(value)
         elif sent.outcome == "odd" and sent.answer is not None:
-            self._book.strange(sent.answer)
+            self._results.strange(sent.answer)
 
     def _read(self, register: str) -> None:
-        number = self._book.invoke(self._name, "read", register)
+        number = self._results.invoke(self._name, "read", register)
         try:
-            answer = self._door.ask(
+            answer = self._rest.ask(
                 self._choose(), "GET", f"/v1/volumes/{register}?consistency=linearizable"
             )
         except (OSError, http.client.HTTPException):
             answer = None
         if answer is None or answer.status != 200:
-            self._book.forget(number)
-            self._book.note("read unanswered")
+            self._results.forget(number)
+            self._results.note("read unanswered")
             # 404: a peer that was detached
             if answer is not None and answer.status not in (404, 503, 504):
-                self._book.strange(answer)
+                self._results.strange(answer)
             return
         value = _value_of(answer)
-        self._book.done(number, value=None if value is None else value.encode())
-        self._book.note("read done")
+        self._results.done(number, value=None if value is None else value.encode())
+        self._results.note("read done")
         self._known[register] = (value, answer.etag)
 
     def _read_local(self, register: str) -> None:
         daemon = self._choose()
         life, asked = daemon.life, time.monotonic()
         try:
-            answer = self._door.ask(daemon, "GET", f"/v1/volumes/{register}")
+            answer = self._rest.ask(daemon, "GET", f"/v1/volumes/{register}")
         except (OSError, http.client.HTTPException):
-            self._book.note("local read unanswered")
+            self._results.note("local read unanswered")
             return
         if answer.status != 200:
             # 404: it has just been started or detached, and does not know it
             if answer.status not in (404, 503, 504):
-                self._book.strange(answer)
-            self._book.note(f"local read {answer.status}")
+                self._results.strange(answer)
+            self._results.note(f"local read {answer.status}")
             return
-        self._book.note("local read done")
+        self._results.note("local read done")
         revision = int(answer.headers["X-Gluster-Revision"])
-        self._book.saw(
+        self._results.saw(
             LocalRead(
                 daemon.host.name,
                 life,

@@ -13,7 +13,7 @@ import threading
 from collections.abc import Mapping
 from typing import Literal
 
-from bench.chaos.clients import Book, insist
+from bench.chaos.clients import Results, insist
 from bench.chaos.pool import Daemon, Pool
 from bench.rest_client import RestClient
 from gd2raft.core import model
@@ -26,12 +26,12 @@ FAILED = (400, 404, 409, 412, 500)
 class Commander:
     """Creates x1, x2, ... and deletes most of them again. `fates`: what must be at the end."""
 
-    def __init__(self, pool: Pool, book: Book, seed: str, per_s: float) -> None:
+    def __init__(self, pool: Pool, results: Results, seed: str, per_s: float) -> None:
         self._pool = pool
-        self._book = book
+        self._results = results
         self._per_s = per_s
         self._dice = random.Random(seed)
-        self._door = RestClient(pool.daemons)
+        self._rest = RestClient(pool.daemons)
         self._number = 0
         self.fates: dict[str, Fate] = {}
 
@@ -43,7 +43,7 @@ class Commander:
             else:
                 self._create()
             stop.wait(self._dice.uniform(0.5, 1.5) / self._per_s)
-        self._door.close()
+        self._rest.close()
 
     def _choose(self) -> Daemon:
         return self._dice.choice(self._pool.daemons)
@@ -57,15 +57,15 @@ class Commander:
             for daemon in daemons
         ]
         body = {"name": name, "subvols": [{"type": "distribute", "bricks": bricks}], "force": True}
-        sent = insist(self._door, self._choose, "POST", "/v1/volumes", body, final=FAILED)
+        sent = insist(self._rest, self._choose, "POST", "/v1/volumes", body, final=FAILED)
         self.fates[name] = self._fate("create", sent.outcome, done="there", before="absent")
 
     def _delete(self, name: str) -> None:
-        sent = insist(self._door, self._choose, "DELETE", f"/v1/volumes/{name}", final=FAILED)
+        sent = insist(self._rest, self._choose, "DELETE", f"/v1/volumes/{name}", final=FAILED)
         self.fates[name] = self._fate("delete", sent.outcome, done="absent", before="there")
 
     def _fate(self, command: str, outcome: str, *, done: Fate, before: Fate) -> Fate:
-        self._book.note(f"{command} {'failed' if outcome in ('final', 'odd') else outcome}")
+        self._results.note(f"{command} {'failed' if outcome in ('final', 'odd') else outcome}")
         return done if outcome == "done" else before if outcome == "refused" else "unknown"
 
     def judge(self) -> list[str]:

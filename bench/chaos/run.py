@@ -23,7 +23,7 @@ from pathlib import Path
 from bench import arguments, report
 from bench.chaos import appends, clients, commands, faults, restarts, tables, verdict
 from bench.chaos.appends import Appender
-from bench.chaos.clients import Book, Client
+from bench.chaos.clients import Client, Results
 from bench.chaos.commands import Commander
 from bench.chaos.pool import Pool, why_not
 from bench.chaos.restarts import Restart
@@ -176,7 +176,7 @@ class Chaos:
         self._folder = folder
         self._dice = random.Random(options.seed)
         self._faults = _choice(options)
-        self._book = Book()
+        self._results = Results()
         self._done: Counter[str] = Counter()
         self._violations: list[str] = []
         self._recoveries: list[float] = []
@@ -212,7 +212,7 @@ class Chaos:
             finally:
                 self._keep_histories()
         for appender in self._appenders:
-            self._book.counts.update(appender.counts())
+            self._results.counts.update(appender.counts())
         return Outcome(
             options.kill_all,
             options.keys,
@@ -220,9 +220,9 @@ class Chaos:
             options.minutes,
             options.peers,
             self._done,
-            self._book.counts,
+            self._results.counts,
             self._violations,
-            self._book.odd,
+            self._results.odd,
             self._recoveries,
             self._restarts,
             self._lost,
@@ -256,7 +256,7 @@ class Chaos:
             client = Client(
                 f"c{number}",
                 pool,
-                self._book,
+                self._results,
                 number % pool.size,
                 seed,
                 self._options.rate / count,
@@ -268,7 +268,7 @@ class Chaos:
                 )
             )
         self._commander = Commander(
-            pool, self._book, f"{self._options.seed} commander", COMMANDS_PER_S
+            pool, self._results, f"{self._options.seed} commander", COMMANDS_PER_S
         )
         threads.append(
             threading.Thread(
@@ -377,12 +377,14 @@ class Chaos:
             for g in range(generations)
             for n in range(clients.REGISTERS)
         ]
-        found = verdict.read_everywhere(pool, self._book, registers)
+        found = verdict.read_everywhere(pool, self._results, registers)
         found += self._commander.judge()
-        histories = verdict.judge_history(self._book.history())
+        histories = verdict.judge_history(self._results.history())
         self._lost += sum(1 for text in histories if "final: read" in text)
         found += histories
-        found += verdict.judge_refused(self._book) + verdict.judge_local_reads(self._book.local)
+        found += verdict.judge_refused(self._results) + verdict.judge_local_reads(
+            self._results.local
+        )
         pool.wait_healthy()
         voters = (pool.daemons[0].status() or {})["voters"]
         # who doesn't vote writes its log some seconds late, as the others have it; but before it
@@ -410,7 +412,7 @@ class Chaos:
 
     def _keep_histories(self) -> None:
         with (self._folder / "history.txt").open("w") as file:
-            file.writelines(f"{operation}\n" for operation in self._book.history())
+            file.writelines(f"{operation}\n" for operation in self._results.history())
         with (self._folder / "local-reads.txt").open("w") as file:
-            file.writelines(f"{read}\n" for read in self._book.local)
+            file.writelines(f"{read}\n" for read in self._results.local)
         (self._folder / "violations.txt").write_text("\n\n".join(self._violations))

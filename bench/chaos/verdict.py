@@ -16,7 +16,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from bench.chaos.clients import Book, LocalRead, _value_of
+from bench.chaos.clients import LocalRead, Results, _value_of
 from bench.chaos.pool import Daemon, Pool
 from bench.rest_client import RestClient
 from gd2raft.store.raft.disk import RealDisk
@@ -55,14 +55,14 @@ def judge_history(history: Iterable[Operation]) -> list[str]:
     return found
 
 
-def read_everywhere(pool: Pool, book: Book, registers: Iterable[str]) -> list[str]:
+def read_everywhere(pool: Pool, results: Results, registers: Iterable[str]) -> list[str]:
     """At rest, through every peer: part of the history, so that a lost write is a history without
     an order.
     """
     rest_client, found = RestClient(pool.daemons), []
     for register in registers:
         for daemon in pool.daemons:
-            number = book.invoke("final", "read", register)
+            number = results.invoke("final", "read", register)
             try:
                 answer = rest_client.ask(
                     daemon, "GET", f"/v1/volumes/{register}?consistency=linearizable"
@@ -71,26 +71,26 @@ def read_everywhere(pool: Pool, book: Book, registers: Iterable[str]) -> list[st
                 answer = None
                 found.append(f"{daemon.host.name} does not answer at rest: {error}")
             if answer is None or answer.status != 200:
-                book.forget(number)
+                results.forget(number)
                 found.append(
                     f"{daemon.host.name} answers {answer and (answer.status, answer.body)} at rest"
                 )
                 continue
             value = _value_of(answer)
-            book.done(number, value=None if value is None else value.encode())
-            if value in book.refused:
+            results.done(number, value=None if value is None else value.encode())
+            if value in results.refused:
                 found.append(f"{register} holds {value!r}, which was refused")
     rest_client.close()
     return found
 
 
-def judge_refused(book: Book) -> list[str]:
+def judge_refused(results: Results) -> list[str]:
     """What was refused has never been seen by anybody."""
     seen = {
-        op.value.decode() for op in book.history() if op.kind == "read" and op.value is not None
+        op.value.decode() for op in results.history() if op.kind == "read" and op.value is not None
     }
-    seen |= {read.value for read in book.local if read.value is not None}
-    return [f"{value!r} was refused, and read" for value in sorted(seen & book.refused)]
+    seen |= {read.value for read in results.local if read.value is not None}
+    return [f"{value!r} was refused, and read" for value in sorted(seen & results.refused)]
 
 
 def judge_local_reads(reads: list[LocalRead]) -> list[str]:

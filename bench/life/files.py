@@ -176,7 +176,7 @@ def left_on(brick: Path) -> list[str]:
     return found
 
 
-def is_twin(brick: Path, other: Path, name: str) -> bool:
+def is_duplicate(brick: Path, other: Path, name: str) -> bool:
     """Whether a file in a brick's folder is the same one as in the other's, and nothing is in it
     that the other lacks.
     """

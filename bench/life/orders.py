@@ -43,7 +43,7 @@ class Orders:
         self._peers = list(peers)
         self._say = say
         self._dice = random.Random(seed)
-        self._door = RestClient(peers, ANSWER_S)
+        self._rest = RestClient(peers, ANSWER_S)
         self._revision = 0
         self.given = 0
         self.repeated: Counter[str] = Counter()
@@ -119,7 +119,7 @@ class Orders:
     ) -> Answer | None:
         """None: nobody knows whether it was done."""
         with contextlib.suppress(OSError, http.client.HTTPException):
-            return self._door.ask(self._dice.choice(self._peers), method, path, body, headers)
+            return self._rest.ask(self._dice.choice(self._peers), method, path, body, headers)
         return None
 
     def leave_out(self, peer: Peer) -> None:
@@ -127,7 +127,7 @@ class Orders:
         self._peers.remove(peer)
 
     def close(self) -> None:
-        self._door.close()
+        self._rest.close()
 
 
 def _error_of(answer: Answer) -> dict[str, Any]:

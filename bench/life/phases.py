@@ -77,7 +77,7 @@ class Volume:
             job = self._job("remove-brick")
             if (job["status"], job["failures"], job["skipped"]) == ("completed", 0, 0):
                 try:
-                    force = {"force": True} if self._only_twins() else {}
+                    force = {"force": True} if self._only_duplicates() else {}
                     self._orders.give(
                         f"/v1/volumes/{VOLUME}/remove-brick/commit",
                         bricks | force,
@@ -106,7 +106,7 @@ class Volume:
                 return
             time.sleep(0.5)
 
-    def _only_twins(self) -> bool:
+    def _only_duplicates(self) -> bool:
         """Whether all that is left on bricks that are to go are duplicates of files that the others
         have. GlusterFS leaves an empty one where a file is made just when its folder's layout was
         changed on some bricks of a set and not yet on others; and a whole one where a file was
@@ -122,7 +122,7 @@ class Volume:
             name
             for folder in self.folders(self.first)
             for name in files.left_on(folder)
-            if not files.is_twin(folder, kept, name)
+            if not files.is_duplicate(folder, kept, name)
         ]
 
     def replace_dead(self) -> None:

@@ -1,7 +1,7 @@
-"""What the pool's books say of its devices, what lies on the disks, and where the two differ. This
+"""What the pool's records say of its devices, what lies on the disks, and where the two differ. This
 file must not know what was done to them.
 
-Books: `GET /v1/devices` and `GET /v1/volumes`. Disks: image files in the devices' folders, mounts
+Records: `GET /v1/devices` and `GET /v1/volumes`. Disks: image files in the devices' folders, mounts
 in the peers' mount tables, and the kernel's loop devices, which say which file a mount really reads
 and writes.
 """
@@ -74,7 +74,7 @@ def loops_below(folder: Path) -> list[str]:
 
 
 def sums(devices: Sequence[Mapping[str, Any]]) -> list[str]:
-    """What is wrong with the books alone: they hold at any moment."""
+    """What is wrong with the records alone: they hold at any moment."""
     found = []
     for device in devices:
         size, taken = device["size"], sum(brick["taken"] for brick in device["bricks"])
@@ -98,7 +98,7 @@ def differences(
     volumes: Sequence[Mapping[str, Any]],
     disks: Mapping[str, Mapping[str, Disk]],
 ) -> list[str]:
-    """Every difference between the books, the volumes and the disks (host -> folder -> Disk) of a
+    """Every difference between the records, the volumes and the disks (host -> folder -> Disk) of a
     pool at rest.
     """
     found = sums(devices)
@@ -112,7 +112,7 @@ def differences(
             f"{host}: {point} is a mount of {file}, which is no device's"
             for point, file in folders[""].mounts.items()
         ]
-    booked = {
+    allocated = {
         (d["peer-id"], b["path"]): (b["volume"], b["size"]) for d in devices for b in d["bricks"]
     }
     served = {
@@ -123,33 +123,35 @@ def differences(
     }
     found += [
         f"brick {path} of volume {served[peer, path]} has no space"
-        for peer, path in served.keys() - booked.keys()
+        for peer, path in served.keys() - allocated.keys()
     ]
     found += [
-        f"space of {path} is held for {booked[peer, path][0]}, which has no such brick"
-        for peer, path in booked.keys() - served.keys()
+        f"space of {path} is held for {allocated[peer, path][0]}, which has no such brick"
+        for peer, path in allocated.keys() - served.keys()
     ]
     return found + [
-        f"space of {path} is booked for {booked[peer, path][0]}, but is volume {name}'s"
+        f"space of {path} is allocated for {allocated[peer, path][0]}, but is volume {name}'s"
         for (peer, path), name in served.items()
-        if (peer, path) in booked and booked[peer, path][0] != name
+        if (peer, path) in allocated and allocated[peer, path][0] != name
     ]
 
 
 def _of_device(device: Mapping[str, Any], disk: Disk) -> Iterator[str]:
-    booked = {f"{brick['id'].replace('-', '')}.img": brick for brick in device["bricks"]}
+    allocated = {f"{brick['id'].replace('-', '')}.img": brick for brick in device["bricks"]}
     yield from (
-        f"{name} is on the disk and not in the books" for name in disk.images.keys() - booked.keys()
+        f"{name} is on the disk and not in the records"
+        for name in disk.images.keys() - allocated.keys()
     )
     yield from (
-        f"{name} is in the books and not on the disk" for name in booked.keys() - disk.images.keys()
+        f"{name} is in the records and not on the disk"
+        for name in allocated.keys() - disk.images.keys()
     )
-    for name in booked.keys() & disk.images.keys():
-        if disk.images[name] != booked[name]["taken"]:
-            yield f"{name} has {disk.images[name]} bytes, the books say {booked[name]['taken']}"
+    for name in allocated.keys() & disk.images.keys():
+        if disk.images[name] != allocated[name]["taken"]:
+            yield f"{name} has {disk.images[name]} bytes, the records say {allocated[name]['taken']}"
     wanted = {
         brick["path"].rpartition("/")[0]: f"{device['device']}/{name}"
-        for name, brick in booked.items()
+        for name, brick in allocated.items()
     }
     for point in wanted.keys() | disk.mounts.keys():
         if wanted.get(point) != disk.mounts.get(point):

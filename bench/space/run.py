@@ -2,7 +2,7 @@
 else that was promised did not hold.
 
 Three peers with devices; clients create, enlarge and delete volumes by size, more than there is
-room for, while daemons are killed (-9). After each round the daemons are left in peace, and books
+room for, while daemons are killed (-9). After each round the daemons are left in peace, and records
 and disks are compared; at the end all volumes are deleted, under kills too, and everything must be
 as at the beginning.
 """
@@ -58,7 +58,7 @@ def main(words: list[str]) -> int:
 def _options(words: list[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(
         prog="bench space",
-        description="Volumes by size come, grow and go under kill -9 of daemons; do the books say what the disks say?",
+        description="Volumes by size come, grow and go under kill -9 of daemons; do the records say what the disks say?",
     )
     parser.add_argument(
         "--volumes",
@@ -225,7 +225,7 @@ class Space:
 
     @contextlib.contextmanager
     def _watched(self) -> Iterator[None]:
-        """The books are looked at all the time: they must be right at any moment, whoever is asked."""
+        """The records are looked at all the time: they must be right at any moment, whoever is asked."""
         end = threading.Event()
         watcher = threading.Thread(target=self._watch, args=(end,), name="watcher", daemon=True)
         watcher.start()
@@ -269,7 +269,7 @@ class Space:
             return not found
 
         try:
-            wait_for("books and disks say the same", same, SAME_S, every=1.0)
+            wait_for("records and disks say the same", same, SAME_S, every=1.0)
         except NotDone:
             for text in found:
                 self._violate(text)

@@ -17,9 +17,9 @@ COLUMNS = ("created", "expanded", "deleted", "no space", "failed")
 
 
 class Outcome(NamedTuple):
-    """`done`: (shape, one of COLUMNS) -> how often. `comparisons`: of books and disks, of so many
+    """`done`: (shape, one of COLUMNS) -> how often. `comparisons`: of records and disks, of so many
     bricks and bytes in all. `fullest`: the largest share of the capacity that was given away
-    whenever somebody looked. `looks`: how often the books were looked at meanwhile. `repeated`: why
+    whenever somebody looked. `looks`: how often the records were looked at meanwhile. `repeated`: why
     commands were asked for again."""
 
     seed: int

@@ -155,7 +155,8 @@ class DaemonMetrics:
 
     def counters(self) -> bytes:
         if (now := time.monotonic()) >= self._memory_due:
-            self._memory, self._memory_due = _memory_template() % _memory(), now + MEMORY_S
+            self._memory = _memory_template() % _memory()
+            self._memory_due = now + MEMORY_S
         template = self._counters.text(len(self._traffic.by_method))
         cpu = divmod(time.process_time_ns() // 1_000_000, 1000)
         return template % (*map(getattr, self._tallies, self._fields), *cpu) + self._memory

@@ -22,7 +22,7 @@ from gd2raft.core import jobs, model
 from gd2raft.core.jobs import Job, Kind, Phase, Progress, Status
 from gd2raft.core.kv import Commit, Expect, Put
 from gd2raft.gluster import rebalance_log
-from gd2raft.gluster.brick_readiness import WAIT_S as MUSTER_S
+from gd2raft.gluster.brick_readiness import WAIT_S as BRICKS_WAIT_S
 from gd2raft.gluster.brick_readiness import BrickReadiness
 from gd2raft.membership import Membership
 from gd2raft.process import ProcessManager, ServiceSpec, procfs
@@ -467,7 +467,7 @@ class Rebalances:
         elif self._clients_learn_s(job.volume) > 0:
             why = f"it begins {CLIENTS_LEARN_S:.0f} s after the volume got other bricks, when clients know them"
         elif missing := self._brick_readiness.missing(job.volume):
-            why = f"it waits up to {MUSTER_S:.0f} s for bricks that can't be found yet: {', '.join(f'{h}:{p}' for h, p in missing[:3])}"
+            why = f"it waits up to {BRICKS_WAIT_S:.0f} s for bricks that can't be found yet: {', '.join(f'{h}:{p}' for h, p in missing[:3])}"
         if status.last_error:
             why += f"; last: {status.last_error}"
         return msgspec.structs.replace(

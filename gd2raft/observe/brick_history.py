@@ -25,13 +25,15 @@ AskHere = Callable[[str, str, Mapping[str, Any]], Awaitable[Answered]]
 class _Brick:
     def __init__(self, counted: Load) -> None:
         self.slots: deque[tuple[int, Load]] = deque(maxlen=SLOTS_KEPT)
-        self._counted, self._at = counted, time.monotonic()
+        self._counted = counted
+        self._at = time.monotonic()
 
     def record(self, slot: int, counted: Load) -> None:
         now = time.monotonic()
         if rate := throughput.rate(self._counted, counted, now - self._at):
             self.slots.append((slot, rate))
-        self._counted, self._at = counted, now
+        self._counted = counted
+        self._at = now
 
 
 class BrickHistory:

@@ -174,7 +174,7 @@ def unseen(peer: model.Peer, host: str, address: str, force: bool, error: Except
         raise Conflict(error.message, hint=hint, code=error.code) from error
     if not force:
         raise Failed(
-            f"peer {peer.id} does not answer at {address}: {error or type(error).__name__}",
+            f"peer {peer.id} does not answer at {address}: {str(error) or type(error).__name__}",
             hint="start its daemon there first; with force the address is changed all the same",
             code="unreachable",
         ) from error

@@ -123,7 +123,7 @@ class TokenJoin:
                 problems.append(f"{address}: {_refused(error)}")
                 continue
             except (RpcError, OSError, TimeoutError) as error:
-                problems.append(f"{address}: {error or type(error).__name__}")
+                problems.append(f"{address}: {str(error) or type(error).__name__}")
                 continue
             try:
                 await self._ask(connection)

@@ -133,7 +133,7 @@ class ProcessManager:
             self._supervisor(key).want(launch)
 
     def keep_unknown(self) -> list[int]:
-        """Nobody knows what was adopted: it runs on until it is wanted, or claim_strangers().
+        """Nobody knows what was adopted: it runs on until it is wanted, or claim_unknown().
 
         The pids.
         """

@@ -23,7 +23,8 @@ class PortRange:
     """
 
     def __init__(self, low: int, high: int) -> None:
-        self._low, self._high = low, high
+        self._low = low
+        self._high = high
         self._next = random.randint(low, high)  # daemons may share a machine
         self._lock = threading.Lock()
 

@@ -1,7 +1,7 @@
 """The feed: what this peer has applied, sent on to the peers that follow it, with the pool's soft
 state beside it.
 
-Frames are encoded once for all subscribers. A subscriber resumes from its index; one that is too
+Entries are encoded once for all subscribers. A subscriber resumes from its index; one that is too
 far behind is told to fetch a snapshot; one that is too slow is dropped and comes back. Voters
 subscribe without entries, for the soft state and the lease.
 """
@@ -255,7 +255,8 @@ class Feed:
 
     def _publish_to_part(self) -> None:
         """To those whose turn it is, and so on until everybody has all."""
-        self._part, self._timer = (self._part + 1) % self._parts, None
+        self._part = (self._part + 1) % self._parts
+        self._timer = None
         self._send_gathered([s for s in self._live() if s.number % self._parts == self._part])
         least = min([s.index for s in self._live()], default=math.inf)
         self._gathered = [entry for entry in self._gathered if entry.index > least]
@@ -311,7 +312,7 @@ class Feed:
                         subscriber.was_told(news)
 
     def _send(self, subscriber: Subscriber, index: int, *encoded: Notice) -> bool:
-        """Frames up to `index`, and what is to go with them: in one piece, for one wake-up."""
+        """Entries up to `index`, and what is to go with them: in one piece, for one wake-up."""
         if subscriber.connection.notify_encoded(*encoded):
             subscriber.index = index
             return True
@@ -435,7 +436,7 @@ def state_message(
 
 
 class Encoded:
-    """Frames for any number of followers, each form made at most once."""
+    """Entries for any number of followers, each form made at most once."""
 
     def __init__(self, entries: Sequence[Entry]) -> None:
         self._entries = entries

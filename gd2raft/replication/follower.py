@@ -55,7 +55,7 @@ IGNORED_MAX_S = 1.0
 it has them, and sends them once.
 """
 
-QUEUE_FRAMES_MAX = 64
+QUEUE_MESSAGES_MAX = 64
 DEPTH_MAX = 16
 """A tree of a thousand peers is three deep; what has come through so many learners goes round in a
 circle, and nothing new comes in.
@@ -173,7 +173,7 @@ class Follower:
                 self._answer(connection)
         else:
             self._queue.put_nowait(entries)
-            if self._queue.qsize() > QUEUE_FRAMES_MAX:
+            if self._queue.qsize() > QUEUE_MESSAGES_MAX:
                 log.warning(
                     "entries come faster than they can be applied, resuming later",
                     upstream=self.upstream,
@@ -309,7 +309,7 @@ class Follower:
             return
         self._unknown_since = None
         self._held = True
-        log.info("following", upstream=self.upstream, frames=request.frames, index=index)
+        log.info("following", upstream=self.upstream, entries=request.frames, index=index)
         await self._hold(connection, votes=not request.frames)
 
     def _refused(self, reply: methods.FollowReply) -> None:

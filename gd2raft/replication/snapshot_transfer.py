@@ -1,4 +1,4 @@
-"""Log snapshots for learners that are too far behind for frames: pulled in chunks over the
+"""Log snapshots for learners that are too far behind for entries: pulled in chunks over the
 connection that asked for it.
 """
 

@@ -78,7 +78,8 @@ class Protocol(RequestHandler):
         """
         if data == self._head and self._answer_repeated():
             return
-        self._head, self._repeat = b"", None
+        self._head = b""
+        self._repeat = None
         before = self._request_count
         between_requests = self._head_timer is None and (self.idle or not before)
         of_body = self._body is not None and not self._body.is_eof()

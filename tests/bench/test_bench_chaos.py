@@ -15,7 +15,7 @@ import pytest
 
 from bench import report
 from bench.chaos import appends, commands, run, tables, verdict
-from bench.chaos.clients import Book, LocalRead
+from bench.chaos.clients import LocalRead, Results
 from bench.chaos.restarts import Restart
 from bench.chaos.tables import Outcome
 from bench.chaos.verdict import State
@@ -126,23 +126,23 @@ def test_unexpected_answers_are_counted_by_kind_whatever_names_and_request_ids_t
             },
         )
 
-    book = Book()
+    results = Results()
     for number in range(3):
-        book.strange(refusal(404, f"volume r{number} does not exist", str(number)))
-        book.strange(refusal(500, "the disk failed", str(number)))
-    book.strange(Answer(502, {}, None))
-    assert book.odd == {"404 c": 3, "500 c: the disk failed": 3, "502: null": 1}
+        results.strange(refusal(404, f"volume r{number} does not exist", str(number)))
+        results.strange(refusal(500, "the disk failed", str(number)))
+    results.strange(Answer(502, {}, None))
+    assert results.odd == {"404 c": 3, "500 c: the disk failed": 3, "502: null": 1}
 
 
 @pytest.mark.fast
 def test_a_refused_write_that_somebody_reads_is_a_violation() -> None:
-    book = Book()
-    number = book.invoke("c", "read", "r")
-    book.refuse("c.1")
-    book.done(number, value=b"c.2")
-    assert verdict.judge_refused(book) == []
-    book.saw(LocalRead("peer1", 1, "r", "c.1", 5, 5))
-    assert verdict.judge_refused(book) == ["'c.1' was refused, and read"]
+    results = Results()
+    number = results.invoke("c", "read", "r")
+    results.refuse("c.1")
+    results.done(number, value=b"c.2")
+    assert verdict.judge_refused(results) == []
+    results.saw(LocalRead("peer1", 1, "r", "c.1", 5, 5))
+    assert verdict.judge_refused(results) == ["'c.1' was refused, and read"]
 
 
 @pytest.mark.fast
@@ -171,11 +171,11 @@ def test_local_reads_are_held_to_their_labels() -> None:
 
 @pytest.mark.fast
 def test_a_lost_write_is_a_history_without_an_order() -> None:
-    book = Book()
-    book.done(book.invoke("c", "write", "r", b"c.1"))
-    assert verdict.judge_history(book.history()) == []
-    book.done(book.invoke("final", "read", "r"), value=None)
-    assert "not linearizable" in verdict.judge_history(book.history())[0]
+    results = Results()
+    results.done(results.invoke("c", "write", "r", b"c.1"))
+    assert verdict.judge_history(results.history()) == []
+    results.done(results.invoke("final", "read", "r"), value=None)
+    assert "not linearizable" in verdict.judge_history(results.history())[0]
 
 
 @pytest.mark.fast

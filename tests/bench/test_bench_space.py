@@ -1,4 +1,4 @@
-"""`bench space`: its comparison of books and disks finds what it is for. A run with daemons is no
+"""`bench space`: its comparison of records and disks finds what it is for. A run with daemons is no
 test here: it takes too long on a busy machine.
 
 What it does in large, tests/e2e/test_e2e_devices.py does in small.
@@ -103,7 +103,7 @@ def mount_another(
     )
 
 
-def mount_a_stranger(
+def mount_an_unknown_image(
     devices: list[Json], there: list[Json], disks: dict[str, dict[str, Disk]]
 ) -> None:
     disks["one"][""] = Disk({}, {"/state/mounts/x": "/elsewhere/x.img"})
@@ -140,16 +140,16 @@ def mix_up(devices: list[Json], there: list[Json], disks: dict[str, dict[str, Di
 @pytest.mark.parametrize(
     ("spoil", "told"),
     [
-        (lose_image, "one:/disk: bone.img is in the books and not on the disk"),
-        (leave_image, "two:/disk: old.img is on the disk and not in the books"),
-        (leave_draft, "two:/disk: x.img.new is on the disk and not in the books"),
-        (shorten_image, f"one:/disk: bone.img has {GIB - 4096} bytes, the books say {GIB}"),
+        (lose_image, "one:/disk: bone.img is in the records and not on the disk"),
+        (leave_image, "two:/disk: old.img is on the disk and not in the records"),
+        (leave_draft, "two:/disk: x.img.new is on the disk and not in the records"),
+        (shorten_image, f"one:/disk: bone.img has {GIB - 4096} bytes, the records say {GIB}"),
         (
             mount_another,
             "one:/disk: /state/mounts/bone should be a mount of /disk/bone.img, and is one of /disk/other.img",
         ),
         (
-            mount_a_stranger,
+            mount_an_unknown_image,
             "one: /state/mounts/x is a mount of /elsewhere/x.img, which is no device's",
         ),
         (forget_space, "brick /state/mounts/bone/brick of volume v has no space"),
@@ -163,10 +163,10 @@ def mix_up(devices: list[Json], there: list[Json], disks: dict[str, dict[str, Di
             lose_bytes,
             f"one:/disk: {4 * GIB} bytes, bricks have {GIB}, used {GIB}, free {3 * GIB - 4096}",
         ),
-        (mix_up, "space of /state/mounts/bone/brick is booked for w, but is volume v's"),
+        (mix_up, "space of /state/mounts/bone/brick is allocated for w, but is volume v's"),
     ],
 )
-def test_a_difference_between_books_and_disks_is_found(
+def test_a_difference_between_records_and_disks_is_found(
     spoil: Callable[[list[Json], list[Json], dict[str, dict[str, Disk]]], None], told: str
 ) -> None:
     devices, there, disks = pool()

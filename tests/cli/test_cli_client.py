@@ -330,7 +330,7 @@ def test_https_is_trusted_only_with_its_certificate_or_when_told_not_to_look(
     peer = make_peer(tls=context)
     peer.answers["GET /v1/volumes"] = (200, [volume_info()])
     unknown = gd2("volume", "list", peers=peer)
-    assert (unknown.code, peer.seen) == (1, []), "the secret's token went to a stranger"
+    assert (unknown.code, peer.seen) == (1, []), "the secret's token went to an outsider"
     assert "certificate" in unknown.err
     assert gd2("volume", "list", "--cacert", str(certificate), peers=peer).out == "v1\n"
     assert gd2("volume", "list", "--insecure", peers=peer).out == "v1\n"

@@ -219,7 +219,7 @@ def test_a_volume_is_expanded_by_size(gd2, peer):
     assert gd2("volume", "expand", "v1", "size", "1GiB", "node1:/b", peers=peer).code == 2
 
 
-def test_space_that_is_missing_is_shown_beside_what_is_free_by_the_book(gd2, peer):
+def test_space_that_is_missing_is_shown_beside_what_is_free_by_the_record(gd2, peer):
     peer.answers["GET /v1/devices"] = (200, [{**DEVICE, "short": 5 << 30}, DEVICE])
     peer.answers["GET /v1/devices/node1/%2Fsrv%2Fb"] = (200, {**DEVICE, "short": 5 << 30})
     first, second = gd2("device", "list", peers=peer).out.splitlines()[-2:]

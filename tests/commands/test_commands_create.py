@@ -231,9 +231,9 @@ def test_a_loopback_address_is_possible_when_the_peer_is_known_by_it() -> None:
 
 
 def test_a_peer_that_is_not_in_the_pool_is_named() -> None:
-    error = refused(bricks=["node1:/b/1", "stranger:/b/1"])
+    error = refused(bricks=["node1:/b/1", "outsider:/b/1"])
     assert (
-        "there is no peer 'stranger' in the pool" in error.message
+        "there is no peer 'outsider' in the pool" in error.message
         and error.http == 400
         and "gd2 peer" in error.hint
     )

@@ -455,7 +455,7 @@ def test_bricks_that_are_removed_take_their_share_of_the_size_with_them_and_give
 
 
 @pytest.mark.parametrize("seed", range(3))
-def test_after_any_commands_that_end_well_or_badly_the_books_are_right_and_all_space_comes_back(
+def test_after_any_commands_that_end_well_or_badly_the_records_are_right_and_all_space_comes_back(
     seed: int,
 ) -> None:
     """What must hold (devices.check) is checked after every commit.

@@ -372,7 +372,7 @@ def test_the_second_of_two_leaves_and_the_first_still_works() -> None:
     assert pool.volume("v", "node1:/b/1")
 
 
-@pytest.mark.parametrize("name", ["stranger", "", peer_id(7), "x" * 100_000])
+@pytest.mark.parametrize("name", ["outsider", "", peer_id(7), "x" * 100_000])
 def test_a_peer_that_is_not_there_is_not_found(name: str) -> None:
     for command in ("peer-remove", "peer-edit"):
         error = refused(Pool(), command, peer=name)

@@ -68,15 +68,17 @@ def test_the_new_brick_keeps_the_client_index_and_the_place_of_the_old_one() -> 
     assert pool.view().brick_claims(peer_id(4))["/new/1"].brick == bricks[1].id
 
 
-def test_the_old_brick_is_stopped_and_blamed_before_any_client_hears_of_the_new_one() -> None:
+def test_the_old_brick_is_stopped_and_marked_pending_before_any_client_hears_of_the_new_one() -> (
+    None
+):
     plan = replicated().plan("volume-replace-brick", **change(2, 4))
     assert names(plan) == [
         [("brick.prepare", peer_id(4))],
         [("brick.hold", peer_id(2))],
         [("brick.blame", peer_id(4))],
     ]
-    [blame] = plan.before[2]
-    assert (blame.arguments["index"], blame.arguments["others"], blame.arguments["others_min"]) == (
+    [mark] = plan.before[2]
+    assert (mark.arguments["index"], mark.arguments["others"], mark.arguments["others_min"]) == (
         1,
         [0, 2],
         1,

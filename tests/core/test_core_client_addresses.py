@@ -146,7 +146,7 @@ def test_a_network_of_ipv6_lets_in_who_is_inside_or_is_refused(
 
 @pytest.mark.fast
 @pytest.mark.parametrize(
-    ("value", "clients", "strangers"),
+    ("value", "clients", "outsiders"),
     [
         ("10.0.0.1,10.0.0.5", "10.0.0.1 10.0.0.5", "10.0.0.2 10.0.0.15"),
         ("10.0.0.*,10.1.0.0/255.255.0.0", "10.0.0.9 10.1.2.3", "10.0.1.9 10.2.0.1"),
@@ -156,10 +156,10 @@ def test_a_network_of_ipv6_lets_in_who_is_inside_or_is_refused(
         ("10.0.0.0/31,*", "10.0.0.1 1.2.3.4 ::1", ""),
     ],
 )
-def test_lists_let_in_who_is_on_them(value: str, clients: str, strangers: str) -> None:
+def test_lists_let_in_who_is_on_them(value: str, clients: str, outsiders: str) -> None:
     check(value)
     assert [c for c in clients.split() if not lets_in({"auth.allow": value}, c)] == []
-    assert [c for c in strangers.split() if lets_in({"auth.allow": value}, c)] == []
+    assert [c for c in outsiders.split() if lets_in({"auth.allow": value}, c)] == []
 
 
 @pytest.mark.fast

@@ -92,7 +92,7 @@ def test_a_pool_that_grows_gets_voters_one_by_one_as_soon_as_they_are_there() ->
     assert change(peers, "abc") is None
 
 
-def test_a_peer_out_of_sight_is_not_made_a_voter() -> None:
+def test_a_peer_offline_is_not_made_a_voter() -> None:
     assert change([up("a"), down("b"), up("c")], "a") == ("add", "c")
     assert change([up("a"), down("b", 0.1), down("c")], "a") is None
 
@@ -157,7 +157,7 @@ def test_the_spread_is_not_mended_by_one_that_is_not_stable(learner: Candidate) 
     assert change([up("a", "z1"), up("b", "z1"), up("c", "z1"), learner], "abc") is None
 
 
-def test_the_spread_is_not_mended_while_a_voter_is_out_of_sight() -> None:
+def test_the_spread_is_not_mended_while_a_voter_is_offline() -> None:
     assert (
         change([up("a", "z1"), up("b", "z1"), down("c", 1.0, "z1"), up("d", "z2")], "abc") is None
     )
@@ -280,7 +280,7 @@ def test_changes_come_to_an_end_with_the_wanted_number_of_voters(
 
 @given(pools(), st.text("xyzw", min_size=12, max_size=12))
 @settings(max_examples=500)
-def test_with_everybody_in_sight_the_voters_end_up_spread_as_evenly_as_the_zones_allow_and_then_rest(
+def test_with_everybody_online_the_voters_end_up_spread_as_evenly_as_the_zones_allow_and_then_rest(
     pool: tuple[list[Candidate], frozenset[str], str, int], zones: str
 ) -> None:
     candidates, voters, leader, configured = pool
@@ -367,7 +367,7 @@ def test_a_voter_follows_the_other_voters_and_nobody_follows_itself() -> None:
     assert upstreams("b", ["a", "b", "c"], "abcd") == ["a", "c"]
     assert upstreams("a", ["a"], "ab") == []
     assert upstreams("a", [], "ab") == []
-    assert upstreams("stranger", ["a"], "ab") == ["a"]
+    assert upstreams("outsider", ["a"], "ab") == ["a"]
 
 
 @given(st.permutations(names(40)))

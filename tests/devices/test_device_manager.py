@@ -180,7 +180,7 @@ async def test_what_has_left_is_taken_apart_and_then_forgotten(world: World) -> 
 
 
 @with_world
-async def test_what_is_in_use_stays_in_the_books_until_it_is_free(world: World) -> None:
+async def test_what_is_in_use_stays_in_the_records_until_it_is_free(world: World) -> None:
     await world.device("d1")
     await world.brick("d1", "a", leaving=True, claimed=False)
     world.disk.busy = {"a"}

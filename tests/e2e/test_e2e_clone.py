@@ -15,7 +15,7 @@ import pytest
 from kit.peer import Peer
 from kit.pool import MakePool, Pool
 from kit.waiting import until
-from test_e2e_devices import all_there, books_are_the_disks, disk_of, equip, images, mounted, write
+from test_e2e_devices import all_there, disk_of, equip, images, mounted, records_match_disks, write
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
@@ -151,7 +151,7 @@ def test_a_clone_is_what_its_source_was_at_one_moment_while_a_client_writes(
         said = asked.gd2_done("volume", "clone", "v1", "c1").out
         after = writer.made
         writer.more(10)
-    assert "volume clone: c1: success" in said and books_are_the_disks(pool)
+    assert "volume clone: c1: success" in said and records_match_disks(pool)
     assert pool[1].gd2("volume", "clone", "v1", "c1").code != 0, "the name is in use"
     asked.must("POST", "/v1/volumes/c1/start")
     pool.online("c1")
@@ -175,7 +175,7 @@ def test_a_clone_is_what_its_source_was_at_one_moment_while_a_client_writes(
     clone.detach()
     asked.must("POST", "/v1/volumes/c1/stop")
     assert asked.call("DELETE", "/v1/volumes/c1").status == 204
-    until(lambda: books_are_the_disks(pool), "the clone's space has come back")
+    until(lambda: records_match_disks(pool), "the clone's space has come back")
     assert all_there(mount.path, texts) and is_of_one_moment(
         mount.path / "w", writer.made, writer.made
     )
@@ -270,7 +270,7 @@ def test_a_clone_whose_leader_dies_in_the_middle_is_undone_and_writes_go_on(equi
         asked.join(60)
     pool.whole()
     until(
-        lambda: "c1" not in asker.volumes() and books_are_the_disks(pool),
+        lambda: "c1" not in asker.volumes() and records_match_disks(pool),
         "nothing is left of the clone",
         HEAL_S,
     )

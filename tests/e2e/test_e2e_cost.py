@@ -60,11 +60,13 @@ def test_a_command_sends_messages_only_to_the_peers_of_its_bricks(large: Pool) -
         before = [sent(p) for p in large.peers]
         leader.must(method, path, wanted)
         told = spoken(large, before)
-        strangers = {i for i, p in enumerate(large.peers) if p is not leader and p not in concerned}
+        unconcerned = {
+            i for i, p in enumerate(large.peers) if p is not leader and p not in concerned
+        }
         assert {i for i, p in enumerate(large.peers) if p in steps_at} <= told.keys(), (
             f"{method} {path} did not reach its peers: {told}"
         )
-        assert not strangers & told.keys(), f"{method} {path}: {told}"
+        assert not unconcerned & told.keys(), f"{method} {path}: {told}"
         steps = sum(counts["step.run"] for counts in told.values())
         assert steps <= 2 * 2 * len(concerned), (
             f"{method} {path} took {steps} messages about steps: {told}"

@@ -65,18 +65,18 @@ def mounted(peer: Peer) -> set[str]:
 
 
 def all_given_back(pool: Pool) -> bool:
-    """AssertionError that says what is still held: by the books, or by a disk."""
+    """AssertionError that says what is still held: by the records, or by a disk."""
     held = {
         host: d["bricks"]
         for host, d in devices(pool[0]).items()
         if d["bricks"] or d["size"]["free"] != d["size"]["capacity"]
     }
     files = {str(p): images(p) | mounted(p) for p in pool.peers if images(p) or mounted(p)}
-    assert not held and not files, f"by the books {held}, on disks {files}"
+    assert not held and not files, f"by the records {held}, on disks {files}"
     return True
 
 
-def books_are_the_disks(pool: Pool) -> bool:
+def records_match_disks(pool: Pool) -> bool:
     """What the state says of each device is what lies in its folder."""
     for peer in pool.peers:
         written = {
@@ -110,7 +110,7 @@ def test_a_volume_by_size_is_used_expanded_moved_off_a_failed_device_and_its_spa
     asked.gd2_done("volume", "create", "v1", "--size", "1GiB", "--replica", "2")
     asked.must("POST", "/v1/volumes/v1/start")
     pool.online("v1")
-    assert books_are_the_disks(pool)
+    assert records_match_disks(pool)
     mount = pool.mount("v1")
     assert 0.9 * GIB < os.statvfs(mount.path).f_blocks * os.statvfs(mount.path).f_frsize < GIB
     texts = write(mount.path, "before")
@@ -121,7 +121,7 @@ def test_a_volume_by_size_is_used_expanded_moved_off_a_failed_device_and_its_spa
         "clients see the larger volume",
     )
     texts |= write(mount.path, "after")
-    assert asked.get("/v1/volumes/v1")["capacity"] == 2 * GIB and books_are_the_disks(pool)
+    assert asked.get("/v1/volumes/v1")["capacity"] == 2 * GIB and records_match_disks(pool)
 
     # A machine comes back from a loss of power: its mounts are gone, and its bricks with them.
     lost = pool[2]
@@ -137,7 +137,7 @@ def test_a_volume_by_size_is_used_expanded_moved_off_a_failed_device_and_its_spa
         )
     lost.start().ready()
     pool.online("v1")
-    until(lambda: books_are_the_disks(pool), "its bricks are mounted again")
+    until(lambda: records_match_disks(pool), "its bricks are mounted again")
 
     # A device fails: its bricks go to others, with their data.
     host, failed = next((h, d) for h, d in devices(asked).items() if d["bricks"])
@@ -145,7 +145,7 @@ def test_a_volume_by_size_is_used_expanded_moved_off_a_failed_device_and_its_spa
     asked.gd2_done("-y", "device", "set", failed["id"], "failed")
     until(lambda: not devices(asked)[host]["bricks"], f"{bricks} bricks have left {host}", HEAL_S)
     pool.online("v1")
-    until(lambda: books_are_the_disks(pool), "their space is free")
+    until(lambda: records_match_disks(pool), "their space is free")
     until(lambda: nothing_to_heal(asked), "everything is healed", HEAL_S)
     moved = [b for s in asked.get("/v1/volumes/v1")["subvols"] for b in s["bricks"]]
     assert host not in {b["host"] for b in moved} and len(moved) == 4

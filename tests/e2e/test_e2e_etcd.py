@@ -1,5 +1,5 @@
 """Real daemons whose pool is kept in a real etcd: forming, volumes, a killed leader, a lost etcd,
-and the doors between the stores.
+and that the two stores do not mix.
 """
 
 from __future__ import annotations

@@ -64,7 +64,7 @@ def four(make_pool: MakePool) -> Pool:
 def test_scripts_run_around_every_operation_on_the_peers_of_its_bricks_with_glusterds_words(
     four: Pool,
 ) -> None:
-    by, concerned, stranger = four[3], four.peers[:3], four[3]
+    by, concerned, bystander = four[3], four.peers[:3], four[3]
     four.made("v1", peers=(0, 1, 2), replica=3, by=3)
     by.gd2_done("volume", "set", "v1", "performance.io-cache", "on", "user.note", "a b")
     by.gd2_done("volume", "reset", "v1", "user.note")
@@ -98,7 +98,7 @@ def test_scripts_run_around_every_operation_on_the_peers_of_its_bricks_with_glus
         order = [line.split()[0] for line in ran(peer)]
         for operation in words:  # the one after may come late, but never before the one before
             assert order.index(f"{operation}/pre") < order.index(f"{operation}/post")
-    assert ran(stranger) == [], "a peer without bricks ran scripts"
+    assert ran(bystander) == [], "a peer without bricks ran scripts"
 
 
 def test_options_of_the_pool_run_scripts_on_every_peer_after(four: Pool) -> None:

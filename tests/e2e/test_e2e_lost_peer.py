@@ -97,7 +97,7 @@ def test_a_wiped_voter_that_runs_again_is_told_of_as_one_that_waits_to_be_given_
     wiped.kill()
     shutil.rmtree(wiped.state)
     wiped.start().ready()
-    told = [stranger(peer, wiped) for peer in others]
+    told = [foreign_daemon_notice(peer, wiped) for peer in others]
     assert len(set(told)) == 1
     assert (
         old in told[0]
@@ -131,11 +131,11 @@ def test_a_wiped_peer_that_was_given_another_join_secret_is_told_of_too(
     secret.chmod(0o600)
     wiped.configure(joinsecretfile=str(secret))
     wiped.start().ready()
-    told = stranger(pool.leader(), wiped)
+    told = foreign_daemon_notice(pool.leader(), wiped)
     assert "with another join secret" in told and "joinsecretfile" in told
 
 
-def stranger(asked: Peer, where: Peer) -> str:
+def foreign_daemon_notice(asked: Peer, where: Peer) -> str:
     """What health says of who answers there."""
 
     def found() -> str:

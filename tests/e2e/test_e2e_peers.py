@@ -183,12 +183,12 @@ def test_a_daemon_with_a_join_secret_joins_only_who_knows_it(make_pool: MakePool
     pool[0].configure(joinsecretfile=str(wrong))
     pool[1].configure(joinsecretfile=str(secret))
     pool.start()
-    for stranger in (pool[0], pool[2]):  # knows a wrong secret, knows none
-        status, message = probe(stranger, pool[1].address)
+    for outsider in (pool[0], pool[2]):  # knows a wrong secret, knows none
+        status, message = probe(outsider, pool[1].address)
         assert status == 500
         assert "secret" in message
         assert alone(pool[1])
-        assert alone(stranger)
+        assert alone(outsider)
     wrong.write_text(secret.read_text())
     assert probe(pool[0], pool[1].address)[0] == 201
     until(lambda: len(pool[1].peers()) == 2, "it joined")

@@ -1,4 +1,4 @@
-"""Strangers at the doors of a real daemon: garbage on both ports, oversized requests, no token.
+"""Bad input to a real daemon: garbage on both ports, oversized requests, no token.
 
 It answers or hangs up, and goes on.
 """
@@ -118,7 +118,7 @@ def test_garbage_on_both_ports_is_shrugged_off(alone: Pool) -> None:
     assert alone.online("v") == pids
     until(lambda: fds(peer) <= had_fds + FDS_SPARE, "the sockets of the visitors are closed")
     assert memory_kb(peer) < had_kb + MEMORY_GROWTH_KB_MAX
-    assert "Traceback" not in peer.log.read_text(), "a stranger could break a task"
+    assert "Traceback" not in peer.log.read_text(), "an outsider could break a task"
 
 
 def test_silent_visitors_do_not_keep_others_out(alone: Pool) -> None:

@@ -1,4 +1,4 @@
-"""A pool of thirty real daemons: five vote, the others learn, and what strangers left in their
+"""A pool of thirty real daemons: five vote, the others learn, and what outsiders left in their
 folders hurts nobody.
 """
 

@@ -132,7 +132,7 @@ def test_every_arrow_against_the_grain_is_found(tmp_path):
     )
 
 
-def test_third_party_packages_stay_in_their_rooms():
+def test_third_party_packages_are_imported_only_where_allowed():
     wrong = {
         name: found
         for name, source in sources(FOLDERS).items()
@@ -150,7 +150,7 @@ def test_third_party_packages_stay_in_their_rooms():
         "import pickle",
     ],
 )
-def test_a_package_outside_its_room_is_found(line):
+def test_a_forbidden_import_is_found(line):
     assert wrong_packages("gd2raft/steps/planted.py", line) != []
     assert wrong_packages("gd2raft/store/raft/planted.py", line) == [
         p for p in ("aiohttp", "pickle") if p in line

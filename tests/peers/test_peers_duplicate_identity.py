@@ -59,7 +59,7 @@ def test_a_daemon_gives_up_only_when_it_was_refused_for_longer_than_a_dead_conne
     assert not made.refused(times[-1] + PAUSE_S_MAX + 1), "it was let in meanwhile"
 
 
-def test_who_was_refused_a_moment_ago_may_be_a_twin():
+def test_who_was_refused_a_moment_ago_may_be_a_duplicate():
     found = duplicates()
     assert not found.suspected(100.0)
     found.refused(100.0)
@@ -67,7 +67,7 @@ def test_who_was_refused_a_moment_ago_may_be_a_twin():
     assert not found.suspected(120.0)
 
 
-def test_who_was_refused_as_a_twin_has_no_voice_until_it_is_no_longer_refused():
+def test_who_was_refused_as_a_duplicate_has_no_voice_until_it_is_no_longer_refused():
     found = duplicates()
     assert not found.muted(100.0)
     found.refused(100.0)

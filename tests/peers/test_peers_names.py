@@ -29,13 +29,13 @@ def test_while_dns_is_silent_or_knows_nothing_what_it_said_last_counts(
 
         names = Names(lookup)
         try:
-            assert await names.addresses(["Files.", "stranger", "10.0.0.9"]) == {
+            assert await names.addresses(["Files.", "outsider", "10.0.0.9"]) == {
                 "files": ("10.0.0.1",)
             }
             answers.clear()
             assert await names.addresses(["files"]) == {"files": ("10.0.0.1",)}
             hangs = True
-            assert await names.addresses(["files", "stranger"]) == {"files": ("10.0.0.1",)}
+            assert await names.addresses(["files", "outsider"]) == {"files": ("10.0.0.1",)}
         finally:
             silent.set()
             await names.close()

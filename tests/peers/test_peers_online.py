@@ -66,7 +66,7 @@ def test_what_the_upstream_said_counts_as_long_as_it_sends_anything() -> None:
 def test_a_leader_sees_who_holds_a_lease_and_is_a_member() -> None:
     online_peers = OnlinePeers("me")
     online_peers.hear(state(["a"]), 0.0)
-    online_peers.liveness.lease("b", ("c", "stranger"), 0.0)
+    online_peers.liveness.lease("b", ("c", "outsider"), 0.0)
     assert seen(online_peers, 0.1, leads=True, members=("me", "a", "b", "c")) == {"me", "b", "c"}
 
 

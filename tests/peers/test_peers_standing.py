@@ -78,8 +78,8 @@ def test_a_member_without_a_key_in_its_record_is_taken_with_the_first_that_it_sh
 
 def test_who_has_the_pools_key_alone_is_a_guest_until_a_member_names_it() -> None:
     async def main() -> None:
-        assert Known().verdict(THEIRS, "stranger") == ("", False)
-        assert Known(joined_index=0).verdict(THEIRS, "stranger") == ("", True)
+        assert Known().verdict(THEIRS, "outsider") == ("", False)
+        assert Known(joined_index=0).verdict(THEIRS, "outsider") == ("", True)
 
     asyncio.run(main())
 

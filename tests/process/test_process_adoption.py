@@ -23,7 +23,7 @@ pytestmark = pytest.mark.real
 
 
 @pytest.fixture
-def stranger() -> Iterator[subprocess.Popen[bytes]]:
+def other_process() -> Iterator[subprocess.Popen[bytes]]:
     """A process that is none of the daemon's business."""
     null = subprocess.DEVNULL
     with subprocess.Popen(
@@ -180,8 +180,8 @@ def test_an_adopted_brick_that_hangs_in_its_start_is_replaced(tmp_path: Path) ->
     play(tmp_path, test, Timing(adopted_s=0.3))
 
 
-def test_a_pid_file_that_names_a_stranger_harms_nobody(
-    tmp_path: Path, stranger: subprocess.Popen[bytes]
+def test_a_pid_file_that_names_another_process_harms_nobody(
+    tmp_path: Path, other_process: subprocess.Popen[bytes]
 ) -> None:
     async def test(r: Rig) -> None:
         brick = r.brick("v")
@@ -189,14 +189,14 @@ def test_a_pid_file_that_names_a_stranger_harms_nobody(
         pid_file = Path(r.manager.pid_file_of(brick.brick_path))
         await r.want()
         await r.manager.settled([brick.brick_path], 30)
-        pid_file.write_text(f"{stranger.pid}\n")
+        pid_file.write_text(f"{other_process.pid}\n")
         await r.restart_manager()
         assert r.manager.keys() == []
         await r.want(brick)
-        assert status(r, brick).pid != stranger.pid
+        assert status(r, brick).pid != other_process.pid
         await r.want()
         await r.manager.settled([brick.brick_path], 30)
-        assert stranger.poll() is None
+        assert other_process.poll() is None
 
     play(tmp_path, test)
 
@@ -218,7 +218,7 @@ def test_a_garbage_pid_file_is_no_obstacle(tmp_path: Path, content: bytes) -> No
 
 
 def test_only_the_process_that_serves_the_brick_may_sign_in(
-    tmp_path: Path, stranger: subprocess.Popen[bytes]
+    tmp_path: Path, other_process: subprocess.Popen[bytes]
 ) -> None:
     async def test(r: Rig) -> None:
         brick, other = r.brick("v"), r.brick("w")
@@ -226,7 +226,7 @@ def test_only_the_process_that_serves_the_brick_may_sign_in(
         good, wrong = status(r, brick), status(r, other)
         sign_in = r.manager.signed_in
         assert sign_in(brick.brick_path, good.port, good.pid)
-        assert not sign_in(brick.brick_path, good.port, stranger.pid)
+        assert not sign_in(brick.brick_path, good.port, other_process.pid)
         assert not sign_in(brick.brick_path, good.port + 1, good.pid)
         assert not sign_in(brick.brick_path, wrong.port, wrong.pid)
         assert not sign_in("/bricks/unheard-of", good.port, good.pid)

@@ -24,7 +24,7 @@ BRICKS, MOVES = 4, 60
 
 
 @pytest.mark.parametrize("seed", [1, 2, 3])
-def test_kills_restarts_of_the_daemon_and_changing_wants_end_with_each_wanted_brick_once(
+def test_kills_restarts_of_the_daemon_and_changes_of_the_desired_state_end_with_each_wanted_brick_once(
     tmp_path: Path, seed: int
 ) -> None:
     chance = random.Random(seed)

@@ -38,15 +38,15 @@ class Peer:
     def last_applied(self) -> tuple[int, int]:
         return self.have, 1
 
-    def take_entries(self, frames: Sequence[Entry]) -> bool:
-        if frames[0].index > self.have + 1:
+    def take_entries(self, entries: Sequence[Entry]) -> bool:
+        if entries[0].index > self.have + 1:
             raise ValueError("the feed skips")
         if self.at_once:
-            self.have = max(self.have, frames[-1].index)
+            self.have = max(self.have, entries[-1].index)
         return self.at_once
 
-    async def accept_entries(self, frames: Sequence[Entry]) -> None:
-        self.have = max(self.have, frames[-1].index)
+    async def accept_entries(self, entries: Sequence[Entry]) -> None:
+        self.have = max(self.have, entries[-1].index)
 
     async def call(
         self,

@@ -45,7 +45,7 @@ class Line:
         self.peer = SimpleNamespace(peer_id=peer_id)
         self.closed = False
         self.pending_bytes = 0
-        self.frames: list[list[int]] = []
+        self.entries: list[list[int]] = []
         self.states: list[methods.PoolState] = []
         self.calls = self.runs = 0
 
@@ -54,12 +54,12 @@ class Line:
         for frame in [wire.decode(notice.frame[4:]) for notice in notices]:
             assert isinstance(frame, wire.Notify)
             if frame.method == methods.FOLLOW_FRAMES.number:
-                self.frames.append(
+                self.entries.append(
                     [f.index for f in methods.FOLLOW_FRAMES.decode_request(frame.body).frames]
                 )
             elif frame.method == methods.FOLLOW_RUN.number:
                 self.runs += 1
-                self.frames.append(
+                self.entries.append(
                     [f.index for f in unpack(methods.FOLLOW_RUN.decode_request(frame.body).payload)]
                 )
             else:
@@ -119,7 +119,7 @@ async def test_a_change_now_and_then_goes_out_at_once(
     (line,) = await live(feed, "a")
     for _ in range(RATE_FREE):
         feed.publish(source.add())
-    assert line.frames == [[n] for n in range(1, RATE_FREE + 1)]
+    assert line.entries == [[n] for n in range(1, RATE_FREE + 1)]
 
 
 @with_feed
@@ -135,8 +135,8 @@ async def test_many_changes_in_a_second_go_out_together_and_none_is_lost_or_doub
             await asyncio.sleep(0.005)
     everything = list(range(1, RATE_FREE + 31))
     for line in (early, late):
-        assert [n for message in line.frames for n in message] == everything
-    assert len(early.frames) == RATE_FREE + 1, "the frames over the rate were not gathered"
+        assert [n for message in line.entries for n in message] == everything
+    assert len(early.entries) == RATE_FREE + 1, "the entries over the rate were not gathered"
 
 
 @with_feed
@@ -148,12 +148,12 @@ async def test_what_was_gathered_on_its_way_is_not_gathered_again(
     feed._state = lambda: (*STATE[:4], 1)
     for _ in range(RATE_FREE + 1):
         feed.publish(source.add())
-    assert len(line.frames) == RATE_FREE, "one by one they are gathered here, too"
+    assert len(line.entries) == RATE_FREE, "one by one they are gathered here, too"
     feed.publish([*source.add(), *source.add()])
-    assert line.frames[-1] == [RATE_FREE + 1, RATE_FREE + 2, RATE_FREE + 3]
+    assert line.entries[-1] == [RATE_FREE + 1, RATE_FREE + 2, RATE_FREE + 3]
     feed._state = lambda: STATE
     feed.publish([*source.add(), *source.add()])
-    assert len(line.frames) == RATE_FREE + 1, "a voter's entries come as they are committed"
+    assert len(line.entries) == RATE_FREE + 1, "a voter's entries come as they are committed"
 
 
 @with_feed
@@ -169,12 +169,12 @@ async def test_after_a_pause_the_next_are_gathered_too_as_long_as_many_come(
     for number in range(60):  # 50 a second
         clock = 100.0 + number / 50
         feed.publish(source.add())
-    assert len(line.frames) == RATE_FREE
+    assert len(line.entries) == RATE_FREE
     feed._publish_gathered()  # the pause is over
     for number in range(60, 65):
         clock = 100.0 + number / 50
         feed.publish(source.add())
-    assert [len(frames) for frames in line.frames] == [1] * RATE_FREE + [60 - RATE_FREE]
+    assert [len(entries) for entries in line.entries] == [1] * RATE_FREE + [60 - RATE_FREE]
 
 
 @with_feed
@@ -189,18 +189,18 @@ async def test_what_is_gathered_reaches_each_follower_once_in_a_pause_and_not_al
         feed.publish(source.add())
     feed._timer.cancel()  # type: ignore[union-attr]
     for turn in range(PARTS):
-        served = [line for line in lines if len(line.frames) > RATE_FREE]
+        served = [line for line in lines if len(line.entries) > RATE_FREE]
         assert len(served) == 2 * turn
         if turn == 1:
             feed.publish(source.add())
         feed._publish_to_part()
         feed._timer.cancel()  # type: ignore[union-attr]
     early, late = ([*range(RATE_FREE + 1, RATE_FREE + last)] for last in (6, 7))
-    assert sorted(line.frames[-1] for line in lines) == [early] * 2 + [late] * (2 * PARTS - 2)
+    assert sorted(line.entries[-1] for line in lines) == [early] * 2 + [late] * (2 * PARTS - 2)
     feed._publish_to_part()
     assert feed._timer is None, "everybody has all"
     assert all(
-        [n for message in line.frames for n in message] == [*range(1, RATE_FREE + 7)]
+        [n for message in line.entries for n in message] == [*range(1, RATE_FREE + 7)]
         for line in lines
     )
 
@@ -222,7 +222,7 @@ async def test_after_many_changes_a_lone_one_goes_out_at_once_again(
     clock += 1.1
     feed.publish(source.add())
     assert (
-        all([n for message in line.frames for n in message] == [*range(1, 32)] for line in lines)
+        all([n for message in line.entries for n in message] == [*range(1, 32)] for line in lines)
         and feed._timer is None
     )
 
@@ -248,18 +248,18 @@ async def test_a_follower_of_an_older_version_gets_the_same_entries_one_by_one(
     feed.subscribe(new, "new", 0, entries=True)  # type: ignore[arg-type]
     feed.subscribe(old, "old", 0, entries=True, runs=False)  # type: ignore[arg-type]
     async with asyncio.timeout(DEADLINE_S):
-        while not (new.frames and old.frames):  # noqa: ASYNC110
+        while not (new.entries and old.entries):  # noqa: ASYNC110
             await asyncio.sleep(0)
-    assert (new.runs, old.runs) == (1, 0) and new.frames == old.frames == [
+    assert (new.runs, old.runs) == (1, 0) and new.entries == old.entries == [
         [*range(1, RUN_LEAST + 1)]
     ]
 
 
 @with_feed
-async def test_frames_say_too_that_nothing_else_is_new(
+async def test_entries_say_too_that_nothing_else_is_new(
     feed: Feed, source: Source, online: set[str]
 ) -> None:
-    """A follower with frames every second isn't woken to be told that."""
+    """A follower with entries every second isn't woken to be told that."""
     clock = 100.0
     feed._now = lambda: clock  # type: ignore[method-assign]
     (line,) = await live(feed, "a")
@@ -268,21 +268,21 @@ async def test_frames_say_too_that_nothing_else_is_new(
         clock += STATE_AT_REST_S - 0.1
         feed.publish(source.add())
         feed.tell_all()
-    assert (len(line.frames), len(line.states)) == (5, 1)
+    assert (len(line.entries), len(line.states)) == (5, 1)
     clock += STATE_AT_REST_S
     feed.tell_all()
     assert len(line.states) == 2, "nothing came for so long"
 
 
 @with_feed
-async def test_news_go_with_frames_in_one_piece(
+async def test_news_go_with_entries_in_one_piece(
     feed: Feed, source: Source, online: set[str]
 ) -> None:
     (line,) = await live(feed, "a")
     online.add("b")
     calls = line.calls
     feed.publish(source.add())
-    assert (len(line.frames), len(line.states), line.calls) == (1, 2, calls + 1)
+    assert (len(line.entries), len(line.states), line.calls) == (1, 2, calls + 1)
     feed.tell_all()
     assert len(line.states) == 2, "the next beat has nothing to tell"
 
@@ -298,7 +298,7 @@ async def test_in_a_large_pool_fewer_changes_go_out_one_by_one(
     (line,) = await live(feed, "a")
     for _ in range(20):
         feed.publish(source.add())
-    assert len(line.frames) == int(RATE_OF_POOL / len(online)) < RATE_FREE
+    assert len(line.entries) == int(RATE_OF_POOL / len(online)) < RATE_FREE
 
 
 @with_feed
@@ -309,11 +309,11 @@ async def test_what_is_committed_in_a_transaction_goes_out_together_at_its_end(
     for _ in range(2):
         feed.publish(source.add(), unfinished=True)
     assert [frame.index for frame in feed.held_back()] == [1, 2], "a step takes them along"
-    assert not line.frames
+    assert not line.entries
     feed.publish(source.add())
-    assert line.frames == [[1, 2, 3]] and not feed.held_back()
+    assert line.entries == [[1, 2, 3]] and not feed.held_back()
     feed.publish(source.add())
-    assert line.frames[1:] == [[4]]
+    assert line.entries[1:] == [[4]]
 
 
 def test_a_transaction_goes_on_as_long_as_the_newest_change_has_put_its_record() -> None:
@@ -333,9 +333,9 @@ async def test_nobody_waits_for_the_end_of_a_long_transaction(
     (line,) = await live(feed, "a")
     feed.publish(source.add(), unfinished=True)
     async with asyncio.timeout(DEADLINE_S):
-        while not line.frames:  # noqa: ASYNC110
+        while not line.entries:  # noqa: ASYNC110
             await asyncio.sleep(0.01)
-    assert line.frames == [[1]] and not feed.held_back()
+    assert line.entries == [[1]] and not feed.held_back()
 
 
 @with_feed
@@ -383,7 +383,7 @@ async def test_a_large_pool_is_not_woken_for_each_who_comes_but_a_new_leader_is_
     feed.tell_all()
     assert len(line.states) == told
     feed.publish(source.add())
-    assert line.states[-1].came == ["newcomer"], "frames take the news along"
+    assert line.states[-1].came == ["newcomer"], "entries take the news along"
     online.remove("newcomer")
     clock += STATE_AT_REST_S
     feed.tell_all()

@@ -53,8 +53,8 @@ class Peer:
     def __init__(self, *candidates: str) -> None:
         self.wanted = candidates
         self.followers: frozenset[str] = frozenset()
-        self.at_once = self.breaks = False  # what the store does with frames
-        self.offered = self.accepted = self.accepts = self.heard_frames = 0
+        self.at_once = self.breaks = False  # what the store does with entries
+        self.offered = self.accepted = self.accepts = self.heard_entries = 0
         self.lines: list[Line] = []
         self.states: list[methods.PoolState] = []
         self.follower = Follower(self, self, self.dial, self.fetch, chance=random.Random(1))
@@ -66,14 +66,14 @@ class Peer:
     async def fetch(self, connection: object) -> None:
         raise AssertionError("no snapshot is needed")
 
-    def take_entries(self, frames: Sequence[Entry]) -> bool:
-        self.offered += len(frames)
+    def take_entries(self, entries: Sequence[Entry]) -> bool:
+        self.offered += len(entries)
         if self.breaks:
             raise ValueError("the feed skips")
         return self.at_once
 
-    async def accept_entries(self, frames: Sequence[Entry]) -> None:
-        self.accepted += len(frames)
+    async def accept_entries(self, entries: Sequence[Entry]) -> None:
+        self.accepted += len(entries)
         self.accepts += 1
         if self.breaks:
             raise ValueError("the feed skips")
@@ -98,7 +98,7 @@ class Peer:
             self.states.append(state)
 
     def heard_again(self, now: float) -> None:
-        self.heard_frames += 1
+        self.heard_entries += 1
 
     def removed(self) -> None:
         raise AssertionError("nobody removed it")
@@ -140,7 +140,7 @@ def state(depth: int) -> methods.PoolState:
     return state_message(("v1", 1, True, ("v1",), depth), None, frozenset())
 
 
-def frames_of(*numbers: int) -> list[Entry]:
+def entries_of(*numbers: int) -> list[Entry]:
     return [Entry(b"", n, 1) for n in numbers]
 
 
@@ -174,7 +174,7 @@ def test_a_lease_goes_as_the_answer_to_the_upstreams_news(monkeypatch: pytest.Mo
     scene(body, "v1", "v2")
 
 
-def test_a_lease_that_is_due_goes_after_many_frames_at_once_but_a_lone_change_does_not_wait_for_it(
+def test_a_lease_that_is_due_goes_after_many_entries_at_once_but_a_lone_change_does_not_wait_for_it(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """A lone change still has to reach others, for whom the lease would be in the way; many at once
@@ -187,15 +187,15 @@ def test_a_lease_that_is_due_goes_after_many_frames_at_once_but_a_lone_change_do
         await until(lambda: line.leases == 1)
         peer.at_once, peer.last_applied = True, (3, 1)
         monkeypatch.setattr(follower, "LEASE_LATE_S", 60.0)
-        peer.follower.on_entries(line, frames_of(1))
+        peer.follower.on_entries(line, entries_of(1))
         assert (peer.offered, line.leases) == (1, 1)
-        peer.follower.on_entries(line, frames_of(2, 3))
+        peer.follower.on_entries(line, entries_of(2, 3))
         assert (peer.offered, line.leases) == (3, 2)
 
     scene(body, "v1")
 
 
-def test_where_only_frames_come_leases_are_not_all_due_at_once(
+def test_where_only_entries_come_leases_are_not_all_due_at_once(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """Many peers hear the news at one moment, and answer; a second one of all of them would delay a
@@ -239,7 +239,7 @@ def test_who_begins_to_follow_is_told_upwards_before_the_next_lease_is_due_and_o
     scene(body, "v1")
 
 
-def test_frames_are_a_sign_of_life_of_the_upstream(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_entries_are_a_sign_of_life_of_the_upstream(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(follower, "SILENCE_MAX_S", 0.5)
 
     async def body(peer: Peer) -> None:
@@ -247,8 +247,8 @@ def test_frames_are_a_sign_of_life_of_the_upstream(monkeypatch: pytest.MonkeyPat
         peer.at_once, peer.last_applied = True, (9, 1)
         for number in range(1, 9):
             await asyncio.sleep(0.1)
-            peer.follower.on_entries(line, frames_of(number))
-        assert (len(peer.lines), peer.heard_frames) == (1, 8), "it looked for another upstream"
+            peer.follower.on_entries(line, entries_of(number))
+        assert (len(peer.lines), peer.heard_entries) == (1, 8), "it looked for another upstream"
         await peer.follows("v1", 2)  # now it is silent
 
     scene(body, "v1")
@@ -270,36 +270,36 @@ def test_a_peer_that_is_told_that_its_upstream_is_lost_does_not_wait_for_its_nex
     scene(body, "v1", "v2")
 
 
-def test_frames_that_the_store_did_not_take_are_asked_for_again() -> None:
+def test_entries_that_the_store_did_not_take_are_asked_for_again() -> None:
     """Nothing else would bring them: in a pool at rest the next frame, whose number shows the gap,
     never comes.
     """
 
     async def body(peer: Peer) -> None:
         line = await peer.follows("v1", 1)
-        peer.follower.on_entries(line, frames_of(1))
+        peer.follower.on_entries(line, entries_of(1))
         await peer.follows("v1", 2)
         peer.last_applied = (1, 1)
         await until(lambda: not peer.lines[-1].closed and peer.follower.upstream == "v1")
         count = len(peer.lines)
-        peer.follower.on_entries(peer.lines[-1], frames_of(1))
+        peer.follower.on_entries(peer.lines[-1], entries_of(1))
         await asyncio.sleep(0.5)
         assert len(peer.lines) == count, "what was taken is not asked for again"
 
     scene(body, "v1")
 
 
-def test_frames_that_the_store_takes_at_once_do_not_wait_for_the_task() -> None:
+def test_entries_that_the_store_takes_at_once_do_not_wait_for_the_task() -> None:
     async def body(peer: Peer) -> None:
         line = await peer.follows("v1", 1)
         await until(lambda: line.leases == 1 and peer.waits())
-        peer.follower.on_entries(line, frames_of(1, 2))
+        peer.follower.on_entries(line, entries_of(1, 2))
         assert (peer.offered, peer.accepted) == (2, 0)
         await until(lambda: peer.accepted == 2)  # what has to be waited for goes the long way
         peer.last_applied, peer.at_once = (2, 1), True
         await until(peer.waits)
-        peer.follower.on_entries(line, frames_of(3))
-        peer.follower.on_entries(line, frames_of(4))
+        peer.follower.on_entries(line, entries_of(3))
+        peer.follower.on_entries(line, entries_of(4))
         peer.last_applied = (4, 1)
         await asyncio.sleep(0.5)
         assert (peer.offered, peer.accepted, len(peer.lines)) == (4, 2, 1)
@@ -307,13 +307,13 @@ def test_frames_that_the_store_takes_at_once_do_not_wait_for_the_task() -> None:
     scene(body, "v1")
 
 
-def test_frames_that_come_behind_waiting_ones_wait_too() -> None:
+def test_entries_that_come_behind_waiting_ones_wait_too() -> None:
     async def body(peer: Peer) -> None:
         line = await peer.follows("v1", 1)
         await until(peer.waits)
-        peer.follower.on_entries(line, frames_of(1))  # not at once
+        peer.follower.on_entries(line, entries_of(1))  # not at once
         peer.at_once = True
-        peer.follower.on_entries(line, frames_of(2))
+        peer.follower.on_entries(line, entries_of(2))
         assert peer.offered == 1, "the second overtook the first"
         await until(lambda: peer.accepted == 2)
 
@@ -326,20 +326,20 @@ def test_all_that_waits_is_accepted_together() -> None:
     async def body(peer: Peer) -> None:
         line = await peer.follows("v1", 1)
         await until(peer.waits)
-        for number in range(1, follower.QUEUE_FRAMES_MAX + 1):
-            peer.follower.on_entries(line, frames_of(number))
-        await until(lambda: peer.accepted == follower.QUEUE_FRAMES_MAX)
+        for number in range(1, follower.QUEUE_MESSAGES_MAX + 1):
+            peer.follower.on_entries(line, entries_of(number))
+        await until(lambda: peer.accepted == follower.QUEUE_MESSAGES_MAX)
         assert (peer.accepts, len(peer.lines)) == (1, 1)
 
     scene(body, "v1")
 
 
-def test_an_upstream_whose_frames_make_no_sense_is_left() -> None:
+def test_an_upstream_whose_entries_make_no_sense_is_left() -> None:
     async def body(peer: Peer) -> None:
         line = await peer.follows("v1", 1)
         await until(peer.waits)
         peer.breaks = True
-        peer.follower.on_entries(line, frames_of(5))
+        peer.follower.on_entries(line, entries_of(5))
         await peer.follows("v1", 2)
         assert line.closed
 
@@ -406,12 +406,12 @@ def test_what_changed_is_told_with_its_depth_too() -> None:
 def test_who_sends_what_makes_no_sense_is_left_for_another(error: Exception) -> None:
     peer = Peer("v1", "v2")
 
-    async def accept(frames: Sequence[Entry]) -> None:
+    async def accept(entries: Sequence[Entry]) -> None:
         raise error
 
     async def body(peer: Peer) -> None:
         peer.accept_entries = accept  # type: ignore[method-assign]
-        peer.follower.on_entries(await peer.follows("v1", 1), frames_of(1))
+        peer.follower.on_entries(await peer.follows("v1", 1), entries_of(1))
         await peer.follows("v2", 2)
 
     play(peer, body)

@@ -410,7 +410,7 @@ def test_lists_are_filtered_by_metadata(rest: Rest) -> None:
     assert rest.get("/v1/peers?key=_zone&value=elsewhere").json == []
 
 
-def test_peers_are_filtered_by_whether_they_are_in_sight(rest: Rest) -> None:
+def test_peers_are_filtered_by_whether_they_are_online(rest: Rest) -> None:
     rest.do(lambda: rest.api.pids.pop(OTHER))
     everybody = rest.get("/v1/peers").json
     found = {asked: rest.get(f"/v1/peers?online={asked}").json for asked in ("true", "false")}

@@ -28,7 +28,9 @@ def test_hello_needs_no_token_and_all_else_does(rest: Rest) -> None:
     )
 
 
-def test_a_token_of_v1_does_not_open_heketis_door_and_the_other_way_round(rest: Rest) -> None:
+def test_a_token_of_v1_is_not_good_for_heketis_endpoints_and_the_other_way_round(
+    rest: Rest,
+) -> None:
     assert refusal(rest.get("/clusters")) == (401, "Unknown user")
     assert rest.get("/v1/peers", token=make_token("GET", "/v1/peers", iss="admin")).status == 401
 
@@ -237,9 +239,9 @@ def test_an_examination_says_where_the_state_and_what_runs_differ(rest: Rest) ->
     rest.do(lambda: rest.api.put(devices.space_key(first, space.brick), space))
     told = get(rest, "/internal/state/examine/gluster")
     assert told["heketidb"] == get(rest, "/db/dump")
-    books, brick = told["report"]
+    records, brick = told["report"]
     assert (
-        "f" * 32 in books
+        "f" * 32 in records
         and hex_of(bad.id) in brick
         and brick.endswith("is offline: exited with code 1")
     )

@@ -111,7 +111,7 @@ def test_status_asks_each_peer_with_bricks_once(rest: Rest) -> None:
     assert code_of(rest, "GET", f"{V1}/status/everything") == (400, "bad-parameter")
 
 
-def test_the_daemons_beside_the_bricks_are_named_peer_by_peer(rest: Rest) -> None:
+def test_the_services_of_a_volume_are_named_peer_by_peer(rest: Rest) -> None:
     rest.ask(
         "POST",
         "/v1/volumes",

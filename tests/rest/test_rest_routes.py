@@ -37,7 +37,7 @@ def test_peers_have_glusterd2s_shape(rest: Rest) -> None:
     assert [p["id"] for p in peers] == [PEER, OTHER]
 
 
-def test_a_peer_out_of_sight_is_not_online(rest: Rest) -> None:
+def test_a_peer_offline_is_not_online(rest: Rest) -> None:
     rest.do(lambda: rest.api.pids.pop(OTHER))
     assert [p["online"] for p in rest.get("/v1/peers").json] == [True, False]
 

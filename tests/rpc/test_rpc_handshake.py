@@ -190,7 +190,7 @@ def test_an_impostor_that_listens_learns_nothing_and_is_refused() -> None:
     assert caught.value.code == hello.H_WRONG_KEY
 
 
-def test_a_listener_proves_nothing_to_a_stranger() -> None:
+def test_a_listener_proves_nothing_to_an_outsider() -> None:
     side = handshake.listener(policy("b"), N2, LIMITS)
     answer = side.feed(handshake.PREFACE.pack(b"GD2R", 1, 0, 0, hello.key_id_of("pool-1"), N1))
     assert answer == handshake.PREFACE.pack(b"GD2R", 1, 0, 0, hello.key_id_of("pool-1"), N2)

@@ -1,4 +1,4 @@
-"""Bad input and bad behaviour on a live port: strangers, and peers that know the key but misbehave."""
+"""Bad input and bad behaviour on a live port: outsiders, and peers that know the key but misbehave."""
 
 from __future__ import annotations
 
@@ -68,7 +68,7 @@ def test_a_join_connection_can_use_only_the_methods_of_a_join() -> None:
     run(main())
 
 
-def test_a_stranger_on_a_join_connection_cannot_go_around_that_rule() -> None:
+def test_an_outsider_on_a_join_connection_cannot_go_around_that_rule() -> None:
     async def main() -> None:
         called: list[str] = []
         handlers = {
@@ -87,7 +87,7 @@ def test_a_stranger_on_a_join_connection_cannot_go_around_that_rule() -> None:
             assert isinstance(answer, wire.Error)
             assert answer.code == "join-only"
             assert called == []
-            # fine for a member, too much for a stranger
+            # fine for a member, too much for an outsider
             raw.writer.write(struct.pack(">I", 300 * 1024))
             assert await raw.closed_by_peer()
             await raw.close()
@@ -188,14 +188,14 @@ def test_someone_who_connects_and_says_nothing_or_too_little_is_dropped_at_the_d
     run(main())
 
 
-def test_many_silent_strangers_do_not_keep_a_member_out() -> None:
+def test_many_silent_outsiders_do_not_keep_a_member_out() -> None:
     async def main() -> None:
         async with serving(limits=RpcLimits(handshakes_max=8, handshake_deadline_s=60)) as server:
-            strangers = [await RawPeer.open(server.address) for _ in range(30)]
+            outsiders = [await RawPeer.open(server.address) for _ in range(30)]
             await works(server)
             assert server.handshakes <= 8
-            for stranger in strangers:
-                await stranger.close()
+            for outsider in outsiders:
+                await outsider.close()
             await until(lambda: server.handshakes == 0)
 
     run(main())
@@ -331,7 +331,7 @@ def test_random_bytes_on_the_port_never_silence_it_and_leak_no_connection() -> N
     with capture_logs() as lines:
         run(main())
     assert {line["log_level"] for line in lines} <= {"info", "warning"}
-    # strangers cannot fill the log
+    # outsiders cannot fill the log
     assert sum(line["event"] == "rpc handshake refused" for line in lines) < 40
 
 

@@ -102,10 +102,10 @@ def test_proofs_cannot_be_passed_on_by_someone_with_a_certificate_of_his_own(
         secret, real, false = b"to join with", issued("real"), issued("false", "another")
         rules = policy("b", accept_join=lambda _: None, join_secret=lambda: secret)
         tls = listening(tmp_path, real)()
-        stranger = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-        stranger.check_hostname = False
-        stranger.verify_mode = ssl.CERT_NONE
-        more = {"tls": stranger, "join": JoinDial(secret)}
+        outsider = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        outsider.check_hostname = False
+        outsider.verify_mode = ssl.CERT_NONE
+        more = {"tls": outsider, "join": JoinDial(secret)}
         shown = [tls]
         async with serving({PROBE: echo}, tls=lambda: shown[-1], rules=rules) as server:
             async with dialled(server, **more) as connection:

@@ -119,7 +119,7 @@ class Pool:
         return found
 
     def feed(self, learner: str, upstream: str) -> asyncio.Task[None]:
-        """What the daemon's feed does: frames, or a log snapshot, from one peer to another."""
+        """What the daemon's feed does: entries, or a log snapshot, from one peer to another."""
 
         async def follow() -> None:
             while True:
@@ -132,11 +132,11 @@ class Pool:
         source, store = self.peers[upstream], self.peers[learner]
         status = source.status()
         store.note_leader(status.leader, status.term, status.quorum)
-        frames = source.entries_after(store.last_applied[0], 256 * 1024)
-        if frames is None:
+        entries = source.entries_after(store.last_applied[0], 256 * 1024)
+        if entries is None:
             await store.install_snapshot(*await source.snapshot_for_learner())
-        elif frames and not store.take_entries(frames):  # as replication/follower.py does it
-            await store.accept_entries(frames)
+        elif entries and not store.take_entries(entries):  # as replication/follower.py does it
+            await store.accept_entries(entries)
 
     def isolate(self, name: str) -> None:
         for other in list(self.peers):

@@ -154,21 +154,21 @@ class Sim(Faults):
         if not others:
             return
         upstream = self.rng.choice(others)
-        frames = upstream.entries_after(store.last_applied[0], 4096)
+        entries = upstream.entries_after(store.last_applied[0], 4096)
         status = upstream.status()
         store.note_leader(status.leader, status.term, status.quorum)
-        if frames is None:
+        if entries is None:
             await self.as_of(peer, self._feed_snapshot(upstream, store))
-        elif frames:
-            await self.as_of(peer, self._give(store, frames))
+        elif entries:
+            await self.as_of(peer, self._give(store, entries))
 
     @staticmethod
-    async def _give(store: RaftStore, frames: Sequence[Entry]) -> None:
+    async def _give(store: RaftStore, entries: Sequence[Entry]) -> None:
         """As replication/follower.py does it."""
-        if frames[0].term == frames[-1].term and len(frames) > 1:
-            frames = unpack(pack(frames))
-        if not store.take_entries(frames):
-            await store.accept_entries(frames)
+        if entries[0].term == entries[-1].term and len(entries) > 1:
+            entries = unpack(pack(entries))
+        if not store.take_entries(entries):
+            await store.accept_entries(entries)
 
     async def _feed_snapshot(self, upstream: RaftStore, store: RaftStore) -> None:
         try:

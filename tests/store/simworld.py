@@ -219,9 +219,9 @@ class World:
                 me.name, to, lambda store: store.handle_forward_read(data, timeout_s)
             )
 
-        def committed(frames: Sequence[Entry]) -> None:
+        def committed(entries: Sequence[Entry]) -> None:
             if alive():
-                self.on_committed(me, frames)
+                self.on_committed(me, entries)
 
         def changed() -> None:
             if alive():
@@ -333,11 +333,11 @@ class World:
             f"{peer.name} says that an acknowledged entry was lost by a peer, and these disks lose none"
         )
 
-    def on_committed(self, peer: Peer, frames: Sequence[Entry]) -> None:
-        for frame in frames:
-            known = self.committed.setdefault(frame.index, frame)
-            assert known == frame, (
-                f"entry {frame.index} was {known[1:]}, {peer.name} applied {frame[1:]}"
+    def on_committed(self, peer: Peer, entries: Sequence[Entry]) -> None:
+        for entry in entries:
+            known = self.committed.setdefault(entry.index, entry)
+            assert known == entry, (
+                f"entry {entry.index} was {known[1:]}, {peer.name} applied {entry[1:]}"
             )
 
     def check_peers(self) -> None:

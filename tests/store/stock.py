@@ -132,7 +132,7 @@ RAN: list[str] = []
 
 
 def ran(text: str) -> None:
-    """What a stranger's pickle calls in these tests: a function of the stranger's choice, one that
+    """What an outsider's pickle calls in these tests: a function of the outsider's choice, one that
     does no harm.
     """
     RAN.append(text)

@@ -507,7 +507,7 @@ async def test_an_etcd_that_went_back_to_an_older_backup_stops_the_store(etcd: E
         assert "older backup" in str(told[0]) and not store.status().quorum
 
 
-# limits and doors
+# limits and configuration
 
 
 @awaited

@@ -286,7 +286,7 @@ def test_what_is_committed_is_told_with_the_next_entries_while_there_are_many_an
     scene.core.flush_commit()
     assert told_without_entries(0.0) == 2
     assert told_without_entries(0.0) == 0
-    for peer, told in (("b", 1), ("b", 0), ("stranger", 0)):
+    for peer, told in (("b", 1), ("b", 0), ("outsider", 0)):
         scene.core.tell(peer, scene.now)
         assert len(of(m.Append, scene.said())) == told, "one that waits for it, once"
 
@@ -446,7 +446,7 @@ def test_d16_a_vote_of_one_who_does_not_vote_counts_nothing() -> None:
     scene = Scene()
     scene.pass_time(3.0)
     scene.say("b", m.PreVoteReply(1, True, False))
-    scene.say("stranger", m.VoteReply(1))
+    scene.say("outsider", m.VoteReply(1))
     assert scene.core.role == "candidate"
 
 
@@ -476,7 +476,7 @@ def test_a_removed_voter_is_told_until_it_knows_and_then_left_to_the_feed() -> N
 
 
 @pytest.mark.parametrize("kind", [b"\x00", b"\x02", b"\x03", b""])
-def test_d18_entries_that_the_kernel_would_unpickle_are_refused_at_the_door(kind: bytes) -> None:
+def test_d18_entries_that_the_kernel_would_unpickle_are_refused_when_decoded(kind: bytes) -> None:
     bad = m.Append(1, 0, 0, ((kind + b"cos\nsystem\n(S'true'\ntR.", 1, 1),), 0, 1, True)
     with pytest.raises(BadMessage):
         m.decode(m.Encoder("pool").encode("a", bad))
@@ -494,7 +494,7 @@ def test_d18_entries_that_the_kernel_would_unpickle_are_refused_at_the_door(kind
         b"\x87\x01\x61p\x61a\x04\xf6\xf6\xf6",
     ],
 )
-def test_d19_garbage_is_refused_at_the_door(data: bytes) -> None:
+def test_d19_garbage_is_refused_when_decoded(data: bytes) -> None:
     with pytest.raises(BadMessage):
         m.decode(data)
 

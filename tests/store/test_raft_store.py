@@ -213,26 +213,26 @@ def test_a_learner_takes_no_entries_behind_what_it_has_not_applied_and_none_of_a
         await fill(first, 5)
         learner = await pool.start("b")
         await learner.reset_to_learner(POOL)
-        frames = list(first.entries_after(0, 1_000_000) or ())
-        assert learner.take_entries(frames[:-1])
+        entries = list(first.entries_after(0, 1_000_000) or ())
+        assert learner.take_entries(entries[:-1])
         assert learner._local.log is not None
         lost = put("k4", b"never committed")
         operation = batch.join([batch.encode_operation(Operation(commit=lost))])
         learner._local.log.append(
-            Entry(command(OPERATIONS, operation), frames[-1].index, frames[-1].term)
+            Entry(command(OPERATIONS, operation), entries[-1].index, entries[-1].term)
         )
-        learner._local.log.set_hard(HardState(frames[-1].term + 1, ""))
-        behind = Entry(command(NOOP, b""), frames[-1].index + 1, frames[-1].term + 1)
+        learner._local.log.set_hard(HardState(entries[-1].term + 1, ""))
+        behind = Entry(command(NOOP, b""), entries[-1].index + 1, entries[-1].term + 1)
         with pytest.raises(ValueError, match="skips from entry"):
             learner.take_entries([behind])
         with pytest.raises(ValueError, match="unknown type"):
-            learner.take_entries([Entry(b"\x07", frames[-1].index, frames[-1].term)])
+            learner.take_entries([Entry(b"\x07", entries[-1].index, entries[-1].term)])
         assert learner.get("k4") is None
 
     scene(tmp_path, body)
 
 
-def test_a_learner_too_far_behind_gets_a_log_snapshot_and_goes_on_with_frames(
+def test_a_learner_too_far_behind_gets_a_log_snapshot_and_goes_on_with_entries(
     tmp_path: Path,
 ) -> None:
     async def body(pool: Pool) -> None:

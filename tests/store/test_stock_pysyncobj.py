@@ -346,11 +346,11 @@ def test_d17_a_large_entry_ends_before_its_last_piece(stock: Stock) -> None:
         receiver.deliver("b", pieces[1])
 
 
-class Stranger:
+class Outsider:
     """A pickle of it calls a function when it is read."""
 
     def __reduce__(self) -> tuple[Any, tuple[str]]:
-        return ran, ("by a stranger",)
+        return ran, ("by an outsider",)
 
 
 def connection_with(data: bytes) -> Any:
@@ -361,21 +361,21 @@ def connection_with(data: bytes) -> Any:
     return connection
 
 
-def test_d18_what_a_stranger_sends_is_executed_before_anyone_asks_who_it_is() -> None:
+def test_d18_what_an_outsider_sends_is_executed_before_anyone_asks_who_it_is() -> None:
     RAN.clear()
-    body = zlib.compress(pickle.dumps(Stranger()))
+    body = zlib.compress(pickle.dumps(Outsider()))
     connection_with(struct.pack("i", len(body)) + body)._TcpConnection__processParseMessage()
-    assert RAN == ["by a stranger"]
+    assert RAN == ["by an outsider"]
 
 
 def test_d18_what_stands_in_an_entry_of_the_log_is_executed(stock: Stock) -> None:
     RAN.clear()
     peer, wire = stock.start()
     regular = bytes([module._COMMAND_TYPE.REGULAR])
-    wire.deliver("b", entries(1, (1, 0), (regular + pickle.dumps(Stranger()), 2, 1), commit=2))
+    wire.deliver("b", entries(1, (1, 0), (regular + pickle.dumps(Outsider()), 2, 1), commit=2))
     with pytest.raises((KeyError, TypeError)):
         peer.doTick()
-    assert RAN == ["by a stranger"]
+    assert RAN == ["by an outsider"]
 
 
 def test_d19_a_message_of_two_gigabytes_is_waited_for() -> None:

@@ -339,9 +339,9 @@ async def test_by_an_old_state_nothing_is_undone_and_no_note_thrown_away(
 
 def test_a_step_whose_state_is_not_here_yet_asks_for_it_at_once(tmp_path: Path) -> None:
     async def play() -> None:
-        peer, hurried = Peer(tmp_path), asyncio.Event()
+        peer, expedited = Peer(tmp_path), asyncio.Event()
         runner = StepRunner(
-            peer.known, peer.do, {KIND.name: KIND}, StepLocks(), expedite=hurried.set
+            peer.known, peer.do, {KIND.name: KIND}, StepLocks(), expedite=expedited.set
         )
         record = Transaction(
             id=ID, command="c", phase=Phase.PREPARING, initiator=OTHER, started=1.0
@@ -361,14 +361,14 @@ def test_a_step_whose_state_is_not_here_yet_asks_for_it_at_once(tmp_path: Path) 
 
         running = asyncio.create_task(runner.run(call(peer.store.revision + 1)))
         async with asyncio.timeout(DEADLINE_S):
-            await hurried.wait()
-            hurried.clear()
+            await expedited.wait()
+            expedited.clear()
             revision = await peer.put(model.TRANSACTIONS + ID, record)
             assert (await running).problem is None and (
                 await runner.run(call(revision))
             ).problem is None
-        assert peer.ran == [("/a", False)] * 2 and not hurried.is_set(), (
-            "a peer that has the state has no need to hurry"
+        assert peer.ran == [("/a", False)] * 2 and not expedited.is_set(), (
+            "a peer that has the state has no need to expedite"
         )
 
     asyncio.run(play())

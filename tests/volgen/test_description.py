@@ -1,4 +1,4 @@
-"""Bad descriptions are refused at the door, with what is wrong, and good ones render into graphs
+"""Bad descriptions are refused when decoded, with what is wrong, and good ones render into graphs
 that hold together.
 """
 

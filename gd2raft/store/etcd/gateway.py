@@ -196,7 +196,7 @@ class Gateway:
                 yield watch_part(line)
         except (Broken, TimeoutError, msgspec.MsgspecError) as error:
             raise Lost(
-                f"the watch of etcd {self._name(number)} broke: {error or 'silence'}"
+                f"the watch of etcd {self._name(number)} broke: {str(error) or 'silence'}"
             ) from error
         finally:
             connection.abort()

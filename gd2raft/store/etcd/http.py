@@ -71,7 +71,7 @@ class HttpConnection:
             await self._writer.drain()
             return parse_head(await self._reader.readuntil(b"\r\n\r\n"))
         except (OSError, EOFError, asyncio.LimitOverrunError) as error:
-            raise Broken(f"no answer: {error or type(error).__name__}") from error
+            raise Broken(f"no answer: {str(error) or type(error).__name__}") from error
 
     async def _body(self, headers: dict[str, str]) -> AsyncGenerator[bytes, None]:
         try:
@@ -81,7 +81,7 @@ class HttpConnection:
             else:
                 yield await self._reader.readexactly(_length(headers.get("content-length", ""), 10))
         except (OSError, EOFError, asyncio.LimitOverrunError) as error:
-            raise Broken(f"the answer was cut off: {error or type(error).__name__}") from error
+            raise Broken(f"the answer was cut off: {str(error) or type(error).__name__}") from error
 
     async def _chunks(self) -> AsyncGenerator[bytes, None]:
         while True:

@@ -225,7 +225,9 @@ class Client:
         try:
             reply = await self._router.forward_operation(self._router.leader(), operation, deadline)
         except (TimeoutError, OSError, StoreError) as error:
-            raise Lost(f"the leader did not answer ({error or type(error).__name__})") from error
+            raise Lost(
+                f"the leader did not answer ({str(error) or type(error).__name__})"
+            ) from error
         if reply.status == "ok" and reply.result is not None:
             return reply.result
         if reply.status == "lost":

@@ -96,7 +96,7 @@ class LeaderClock:
                 answer = decode_answer(await ask(leader, ASK_CLOCK, timeout_s))
         except (TimeoutError, OSError, StoreError) as error:
             raise NotProposed(
-                f"the leader did not answer ({error or type(error).__name__})"
+                f"the leader did not answer ({str(error) or type(error).__name__})"
             ) from error
         if answer.status != "ok":
             raise NotProposed("that peer does not lead")

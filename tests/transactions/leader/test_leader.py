@@ -497,7 +497,7 @@ async def test_a_command_that_cannot_be_stored_any_more_after_it_was_begun_is_no
 
 
 @scenario
-async def test_steps_at_a_peer_that_goes_out_of_sight_are_not_waited_for(pool: EnginePool) -> None:
+async def test_steps_at_a_peer_that_goes_offline_are_not_waited_for(pool: EnginePool) -> None:
     gate = Gate(pool, FOLLOW.name)
     steps = (FOLLOW.at(peer_id(2), Nothing(), must=False),)
     pool.plan_of = lambda view, request, ids: Plan(
@@ -511,7 +511,7 @@ async def test_steps_at_a_peer_that_goes_out_of_sight_are_not_waited_for(pool: E
 
 
 @scenario
-async def test_a_peer_that_is_out_of_sight_is_not_asked_for_what_need_not_be(
+async def test_a_peer_that_is_offline_is_not_asked_for_what_need_not_be(
     pool: EnginePool,
 ) -> None:
     pool.records.online.discard(peer_id(2))
