@@ -256,7 +256,7 @@ def parse_address(text: str, default: int = PEER_PORT) -> tuple[str, int]:
 
 
 def _port(text: str, digits: str) -> int:
-    if not digits.isdigit() or not 0 < int(digits) < 65536:
+    if not re.fullmatch("[0-9]{1,10}", digits) or not 0 < int(digits) < 65536:
         raise Refused(
             f"{text[:80]!r} has no valid port", hint="HOST or HOST:PORT", code="bad-address"
         )

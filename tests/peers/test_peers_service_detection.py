@@ -10,8 +10,9 @@ from pathlib import Path
 import pytest
 from structlog.testing import capture_logs
 
+from gd2raft.core.plan import Refused
 from gd2raft.peers import identity, service_detection
-from gd2raft.peers.probe import cause_of
+from gd2raft.peers.probe import cause_of, parse_address
 from gd2raft.rpc.errors import DialFailed
 
 pytestmark = pytest.mark.fast
@@ -86,3 +87,9 @@ def test_a_secret_that_every_user_can_read_or_write_is_warned_about(
     assert [
         f"{path} holds a secret" in line["event"] and "chmod 600" in line["event"] for line in lines
     ] == [True] * warned
+
+
+@pytest.mark.parametrize("port", ["²", "9" * 5000, "0"], ids=len)
+def test_a_port_that_is_no_number_in_range_is_refused(port: str) -> None:
+    with pytest.raises(Refused, match="no valid port"):
+        parse_address(f"node1:{port}")
