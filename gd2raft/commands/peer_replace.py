@@ -30,7 +30,7 @@ from gd2raft.commands.step_kinds import (
     MarkReplica,
     PrepareBrick,
 )
-from gd2raft.core import invitations, model, plan
+from gd2raft.core import conditions, devices, invitations, model, plan
 from gd2raft.core.addresses import canonical, hosts_of
 from gd2raft.core.heketi import STORAGE
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
@@ -94,6 +94,8 @@ def plan_replace(view: View, request: PeerReplace, ids: Ids) -> Plan:
             *(plan.delete(model.brick_key(old.id, path)) for path in claims),
             *(plan.delete(key) for key, _ in left),
             plan.delete(model.peer_key(old.id)),
+            *devices.gone_with(view, old.id),
+            plan.delete(conditions.key_of(old.id)),
             *invitations.used(view, request.invitation, found.hostname, ids.now),
         ),
         after=(

@@ -9,7 +9,7 @@ import pytest
 from pool_kit import Pool, World, broken, peer_id, peer_record, unreachable
 
 from gd2raft.commands import registry
-from gd2raft.core import model
+from gd2raft.core import conditions, devices, model
 from gd2raft.core.phases import Leftover
 from gd2raft.core.plan import Change, Conflict, NotFound, Refused, make_commit
 from gd2raft.steps.registry import steps
@@ -598,3 +598,13 @@ def test_every_path_names_fields_of_its_request() -> None:
     for command in registry.commands().values():
         names = {part[1:-1] for part in command.route.path.split("/") if part.startswith("{")}
         assert names <= set(command.request.__struct_fields__), command.name
+
+
+def test_the_devices_and_findings_of_a_replaced_peer_go_with_it() -> None:
+    pool, lost = Pool(), peer_id(3)
+    device = devices.Device(id="d", peer_id=lost, path="/disk", provisioner="loop")
+    pool.store(devices.device_key(device.id), device)
+    pool.store(conditions.key_of(lost), conditions.Conditions())
+    pool.online.discard(lost)
+    assert pool.do("peer-replace", None, peer="node3", **add(pool)).outcome == "done"
+    assert not devices.all_devices(pool.view()) and not pool.get(conditions.key_of(lost))
