@@ -8,11 +8,13 @@ import errno
 import fcntl
 import os
 import socket
+import stat
 from pathlib import Path
 
 import structlog
 
 from gd2raft.config import Config
+from gd2raft.store.raft.disk import open_lock
 
 log = structlog.get_logger("daemon")
 
@@ -30,12 +32,13 @@ def make_folders(config: Config) -> int:
             if folder == config.state:
                 raise CantStart(f"folder {folder} can't be made: {error.strerror}") from error
             log.warning("a folder can't be made", folder=str(folder), error=error.strerror)
-    config.state.chmod(0o700)
+    if stat.S_IMODE(config.state.stat().st_mode) != 0o700:  # the disk may be read-only
+        config.state.chmod(0o700)
     if config.state.stat().st_uid != os.geteuid():
         raise CantStart(
             f"folder {config.state} belongs to user {config.state.stat().st_uid}: chown it to the user that runs gd2raft"
         )
-    lock = os.open(config.state / "lock", os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
+    lock = open_lock(config.state)
     try:
         fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except OSError as error:

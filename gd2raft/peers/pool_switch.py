@@ -5,6 +5,7 @@ switch between one pool and another.
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import socket
 from collections.abc import Callable, Coroutine, Sequence
 from pathlib import Path
@@ -207,8 +208,11 @@ class PoolSwitch:
             self.pool.member.replicates and store.status().voters != (self.pool.identity.peer_id,)
         ):
             return
-        if not self.pool.member.replicates and store.get(model.CLUSTER) is not None:
-            return  # also while etcd is away
+        if store.get(model.CLUSTER) is not None:
+            if self.pool.member.replicates:  # etcd may be away
+                with contextlib.suppress(StoreError):  # nobody leads on a full or read-only disk
+                    await store.linearizable(timeout_s=2.0)
+            return
         await store.linearizable(timeout_s=10.0)  # what is in the log already counts
         if store.get(model.CLUSTER) is not None:
             return

@@ -8,11 +8,14 @@ import shutil
 
 import pytest
 from kit.machine import run_well, tmpfs
+from kit.network import health_says, healthy
 from kit.peer import Peer
 from kit.pool import MakePool
 from kit.waiting import until
 
 pytestmark = pytest.mark.real
+
+CHANGE = {"options": {"user.a": "b"}}
 
 
 def test_without_space_for_logs_all_goes_on_and_health_names_the_disk(make_pool: MakePool) -> None:
@@ -79,8 +82,31 @@ def test_a_lost_run_folder_and_a_state_disk_that_turns_read_only_are_told(
         pytest.skip("/sys is read-only: ext4 can't be told of an error")
     error = 'echo test > /sys/fs/ext4/$(basename "$(findmnt -no SOURCE "$0")")/trigger_fs_error'
     run_well(machine, ["sh", "-c", error, peer.state])
-    change = {"options": {"user.a": "b"}}
-    peer.call("POST", "/v1/volumes/v/options", change, timeout="2")
-    assert peer.call("POST", "/v1/volumes/v/options", change).code == "disk-full"
+    peer.call("POST", "/v1/volumes/v/options", CHANGE, timeout="2")
+    assert peer.call("POST", "/v1/volumes/v/options", CHANGE).code == "disk-full"
     assert f"{peer.state}, is read-only" in findings(peer)["FOLDER_UNWRITABLE"]
     (pool.mount("v").path / "file").write_text("written meanwhile")
+
+
+@pytest.mark.parametrize("size", [1, 3])
+def test_a_machine_that_boots_with_a_read_only_state_disk_serves_its_volumes(
+    make_pool: MakePool, size: int
+) -> None:
+    pool = make_pool(size, "namespaces").start().form()
+    peer, machine = pool[0], pool[0].machine
+    pool.made("v", peers=[0])
+    peer.kill()
+    for pid in peer.brick_pids():
+        peer.kill_process(pid)
+    for options in ("bind", "remount,bind,ro"):
+        run_well(machine, ["mount", "-o", options, peer.state, peer.state])
+    peer.start().ready()
+    pool.online("v")
+    (pool.mount("v").path / "file").write_text("written meanwhile")
+    for asked in (peer, pool[-1]):
+        health_says(asked, "FOLDER_UNWRITABLE", f"{peer.state}, is read-only")
+
+    run_well(machine, ["mount", "-o", "remount,bind,rw", peer.state, peer.state])
+    healthy(peer)
+    until(lambda: peer.must("POST", "/v1/volumes/v/options", CHANGE), "it takes changes again")
+    assert peer.restart().ready().volumes()["v"]["options"]["user.a"] == "b"

@@ -26,7 +26,7 @@ class CommitHint:
 
     def __init__(self, path: Path) -> None:
         self._path = path
-        self._descriptor = self._open() if path.exists() else -1
+        self._descriptor = -1
         self.closed = False
 
     def _open(self) -> int:
@@ -34,7 +34,10 @@ class CommitHint:
 
     def read(self, pool: str) -> tuple[int, int]:
         """(index, term) of an entry of the pool's log that was committed."""
-        data = os.pread(self._descriptor, _HINT.size, 0) if self._descriptor >= 0 else b""
+        try:
+            data = self._path.read_bytes()[: _HINT.size]
+        except FileNotFoundError:
+            return 0, 0
         if len(data) != _HINT.size:
             return 0, 0
         index, term, crc = _HINT.unpack(data)

@@ -107,7 +107,7 @@ class RealDisk:
     def __init__(self, folder: Path) -> None:
         self._folder = folder
         folder.mkdir(parents=True, exist_ok=True, mode=0o700)
-        self._lock = os.open(folder / "lock", os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
+        self._lock = open_lock(folder)
         try:
             fcntl.flock(self._lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except OSError as error:
@@ -116,7 +116,8 @@ class RealDisk:
                 f"another daemon uses {folder}: stop it, or give this one its own folder"
             ) from error
         for left_over in folder.glob("*.tmp"):
-            left_over.unlink()
+            with contextlib.suppress(OSError):  # a read-only disk
+                left_over.unlink()
         self._writer = Writer("store-disk")
         self._slow_thread = ThreadPoolExecutor(1, thread_name_prefix="store-snapshot")
 
@@ -153,8 +154,15 @@ class RealDisk:
         sync_folder(self._folder)
 
     async def open_append(self, name: str, size: int) -> AppendFile:
-        descriptor = await self._run_slow(lambda: _open_cut(self._folder / name, size))
-        return RealAppendFile(descriptor, size, self._writer)
+        def opened() -> AppendFile:
+            return RealAppendFile(_open_cut(self._folder / name, size), size, self._writer)
+
+        try:
+            return await self._run_slow(opened)
+        except OSError as error:
+            if error.errno != errno.EROFS:
+                raise
+            return ReadOnlyFile(opened)
 
     async def archive(self, names: Iterable[str], folder: str) -> None:
         await self._run_slow(lambda: self._archive(list(names), self._folder / folder))
@@ -331,6 +339,38 @@ class RealAppendFile:
 
     def close(self) -> None:
         os.close(self._descriptor)
+
+
+class ReadOnlyFile:
+    """An `AppendFile` on a disk that was read-only at the start: each append tries to open it."""
+
+    def __init__(self, opened: Callable[[], AppendFile]) -> None:
+        self._opened = opened
+        self._file: AppendFile | None = None
+
+    def append(
+        self, data: Sequence[bytes], after_sync: bytes, *, sync: bool, done: Appended
+    ) -> None:
+        try:
+            self._file = self._file or self._opened()
+        except OSError as error:
+            done(DiskFull(str(error)) if error.errno == errno.EROFS else error)
+        else:
+            self._file.append(data, after_sync, sync=sync, done=done)
+
+    def close(self) -> None:
+        if self._file is not None:
+            self._file.close()
+
+
+def open_lock(folder: Path) -> int:
+    """The folder's lock file, to `flock`; for reading on a read-only disk, which is enough there."""
+    try:
+        return os.open(folder / "lock", os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
+    except OSError as error:
+        if error.errno != errno.EROFS or not (folder / "lock").exists():
+            raise
+        return os.open(folder / "lock", os.O_RDONLY | os.O_CLOEXEC)
 
 
 def _write_all(descriptor: int, pieces: Sequence[bytes], offset: int) -> None:
