@@ -89,6 +89,7 @@ _COUNTED = """table ip sent {
 _SWITCH_SCRIPT = """
 ip link add br0 type bridge
 ip link set br0 up
+ip link add br1 up type bridge
 echo ready
 while read -r _; do :; done
 """
@@ -439,6 +440,16 @@ class Rig:
         )
         if done.returncode:
             raise RigError(f"rig: ip: {done.stderr.strip()[-400:]}")
+
+    def add_interface(self, host: Host) -> None:
+        """eth1, without an address, in a second network."""
+        port = f"q{host.number}"
+        self._ip(
+            [
+                f"link add {port} type veth peer name eth1 netns {host.pid}",
+                f"link set {port} master br1 up",
+            ]
+        )
 
     def unplug(self, host: Host) -> None:
         """Cut the host off from the others, as if its cable were pulled; it still reaches itself."""

@@ -48,6 +48,8 @@ class Reach:
                 return await self._brick(check.volume, check.target)
             if check.kind == "name" and (peer := self._membership.view().peer(check.target)):
                 await self._addresses(peer, peer.hostname)
+            elif check.kind == "name" and check.addresses:  # its record is still on the way here
+                await self._names.resolve(host_of(check.addresses[0]))
         except LookupFailed as error:
             return str(error)
         return ""

@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from kit.heketi import Heketi
-from kit.machine import run_well
+from kit.machine import Namespaced, run_well
 from kit.network import (
     brick,
     defaults,
@@ -40,7 +40,9 @@ def test_clients_have_another_network_than_servers_and_reach_every_brick(
     pool[0].configure(peeraddress=f"[::]:{PEER_PORT}", clientaddress=f"0.0.0.0:{REST_PORT}")
     client = pool.spare[0]
     for number, peer in enumerate(pool.peers, 1):
-        run_well(peer.machine, ["ip", "address", "add", f"10.8.0.{number}/24", "dev", "eth0"])
+        assert isinstance(peer.machine, Namespaced)
+        peer.machine.add_interface()
+        ip(peer.machine, f"address add 10.8.0.{number}/24 dev eth1", "link set eth1 up")
         knows(peer.machine, *(f"10.8.0.{n} node{n}" for n in (1, 2, 3)))
         run_well(peer.machine, ["hostname", f"node{number}"])
     knows(client, *(f"{peer.address} node{n}" for n, peer in enumerate(pool.peers, 1)))
@@ -193,7 +195,7 @@ def test_clones_that_do_not_know_each_others_names_join_and_go_on_without_the_fi
     make_pool: MakePool,
 ) -> None:
     """/etc/hosts as Debian's installer leaves it, and one that only the first machine has."""
-    pool = defaults(make_pool(3, "namespaces"))
+    pool = defaults(make_pool(3, "namespaces", spare=1))
     first, *others = pool.peers
     for number, peer in enumerate(pool.peers, 1):
         run_well(peer.machine, ["hostname", f"node{number}"])
@@ -213,10 +215,13 @@ def test_clones_that_do_not_know_each_others_names_join_and_go_on_without_the_fi
     assert "from node2: the name node3" in first.gd2_done("peer", "probe", "node3").err
     pool.whole()
     assert len({peer.id for peer in pool.peers}) == 3
+    assert replicated(pool, "v", [peer.address for peer in pool.peers]) == ""
     ids = {peer.id for peer in others}
     first.kill()
     until(lambda: others[0].status["leader"] in ids, "one of the others leads")
     others[0].must("POST", f"/v1/peers/{others[1].id}", {"metadata": {"rack": "7"}})
+    with mounted(pool.spare[0], f"{others[1].address}:/v") as path:
+        reaches_all(path, "f", [peer.brick_folder("v") for peer in others])
 
 
 def test_a_mount_at_boot_waits_until_enough_machines_are_up(make_pool: MakePool) -> None:

@@ -233,6 +233,9 @@ class Namespaced:
     def plug(self) -> None:
         self._rig.plug(self._host)
 
+    def add_interface(self) -> None:
+        self._rig.add_interface(self._host)
+
     def install_debian(self, release: int) -> None:
         self._host.install_debian(release)
         self.forks = False
