@@ -211,7 +211,7 @@ IMPLIED = "an option that works only with another sets that one too; glusterd le
 def sets_more(words: Words) -> bool:
     """See IMPLIED."""
     given = {name: value for name in option_table().options if (value := _set_to(words, name))}
-    return bool(implied(given))
+    return bool(implied(given, {}))
 
 
 def _is_nfs(name: str) -> bool:

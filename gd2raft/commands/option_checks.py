@@ -10,7 +10,7 @@ from gd2raft.core import option_conflicts
 from gd2raft.core.addresses import hosts_of, ip_address
 from gd2raft.core.model import Peer, Volume
 from gd2raft.core.option_values import ValueRefused, integer
-from gd2raft.core.options import ADDRESS_FAMILY
+from gd2raft.core.options import ADDRESS_FAMILY, user_xlators
 from gd2raft.core.plan import Refused, View
 
 READ_SUBVOLUME = "cluster.read-subvolume"
@@ -20,7 +20,6 @@ DIRECTORY_SPREAD = "cluster.subvols-per-directory"
 DISPERSE_QUORUM = "disperse.quorum-count"
 HEAL_TIMEOUT = "cluster.heal-timeout"
 DISPERSE_HEAL_TIMEOUT_MIN = 60
-USER_XLATOR = "user.xlator."
 BELOW_A_USERS_XLATOR = (
     *(
         "posix",
@@ -144,12 +143,8 @@ def check_usable(view: View, before: Mapping[str, str], after: Mapping[str, str]
 
 def _check_user_xlators(changed: Mapping[str, str]) -> None:
     """`user.xlator.NAME` names a place; `user.xlator.NAME.OPTION` is free."""
-    for name, value in changed.items():
-        if (
-            name.startswith(USER_XLATOR)
-            and "." not in name.removeprefix(USER_XLATOR)
-            and value not in BELOW_A_USERS_XLATOR
-        ):
+    for name in user_xlators(changed):
+        if (value := changed[name]) not in BELOW_A_USERS_XLATOR:
             raise Refused(
                 f"option {name[:300]}: {value[:300]!r} is no xlator of a brick that another can be put on",
                 hint=f"one of {', '.join(BELOW_A_USERS_XLATOR)}",

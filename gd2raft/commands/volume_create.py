@@ -502,7 +502,7 @@ def with_options(
         raise Refused(
             str(error), code="bad-option", hint="`gd2 volume set help` lists the options"
         ) from error
-    changed |= implied({name: changed[name] for name in names})
+    changed |= implied({name: changed[name] for name in names}, stored)
     option_checks.check_usable(view, stored, changed)
     return changed
 

@@ -101,6 +101,18 @@ def with_loopback(options: Mapping[str, str], hosts: Collection[str]) -> str:
     return extended(value, ",")
 
 
+def rejected(options: Mapping[str, str], hosts: Collection[str]) -> bool:
+    """Whether auth.reject keeps the machine with these names and addresses from the volume's root.
+
+    >>> [rejected({REJECT: v}, ["10.0.0.1"]) for v in ("10.0.0.0/23", "/a(*)", "/a(b),/(10.*)")]
+    [True, False, True]
+    """
+    value = options.get(REJECT, "")
+    if "(" in value:
+        value = ",".join(m[2] for m in _OF_DIRECTORY.finditer(value) if not m[1].strip("/"))
+    return _lists(value, hosts)
+
+
 def _lists(entries: str, hosts: Collection[str]) -> bool:
     return any(_means(e, host) for e in re.split(r"[|,()]", entries) for host in hosts)
 

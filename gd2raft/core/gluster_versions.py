@@ -7,8 +7,9 @@ from collections.abc import Mapping
 from gd2raft.core.option_values import truth
 from gd2raft.core.options import OptionTable
 
-NEWEST = 110000
-"""That of GlusterFS 11, the newest that this daemon makes volfiles for."""
+GLUSTERFS_11 = 110000
+NEWEST = GLUSTERFS_11
+"""The newest that this daemon makes volfiles for."""
 
 
 def release(op_version: int) -> str:

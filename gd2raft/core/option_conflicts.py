@@ -6,22 +6,30 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
+from gd2raft.core.gluster_versions import GLUSTERFS_11
 from gd2raft.core.option_values import ValueRefused, size_bytes, truth
 
 ALLOW_INSECURE, BIND_INSECURE = "server.allow-insecure", "client.bind-insecure"
 AIO = "storage.linux-aio"
 COMPRESSION, ORDERED = "network.compression", "performance.strict-write-ordering"
 WRITE_BEHIND = "performance.write-behind"
-GLUSTERFS_11 = 110000
 AGGREGATE, WINDOW = "performance.aggregate-size", "performance.write-behind-window-size"
 MIN_FILE, MAX_FILE = "performance.cache-min-file-size", "performance.cache-max-file-size"
 IO_CACHE, CACHE = "performance.io-cache", "performance.cache-size"
 KB, MB = 1 << 10, 1 << 20
+WINDOW_MAX, NO_LIMIT = 1 << 30, "8191PB"
 
 
-def implied(wanted: Mapping[str, str]) -> dict[str, str]:
-    """What has to be set along with these, unless they say otherwise."""
-    found = {}
+def implied(wanted: Mapping[str, str], stored: Mapping[str, str]) -> dict[str, str]:
+    """What has to be set along with these, unless they say otherwise. A size that the volume has
+    been given (`stored`) is never changed.
+    """
+    found, after = {}, {**stored, **wanted}
+    if WINDOW not in after and MB < _size(wanted, AGGREGATE) <= WINDOW_MAX:
+        found[WINDOW] = wanted[AGGREGATE]
+    caching = wanted.keys() & {IO_CACHE, MIN_FILE} and _on(after, IO_CACHE)
+    if caching and MAX_FILE not in after and _size(after, MIN_FILE):
+        found[MAX_FILE] = NO_LIMIT  # its default, 0, means that too, but is compared as a number
     if not _on(wanted, ALLOW_INSECURE, True):
         found[BIND_INSECURE] = "off"  # else even root's clients connect from a high port
     if _on(wanted, COMPRESSION):

@@ -176,6 +176,19 @@ def seconds(value: str) -> int:
     return integer(match[1]) * TIME_UNITS_S[match[2]]
 
 
+def in_seconds(value: str) -> str:
+    """A time as a bare number; anything else as it is.
+
+    >>> [in_seconds(value) for value in ("30s", "1.5m", "0x10", "0.5s", "1M")]
+    ['30', '90', '0x10', '0.5s', '1M']
+    """
+    match = re.fullmatch(r"\+?([0-9]{1,12}(?:\.[0-9]+)?|0x[0-9a-fA-F]{1,8}+)([a-z]+)", value)
+    if match is None or match[2] not in TIME_UNITS_S:
+        return value
+    total = round(_real(match[1]) * TIME_UNITS_S[match[2]], 6)
+    return str(int(total)) if total.is_integer() else value
+
+
 def _time(value: str, allowed: Range) -> None:
     _int(str(seconds(value)), allowed)
 
@@ -226,6 +239,8 @@ def as_meant(kind: str, value: str) -> str:
     """
     if kind == "mode" and re.fullmatch(r"[0-7]{3}", value):
         return f"0{value}"
+    if kind == "percent-or-size" and re.fullmatch(r"[1-9][0-9]{0,9}e([3-9]|1[0-8])", value):
+        return str(int(float(value)))
     if kind in ("int", "time", "str-or-int"):
         plain = re.sub(r"^([+-]?)0+(?=[0-9])", r"\1", value)
         return "0" if plain == "-0" else plain

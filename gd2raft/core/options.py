@@ -16,7 +16,14 @@ from typing import Literal
 import msgspec
 
 from gd2raft.core import client_addresses
-from gd2raft.core.option_values import ValueRefused, as_meant, check_value, integer, seconds, truth
+from gd2raft.core.option_values import (
+    ValueRefused,
+    as_meant,
+    check_value,
+    in_seconds,
+    integer,
+    truth,
+)
 
 VolumeType = Literal["distribute", "replicate", "disperse"]
 VALUE_BYTES_MAX = 4096
@@ -24,8 +31,7 @@ NAME_CHARS_MAX = 255
 TEXTS = frozenset({"any", "str", "path", "xlator", "dot-name", "address-list", "priority-list"})
 """Types of options whose values may be words."""
 VOLFILE_KEYWORDS = frozenset({"volume", "type", "option", "subvolumes", "subvolumeS", "end-volume"})
-READ_WITHOUT_UNIT = frozenset({"server.tcp-user-timeout"})
-"""Times that GlusterFS checks with their unit and reads without it: 1m would be one second."""
+USER_XLATOR = "user.xlator."
 FIPS = "storage.fips-mode-rchecksum"
 GRANULAR_HEAL = "cluster.granular-entry-heal"
 
@@ -43,6 +49,8 @@ class Option(msgspec.Struct, frozen=True, rename="kebab", forbid_unknown_fields=
     min: float | None = None
     max: float | None = None
     default: str = ""
+    default_11: str | None = None
+    stored: Literal["", "seconds", "listed"] = ""
     value: str | None = None
     targets: tuple[str, ...] = ()
     scope: Literal["volume", "pool"] = "volume"
@@ -66,6 +74,16 @@ class OptionTable(msgspec.Struct, frozen=True):
 
     options: Mapping[str, Option]
     groups: Mapping[str, Mapping[str, str]] = {}
+
+
+def with_defaults_of_11(table: OptionTable) -> OptionTable:
+    """The table as a peer with GlusterFS 11 shows it."""
+    changed = {
+        name: msgspec.structs.replace(option, default=option.default_11)
+        for name, option in table.options.items()
+        if option.default_11 is not None
+    }
+    return OptionTable({**table.options, **changed}, table.groups)
 
 
 def find(table: OptionTable, name: str) -> Option:
@@ -108,6 +126,10 @@ def validate(
         check_op_version(option, op_version)
     value = as_meant(option.type, without_idle_spaces(option.type, value))
     _check_text(option, value)
+    if option.stored == "seconds":
+        value = in_seconds(value)
+    elif option.stored == "listed":
+        value = next((word for word in option.values if word.lower() == value.lower()), value)
     try:
         check_value(option.type, value, option.values, option.min, option.max)
         if option.type == "address-list":
@@ -118,7 +140,7 @@ def validate(
         raise OptionRefused(
             f"option {option.name}: {value!r} is out of range, allowed is 1 to {replicas}, the replica count"
         )
-    return str(seconds(value)) if option.name in READ_WITHOUT_UNIT else value
+    return value
 
 
 def without_idle_spaces(kind: str, value: str) -> str:
@@ -226,6 +248,16 @@ def is_user_option(name: str) -> bool:
     return name.startswith("user.") and len(name) > len("user.")
 
 
+def user_xlators(names: Iterable[str]) -> dict[str, str]:
+    """The xlators that these options put into bricks, by option.
+
+    >>> user_xlators(["user.xlator.mine", "user.xlator.mine.depth", "user.note"])
+    {'user.xlator.mine': 'mine'}
+    """
+    found = {name: name.removeprefix(USER_XLATOR) for name in names if name.startswith(USER_XLATOR)}
+    return {name: xlator for name, xlator in found.items() if "." not in xlator}
+
+
 def resolve(
     table: OptionTable, name: str, value: str, volume_type: VolumeType | None = None, **bounds: int
 ) -> tuple[str, str]:
@@ -291,7 +323,7 @@ def _instead(option: Option) -> str:
 
 
 def goes_into_volfiles(name: str) -> bool:
-    return not is_user_option(name) or name.startswith("user.xlator.")
+    return not is_user_option(name) or name.startswith(USER_XLATOR)
 
 
 def unsafe_in_volfile(text: str) -> str:

@@ -1,16 +1,17 @@
-"""A peer that auth.allow lets in is let in by its own bricks too. PURE.
+"""What auth.allow and auth.reject mean for the peers of the volume itself. PURE.
 
 Where /etc/hosts gives a machine's name to 127.0.1.1, as Debian's does, its bricks see its mounts
-come from 127.0.0.1, and not from the address that was allowed.
+come from 127.0.0.1, and not from the address that was allowed. And a brick refuses a rejected
+address whatever password it is shown, so also the services of a peer.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 
 from gd2raft.core import model
-from gd2raft.core.addresses import canonical, hosts_of, identifies, ip_address, short
-from gd2raft.core.client_addresses import ALLOW, with_loopback
+from gd2raft.core.addresses import canonical, host_of, hosts_of, identifies, ip_address, short
+from gd2raft.core.client_addresses import ALLOW, REJECT, rejected, with_loopback
 
 
 def allowing(view: model.View, volume: model.Volume, peer_id: str = "") -> Mapping[str, str]:
@@ -24,6 +25,27 @@ def allowing(view: model.View, volume: model.Volume, peer_id: str = "") -> Mappi
             hosts = {canonical(host) for host in hosts_of(peer) if identifies(host)}
             options[ALLOW] = with_loopback(options, hosts)
     return {ALLOW: options[ALLOW]}
+
+
+def rejected_peers(volume: model.Volume, peers: Iterable[model.Peer]) -> str:
+    """Says which of them auth.reject shuts out, and the way out; "" if none.
+
+    Only addresses that peers use count: one may have another in a network of rejected clients.
+    """
+    if REJECT not in volume.options:
+        return ""
+    names = [
+        peer.name
+        for peer in peers
+        if rejected(volume.options, {canonical(host_of(at)) for at in peer.addresses})
+    ]
+    if not names:
+        return ""
+    more = f" and {len(names) - 1} more" if names[1:] else ""
+    return (
+        f"{REJECT} shuts out self-heal, quota and rebalance of peer {names[0]}{more}: take peers "
+        f"out of it, or name the clients in {ALLOW} instead, which never hinders these"
+    )
 
 
 def _is_host_name(peer: model.Peer, host: str) -> bool:

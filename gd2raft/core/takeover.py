@@ -97,11 +97,11 @@ def against_going_back(view: model.View) -> Iterator[str]:
     for volume in view.volumes():
         name, job = volume.name, jobs.of_volume(view, volume)
         if any(brick.decommissioned for brick in volume.bricks()):
-            yield f"bricks are leaving volume {name} (gd2 volume remove-brick ... commit, or stop)"
+            yield f"bricks are leaving volume {name} (gd2 volume remove-brick {name} ... commit, or stop)"
         elif job and jobs.overall(job, jobs.results(view, job)) is jobs.Status.RUNNING:
             yield f"volume {name} is being rebalanced (wait, or gd2 volume rebalance {name} stop)"
         if any(brick.reset for brick in volume.bricks()):
-            yield f"a brick of volume {name} is being reset (gd2 volume reset-brick ... commit)"
+            yield f"a brick of volume {name} is being reset (gd2 volume reset-brick {name} ... commit)"
         for option, value in options_for_glusterd(view, volume).items():
             if len(f"{option}={value}".encode()) > LINE_BYTES_MAX:
                 yield f"{option} of volume {name}, written out, is too long for glusterd (shorten it; networks of /8, /16 and /24 are shortest)"

@@ -21,9 +21,11 @@ from gd2raft.commands.peers_add import PeersAdd
 from gd2raft.commands.volume_expand import VolumeExpand
 from gd2raft.commands.volume_replace_brick import VolumeReplaceBrick
 from gd2raft.commands.volume_reset_brick_commit import VolumeResetBrickCommit
+from gd2raft.commands.volume_set import VolumeSet
 from gd2raft.commands.volume_start import VolumeStart
 from gd2raft.core import model, reachability
 from gd2raft.core.findings import Finding
+from gd2raft.core.own_bricks import rejected_peers
 from gd2raft.core.plan import Request
 from gd2raft.core.reachability import Check, VolumeClients
 from gd2raft.peers.peer_client import PeerClient
@@ -76,11 +78,20 @@ class NetworkChecks:
 
     async def warnings(self, request: Request) -> list[str]:
         """For a command that has succeeded: what it has added, and can't be reached."""
+        if isinstance(request, VolumeSet):
+            return self._rejected_peers(request.volume)
         if not (checks := self._checks_after(request)):
             return []
         failed = await self._run(checks)
         self._failed |= {check: why for check, why in failed.items() if check.kind != "name"}
         return [found.what for found in reachability.of_checks(self._pool.view(), failed)]
+
+    def _rejected_peers(self, name: str) -> list[str]:
+        view = self._pool.view()
+        if (volume := view.volume(name)) is None:
+            return []
+        said = rejected_peers(volume, filter(None, map(view.peer, volume.peer_ids())))
+        return [said] if said else []
 
     def _checks_after(self, request: Request) -> list[Check]:
         """Bricks, the last ones of the volume, are tried by this peer alone."""

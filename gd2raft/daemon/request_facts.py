@@ -28,6 +28,7 @@ from gd2raft.core import model
 from gd2raft.core.addresses import identifies
 from gd2raft.core.features import enabled
 from gd2raft.core.kv import ABSENT, Commit, Expect, Put
+from gd2raft.core.options import user_xlators
 from gd2raft.core.plan import CommandError, Failed, NotFound, Refused, Request, Unavailable, View
 from gd2raft.daemon import old_clients
 from gd2raft.daemon.volume_queries import VolumeQueries
@@ -169,14 +170,35 @@ class RequestFacts:
         return await self._movers.placed(lookup.peer(view, request.peer), request)
 
     async def fit_for_clients(self, request: VolumeSet) -> Request:
-        """Ask the bricks whether their clients can read the options."""
+        """Ask the bricks whether they and their clients can read the options."""
         request = await self.with_group(request)
         view = View(self._pool.view().reader, options=option_table())
         names = list(request.options)
         with contextlib.suppress(NotFound):  # the leader may know the group already
             names += group_options(view, request.group)
         await old_clients.check(view, self._queries, request.volume, names)
+        await self._check_xlators(view, request.volume, list(user_xlators(names)))
         return request
+
+    async def _check_xlators(self, view: View, name: str, options: Sequence[str]) -> None:
+        """A volume that isn't started is checked at its start."""
+        volume = view.volume(name) if options else None
+        if volume is None or volume.state is not model.VolumeState.STARTED:
+            return
+        answers = await self._queries.ask(
+            volume,
+            "missing-xlators",
+            {"options": options},
+            peers=list(volume.peer_ids()),
+            timeout_s=old_clients.ASK_S,
+        )
+        for peer_id, answered in answers.items():
+            if not answered.error and (trouble := answered.value["trouble"]):
+                raise Refused(
+                    f"peer {lookup.peer(view, peer_id).name}: {trouble}",
+                    hint="install it on all peers of the volume first",
+                    code="bad-option",
+                )
 
     async def with_group(self, request: VolumeSet) -> VolumeSet:
         """The group's options, if it is a file of this machine."""

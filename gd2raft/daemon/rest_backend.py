@@ -35,6 +35,7 @@ from gd2raft.peers.cluster_status import cluster_status
 from gd2raft.peers.peer_client import PeerClient
 from gd2raft.peers.pool_membership import PoolMembership
 from gd2raft.peers.token_join import TokenJoin
+from gd2raft.process import installed
 from gd2raft.replication.null_log import NoLog
 from gd2raft.rest.backend import Answered, BrickFacts, Compacted, RequestContext, SizeInfo, Watch
 from gd2raft.store.interface import Compacted as StoreCompacted
@@ -43,7 +44,7 @@ from gd2raft.store.interface import OutcomeUnknown as StoreOutcomeUnknown
 from gd2raft.store.interface import Watch as StoreWatch
 from gd2raft.transaction.messages import Done
 from gd2raft.transaction.wait_for_revision import ON_ITS_WAY_S, expected
-from gd2volgen.tables import option_table
+from gd2volgen.tables import option_table_of
 
 ONLINE_S, ONLINE_EVERY_S = 2.0, 0.05
 CATCH_UP_S = 10.0
@@ -93,7 +94,7 @@ class DaemonApi:
 
     @property
     def option_table(self) -> OptionTable:
-        return option_table()
+        return option_table_of(installed.op_version())
 
     async def option_group_files(self) -> Mapping[str, Mapping[str, str]]:
         def found() -> dict[str, Mapping[str, str]]:

@@ -13,6 +13,7 @@ from typing import NamedTuple
 
 from gd2raft.core import model, option_conflicts
 from gd2raft.core.option_values import truth
+from gd2raft.core.own_bricks import rejected_peers
 from gd2raft.gluster import tls_files
 
 FOLDER_UNWRITABLE = "FOLDER_UNWRITABLE"
@@ -54,7 +55,7 @@ def look(
             if not os.path.lexists(path)
         ],
         TLS_UNUSABLE: list(_tls(volumes)),
-        OPTIONS_UNUSABLE: list(_options(volumes, peer.op_version_max)) if peer else [],
+        OPTIONS_UNUSABLE: list(_options(volumes, peer)) if peer else [],
     }
     return [
         MachineNotice(code, f"peer {peer.name if peer else 'this one'}: {'; '.join(texts)}")
@@ -81,11 +82,13 @@ def unwritable(path: str) -> str:
     return "has no inodes left" if disk.f_files and not disk.f_ffree else ""
 
 
-def _options(volumes: Sequence[model.Volume], op_version: int) -> Iterator[str]:
+def _options(volumes: Sequence[model.Volume], peer: model.Peer) -> Iterator[str]:
     memory = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
     for volume in volumes:
-        for conflict in option_conflicts.conflicts(volume.options, op_version):
+        for conflict in option_conflicts.conflicts(volume.options, peer.op_version_max):
             yield f"volume {volume.name}: {conflict}"
+        if rejected := rejected_peers(volume, [peer]):
+            yield f"volume {volume.name}: {rejected}"
         for name in option_conflicts.beyond_memory(volume.options, memory):
             yield (
                 f"volume {volume.name}: {name} is {volume.options[name]}, and a client with less "

@@ -129,10 +129,6 @@ AGAIN = {
 xlator has another default than a new volume is given."""
 GLUSTER_11 = 110000
 GONE_IN_11 = frozenset({"nfs.disable"})
-AGAIN_IN_11 = AGAIN | {
-    ("network.compression.min-size", 1): "1024 (DEFAULT)",
-    ("network.compression.compression-level", 1): "1 (DEFAULT)",
-}
 OF_POOL = (
     "cluster.server-quorum-ratio",
     "cluster.enable-shared-storage",

@@ -133,17 +133,17 @@ async def all_options(call: Call, name: str) -> list[tuple[str, str]]:
     given = {**view.global_options(), **lookup.volume(view, name).options}
     table, me = call.api.option_table.options, view.peer(call.api.peer_id)
     if me is not None and me.op_version_max >= option_order.GLUSTER_11:
-        absent, defaults = option_order.GONE_IN_11, option_order.AGAIN_IN_11
+        absent = option_order.GONE_IN_11
     else:
         newer = (o.name for o in table.values() if o.op_version >= option_order.GLUSTER_11)
-        absent, defaults = frozenset(newer), option_order.AGAIN
+        absent = frozenset(newer)
     times: Counter[str] = Counter()
     found = []
     for option in filter(known.__contains__, option_order.LISTED):
         times[option] += 1
         if option in absent:
             continue
-        again = None if option in given else defaults.get((option, times[option]))
+        again = None if option in given else option_order.AGAIN.get((option, times[option]))
         found.append((option, again or known[option]))
     return found + [pair for pair in given.items() if pair[0] in table and pair[0] not in times]
 

@@ -8,10 +8,11 @@ import asyncio
 import contextlib
 import os
 import uuid
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 
 from gd2raft.commands.step_kinds import CHECK_BRICK, CheckBrick
-from gd2raft.gluster import tls_files
+from gd2raft.core import options
+from gd2raft.gluster import tls_files, user_xlators
 from gd2raft.steps import brick_paths
 from gd2raft.steps.brick_prepare import INDICES
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed
@@ -23,7 +24,7 @@ MOUNTED = "is its disk mounted?"
 
 def exchanged(volume: str) -> str:
     """What leads out when the disk is a new one."""
-    return f"One that was exchanged for an empty one: gd2 volume start {volume} force, then gd2 volume reset-brick {volume} PEER:/path start, and commit"
+    return f"One that was exchanged for an empty one: gd2 volume start {volume} force (it starts the others, and fails for this one), then gd2 volume reset-brick {volume} PEER:/path start, and commit"
 
 
 async def do(context: StepContext, arguments: CheckBrick) -> Facts:
@@ -32,6 +33,8 @@ async def do(context: StepContext, arguments: CheckBrick) -> Facts:
         volume = context.view().volume(arguments.volume)
         if volume is not None and not volume.tls:  # else the daemon has the files made
             await in_thread(_check_tls, volume.options)
+        if volume is not None and (xlators := options.user_xlators(volume.options)):
+            await in_thread(_check_xlators, volume.name, xlators)
         return {}
     with contextlib.suppress(TimeoutError):  # a disk that hangs must not keep the other bricks down
         await asyncio.wait_for(asyncio.to_thread(_check_mark, arguments), FORCED_S)
@@ -81,6 +84,11 @@ def _check_tls(options: Mapping[str, str]) -> None:
             f"this peer can't talk TLS, and so no client could use the volume: {trouble}",
             hint="every peer and client needs the files; or switch client.ssl and server.ssl off. force starts the bricks all the same",
         )
+
+
+def _check_xlators(volume: str, names: Iterable[str]) -> None:
+    if trouble := user_xlators.trouble(names):
+        raise StepFailed(trouble, hint=f"install it, or: gd2 volume reset {volume} OPTION")
 
 
 STEP = StepCode(CHECK_BRICK, do, undo)

@@ -164,13 +164,16 @@ def replicated(bricks: int = 3, **options: str) -> Pool:
     [
         ("storage.linux-aio on", "writes fail"),
         ("server.allow-insecure off client.bind-insecure on", "off too"),
-        ("performance.aggregate-size 2MB", "window-size"),
+        ("performance.aggregate-size 2GB", "window-size"),
         ("performance.io-cache on performance.cache-size 1MB", "4MB"),
-        ("performance.io-cache on performance.cache-min-file-size 1KB", "max-file-size"),
+        (
+            "performance.io-cache on cache-min-file-size 2KB cache-max-file-size 1KB",
+            "max-file-size",
+        ),
         ("cluster.read-subvolume v-client-0", "read-subvolume-index"),
         ("cluster.read-subvolume-index 3", "at most 2"),
         ("cluster.data-self-heal open", "allowed are"),
-        ("server.gid-timeout -1", "0 or more"),
+        ("server.gid-timeout -1", "out of range"),
         ("storage.owner-uid 4294967294", "2147483647"),
         ("storage.reserve 100%", "100 bytes"),
         ("auth.allow volume", "keyword"),
@@ -192,6 +195,26 @@ def test_a_value_is_stored_so_that_glusterfs_reads_what_is_meant() -> None:
     assert (stored["server.tcp-user-timeout"], stored["client.bind-insecure"]) == ("120", "off")
 
 
+@pytest.mark.parametrize(
+    ("words", "name", "stored"),
+    [
+        ("client.keepalive-time 30s", "client.keepalive-time", "30"),
+        ("features.timeout 1.5m", "features.timeout", "90"),
+        ("client.tcp-user-timeout -1", "client.tcp-user-timeout", "-1"),
+        ("config.transport TCP", "config.transport", "tcp"),
+        ("storage.reserve 1e9", "storage.reserve", "1000000000"),
+        ("server.gid-timeout 4294967295", "server.gid-timeout", "4294967295"),
+        ("aggregate-size 8MB", option_conflicts.WINDOW, "8MB"),
+        ("performance.io-cache on cache-min-file-size 1KB", option_conflicts.MAX_FILE, "8191PB"),
+    ],
+)
+def test_what_glusterd_takes_and_a_user_can_mean_is_made_to_work(
+    words: str, name: str, stored: str
+) -> None:
+    options = dict(zip(words.split()[::2], words.split()[1::2], strict=True))
+    assert Pool().volume("v", "node1:/b/1", force=True, options=options).options[name] == stored
+
+
 def test_a_reset_makes_no_conflict_and_an_old_one_hinders_nothing() -> None:
     pool = replicated(**{"server.allow-insecure": "off"})
     with pytest.raises(Refused, match="no client can mount"):
@@ -202,7 +225,7 @@ def test_a_reset_makes_no_conflict_and_an_old_one_hinders_nothing() -> None:
 
 def test_compression_needs_ordered_writes_and_glusterfs_10() -> None:
     given = {"network.compression": "on"}
-    stored = given | option_conflicts.implied(given)
+    stored = given | option_conflicts.implied(given, {})
     assert "hang" in next(option_conflicts.conflicts(given, 100000))
     assert not list(option_conflicts.conflicts(stored, 100000))
     assert "corrupts" in next(option_conflicts.conflicts(stored, 110000))

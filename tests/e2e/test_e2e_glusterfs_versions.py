@@ -117,6 +117,8 @@ def test_a_pool_goes_from_glusterfs_10_to_11_under_an_old_client(make_pool: Make
     pool.made("v", replica=2)
     pids = pool.online("v")
     assert has_simple_quota(new) and not has_simple_quota(old)
+    option = "/v1/volumes/v/options/network.compression.min-size"
+    assert [peer.get(option)["value"] for peer in (old, new)] == ["0", "1024"]
     path = mounted(client, new)
     assert path
     writer = Writer(path, every_s=0.5)

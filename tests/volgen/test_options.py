@@ -165,7 +165,6 @@ def test_min_free_disk_is_a_percentage_or_a_size(value: str) -> None:
         "",
         "143.!/12",
         "100%",  # read as 100 bytes
-        "1e3",  # passes GlusterFS's check, and then not its reader
         "0x1000",
         "123%",
         "194.34%",

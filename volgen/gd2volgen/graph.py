@@ -13,13 +13,12 @@ from typing import NamedTuple
 
 from gd2raft.core.client_addresses import as_glusterfs_reads
 from gd2raft.core.option_values import ValueRefused, size_bytes
-from gd2raft.core.options import is_on
+from gd2raft.core.options import is_on, user_xlators
 from gd2volgen.description import BrickDescription, Description, Subvol
 from gd2volgen.tables import Layer, graph_table, option_table, targets
 
 PARALLEL_READDIR = "performance.parallel-readdir"
 RDA_CACHE_LIMIT = "performance.rda-cache-limit"
-USER_XLATOR = "user.xlator."
 GLUSTERFS_11 = 110000
 
 Facts = frozenset[str]
@@ -417,9 +416,8 @@ def _user_xlators(
     options: Mapping[str, str], position: str
 ) -> Iterator[tuple[str, dict[str, str]]]:
     """`user.xlator.NAME = POSITION`, with `user.xlator.NAME.OPTION = VALUE` beside it."""
-    for key, value in options.items():
-        name = key.removeprefix(USER_XLATOR)
-        if name != key and "." not in name and value == position:
+    for key, name in user_xlators(options).items():
+        if options[key] == position:
             prefix = f"{key}."
             yield (
                 name,

@@ -14,7 +14,8 @@ from typing import NamedTuple
 
 import msgspec
 
-from gd2raft.core.options import Option, OptionTable
+from gd2raft.core.gluster_versions import GLUSTERFS_11
+from gd2raft.core.options import Option, OptionTable, with_defaults_of_11
 
 GRAPHS = ("brick", "client", "rebalance", "shd", "quotad", "snapd", "bitd", "scrub", "quota-client")
 GRAPHS_BY_DEFAULT = ("brick", "client", "rebalance", "shd", "quotad")
@@ -76,6 +77,12 @@ def option_table() -> OptionTable:
         },
         option_groups(),
     )
+
+
+@cache
+def option_table_of(op_version: int) -> OptionTable:
+    """With the defaults of the GlusterFS that goes up to this op-version."""
+    return with_defaults_of_11(option_table()) if op_version >= GLUSTERFS_11 else option_table()
 
 
 def _row(row: object) -> dict[str, object]:

@@ -13,11 +13,20 @@ from gd2raft.gluster.diagnostics import (
     self_heal,
     services,
     statedump,
+    xlators,
 )
 from gd2raft.gluster.diagnostics.query import Ask
 
 ACTS = frozenset(
-    ("heal-launch", "heal-settle", "statedump", "scrub-ondemand", "clear-locks", "rotate-logs")
+    (
+        "heal-launch",
+        "heal-settle",
+        "statedump",
+        "scrub-ondemand",
+        "clear-locks",
+        "rotate-logs",
+        "missing-xlators",
+    )
 )
 """Those that do something: only for members of the pool."""
 ASKS: dict[str, Ask] = {
@@ -39,4 +48,5 @@ ASKS: dict[str, Ask] = {
     "quota-resolve": quota.resolve,
     "quota-counting": quota.counting,
     "quota-used": quota.used,
+    "missing-xlators": xlators.missing,
 }

@@ -1,0 +1,28 @@
+"""Whether this machine has the xlators that `user.xlator.NAME` puts into bricks. Blocks."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+from collections.abc import Iterable
+
+from gd2raft.core.options import user_xlators
+from gd2raft.process.spawn import find_program
+from gd2raft.process.specs import Refusal
+
+ASK_S = 5.0
+
+
+def trouble(options: Iterable[str]) -> str:
+    """Which one a brick with these options would not find; "" if none, or if nobody can tell."""
+    if not (wanted := user_xlators(options)):
+        return ""
+    try:  # every time: the folder has GlusterFS's version in its name
+        words = [find_program("glusterfsd"), "--print-xlatordir"]
+        folder = subprocess.check_output(words, text=True, timeout=ASK_S).strip()
+    except (Refusal, OSError, subprocess.SubprocessError):
+        return ""
+    for option, name in wanted.items():
+        if not os.path.exists(path := f"{folder}/user/{name}.so"):
+            return f"no brick starts with option {option}, because {path} is not installed"
+    return ""

@@ -1,0 +1,90 @@
+"""Every `gd2 ...` that an error, a hint or a finding advises is a command of today's gd2."""
+
+from __future__ import annotations
+
+import ast
+import itertools
+import re
+from collections.abc import Iterator
+
+import pytest
+from docs_console import ROOT
+
+from gd2cli import main
+from gd2cli.client import Client
+from gd2cli.tree import ALONE, TREE, WordsCommand
+
+pytestmark = pytest.mark.fast
+
+COMMAND = re.compile(r"\bgd2 ([a-z](?:[^`;,():.\n]|:(?=\S)|\.\.\.|\.(?=\w))*)")
+PROSE = re.compile(
+    r"(?:^| )(?:shows|says|lists|names|gives|prints|moves|takes|makes|starts|ends|does|and|or|where"
+    r"|brings|when|there|empty|on (?:the|this|a|each))(?: .*)?$"
+)
+"""Where a sentence goes on after a command that has no backticks around it."""
+SAMPLES = {
+    word: ["v", "on", "node1:/b"] for word in ("...", "BRICK...", "DEVICE", "{}", "{}:{}", "{name}")
+}
+"""One of them has to fit where the advice leaves a gap."""
+
+
+class Understood(Exception):
+    """The command has got as far as its first request."""
+
+
+def texts(node: ast.AST) -> Iterator[str]:
+    """Without docstrings; `{}` stands for what an f-string fills in."""
+    if isinstance(node, ast.JoinedStr):
+        yield "".join(str(p.value) if isinstance(p, ast.Constant) else "{}" for p in node.values)
+    elif isinstance(node, ast.Constant):
+        yield str(node.value)
+    elif not (isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant)):
+        for child in ast.iter_child_nodes(node):
+            yield from texts(child)
+
+
+def advised() -> dict[str, str]:
+    """The words after `gd2` -> a file that has them."""
+    return {
+        words: path.name
+        for package in ("gd2raft", "cli")
+        for path in (ROOT / package).rglob("*.py")
+        if "gd2 " in (source := path.read_text())
+        for text in texts(ast.parse(source))
+        for found in COMMAND.findall(text)
+        if (words := PROSE.sub("", found).strip())
+    }
+
+
+def is_understood(words: list[str]) -> bool:
+    if words[0] not in TREE | ALONE:
+        return False
+    if words[0] in TREE and len(words) <= 2:  # only named
+        return main.main([*words, "--help"]) == 0
+    for line in itertools.product(*(SAMPLES.get(word, word.split("|")) for word in words)):
+        try:
+            if main.main(["-y", "--secret", "unused", *line]) != main.USAGE:
+                return True
+        except Understood:
+            return True
+    return False
+
+
+def test_every_advised_command_is_understood(monkeypatch: pytest.MonkeyPatch) -> None:
+    def stop(*arguments: object, **named: object) -> None:
+        raise Understood
+
+    for method in ("get", "raw", "write"):
+        monkeypatch.setattr(Client, method, stop)
+    run = WordsCommand.run
+    local = ("takeover", "cluster", "client")  # they may work on this machine's files
+    monkeypatch.setattr(
+        WordsCommand, "run", lambda c, *rest: stop() if c.what.startswith(local) else run(c, *rest)
+    )
+    found = advised()
+    assert len(found) > 100
+    assert not is_understood(["volume", "heal", "v", "infos"])
+    wrong = [
+        f"{file}: gd2 {words}" for words, file in found.items() if not is_understood(words.split())
+    ]
+    assert not wrong, "\n".join(wrong)
