@@ -1,25 +1,33 @@
 """`bench observe --peers N`: what it costs a pool at rest to be watched.
 
-Processor time of all daemons, without and with an open dashboard (a real Chromium) and a scrape of
-every peer every 15 s; alternating, the median of three. Scrapes are made as Prometheus makes them:
-its headers, one kept connection a peer, spread evenly over the interval. They are sent from here,
-so that they begin and end with a round. At rest the dashboard asks for health every 15 minutes,
-which no round is long enough to see: the cost of opening it is measured and spread over that time.
+Processor time of all daemons in windows of 2 s, one heartbeat. A round is four of them: without,
+with, with and without scrapes, so that a machine whose speed drifts favours neither. Scrapes come
+at the rate of one for each peer in 15 s, and go round the pool from window to window. A few bare
+servers are scraped among the peers: they show what waking up, reading and writing cost by themselves.
+
+A dashboard is open in Chromium all the time. What its peer uses more than the median peer is counted
+as its cost, and so is opening it, spread over the 15 minutes after which it asks for health again.
+At the end peers are killed, and the time until a webhook is told is measured.
 """
 
 from __future__ import annotations
 
 import argparse
 import contextlib
+import functools
 import http.client
+import itertools
 import json
 import os
 import sys
 import tempfile
+import threading
 import time
+from collections.abc import Callable, Iterable, Iterator
+from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
-from statistics import median
-from typing import Any
+from statistics import fmean, median, quantiles
+from typing import Any, NamedTuple
 
 from bench import arguments, browser, crowd, report, traces
 from bench.browser import Page
@@ -27,35 +35,38 @@ from bench.crowd import Crowd
 from bench.ending import ended_by_signals
 from bench.ours import CLIENT_PORT
 from bench.peers_experiments import AFTER_FORMING_S, Experiments
+from bench.scrapes import Target, bare_server
 from bench.sides import NotDone
 
 INTERVAL_S = 15.0
 RELOAD_S = 900.0
 """AT_REST_MS of the dashboard's live.js."""
-ROUNDS = 3
-PAUSE_S = 1.5
+WINDOW_S = 2.0
+ROUNDS, ROUNDS_LEAST = 12, 4
+WARM_UP_RATE = 3
+BARE_SERVERS = 8
+KILLED = 3
 GOAL_PERCENT = 5.0
 PAGES = {"peers": ".squares i", "volumes": "td a", "overview": ".verdict"}
 """And what is there when each has loaded."""
-HEADERS = {
-    "User-Agent": "Prometheus/2.42.0",
-    "Accept": "application/openmetrics-text;version=1.0.0,text/plain;version=0.0.4;q=0.5,*/*;q=0.1",
-    "Accept-Encoding": "gzip",
-    "X-Prometheus-Scrape-Timeout-Seconds": "10",
-}
 
 
-Round = list[float]
-"""Cores that each daemon used."""
+class Window(NamedTuple):
+    """`cpu_s`: of each target. `scraped`: numbers of targets."""
+
+    seconds: float
+    cpu_s: list[float]
+    scraped: list[int]
 
 
-def scrape(connection: http.client.HTTPConnection) -> bytes:
-    with contextlib.suppress(ConnectionError):  # the daemon closes it when it is idle for a minute
-        connection.request("GET", "/metrics", headers=HEADERS)
-        return connection.getresponse().read()
-    connection.close()
-    connection.request("GET", "/metrics", headers=HEADERS)
-    return connection.getresponse().read()
+def middle_mean(values: Iterable[float]) -> float:
+    """Without the lowest and the highest quarter.
+
+    >>> middle_mean([90, 2, 3, -50])
+    2.5
+    """
+    ranked = sorted(values)
+    return fmean(ranked[len(ranked) // 4 : len(ranked) - len(ranked) // 4])
 
 
 class Watched(Experiments):
@@ -64,74 +75,111 @@ class Watched(Experiments):
         self.form()
         at_rest = time.monotonic() + self.options.settle
         os.sched_setscheduler(0, os.SCHED_OTHER, os.sched_param(0))  # the browser would inherit it
-        self.host = self.size - 1
-        self.openings: list[tuple[float, float]] = []  # seconds: on the clock, of processors
-        self.scrapers = [
-            http.client.HTTPConnection(self.crowd.address(number), CLIENT_PORT, timeout=30)
-            for number in range(self.size)
-        ]
-        for connection in self.scrapers:
-            stack.callback(connection.close)
+        self.host = max(set(self.alive()) - self.feeders() or set(self.alive()) - {self.leader()})
+        self.connect(stack)
         page = stack.enter_context(browser.open_page())
         page.log_in(self.crowd.address(self.host), self.crowd.secret())
         self.say("until the pool is at rest")
-        while time.monotonic() + INTERVAL_S / 3 < at_rest:
-            self.scrape_all(INTERVAL_S / 3)
-        rounds = [(self.unwatched(page), self.watched(page)) for _ in range(ROUNDS)]
-        self.sum_up(rounds)
+        while time.monotonic() < at_rest:
+            self.window(WARM_UP_RATE)
+        self.say(f"{self.options.rounds} rounds")
+        rounds = [[self.window(rate) for rate in (0, 1, 1, 0)] for _ in range(self.options.rounds)]
+        self.sum_up(rounds, self.opening(page))
         if self.options.pictures is not None:
             self.take_pictures(page, self.options.pictures)
+        self.time_events()
 
-    def scrape_all(self, seconds: float) -> None:
-        began = time.monotonic()
-        for number, connection in enumerate(self.scrapers):
-            if b"gd2raft_quorum" not in scrape(connection):
-                raise NotDone(f"peer {number} tells no metrics")
-            time.sleep(max(0.0, began + seconds * (number + 1) / self.size - time.monotonic()))
+    def connect(self, stack: contextlib.ExitStack) -> None:
+        """The targets are the peers, then the bare servers."""
+        peers = (
+            Target(self.crowd.pids[n], self.crowd.address(n), CLIENT_PORT) for n in range(self.size)
+        )
+        self.targets = [stack.enter_context(contextlib.closing(peer)) for peer in peers]
+        body = self.targets[self.host].scrape()
+        self.targets += [stack.enter_context(bare_server(body)) for _ in range(BARE_SERVERS)]
+        self.turns = itertools.cycle(self.rng.sample(range(len(self.targets)), len(self.targets)))
+        self.due = 0.0
 
-    def unwatched(self, page: Page) -> Round:
-        page.browser.get("about:blank")
-        time.sleep(PAUSE_S)
-        return self.round(None)
+    def window(self, rate: int) -> Window:
+        """`rate`: scrapes of each target in an interval."""
+        count, self.due = divmod(self.due + rate * len(self.targets) * WINDOW_S / INTERVAL_S, 1)
+        scraped = list(itertools.islice(self.turns, int(count)))
 
-    def watched(self, page: Page) -> Round:
-        if self.options.intervals > 1:  # the daemons may have closed the idle connections
-            self.scrape_all(PAUSE_S)
-        began, before = time.monotonic(), self.crowd.cpu_s()
-        page.open(self.crowd.address(self.host))
-        time.sleep(PAUSE_S)
-        self.openings.append((time.monotonic() - began, self.crowd.cpu_s() - before))
-        return self.round(page)
+        def scrape(began: float) -> None:
+            for done, number in enumerate(scraped):
+                time.sleep(max(0.0, began + WINDOW_S * (done + 0.5) / count - time.monotonic()))
+                self.targets[number].scrape()
+            time.sleep(max(0.0, began + WINDOW_S - time.monotonic()))
 
-    def round(self, page: Page | None) -> Round:
-        began, before = time.monotonic(), self.cpu_s()
-        for _ in range(self.options.intervals):
-            (time.sleep if page is None else self.scrape_all)(INTERVAL_S)
+        return self.during(scrape)._replace(scraped=scraped)
+
+    def opening(self, page: Page) -> Window:
+        def open_again(_: float) -> None:
+            page.browser.refresh()
+            page.find(".verdict")
+            time.sleep(WINDOW_S)
+
+        return self.during(open_again)
+
+    def during(self, work: Callable[[float], None]) -> Window:
+        began, before = time.monotonic(), [target.cpu_s() for target in self.targets]
+        work(began)
         took = time.monotonic() - began
-        used = [(b - a) / took for a, b in zip(before, self.cpu_s(), strict=True)]
-        self.say(f"{'without' if page is None else 'with'}: {sum(used):.5f} cores")
-        return used
+        return Window(took, [t.cpu_s() - s for t, s in zip(self.targets, before, strict=True)], [])
 
-    def cpu_s(self) -> list[float]:
-        return [self.crowd.cpu_s([number]) for number in range(self.size)]
+    def cores(self, *windows: Window) -> float:
+        return sum(sum(w.cpu_s[: self.size]) for w in windows) / sum(w.seconds for w in windows)
 
-    def sum_up(self, rounds: list[tuple[Round, Round]]) -> None:
+    def sum_up(self, rounds: list[list[Window]], opening: Window) -> None:
         """In a small pool the voters are most of the sum; a large one is like its median peer."""
-        without = median(sum(off) for off, _ in rounds)
-        opening_s = max(0.0, *(cpu_s - without * took for took, cpu_s in self.openings))
-        more = [100 * ((sum(on) + opening_s / RELOAD_S) / sum(off) - 1) for off, on in rounds]
-        added_ms = [1000 * median(on[n] - off[n] for off, on in rounds) for n in range(self.size)]
+        windows = [window for each in rounds for window in each]
+        rest = [
+            fmean(w.cpu_s[n] / w.seconds for w in windows if n not in w.scraped)
+            for n in range(self.size)
+        ]
+        pings = max(0.0, rest[self.host] - median(rest))
+        without = middle_mean(self.cores(a, d) for a, _, _, d in rounds) - pings
+        dashboard = pings + max(0.0, self.cores(opening) - without) * opening.seconds / RELOAD_S
+        more = [
+            100 * ((self.cores(b, c) - pings + dashboard) / (self.cores(a, d) - pings) - 1)
+            for a, b, c, d in rounds
+        ]
+        scrapes = [(n, w) for w in windows for n in w.scraped]
+        scrape_s = middle_mean(
+            w.cpu_s[n] - rest[n] * w.seconds for n, w in scrapes if n < self.size
+        )
+        bare_s = middle_mean(w.cpu_s[n] for n, w in scrapes if n >= self.size)
         self.note(
             cores_without=without,
-            cores_with=median(sum(on) for _, on in rounds) + opening_s / RELOAD_S,
-            opening_cpu_ms=1000 * opening_s,
-            more_percent=median(more),
-            more_percent_each=[round(each, 1) for each in more],
+            more_percent=middle_mean(more),
+            more_percent_quartiles=[round(each, 1) for each in quantiles(more)],
+            rounds=len(rounds),
             goal_percent=GOAL_PERCENT,
-            median_peer_ms_per_s=1000 * median(median(off) for off, _ in rounds),
-            median_peer_added_ms_per_interval=INTERVAL_S * median(added_ms),
-            dashboard_peer_added_ms_per_interval=INTERVAL_S * added_ms[self.host],
+            dashboard_percent=100 * dashboard / without,
+            bare_percent=100 * bare_s * self.size / INTERVAL_S / without,
+            median_peer_ms_per_s=1000 * median(rest),
+            scrape_ms=1000 * scrape_s,
+            bare_scrape_ms=1000 * bare_s,
         )
+
+    def time_events(self) -> None:
+        """From SIGKILL to the webhook's PEER_DISCONNECT: the slowest of some learners; the leader."""
+        learners = sorted(set(self.alive()) - self.feeders())
+        victims = [*self.rng.sample(learners, min(len(learners), KILLED)), self.leader()]
+        with offline_hosts() as (url, told):
+            self.crowd.ask(self.host, "POST", "/v1/events/webhook", {"url": url})
+            took = []
+            for victim in victims:
+                time.sleep(WINDOW_S)
+                began, host = time.monotonic(), self.crowd.address(victim)
+                self.crowd.kill([victim])
+                self.crowd.until(f"{host} is told offline", functools.partial(told.get, host))
+                took.append(told[host] - began)
+            self.note(
+                killed_leader_told_s=took.pop(),
+                killed_learner_told_s=max(took, default=0.0),
+                false_alarms=sum(self.crowd.address(number) in told for number in self.alive()),
+            )
 
     def create_volumes(self) -> None:
         """Of which only the first is started."""
@@ -146,9 +194,8 @@ class Watched(Experiments):
         page.picture(folder / "well.png")
         self.create_volumes()
         doomed = sorted(set(self.alive()) - self.feeders() - {self.host})
-        if doomed:
-            self.crowd.kill(self.rng.sample(doomed, min(len(doomed), 8)))
-            page.find(".finding", "PEER_OFFLINE")
+        self.crowd.kill(self.rng.sample(doomed, min(len(doomed), 8)))
+        page.find(".tile", f"{len(self.alive()):,} of {self.size:,}")
         for name, shown in PAGES.items():
             began = time.monotonic()
             page.click("header nav a", name.title())
@@ -158,12 +205,37 @@ class Watched(Experiments):
             page.picture(folder / f"{name}.png")
 
 
+@contextlib.contextmanager
+def offline_hosts() -> Iterator[tuple[str, dict[str, float]]]:
+    """The URL of a webhook's receiver, and when it was told that a host is offline."""
+    told: dict[str, float] = {}
+
+    class Handler(BaseHTTPRequestHandler):
+        def do_POST(self) -> None:
+            body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+            if body["event"] == "PEER_DISCONNECT":
+                told.update(dict.fromkeys(body["message"]["host"].split(", "), time.monotonic()))
+            self.send_response_only(204)
+            self.end_headers()
+
+    with HTTPServer(("127.0.0.1", 0), Handler) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        try:
+            yield f"http://127.0.0.1:{server.server_port}/", told
+        finally:
+            server.shutdown()
+
+
 def write_docs(found: dict[str, Any]) -> None:
     names = {
         "cores_without": "cores of all daemons, unwatched",
-        "cores_with": "watched",
-        "more_percent": f"more, % (goal: below {GOAL_PERCENT:g})",
-        "median_peer_added_ms_per_interval": "a scrape costs the median peer, ms",
+        "more_percent": f"watched: more, % (goal: below {GOAL_PERCENT:g})",
+        "dashboard_percent": "of that the dashboard",
+        "bare_percent": "of that what bare servers would need (wake up, read, write)",
+        "scrape_ms": "a scrape costs a peer, ms",
+        "bare_scrape_ms": "a bare server, ms",
+        "killed_learner_told_s": f"from SIGKILL of a learner to the webhook, slowest of {KILLED}, s",
+        "killed_leader_told_s": "of the leader, s",
     }
     rows = [
         ["", f"{found['peers']} peers"],
@@ -171,7 +243,7 @@ def write_docs(found: dict[str, Any]) -> None:
     ]
     facts = [
         f"A pool at rest, without and with an open dashboard in Chromium and a scrape of each peer every {INTERVAL_S:g} s, sent as Prometheus sends it.",
-        f"Median of {ROUNDS} alternating rounds ({', '.join(map(str, found['more_percent_each']))} %).",
+        f"Mean of the middle half of {found['rounds']} rounds, each of four alternating windows of {WINDOW_S:g} s (quartiles {', '.join(map(str, found['more_percent_quartiles']))} %).",
     ]
     repeat = f"observe --peers {found['peers']}"
     report.write_section("observe", "Being watched", facts, report.markdown(rows), repeat=repeat)
@@ -181,10 +253,10 @@ def parse(words: list[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="bench observe", description=__doc__)
     parser.add_argument("--peers", type=int, default=30, help="how many (default: %(default)s)")
     parser.add_argument(
-        "--intervals",
+        "--rounds",
         type=arguments.count,
-        default=1,
-        help="length of a round, in scrape intervals (default: %(default)s)",
+        default=ROUNDS,
+        help="of 8 s each (default: %(default)s)",
     )
     parser.add_argument(
         "--settle",
@@ -207,6 +279,8 @@ def parse(words: list[str]) -> argparse.Namespace:
     options = parser.parse_args(words)
     if options.peers < 3:
         parser.error("--peers: 3 or more")
+    if options.rounds < ROUNDS_LEAST:
+        parser.error(f"--rounds: {ROUNDS_LEAST} or more, so that every peer is scraped")
     return options
 
 

@@ -71,6 +71,12 @@ KINDS: Mapping[str, Kind] = {
     "VOLUME_REBALANCE_FAILED": Kind(_W, "the {kind} of volume {volume} failed"),
     "AFR_SPLIT_BRAIN": Kind(_E, "split-brain in {subvol}: {file}"),
 }
+OF_MANY_PEERS = {
+    "PEER_ATTACH": "joined the pool",
+    "PEER_CONNECT": "are online",
+    "PEER_DISCONNECT": "are offline",
+}
+PEERS_NAMED = 3
 
 
 class Event(model.Record, frozen=True, kw_only=True, omit_defaults=True):
@@ -154,6 +160,8 @@ def outdated(found: list[Listed]) -> list[Listed]:
 
 def text_of(event: Event) -> str:
     """For people, in one line."""
+    if text := _of_many_peers(event):
+        return text
     kind = KINDS.get(event.name)
     if kind is not None:
         try:
@@ -164,6 +172,20 @@ def text_of(event: Event) -> str:
     else:
         text = _plain(event)
     return f"{text} ({event.count} times)" if event.count > 1 else text
+
+
+def _of_many_peers(event: Event) -> str:
+    """
+    >>> _of_many_peers(Event(name="PEER_DISCONNECT", at=0.0, data={"host": "a, b, c, d"}, count=9))
+    '9 peers are offline: a, b, c and 6 more'
+    >>> _of_many_peers(Event(name="PEER_ATTACH", at=0.0, data={"host": "a, b, c, d", "count": "4"}))
+    '4 peers joined the pool: a, b, c and 1 more'
+    """
+    hosts = event.data.get("host", "").split(", ")
+    if event.name not in OF_MANY_PEERS or len(hosts) <= PEERS_NAMED or "error" in event.data:
+        return ""
+    count, named = int(event.data.get("count", event.count)), ", ".join(hosts[:PEERS_NAMED])
+    return f"{count} peers {OF_MANY_PEERS[event.name]}: {named} and {count - PEERS_NAMED} more"
 
 
 def _plain(event: Event) -> str:

@@ -13,7 +13,7 @@ from __future__ import annotations
 import re
 import zlib
 from collections import deque
-from collections.abc import Callable, Container
+from collections.abc import Container
 from typing import NamedTuple
 
 from gd2raft.core import conditions, events, model
@@ -26,6 +26,7 @@ PAIRS_MAX = 40
 WINDOW_S = 60
 SWITCH_S = 60
 SWITCHES_MAX = 1000
+DOWN_KEPT_S = 7 * 86400
 
 _I, _W, _E = Severity.INFO, Severity.WARNING, Severity.ERROR
 TAKEN: dict[int, tuple[str, Severity]] = {
@@ -71,49 +72,74 @@ class Taken(NamedTuple):
     event: Event
 
 
-class Settling:
-    """Lets out what is still so after a while: that a set of bricks is down, and that it is up again
-    if it was told to be down.
-
-    A client that gets a new volfile says "up" of its new graph, then "down" of the old one. So each
-    "up" cancels one "down" within SWITCH_S, provided that the volume is `intact`.
+class Subject(NamedTuple):
+    """A set of bricks as one machine sees it. `down`: name of the event that says it is down.
+    `service`: seen by a self-heal daemon or the like, which have negative pids.
     """
 
-    def __init__(self, intact: Callable[[str], bool]) -> None:
-        self._intact = intact
-        self._ups: dict[str, deque[Taken]] = {}
-        self._cancelled_by: dict[str, Taken] = {}
-        self._latest: dict[str, Taken] = {}
-        self._down: set[str] = set()
+    host: str
+    service: bool
+    volume: str
+    subvolume: str
+    down: str
 
-    def put(self, taken: Taken) -> str:
-        """What to ask for later; "" when it can be told at once."""
-        name, data = taken.event.name, taken.event.data
-        if name not in ENDS and name not in ENDS.values():
-            return ""
-        about = f"{ENDS.get(name, name)} {data.get('subvol') or data.get('subvolume')}"
-        self._latest[about] = taken
-        self._cancelled_by.pop(about, None)
-        if name in ENDS:
-            self._ups.setdefault(about, deque(maxlen=SWITCHES_MAX)).append(taken)
-        elif (ups := self._ups.get(about)) and taken.event.at - ups[-1].event.at < SWITCH_S:
-            self._cancelled_by[about] = ups.pop()
-        return about
 
-    def settled(self, about: str) -> Taken | None:
-        taken = self._latest.pop(about, None)
-        if taken is None:
+def subject_of(event: Event, host: str) -> Subject | None:
+    """None for an event that says neither "down" nor "up"."""
+    if (down := ENDS.get(event.name, event.name)) not in ENDS.values():
+        return None
+    subvolume = event.data.get("subvol") or event.data.get("subvolume", "")
+    service = event.data.get("client-pid", "").startswith("-")
+    return Subject(host, service, event.volume, subvolume, down)
+
+
+class Settling:
+    """Of one subject, lets out what is still so after a while: that it is down, and that it is up
+    again if it was told to be down.
+
+    A client also says "down" of a graph that it has done with: when it exits, and after the "up" of
+    the graph of a new volfile. Each of these explains one "down", provided that the volume is intact.
+    """
+
+    def __init__(self) -> None:
+        self._switches: deque[float] = deque(maxlen=SWITCHES_MAX)
+        self._latest: Taken | None = None
+        self._up: Taken | None = None
+        self._unexplained = 0
+        self._down = False
+        self._told: list[str] = []  # keys, since the current window began
+        self._told_window = 0
+        self.heard_at = 0.0
+        self.pending_since = 0.0  # of the first "down" that isn't explained yet
+
+    def put(self, taken: Taken, *, switching: bool) -> None:
+        """`switching`: an "up" may be that of a new graph."""
+        self._latest, self.heard_at = taken, taken.event.at
+        if taken.event.name in ENDS:
+            if switching and not self._down:
+                self._switches.append(self.heard_at)
+            self._up, self._unexplained = taken, 0
+        elif not self._switches or self.heard_at - self._switches.pop() >= SWITCH_S:
+            if not self._unexplained:
+                self.pending_since = self.heard_at
+            self._unexplained += 1
+
+    def settled(self, *, exited: int, intact: bool) -> Taken | None:
+        """What is to be told. `exited`: so many clients of the machine have just done so."""
+        taken = self._up if intact and self._unexplained <= exited else self._latest
+        self._latest, self._up, self._unexplained = None, None, 0
+        if taken is None or (taken.event.name in ENDS) != self._down:
             return None
-        oldest = taken.event.at - SWITCH_S
-        self._ups = {
-            key: ups for key, ups in self._ups.items() if ups and ups[-1].event.at > oldest
-        }
-        if (up := self._cancelled_by.pop(about, None)) and self._intact(up.event.volume):
-            taken = up
-        if (taken.event.name in ENDS) == (about not in self._down):
-            return None  # nothing new
-        self._down ^= {about}
-        return taken
+        self._down = not self._down
+        if (window := int(taken.event.at) // WINDOW_S) != self._told_window:
+            self._told, self._told_window = [], window
+        self._told.append(taken.key)
+        # a second outage within the minute is not folded into the first
+        return taken._replace(key=f"{taken.key}.{self._told.count(taken.key)}")
+
+    def is_over(self, now: float) -> bool:
+        """Whether there is nothing left to remember."""
+        return now - self.heard_at > (DOWN_KEPT_S if self._down else SWITCH_S)
 
 
 def is_intact(view: model.View, name: str, online: Container[str]) -> bool:

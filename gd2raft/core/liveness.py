@@ -27,6 +27,7 @@ class _Lease(msgspec.Struct):
     until: float
     since: float
     below: frozenset[str] = frozenset()
+    exited: bool = False
 
 
 class Liveness:
@@ -56,9 +57,9 @@ class Liveness:
         `below` None: the same peers below it as last time, but for those that came and went.
         """
         lease = self._leases.setdefault(peer, _Lease(until=now, since=now))
-        if lease.until <= now or below is not None or came or went:
+        if lease.until <= now or lease.exited or below is not None or came or went:
             self._sure_until = NEVER
-        lease.until = now + LEASE_S
+        lease.until, lease.exited = now + LEASE_S, False
         if below is not None:
             lease.below = frozenset(below)
         elif came or went:
@@ -68,6 +69,12 @@ class Liveness:
         """The connection to a follower broke."""
         if (lease := self._leases.get(peer)) is not None:
             lease.until = min(lease.until, now + LOST_GRACE_S)
+            self._sure_until = NEVER
+
+    def exited(self, peer: str) -> None:
+        """Its daemon doesn't run. The peers below it keep their time to find another upstream."""
+        if (lease := self._leases.get(peer)) is not None:
+            lease.exited = True
             self._sure_until = NEVER
 
     def seed(self, peers: Iterable[str], now: float) -> None:
@@ -86,6 +93,8 @@ class Liveness:
         """They have just joined the pool: each was there a moment ago, and has one lease to show up
         again.
         """
+        for peer in peers & self._leases.keys():
+            self._leases[peer].exited = False
         self.seed(peers, now)
         self._unbroken |= peers
 
@@ -100,7 +109,8 @@ class Liveness:
                 # one that ran out is kept: its follower may only have slept, and then says what
                 # changed since
                 if lease.until > now:
-                    seen.add(peer)
+                    if not lease.exited:
+                        seen.add(peer)
                     seen |= lease.below
                     self._sure_until = min(self._sure_until, lease.until)
             self._note(seen, now)

@@ -428,7 +428,7 @@ class Daemon:
         self.observer = Observer(
             pool,
             self.processes,
-            senders=lambda: {client.peer_host for client in self.sunrpc.clients()},
+            sunrpc=self.sunrpc,
             host=config.client_host,
             certificate_ends=tls_files.certificate_ends,
             notices=machine.notices,

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Sequence
 
 from gd2raft.core import jobs, model, webhooks
 from gd2raft.core.kv import Event as Change
@@ -14,12 +14,11 @@ from gd2raft.observe.local_watch import CertificateEnds, LocalWatch, Notices
 from gd2raft.observe.notebook import Notebook
 from gd2raft.observe.pool_watch import PoolWatch
 from gd2raft.process import ProcessManager
+from gd2raft.sunrpc.server import SunRpcServer
 
 
 class Observer:
-    """`senders`: addresses of the machines with processes of GlusterFS that are connected here.
-    `host`: where they reach this daemon.
-    """
+    """`host`: where GlusterFS's processes reach this daemon."""
 
     about = (model.EVENTS, webhooks.WEBHOOKS, jobs.RESULTS, model.VOLUMES, model.PEERS)
     """Keys whose changes on_events() wants."""
@@ -29,7 +28,7 @@ class Observer:
         membership: Membership,
         processes: ProcessManager,
         *,
-        senders: Callable[[], Iterable[str]],
+        sunrpc: SunRpcServer,
         host: str,
         certificate_ends: CertificateEnds,
         notices: Notices,
@@ -40,7 +39,7 @@ class Observer:
         self.history = BrickHistory(membership, ask)
         self._delivery = Delivery(membership)
         self._pool = PoolWatch(membership, notebook, self._delivery.wake)
-        gluster = GlusterEvents(membership, notebook, senders, host)
+        gluster = GlusterEvents(membership, notebook, sunrpc, host)
         self._parts = (notebook, self._local, self._pool, self._delivery, gluster, self.history)
 
     def start(self) -> None:

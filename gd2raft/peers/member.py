@@ -25,6 +25,7 @@ from gd2raft.core.options import OptionTable
 from gd2raft.core.phases import StepOutcome
 from gd2raft.gluster.hooks import Hooks
 from gd2raft.peers.autopilot import Autopilot
+from gd2raft.peers.exit_check import ExitCheck
 from gd2raft.peers.health_notices import HealthNotices
 from gd2raft.peers.identity import Identity
 from gd2raft.peers.leader_commands import LeaderCommands
@@ -128,6 +129,7 @@ class Member:
         self._renewal = asyncio.Event()
         self.feed = Feed(self.log, self.liveness, state=self.soft_state, online=self.online)
         self._fan_out = FanOut(self.feed, self)
+        self._exit_check = ExitCheck(self._address_unless_following, self._exited)
         self.snapshots = SnapshotServer(self.log)
         self.follower = Follower(
             self, self, self._dial, self._fetch_snapshot, chance=random.Random()
@@ -193,6 +195,7 @@ class Member:
         for task in self._tasks:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
+        await self._exit_check.close()
         await self.autopilot.close()
         await self.follower.close()
         await self.missed.close()
@@ -346,6 +349,7 @@ class Member:
                 self.health_notices.forget()
             if begins:  # at once: commands that come now ask who is online
                 self.online_peers.take_over(status.voters, self._now())
+                self._exit_check.suspect(self.online_peers.told_leader)
             log.info(
                 "raft" if self.replicates else "etcd",
                 role=status.role,
@@ -560,15 +564,27 @@ class Member:
 
     def on_lease(self, connection: Connection, lease: methods.Lease) -> None:
         self.feed.lease(connection, lease)
-        if lease.came or lease.below:  # the leader must hear it before their old lease ends
+        # the leader must hear who came before their old lease ends, and who went for its event
+        if lease.came or lease.below or lease.went:
             self.follower.came()
 
     def on_connection_closed(self, connection: Connection) -> None:
+        if connection.peer.peer_id in self.feed.followers:
+            self._exit_check.suspect(connection.peer.peer_id)
         self.feed.unsubscribe(connection)
         self.snapshots.forget(connection)
         # others come and go: one that only asked, or found somebody else than it looked for
         if self.transport.came_by(connection):
             self.log.lost(connection.peer.peer_id)
+
+    def _address_unless_following(self, peer_id: str) -> str:
+        return "" if peer_id in self.feed.followers else self.address_of(peer_id)
+
+    def _exited(self, peer_id: str) -> None:
+        self.liveness.exited(peer_id)
+        self.feed.tell_all()
+        if self.follower.upstream:
+            self.follower.wake()
 
     # soft state
 

@@ -57,6 +57,10 @@ class OnlinePeers:
         self.liveness.seed(self._told.online or voters, now)
 
     @property
+    def told_leader(self) -> str:
+        return self._state.leader if self._state is not None else ""
+
+    @property
     def told_voters(self) -> Sequence[str]:
         return self._state.voters if self._state is not None else ()
 

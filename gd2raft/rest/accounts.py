@@ -98,8 +98,22 @@ def _authenticate(call: Call, pool_secret: bytes) -> None:
     known = auth.USERS if account is None else (name,)
     secret = pool_secret if account is None else account.token_key(header, pool_secret)
     call.claims = auth.authenticate(header, secret, call.method, call.raw_path, known)
-    call.user = str(call.claims["iss"])
+    call.user, call.token_key = str(call.claims["iss"]), secret
     call.access = NOTHING if account is None else account.access
+
+
+def check_not_revoked(call: Call) -> None:
+    """A stream may outlast its token's `exp`, but not its user or secret. Raises Unauthorized."""
+    header = call.headers.get("Authorization")
+    for secret in (call.api.secret(), *call.api.other_secrets()):
+        account = account_of(call.api, call.user, secret)
+        with contextlib.suppress(auth.Unauthorized):
+            if account is not None and account.token_key(header, secret) == call.token_key:
+                return
+    raise auth.refusal(
+        f"user {call.user} was removed, or the secret has changed",
+        "open the stream again with the current secret; Last-Event-ID resumes it",
+    )
 
 
 async def check_unchanged(call: Call) -> None:

@@ -52,6 +52,7 @@ class Call:
         """What the user may; nobody else reads it than accounts.py, and lists that leave out what isn't
         the user's."""
         self.claims: Mapping[str, object] = {}  # of its token
+        self.token_key: object = None  # what verified the token
         self.new_secret = ""  # of a user, for the answer only
         self.refusal = ""  # why the user was not let in, for the log
         self.endpoint: Endpoint | None = None

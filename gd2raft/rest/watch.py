@@ -18,7 +18,7 @@ import msgspec
 from gd2raft.core import model
 from gd2raft.core.kv import Event
 from gd2raft.core.plan import CommandError, Refused
-from gd2raft.rest import auth, schemas
+from gd2raft.rest import accounts, auth, schemas
 from gd2raft.rest.backend import Watch
 from gd2raft.rest.call import Call
 from gd2raft.rest.reply import Internal, Reply, Sink, error_body
@@ -106,7 +106,9 @@ class Watches:
                     timeout=call.limits.heartbeat_s,
                     return_when=asyncio.FIRST_COMPLETED,
                 )
-                if call.user != auth.ANYBODY:
+                if call.token_key is not None:
+                    accounts.check_not_revoked(call)
+                elif call.user != auth.ANYBODY:
                     sessions.authenticate(call)  # a dashboard's stream ends with its session
                 if not following.done():
                     if not (ended.done() or gone.done()):

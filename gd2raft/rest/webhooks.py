@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+import uuid
 from datetime import UTC, datetime
 from typing import Any
 
@@ -95,10 +96,11 @@ async def test_webhook(call: Call) -> Reply:
     request.check_body()
     webhook = Webhook(url=request.url, token=request.token, secret=request.secret)
     event = Event(name=TEST, at=time.time(), peer_id=call.api.peer_id)
-    listed = Listed(Place(call.api.revision()), event)
+    # Not with the pool's id: a receiver would drop this revision's real event as a duplicate.
+    message = body_of(uuid.uuid4().hex, Listed(Place(call.api.revision()), event))
     async with Sender(webhook) as sender:
         try:
-            await sender.send(body_of(call.api.cluster_id(), listed))
+            await sender.send(message)
         except NotTaken as error:
             raise Failed(
                 f"{request.url} did not take an event: {error}",

@@ -6,6 +6,7 @@ Only the first two steps come by here. Times are seconds since 1970.
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Collection
 
 KEPT_MAX = 4096
@@ -17,10 +18,28 @@ MOUNT_S = 150.0
 GAVE_UP_S = 600.0
 
 
+class Occasions:
+    """When something last happened to clients of a machine, by the group of their volfile."""
+
+    def __init__(self) -> None:
+        self._last: deque[tuple[float, str, str]] = deque(maxlen=KEPT_MAX)
+
+    def note(self, client: str, group: str, now: float) -> None:
+        """`client` "": by the unix socket."""
+        self._last.append((now, client or "127.0.0.1", group))
+
+    def count(self, client: str, group: str, since: float) -> int:
+        return sum(at >= since and c == client and g == group for at, c, g in self._last)
+
+
 class RecentClients:
     def __init__(self) -> None:
         self._asked: dict[tuple[str, str], float] = {}  # (brick, client) -> when
         self._visits: dict[tuple[str, str], float] = {}  # (group, client) -> when it came
+        self.closed = Occasions()
+        """Connections that had a volfile, also those of this machine."""
+        self.refreshed = Occasions()
+        """Those that were told to fetch a new one."""
 
     def note_asked(self, client: str, brick: str, now: float) -> None:
         _keep(self._asked, brick, client, now)

@@ -161,9 +161,11 @@ class SunRpcServer:
         if self._closing:
             connection.abort()
             return
-        if (watch := connection.watch) is not None and watch.given and not connection.info.is_local:
+        if (watch := connection.watch) is not None and watch.given:
             host, came = connection.info.peer_host, connection.connected_at
-            self.recent.note_left(host, watch.group, came, self._clock())
+            self.recent.closed.note(host, watch.group, self._clock())
+            if not connection.info.is_local:
+                self.recent.note_left(host, watch.group, came, self._clock())
         self._log.debug("disconnected", connection=connection.info.id, peer=_peer(connection))
         try:
             self._procedures.backend.disconnected(connection.info)
@@ -206,6 +208,7 @@ class SunRpcServer:
                 return False
             connection.call_back(fetchspec)
             watch.told = digest
+            self.recent.refreshed.note(connection.info.peer_host, watch.group, self._clock())
         except ConnectionClosedError as error:
             self._log.warning(
                 "connection closed",

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from gd2raft.core.gluster_events import DATAGRAM_BYTES_MAX, Settling, Taken, parse
+from gd2raft.core.gluster_events import DATAGRAM_BYTES_MAX, Settling, Taken, parse, subject_of
 
 pytestmark = pytest.mark.fast
 
@@ -42,29 +42,39 @@ def test_what_is_no_event_or_is_told_by_ourselves_is_passed_over(data: bytes) ->
     assert parse(data, "p", 0.0) is None
 
 
-def test_a_client_that_starts_says_down_and_up_and_nothing_is_told() -> None:
-    down, up = (taken(f"1 {number} subvol=v1-replicate-0") for number in (109, 108))
-    settling = Settling(lambda _: False)
-    about = settling.put(down)
-    assert settling.put(up) == about and settling.settled(about) is None
-    settling.put(down)
-    assert settling.settled(about) == down, "still so after a while"
-    settling.put(down)
-    assert settling.settled(about) is None, "told already"
-    settling.put(up)
-    assert settling.settled(about) == up
-    assert settling.put(taken("1 110 subvol=v1-replicate-0")) == ""
-
-
 @pytest.mark.parametrize(
-    ("intact", "downs", "after_s", "told"),
-    [(True, 1, 1, False), (False, 1, 1, True), (True, 2, 1, True), (True, 1, 100, True)],
+    ("happens", "told"),
+    [
+        ("down up .", ""),  # a client that starts
+        ("down . down . up .", "down up"),
+        ("up . down .", "down"),  # cut off just after mounting
+        ("up down .", "down"),
+        ("down . up . down . up .", "down up down up"),
+        ("switch down .", ""),
+        ("switch . down .", ""),
+        ("switch down down .", "down"),
+        ("switch down . down .", "down"),
+        ("switch later down .", "down"),
+        ("switch down failed .", "down"),
+        ("up . later down exit .", ""),
+        ("down down exit .", "down"),
+    ],
 )
-def test_the_end_of_a_clients_old_graph_is_no_outage(
-    intact: bool, downs: int, after_s: int, told: bool
-) -> None:
-    settling = Settling(lambda _: intact)
-    about = settling.put(taken("1 108 subvol=v1-replicate-0", 0.0))
-    for _ in range(downs):
-        settling.put(taken("1 109 subvol=v1-replicate-0", after_s))
-    assert (settling.settled(about) is not None) == told
+def test_an_outage_is_told_but_not_the_end_of_a_clients_graph(happens: str, told: str) -> None:
+    """At each full stop it has settled."""
+    settling, now, stored = Settling(), 0.0, {}
+    for sentence in happens.split(".")[:-1]:
+        for word in sentence.split():
+            now += 100 if word == "later" else 1
+            if number := {"down": 109, "up": 108, "switch": 108}.get(word):
+                said = taken(f"1 {number} subvol=v1-replicate-0", now)
+                settling.put(said, switching=word == "switch")
+        if out := settling.settled(exited=sentence.count("exit"), intact="failed" not in sentence):
+            stored[out.key] = out.event.name.rpartition("_")[2].lower()
+    assert " ".join(stored.values()) == told
+
+
+def test_the_up_of_one_machine_says_nothing_of_another() -> None:
+    up, down, other = (taken(f"1 {n} subvol=v1-replicate-0").event for n in (108, 109, 110))
+    assert subject_of(up, "a") == subject_of(down, "a") != subject_of(down, "b")
+    assert subject_of(other, "a") is None

@@ -46,6 +46,16 @@ def test_a_follower_brings_the_peers_below_it_and_takes_them_with_it() -> None:
     assert seen.online(8.0 + LEASE_S) == {"me"}
 
 
+def test_a_relay_that_has_exited_is_offline_at_once_but_not_the_peers_below_it() -> None:
+    seen = Liveness("me")
+    seen.lease("a", ["b"], 0.0)
+    seen.lost("a", 1.0)
+    seen.exited("a")
+    assert seen.online(1.1) == {"me", "b"}
+    seen.lease("a", None, 1.2)
+    assert seen.online(1.2) == {"me", "a", "b"}
+
+
 def test_a_follower_whose_connection_broke_has_a_moment_to_come_back_another_way() -> None:
     seen = liveness("a")
     seen.lost("a", 1.0)

@@ -85,6 +85,11 @@ def three(make_pool: MakePool) -> Pool:
     return make_pool(3).start().form()
 
 
+def a_second() -> float:
+    """More on a loaded machine."""
+    return max(1.0, os.getloadavg()[0] / (os.cpu_count() or 1))
+
+
 def codes(peer: Peer) -> dict[str, Any]:
     return {f["code"]: f for f in peer.get("/v1/health")["findings"]}
 
@@ -109,9 +114,7 @@ def test_a_killed_brick_is_told_within_a_second_and_nothing_is_lost_with_the_lea
     until(lambda: "BRICK_CONNECTED" in receiver.names(), "the brick is back, and that is told")
     down = next(body for body in receiver.taken if body["event"] == "BRICK_DISCONNECTED")
     assert down["message"]["volume"] == "v1" and "SIGKILL" in down["message"]["error"]
-    assert receiver.at[down["id"]] - killed_at < max(
-        1.0, os.getloadavg()[0] / (os.cpu_count() or 1)
-    )
+    assert receiver.at[down["id"]] - killed_at < a_second()
 
     receiver.away = True
     leader = three.leader()
@@ -140,6 +143,9 @@ def test_a_killed_brick_is_told_within_a_second_and_nothing_is_lost_with_the_lea
     )
     by.gd2_done("health", "mute", "PEER_OFFLINE", "for", "2h")
     by.gd2_done("health", "unmute", "PEER_OFFLINE")
+    for _ in range(2):
+        by.must("POST", "/v1/events/webhook/test", {"url": receiver.url, "secret": SECRET})
+    assert receiver.names().count("TEST") == 3, "a test has an id that no other event has"
     by.gd2_done("webhook", "remove", receiver.url)
     assert not by.gd2_done("--json", "webhook", "list").json
 

@@ -6,8 +6,9 @@ import pytest
 from rest_kit import PEER, SECRET, Rest, make_token
 from test_rest_watch import Stream
 
-from gd2raft.core import events, model
+from gd2raft.core import events, kv, model, users
 from gd2raft.core.events import Event
+from gd2raft.rest.accounts import secret_of
 
 
 def add(rest: Rest, name: str, at: float = 10.0, **more: object) -> None:
@@ -48,7 +49,9 @@ def test_a_query_that_is_not_understood_is_refused(rest: Rest, query: str):
     assert rest.get(f"/v1/events?{query}").status == 400
 
 
-def stream(rest: Rest, last: str = "", query: str = "", cookie: str = "") -> Stream:
+def stream(
+    rest: Rest, last: str = "", query: str = "", cookie: str = "", token: str = ""
+) -> Stream:
     sock = rest.connect()
     lines = [
         f"GET /v1/events{query} HTTP/1.1",
@@ -56,7 +59,7 @@ def stream(rest: Rest, last: str = "", query: str = "", cookie: str = "") -> Str
         "Accept: text/event-stream",
         f"Cookie: {cookie}"
         if cookie
-        else f"Authorization: Bearer {make_token('GET', '/v1/events')}",
+        else f"Authorization: Bearer {token or make_token('GET', '/v1/events')}",
         *([f"Last-Event-ID: {last}"] if last else []),
     ]
     sock.sendall("\r\n".join(lines).encode() + b"\r\n\r\n")
@@ -101,3 +104,22 @@ def test_the_stream_of_a_dashboard_ends_with_its_session(rest: Rest):
     add(rest, "B")
     assert "the session is over" in str(following.event()["data"])
     following.close()
+
+
+@pytest.mark.parametrize("renewed", [False, True])
+def test_a_stream_ends_when_its_user_is_removed_or_gets_another_secret(rest: Rest, renewed: bool):
+    ann, again = (users.User(name="ann", role="viewer", salt=salt) for salt in "12")
+    key = users.USERS + "ann"
+    rest.do(lambda: rest.api.put(key, ann))
+    token = make_token("GET", "/v1/events", secret=secret_of(SECRET, ann), iss="ann")
+    hers, other = stream(rest, token=token), stream(rest)
+    add(rest, "A")
+    assert hers.event()["data"]["name"] == "A"
+    rest.do(lambda: rest.api.apply(kv.Commit(delete=(key,))))
+    if renewed:
+        rest.do(lambda: rest.api.put(key, again))
+    add(rest, "B")
+    assert hers.event()["event"] == "error"
+    assert [other.event()["data"]["name"] for _ in "AB"] == ["A", "B"]
+    hers.close()
+    other.close()

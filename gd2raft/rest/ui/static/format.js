@@ -9,6 +9,7 @@ export function size(bytes) {
 }
 
 export const count = (n, one, many = `${one}s`) => `${n.toLocaleString("en")} ${n === 1 ? one : many}`;
+export const part_of = (part, whole) => `${part.toLocaleString("en")} of ${whole.toLocaleString("en")}`;
 export const percent = (part, whole) => (whole ? Math.round((100 * part) / whole) : 0);
 
 export function ago(moment) {

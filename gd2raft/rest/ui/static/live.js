@@ -8,6 +8,7 @@ const PING_MS = 10_000;
 const AT_REST_MS = 900_000; // health has peers check each other
 const UNWELL_MS = 30_000;
 const BETWEEN_LOOKS_MS = 500;
+const SPREAD_MS = 10_000; // in a large pool a peer's event arrives before the news of who is online
 const EVENTS_KEPT = 1000;
 
 // `problem`: why this peer tells nothing; `page_problem`: why the page has no data; `heard`: when it last did.
@@ -20,6 +21,7 @@ let stream = null;
 let revision = null;
 let looked = 0;
 let pinged = 0;
+let peers_changed = 0;
 
 export function begin(show) {
   draw = show;
@@ -49,7 +51,8 @@ export function load_page() {
 
 function tick() {
   const now = Date.now();
-  if (now - looked >= (live.problem || live.stale ? PING_MS / 2 : live.health?.healthy ? AT_REST_MS : UNWELL_MS)) look();
+  if (looked - peers_changed < SPREAD_MS) look();
+  else if (now - looked >= (live.problem || live.stale ? PING_MS / 2 : live.health?.healthy ? AT_REST_MS : UNWELL_MS)) look();
   else if (now - page.loaded >= (page.shown.every_ms?.() ?? Infinity)) load_page();
   else if (now - pinged >= PING_MS) ping();
 }
@@ -89,6 +92,7 @@ const listen = one_at_a_time(async () => {
     const event = JSON.parse(message.data);
     if (live.events.at(-1)?.id >= event.id) return;
     live.events = [...live.events, event].slice(-EVENTS_KEPT);
+    if (event.name.startsWith("PEER_")) peers_changed = Date.now();
     look();
   };
   draw();

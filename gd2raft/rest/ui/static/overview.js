@@ -1,7 +1,7 @@
 // The first page: is it well, what do I do, what has changed.
 
 import { h } from "./dom.js";
-import { count } from "./format.js";
+import { count, part_of } from "./format.js";
 import { findings, overall } from "./health.js";
 import * as jobs from "./jobs.js";
 import { all_findings, live } from "./live.js";
@@ -19,14 +19,14 @@ export function show() {
   const { muted, peers, volumes, started } = live.health;
   const { wrong = [], notes = [] } = Object.groupBy(live.health.findings, (f) => (f.severity === "info" ? "notes" : "wrong"));
   const offline = found("PEER_OFFLINE"), down = found("VOLUME_OFFLINE"), unknown = found("VOLUME_UNKNOWN");
-  const others = [[down, "unavailable"], [unknown, "unknown"], [volumes - started, "stopped"]].filter(([n]) => n).map((each) => each.join(" "));
+  const others = [[down, "unavailable"], [unknown, "unknown"], [volumes - started, "not started"]].filter(([n]) => n).map((each) => each.join(" "));
   const running = jobs.running();
   return [
     verdict(wrong, down),
     h("section", { class: "tiles", "aria-label": "At a glance" },
-      tile("Peers online", `${peers - offline} of ${peers}`, offline ? `${offline} ${live.stale ? "not seen" : "offline"}` : "none offline", may("viewer", true) && "#/peers"),
-      tile("Volumes serving", volumes ? `${started - down - unknown} of ${volumes}` : "0", others.join(", ") || (volumes ? "all started" : "none yet"), "#/volumes"),
-      tile("Jobs running", String(running.length), "rebalance, remove-brick", "#/jobs")),
+      tile("Peers online", part_of(peers - offline, peers), offline ? `${offline} ${live.stale ? "not seen" : "offline"}` : "none offline", may("viewer", true) && "#/peers"),
+      tile("Volumes serving", volumes ? part_of(started - down - unknown, volumes) : "0", others.join(", ") || (volumes ? "all started" : "none yet"), "#/volumes"),
+      tile("Jobs running", String(running.length), running.length ? "moving data" : "no data is being moved", "#/jobs")),
     wrong.length > 0 && card("What to do", findings(wrong)),
     running.length > 0 && card("Running", jobs.job_table(running)),
     volumes === 0 && may("admin") && overall() === "ok" && first_steps(peers),

@@ -16,7 +16,7 @@ export function bar(part, whole, label, kind = "") {
 }
 
 export const space = (s) =>
-  s && s.capacity ? bar(s.used, s.capacity, `${size(s.used)} of ${size(s.capacity)}`) : h("span", { class: "quiet" }, "–");
+  s && s.capacity ? bar(s.used, s.capacity, `${size(s.used)} of ${size(s.capacity)}`) : "–";
 
 export const when = (moment) => (moment ? h("time", { datetime: moment, title: clock(moment) }, ago(moment)) : "");
 
@@ -107,10 +107,11 @@ export function pager(found, page, shown, go) {
 }
 
 // A table that becomes a list of cards on a phone: each cell knows its heading.
-export function table(heads, rows, empty) {
+// `kind` "brief", for long lists: name and state in one line, the rest below.
+export function table(heads, rows, empty, kind = "") {
   if (!rows.length) return h("p", { class: "empty" }, empty);
-  return h("table", {},
+  return h("table", { class: kind },
     h("thead", {}, h("tr", {}, heads.map((head) => h("th", { scope: "col" }, head)))),
     h("tbody", {}, rows.map(({ key, cells }) =>
-      h("tr", { "data-key": key }, cells.map((cell, i) => h("td", { "data-head": heads[i] }, h("div", {}, cell)))))));
+      h("tr", { "data-key": key }, cells.map((cell, i) => h("td", { "data-head": heads[i], class: cell === "–" ? "none" : "" }, h("div", {}, cell)))))));
 }

@@ -2,11 +2,12 @@
 
 import { all } from "./api.js";
 import { h } from "./dom.js";
-import { by_name, count } from "./format.js";
+import { by_name, count, part_of } from "./format.js";
 import { all_findings, live } from "./live.js";
 import { command, loading, pager, status, table } from "./parts.js";
 
 const SHOWN = 30;
+const MANY = 200;
 let peers = null;
 let wanted = "";
 let page = 1;
@@ -27,9 +28,9 @@ export function show(redraw) {
     h("h1", {}, "Peers"),
     h("section", { class: "card" },
       h("p", {}, away ? `${away} of ${count(peers.length, "peer")} ${live.stale ? "not seen" : "offline"}` : `${count(peers.length, "peer")}, all online`),
-      h("div", { class: "zones" }, [...zones].sort(([a], [b]) => by_name(a, b)).map(([zone, members]) =>
+      h("div", { class: peers.length > MANY ? "zones many" : "zones" }, [...zones].sort(([a], [b]) => by_name(a, b)).map(([zone, members]) =>
         h("figure", { "data-key": zone },
-          h("figcaption", {}, zone || "No zone", " ", h("span", { class: "quiet" }, `${members.filter((p) => p.online).length}/${members.length}`)),
+          (zone || zones.size > 1) && h("figcaption", {}, zone || "No zone", " ", h("span", { class: "quiet" }, part_of(members.filter((p) => p.online).length, members.length))),
           h("div", { class: "squares", role: "img", "aria-label": `${members.filter((p) => p.online).length} of ${members.length} online` },
             members.map((p) => h("i", { class: p.online ? "ok" : "bad", title: `${p.name}: ${p.online ? "online" : "offline"}` }))))))),
     h("section", { class: "card" },
@@ -43,7 +44,7 @@ export function show(redraw) {
           p["peer-addresses"].join(", "),
           h("code", { class: "whole", title: p.id }, p.id.slice(0, 8)),
         ],
-      })), "No peer matches."),
+      })), "No peer matches.", "brief"),
       buttons),
   ];
 }

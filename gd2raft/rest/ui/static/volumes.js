@@ -65,7 +65,7 @@ export function show(redraw) {
   return [
     h("div", { class: "row" }, h("h1", {}, "Volumes"), may("operator", true) && h("button", { type: "button", class: "primary", onclick: create }, "Create a volume")),
     h("section", { class: "card" },
-      volumes.length > SHOWN && h("label", { class: "search" }, "Find", h("input", { type: "search", value: wanted, oninput: (e) => { wanted = e.target.value; page = 1; redraw(); load_page(); } })),
+      volumes.length > SHOWN && h("label", { class: "search" }, `Find among ${count(volumes.length, "volume")}`, h("input", { type: "search", value: wanted, oninput: (e) => { wanted = e.target.value; page = 1; redraw(); load_page(); } })),
       table(["Volume", "State", "Type", "Space", "Bricks"], shown.map((v) => ({
         key: v.id,
         cells: [
@@ -75,7 +75,7 @@ export function show(redraw) {
           space(sizes.get(v.name)?.size),
           String(v.subvols.reduce((n, s) => n + s.bricks.length, 0)),
         ],
-      })), wanted ? "No volume matches." : "There are no volumes yet."),
+      })), wanted ? "No volume matches." : "There are no volumes yet.", "brief"),
       buttons),
   ];
 }

@@ -1,0 +1,57 @@
+"""Tells a daemon that has exited from one that has only closed a connection.
+
+A lease takes seconds to run out. But when a daemon is killed or stopped, its kernel closes its
+connections and refuses new ones, so one TCP connect settles it. Any other outcome (accepted, no
+answer, no route) proves nothing and is left to the lease.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+
+from gd2raft.core.addresses import host_of, port_of
+
+PAUSES_S = (0.05, 0.3)
+"""Before each attempt: a daemon that stops closes its port after its connections."""
+CONNECT_S = 0.5
+AT_ONCE_MAX = 64
+
+
+class ExitCheck:
+    """`address_of`: HOST:PORT of a peer, "" when there is no need to try it (any more)."""
+
+    def __init__(self, address_of: Callable[[str], str], exited: Callable[[str], None]) -> None:
+        self._address_of = address_of
+        self._exited = exited
+        self._checks: dict[str, asyncio.Task[None]] = {}
+        self._closed = False
+
+    def suspect(self, peer_id: str) -> None:
+        if not self._closed and peer_id not in self._checks and len(self._checks) < AT_ONCE_MAX:
+            self._checks[peer_id] = asyncio.create_task(self._check(peer_id), name="exit check")
+            self._checks[peer_id].add_done_callback(lambda _: self._checks.pop(peer_id))
+
+    async def close(self) -> None:
+        self._closed = True
+        for task in self._checks.values():
+            task.cancel()
+        await asyncio.gather(*self._checks.values(), return_exceptions=True)
+
+    async def _check(self, peer_id: str) -> None:
+        for pause_s in PAUSES_S:
+            await asyncio.sleep(pause_s)
+            address = self._address_of(peer_id)
+            if address and await _refuses(address) and self._address_of(peer_id) == address:
+                self._exited(peer_id)
+                return
+
+
+async def _refuses(address: str) -> bool:
+    try:
+        async with asyncio.timeout(CONNECT_S):
+            _, writer = await asyncio.open_connection(host_of(address), port_of(address))
+    except OSError as error:
+        return isinstance(error, ConnectionRefusedError)
+    writer.close()
+    return False
