@@ -391,7 +391,7 @@ class Daemon:
             names=self.names,
             options=option_table(),
             changed=self._state_changed,
-            role_changed=lambda: self.observer.role_changed(),
+            pool_changed=lambda: self.observer.pool_changed(),
         )
         self.switch = PoolSwitch(
             config,

@@ -53,7 +53,7 @@ class Observer:
     def process_changed(self) -> None:
         self._local.changed()
 
-    def role_changed(self) -> None:
+    def pool_changed(self) -> None:
         self._pool.changed()
 
     def quorum_lost_at(self) -> float:

@@ -82,7 +82,7 @@ class PoolWatch:
         return None if store.status().role == "learner" else LOOK_S
 
     def changed(self) -> None:
-        """Somebody joined or left, or the role of this peer changed."""
+        """Somebody joined, left or exited, or the role of this peer changed."""
         self._wake.set()
 
     def _look(self) -> None:

@@ -80,7 +80,7 @@ class Surroundings:
     names: Names
     options: OptionTable
     changed: Callable[[Changes | None], None]
-    role_changed: Callable[[], None]
+    pool_changed: Callable[[], None]  # this peer's role, or who is online
 
 
 class Member:
@@ -363,7 +363,7 @@ class Member:
             self.upgrade.wake()
             self.feed.tell_all()
             self._takeover.role_changed()
-            self._around.role_changed()
+            self._around.pool_changed()
 
     def missing(self) -> dict[str, str]:
         """Address by id of the members that are offline, for the leader to look for; empty when this
@@ -583,6 +583,7 @@ class Member:
     def _exited(self, peer_id: str) -> None:
         self.liveness.exited(peer_id)
         self.feed.tell_all()
+        self._around.pool_changed()
         if self.follower.upstream:
             self.follower.wake()
 

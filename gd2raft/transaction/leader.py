@@ -609,7 +609,8 @@ class LeaderEngine:
         event = command_events.event_of(
             life.record, life.remembered, undone=life.undone, now=time.time()
         )
-        put = Put(model.EVENTS + life.record.id, events.encoded(event))
+        # an Idempotency-Key may be used again while its first event is still kept
+        put = Put(f"{model.EVENTS}{life.record.id}.{self._store.revision}", events.encoded(event))
         return Commit(commit.expect, (*commit.put, put), commit.delete)
 
     # answers that are remembered

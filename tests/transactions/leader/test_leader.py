@@ -450,6 +450,8 @@ async def test_old_answers_are_forgotten_when_there_are_too_many(pool: EnginePoo
         assert 10 <= len(kept) <= 10 + 101
         ids = {initiator.transaction_id("gd2", str(n)) for n in range(240, 250)}
         assert ids <= {key.removeprefix(model.RESULTS) for key, _ in kept}, "the newest stay"
+        await pool.run("test", key="0")
+        assert len(pool.records.state.list(model.EVENTS)) == 251, "a key used again has its event"
     finally:
         leader.RESULTS_KEPT = leader_kept
 
