@@ -36,7 +36,7 @@ def plan_commit(view: View, request: RemoveBrickCommit, ids: Ids) -> Plan:
     if request.force:
         check_forced(view, volume, leaving)
     else:
-        if request.replica:
+        if shrink.reduces(volume, request.replica):
             raise Refused(
                 "a reduced replica count needs force",
                 hint="no data has to be moved for it: use force",

@@ -27,7 +27,7 @@ def plan_start(view: View, request: RemoveBrickStart, ids: Ids) -> Plan:
     shrink.check_nothing_pending(view, volume)
     leaving = shrink.chosen(view, volume, request.bricks)
     left = shrink.without(volume, leaving, request.replica)
-    if request.replica:
+    if shrink.reduces(volume, request.replica):
         raise Refused(
             "migration of data is not needed when the replica count is reduced",
             hint="use force instead of start",

@@ -42,8 +42,13 @@ def _find(view: View, volume: Volume, text: str) -> Brick:
     )
 
 
+def reduces(volume: Volume, replica: int) -> bool:
+    """Whether a request's replica count asks for smaller sets. Scripts repeat the volume's own."""
+    return bool(replica) and (volume.kind, volume.replicas) != ("replicate", replica)
+
+
 def without(volume: Volume, leaving: list[Brick], replica: int) -> tuple[Subvolume, ...]:
-    """What is left of the volume; `replica` 0: whole sets go, else each set shrinks to so many.
+    """What is left of the volume; whole sets go, or each shrinks to `replica` bricks.
 
     Raises Refused.
     """
@@ -56,7 +61,7 @@ def without(volume: Volume, leaving: list[Brick], replica: int) -> tuple[Subvolu
     if volume.subvols[0].thin_arbiter is not None:
         raise Refused("bricks of a thin-arbiter volume can't be removed", code="bad-layout")
     ids = {b.id for b in leaving}
-    if replica:
+    if reduces(volume, replica):
         return _smaller_sets(volume, ids, replica)
     if volume.kind == "distribute":
         only = volume.subvols[0]
@@ -86,7 +91,7 @@ def _smaller_sets(volume: Volume, ids: set[str], replica: int) -> tuple[Subvolum
             hint="leave the replica count out",
             code="bad-layout",
         )
-    if replica >= volume.replicas:
+    if replica > volume.replicas:
         raise Refused(
             f"replica count {replica} should be less than that of the volume, {volume.replicas}",
             hint="leave it out to remove whole sets",

@@ -305,6 +305,7 @@ def normalise(path: str) -> str:
 def check_bricks(
     view: View, request: VolumeCreate, shape: layout.Layout, bricks: list[Placed]
 ) -> None:
+    check_volfile_ids(view.volume(request.name), bricks)
     seen: set[tuple[str, str]] = set()
     for brick in bricks:
         where = f"{brick.peer.hostname}:{shown(brick.path)}"
@@ -331,6 +332,21 @@ def check_bricks(
     check_no_device(view, bricks)
     if not request.force:
         check_spread(shape, bricks)
+
+
+def check_volfile_ids(volume: model.Volume | None, bricks: list[Placed]) -> None:
+    """A brick asks for its volfile by its path with - for /: two of a peer must differ in that."""
+    paths = {
+        (b.peer_id, b.path.replace("/", "-")): b.path for b in (volume.bricks() if volume else ())
+    }
+    for brick in bricks:
+        other = paths.setdefault((brick.peer.id, brick.path.replace("/", "-")), brick.path)
+        if other != brick.path:
+            raise Refused(
+                f"brick {brick.peer.hostname}:{shown(brick.path)} would get the volfile of {shown(other)}: GlusterFS doesn't tell / from - in a path",
+                hint="use another folder",
+                code="bad-brick",
+            )
 
 
 def check_claims(view: View, brick: Placed) -> None:

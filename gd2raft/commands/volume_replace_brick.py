@@ -18,6 +18,7 @@ from gd2raft.commands.volume_create import (
     Placed,
     check_claims,
     check_no_device,
+    check_volfile_ids,
     claim,
     resolve,
 )
@@ -56,6 +57,7 @@ def plan_replace(view: View, request: VolumeReplaceBrick, ids: Ids) -> Plan:
     spots = spots_of(view, request, volume, position, ids)
     place = resolve(view, place_of(request, spots))
     check_place(view, request, position, place)
+    check_volfile_ids(volume, [place])
     shrink.check_not_migrating(view, volume, position.brick)
     brick_change.check_sources(view, volume, position)
     old = position.brick

@@ -442,3 +442,11 @@ def test_a_leader_that_dies_at_any_point_leaves_it_done_or_undone(command: str) 
 def step_on(pool: Pool, life: Any, instruction: Propose | Run, world: World) -> Any:
 
     return answer(pool, life, instruction, world)
+
+
+def test_two_bricks_that_would_share_a_volfile_are_refused(pool: Pool) -> None:
+    with pytest.raises(Refused, match="volfile of /b/a-1"):
+        started(pool, "node1:/b/a-1", "node1:/b/a/1")
+    started(pool, "node1:/b/a-1", "node2:/b/a/1")
+    with pytest.raises(Refused, match="volfile of /b/a-1"):
+        pool.plan("volume-expand", volume="v", bricks=["node1:/b/a/1"])

@@ -258,3 +258,13 @@ def test_a_stopped_removal_leaves_the_volume_as_it_was(pool: Pool) -> None:
     assert now(pool).subvols == before.subvols
     with pytest.raises(Refused, match="not started"):
         pool.plan("remove-brick-stop", volume="v")
+
+
+def test_a_whole_set_goes_when_the_replica_count_is_only_repeated(pool: Pool) -> None:
+    started(pool, *bricks(1, 2, 3, 4), replica=2)
+    with pytest.raises(Refused, match="as a whole"):
+        pool.plan("remove-brick-commit", volume="v", bricks=bricks(2, 4), replica=2, force=True)
+    pool.do("remove-brick-start", volume="v", bricks=bricks(3, 4), replica=2)
+    ended(pool)
+    pool.do("remove-brick-commit", volume="v", bricks=bricks(3, 4), replica=2)
+    assert paths(now(pool)) == ["/b/1", "/b/2"]
