@@ -8,6 +8,7 @@ in which `*` stands for any text, also for several groups of an address.
 
     10.0.0.4/32       10.0.0.4
     10.0.0.0/23       10.0.0.*,10.0.1.*
+    10.0.0.4-5        10.0.0.4,10.0.0.5
     2001:db8::/32     2001:db8:*
 """
 
@@ -32,6 +33,7 @@ _HOST = re.compile(rf"\.?{_LABEL}(\.{_LABEL})*")
 _NUMBERS = re.compile(r"(.*\.)?([0-9]+|0[xX][0-9a-fA-F]*)")
 _OCTET = r"(25[0-5]|2[0-4][0-9]|1?[0-9]{1,2}|\*)"
 _IPV4_PATTERN = re.compile(rf"({_OCTET}\.){{1,3}}{_OCTET}")
+_IPV4_RANGE = re.compile(r"((?:[0-9]{1,3}\.){3})([0-9]{1,3})-([0-9]{1,3})")
 _IPV6_PATTERN = re.compile(r"[0-9a-fA-F:*]*:\*")
 _OF_DIRECTORY = re.compile(r"(/[^()|,]*)\(([^()]*)\)")
 
@@ -113,6 +115,16 @@ def rejected(options: Mapping[str, str], hosts: Collection[str]) -> bool:
     return _lists(value, hosts)
 
 
+def host_names(value: str) -> list[str]:
+    """The entries that bricks look up.
+
+    >>> host_names("/a(web1|10.0.0.1-9|10.*),/(all|::1|10.0.0.4)")
+    ['web1', 'all']
+    """
+    entries = re.split(r"[|,()]", value)
+    return [e for e in entries if _HOST.fullmatch(e) and re.search("[A-Za-z]", e)]
+
+
 def _lists(entries: str, hosts: Collection[str]) -> bool:
     return any(_means(e, host) for e in re.split(r"[|,()]", entries) for host in hosts)
 
@@ -121,7 +133,8 @@ def _means(entry: str, host: str) -> bool:
     try:
         return ip_address(host) in ip_network(entry, strict=False)
     except ValueError:
-        return fnmatchcase(host, entry.lower())
+        patterns = _read(entry).patterns if _IPV4_RANGE.fullmatch(entry) else [entry.lower()]
+        return any(fnmatchcase(host, pattern) for pattern in patterns)
 
 
 def _written(value: str) -> tuple[str, tuple[str, ...]]:
@@ -188,6 +201,8 @@ def _read(entry: str) -> _Reading:
         address = ip_address(entry)
     except ValueError:
         return _pattern_or_name(entry)
+    if isinstance(address, IPv6Address) and (mapped := address.ipv4_mapped):
+        return _Reading((str(mapped), f"::ffff:{mapped}"))
     return (
         _Reading((str(address),), IPv6Network(address))
         if address.version == 6
@@ -206,7 +221,9 @@ def _network(entry: str) -> IPv4Network | IPv6Network:
 
 def _pattern_or_name(entry: str) -> _Reading:
     if "*" in entry and _IPV4_PATTERN.fullmatch(entry):
-        return _Reading((entry,))
+        return _Reading((re.sub(r"\b0+(?=[0-9])", "", entry),))
+    if (ends := _IPV4_RANGE.fullmatch(entry)) and int(ends[2]) <= int(ends[3]) <= 255:
+        return _Reading(tuple(f"{ends[1]}{n}" for n in range(int(ends[2]), int(ends[3]) + 1)))
     if _IPV6_PATTERN.fullmatch(entry):
         return _pattern_v6(entry)
     if len(entry) <= HOST_CHARS_MAX and _HOST.fullmatch(entry) and not _NUMBERS.fullmatch(entry):

@@ -154,7 +154,7 @@ CODES = (
         "OPTIONS_UNUSABLE",
         Severity.WARNING,
         "a started volume has options with which clients fail: taken over from glusterd, set before "
-        "an upgrade, or a cache that is larger than the memory of a peer",
+        "an upgrade, an auth.reject that lists a peer, or a cache that is larger than the memory of a peer",
         "change the option that is named: gd2 volume set, or gd2 volume reset VOLUME OPTION",
         "gd2 volume info",
     ),
@@ -169,7 +169,7 @@ CODES = (
     Code(
         "FOLDER_UNWRITABLE",
         Severity.WARNING,
-        "a peer's folder for logs, run files or state, or its /tmp, is on a full or read-only disk. All goes on "
+        "a peer's folder for logs, run files or state, or its /tmp, is on a full or read-only disk, or a brick on a read-only one. All goes on "
         "that can: log lines are lost, and without the run folder no brick is started",
         "free space on that disk, or mount it writable; it goes on by itself",
         "ssh {peer} df -h",

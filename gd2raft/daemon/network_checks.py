@@ -18,12 +18,14 @@ from gd2raft.commands.peer_add import PeerAdd
 from gd2raft.commands.peer_edit import PeerEdit
 from gd2raft.commands.peer_replace import PeerReplace
 from gd2raft.commands.peers_add import PeersAdd
+from gd2raft.commands.volume_create import VolumeCreate
 from gd2raft.commands.volume_expand import VolumeExpand
 from gd2raft.commands.volume_replace_brick import VolumeReplaceBrick
 from gd2raft.commands.volume_reset_brick_commit import VolumeResetBrickCommit
 from gd2raft.commands.volume_set import VolumeSet
 from gd2raft.commands.volume_start import VolumeStart
 from gd2raft.core import model, reachability
+from gd2raft.core.client_addresses import ALLOW, REJECT, host_names
 from gd2raft.core.findings import Finding
 from gd2raft.core.own_bricks import rejected_peers
 from gd2raft.core.plan import Request
@@ -45,6 +47,8 @@ OFFLINE_MAX, OFFLINE_S = 4, 1.0
 CONFIRM_S = 0.5
 """A client that is just mounting or unmounting lacks bricks for a moment."""
 START_BRICKS = (VolumeStart, VolumeExpand, VolumeReplaceBrick, VolumeResetBrickCommit)
+NAMES_MAX = 16
+"""Of auth.allow and auth.reject, that are looked up."""
 
 
 class NetworkChecks:
@@ -78,20 +82,30 @@ class NetworkChecks:
 
     async def warnings(self, request: Request) -> list[str]:
         """For a command that has succeeded: what it has added, and can't be reached."""
-        if isinstance(request, VolumeSet):
-            return self._rejected_peers(request.volume)
+        if isinstance(request, VolumeSet | VolumeCreate):
+            return await self._of_client_lists(request)
         if not (checks := self._checks_after(request)):
             return []
         failed = await self._run(checks)
         self._failed |= {check: why for check, why in failed.items() if check.kind != "name"}
         return [found.what for found in reachability.of_checks(self._pool.view(), failed)]
 
-    def _rejected_peers(self, name: str) -> list[str]:
+    async def _of_client_lists(self, request: VolumeSet | VolumeCreate) -> list[str]:
+        """Where auth.allow and auth.reject won't do what was meant."""
+        given = [o for o in (ALLOW, REJECT) if request.options.keys() & {o, o.partition(".")[2]}]
         view = self._pool.view()
-        if (volume := view.volume(name)) is None:
+        name = request.volume if isinstance(request, VolumeSet) else request.name
+        if not given or (volume := view.volume(name)) is None:
             return []
-        said = rejected_peers(volume, filter(None, map(view.peer, volume.peer_ids())))
-        return [said] if said else []
+        hosts = [host for option in given for host in host_names(volume.options.get(option, ""))]
+        problems = await asyncio.gather(*map(self._reach.name_problem, hosts[:NAMES_MAX]))
+        said = [
+            f"{problem}: until that is mended it matches no client"
+            for problem in problems
+            if problem
+        ]
+        rejected = rejected_peers(volume, filter(None, map(view.peer, volume.peer_ids())))
+        return [*said, rejected] if rejected else said
 
     def _checks_after(self, request: Request) -> list[Check]:
         """Bricks, the last ones of the volume, are tried by this peer alone."""

@@ -21,6 +21,7 @@ TLS_UNUSABLE = "TLS_UNUSABLE"
 OPTIONS_UNUSABLE = "OPTIONS_UNUSABLE"
 SOCKET_LOST = "SOCKET_LOST"
 FREE_BYTES_MIN = 16 * 1024
+READ_ONLY = {"ro", "emergency_ro"}
 REFUSALS = {errno.EROFS: "is read-only", errno.EDQUOT: "is over its quota", errno.EIO: "has failed"}
 
 
@@ -48,7 +49,8 @@ def look(
             f"the disk of its {purpose}, {path}, {trouble}"
             for purpose, path in folders.items()
             if (trouble := unwritable(path))
-        ],
+        ]
+        + _read_only_bricks(volumes, peer.id if peer else ""),
         SOCKET_LOST: [
             f"{process} has lost its socket"
             for process, path in sockets.items()
@@ -73,13 +75,42 @@ def unwritable(path: str) -> str:
     except OSError as error:
         return f"can't be read: {error.strerror}"
     try:  # ext4 that stops writing after an error doesn't show it in its flags
-        os.close(os.open(path, os.O_TMPFILE | os.O_WRONLY | os.O_CLOEXEC, 0o600))
+        with open(os.open(path, os.O_TMPFILE | os.O_WRONLY, 0o600), "wb", buffering=0) as file:
+            if (
+                disk.f_bavail * disk.f_frsize < FREE_BYTES_MIN
+            ):  # what is left may be for root, or for nobody
+                os.posix_fallocate(file.fileno(), 0, FREE_BYTES_MIN)
     except OSError as error:
+        if error.errno == errno.ENOSPC and (disk.f_ffree or not disk.f_files):
+            return "is full"
         if error.errno in REFUSALS:
             return REFUSALS[error.errno]
     if disk.f_blocks and disk.f_bfree * disk.f_frsize < FREE_BYTES_MIN:
         return "is full"
     return "has no inodes left" if disk.f_files and not disk.f_ffree else ""
+
+
+def _read_only_bricks(volumes: Sequence[model.Volume], peer_id: str) -> list[str]:
+    """They run, and fail every write. The kernel's table comes first: a brick's disk may hang."""
+    paths = [
+        brick.path
+        for volume in volumes
+        if not truth(volume.options.get("features.read-only", ""))
+        for brick in volume.bricks()
+        if brick.peer_id == peer_id
+    ]
+    if not paths:
+        return []
+    with open("/proc/self/mounts", errors="replace") as table:
+        mounts = [line.split(" ") for line in table]
+    suspects = tuple(
+        mount[1].rstrip("/") + "/" for mount in mounts if READ_ONLY & set(mount[3].split(","))
+    )
+    return [
+        f"the disk of its brick {path} is read-only"
+        for path in paths
+        if f"{path}/".startswith(suspects) and unwritable(path) == REFUSALS[errno.EROFS]
+    ]
 
 
 def _options(volumes: Sequence[model.Volume], peer: model.Peer) -> Iterator[str]:

@@ -49,7 +49,15 @@ class Reach:
             if check.kind == "name" and (peer := self._membership.view().peer(check.target)):
                 await self._addresses(peer, peer.hostname)
             elif check.kind == "name" and check.addresses:  # its record is still on the way here
-                await self._names.resolve(host_of(check.addresses[0]))
+                return await self.name_problem(host_of(check.addresses[0]))
+        except LookupFailed as error:
+            return str(error)
+        return ""
+
+    async def name_problem(self, host: str) -> str:
+        """Why it can't be looked up here; "" when it can."""
+        try:
+            await self._names.resolve(host)
         except LookupFailed as error:
             return str(error)
         return ""

@@ -13,7 +13,7 @@ async def do(context: StepContext, arguments: FollowVolume) -> Facts:
     if problems:
         raise StepFailed(
             "; ".join(problems[:5]),
-            hint=f"it is tried again by itself, with pauses; `gd2 volume start {arguments.volume} force` tries at once, `gd2 volume status` shows what runs",
+            hint=f"mend that cause, and it is tried again by itself; `gd2 volume start {arguments.volume} force` tries at once, `gd2 volume status` shows what runs",
         )
     return {}
 

@@ -210,7 +210,7 @@ def disk_full() -> CommandError:
     """Why a peer takes no command while its own log can't be written."""
     return Unavailable(
         "the disk that holds the pool's configuration is full on this peer: nothing was changed",
-        hint="free some space there, it goes on by itself, or ask another peer; reads and mounted volumes go on meanwhile",
+        hint="free some space there (or mount it writable, if it is read-only), it goes on by itself, or ask another peer; reads and mounted volumes go on meanwhile",
         code="disk-full",
     )
 

@@ -78,6 +78,24 @@ def test_a_lost_run_folder_and_a_state_disk_that_turns_read_only_are_told(
     pool.online("v")
     peer.gd2_done("volume", "status", "v", "clients")
 
+    brick = peer.brick_folder("v")
+    peer.must("POST", "/v1/volumes/v/options", {"options": {"storage.health-check-interval": "0"}})
+    run_well(machine, ["mount", "-o", "bind,ro", brick, brick])
+    assert f"{brick} is read-only" in findings(peer)["FOLDER_UNWRITABLE"]
+    run_well(machine, ["umount", "-l", brick])
+
+    # ext4 counts blocks as free that not even root gets
+    machine.run(
+        [
+            "sh",
+            "-c",
+            'for i in 1 2 3; do dd bs=1k if=/dev/zero >> "$0"; sync "$0"; done',
+            peer.state / "filler",
+        ]
+    )
+    assert f"{peer.state}, is full" in findings(peer)["FOLDER_UNWRITABLE"]
+    machine.seen(peer.state / "filler").unlink()
+
     if not os.access("/sys/fs/ext4", os.W_OK):
         pytest.skip("/sys is read-only: ext4 can't be told of an error")
     error = 'echo test > /sys/fs/ext4/$(basename "$(findmnt -no SOURCE "$0")")/trigger_fs_error'
