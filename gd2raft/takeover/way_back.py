@@ -53,6 +53,9 @@ NEW_BRICK: Values = {
     "decommissioned": "0",
     "snap-status": "0",
 }
+NOT_IN_11 = ("nfs.",)
+"""Options that glusterd 11 drops when it stores a volume again, soon after its start. The checksum
+changes with that, and a glusterd that has done so rejects one that has not."""
 USAGE, OBJECTS = b"\x01", b"\x02"
 
 
@@ -80,12 +83,14 @@ def files(view: model.View, known: GlusterdFolder, left: Mapping[str, bytes]) ->
     volumes = {volume.name: volume for volume in view.volumes()}
     before = {old.name: old for old in known.volumes}
     found |= {f"vols/{name}": None for name in before.keys() - volumes.keys()}
+    me = view.peer(known.own["UUID"])
+    discarded = NOT_IN_11 if me is not None and me.op_version_max >= 110000 else ()
     for volume in volumes.values():
         old = before.get(volume.name)
         folder = f"vols/{volume.name}"
         if old is None or old.info["volume-id"] != volume.id:
             found[folder] = old = None
-        found |= _volume(view, volume, old)
+        found |= _volume(view, volume, old, discarded)
         if old is None or rebalances.id_of(old) != volume.job:
             state = rebalances.node_state(view, volume, known.own["UUID"])
             found[f"{folder}/node_state.info"] = text_of(state).encode()
@@ -124,13 +129,16 @@ def _peers(view: model.View, known: GlusterdFolder) -> Files:
     return found
 
 
-def _volume(view: model.View, volume: model.Volume, old: GlusterdVolume | None) -> Files:
+def _volume(
+    view: model.View, volume: model.Volume, old: GlusterdVolume | None, discarded: tuple[str, ...]
+) -> Files:
     if old is not None and essence(volume_of(old)) == essence(view.as_told(volume)):
         return {}
     folder = f"vols/{volume.name}"
     bricks = {_file_of(b): b for b in (_brick(view, volume, brick) for brick in volume.bricks())}
     handed = msgspec.structs.replace(volume, options=takeover.options_for_glusterd(view, volume))
     values = info(handed, old.info if old else NEW_VOLUME, bricks)
+    values = {key: value for key, value in values.items() if not key.startswith(discarded)}
     before = old.bricks if old else {}
     if (thin := volume.subvols[0].thin_arbiter) is not None:
         place = {"hostname": thin.host, "path": thin.path, "brick-id": f"{volume.name}-ta-2"}
