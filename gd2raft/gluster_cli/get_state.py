@@ -15,7 +15,7 @@ from gd2raft.core.option_values import truth
 from gd2raft.core.plan import CommandError
 from gd2raft.gluster_cli.call import Call, Refusal
 from gd2raft.gluster_cli.options import all_options, numbered
-from gd2raft.gluster_cli.peers import by_age
+from gd2raft.gluster_cli.peers import by_age, names_of
 from gd2raft.gluster_cli.rebalance import is_task, status_of
 from gd2raft.gluster_cli.wire import Values
 from gd2raft.rest.diagnostics import BrickAnswer, ServiceStatus
@@ -156,7 +156,7 @@ def peer_lines(peer: model.Peer, *, online: bool) -> Mapping[str, object]:
         "uuid": peer.id,
         "state": "Peer in Cluster",
         "connected": "Connected" if online else "Disconnected",
-        "othernames": ",".join(peer.former),
+        "othernames": ",".join(names_of(peer)[1:]),
     }
 
 

@@ -40,9 +40,17 @@ async def peer_list(call: Call) -> Values:
     return {"count": str(count)} | found
 
 
+def names_of(peer: model.Peer) -> list[str]:
+    """The first is the one it is shown by; `gluster` lists the rest as "Other names".
+
+    Not the address that a pool's first peer had until it was probed by name: nobody typed that.
+    """
+    typed = (name for name in peer.other_names if name != model.host_of(peer.addresses[0]))
+    return list(dict.fromkeys((peer.hostname, *typed, *peer.former)))
+
+
 def described(peer: model.Peer, *, online: bool) -> dict[str, str]:
-    """Its first name is the one it is shown by; `gluster` lists the others below."""
-    names = list(dict.fromkeys((peer.hostname, *peer.former)))
+    names = names_of(peer)
     return {
         "uuid": peer.id,
         "hostname": peer.hostname,

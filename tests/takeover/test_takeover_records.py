@@ -9,6 +9,7 @@ import pytest
 
 from gd2raft.config import Config
 from gd2raft.core import jobs, model, quotas, takeover
+from gd2raft.gluster_cli.peers import names_of
 from gd2raft.takeover import folder, rebalances, records, way_back
 
 pytestmark = pytest.mark.fast
@@ -110,6 +111,24 @@ def test_every_volume_written_anew_is_the_same_but_for_its_version(view: model.V
                 for k, v in brick.items()
                 if k not in local - {"listen-port"}
             }
+
+
+@pytest.mark.parametrize(("version", "kept"), [(100000, True), (110000, False)])
+def test_glusterd_gets_no_option_that_it_would_drop_and_be_rejected_for(
+    version: int, kept: bool
+) -> None:
+    known = msgspec.structs.replace(KNOWN, op_version_max=version)
+    found = records.records(known, "pool", ["peer1"], Config()) | {
+        takeover.KEY: takeover.Takeover()
+    }
+    made = way_back.files(
+        model.View(records.state_of(found)), msgspec.structs.replace(known, volumes=()), {}
+    )
+    assert (b"nfs.disable=on" in (made["vols/arb/info"] or b"")) is kept
+
+
+def test_the_gluster_command_shows_the_other_names_of_peers(view: model.View) -> None:
+    assert ["10.77.0.2", "peer2"] in map(names_of, view.peers())
 
 
 def test_half_way_limits_that_the_pool_has_not_heard_of_stay_in_glusterds_folder() -> None:
