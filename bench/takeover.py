@@ -20,6 +20,7 @@ from bench.sides import wait_for
 from bench.takeover_cluster import BASE_PORT, BRICKS, MAX_PORT, READY_S, Cluster, alias
 from bench.takeover_kills import at_point
 from bench.volfile_compare import file_differences
+from gd2raft.process import installed
 
 MARKS = "/var/lib/glusterd/vols/"
 """Where marker's time stamps (of geo-replication) are: below the folder of whoever runs the brick."""
@@ -32,11 +33,17 @@ def main(arguments: list[str]) -> int:
     parser.add_argument("--keep", action="store_true", help="leave the folder with all logs")
     parser.add_argument("--ipv6", action="store_true", help="machines have no IPv4")
     parser.add_argument("--kills", action="store_true", help="kill run and undo at every point")
+    parser.add_argument("--at", type=int, help="of --kills: on this peer (default: the second)")
     options = parser.parse_args(arguments)
+    victim = options.at or min(2, options.peers)
+    if not 1 <= victim <= options.peers:
+        parser.error(f"--at is a peer from 1 to {options.peers}")
     with Cluster(options.peers, keep=options.keep, ipv6=options.ipv6) as cluster:
         trouble = []
         for line in (
-            kills(cluster) if options.kills else journey(cluster, make(cluster, options.volumes))
+            kills(cluster, victim)
+            if options.kills
+            else journey(cluster, make(cluster, options.volumes))
         ):
             print(line, flush=True)
             trouble.append(line)
@@ -108,6 +115,10 @@ def journey(cluster: Cluster, volumes: Sequence[str]) -> Iterator[str]:
     yield from over(cluster, volumes)
     yield from change(cluster, volumes[0])
     yield from back(cluster, volumes)
+    for peer in cluster.peers:
+        for log in peer.folder.glob("log/**/quotad.log"):
+            if "signal received" in log.read_text(errors="replace"):
+                yield f"the quota daemon of {peer.name} has crashed"
     for client in cluster.clients:
         yield from client.end()
         print(f"{client.name}: {client.rounds} rounds, the longest {client.pause_s:.2f} s")
@@ -119,7 +130,7 @@ def over(cluster: Cluster, volumes: Sequence[str]) -> Iterator[str]:
     hook.write_text("#!/bin/sh\ntouch /run/hook-ran\n")
     hook.chmod(0o755)
     processes = _working(cluster)
-    before, files = printed(cluster, volumes), volfiles(cluster, volumes)
+    before, files = printed(cluster, volumes, by_path=True), volfiles(cluster, volumes)
     code: list[str] = []
     for peer in cluster.peers:
         began = time.monotonic()
@@ -144,6 +155,8 @@ def change(cluster: Cluster, volume: str) -> Iterator[str]:
     cluster.gluster("volume", "add-brick", "new", f"{first.name}:{BRICKS}/more", "force")
     cluster.gluster("volume", "quota", "new", "enable")
     cluster.gluster("volume", "quota", "new", "limit-usage", "/", "2GB")
+    cluster.gluster("volume", "quota", "new", "soft-timeout", "0")  # each write asks quotad
+    cluster.mount("new")
     cluster.gluster("volume", "delete", "idle")
     if not first.path("/run/hook-ran").exists():
         yield "the hook script did not run"
@@ -171,16 +184,23 @@ def back(cluster: Cluster, volumes: Sequence[str]) -> Iterator[str]:
         yield from _lines(f"{command}, back", old, new)
 
 
-def kills(cluster: Cluster) -> Iterator[str]:
-    """Of the only peer, or of the second one: it comes with a token."""
+def kills(cluster: Cluster, victim: int) -> Iterator[str]:
+    """Of peer number `victim`; those before it are over. In the end all are glusterd's again."""
     cluster.volume("spread", [], len(cluster.peers))
     client, before = cluster.mount("spread"), cluster.processes()
-    code = [cluster.take_over(cluster.peers[0])] if cluster.peers[1:] else []
+    code: list[str] = []
+    for peer in cluster.peers[: victim - 1]:
+        code = [cluster.take_over(peer, *code)]
+        cluster.until_adopted(peer, "spread")
     for point in itertools.count(1):
-        reached = at_point(cluster, cluster.peers[len(code)], point, "spread", *code)
+        reached = at_point(cluster, cluster.peers[victim - 1], point, "spread", *code)
         yield from different(before, cluster.processes())
         if not reached:
             break
+    for peer in cluster.peers[: victim - 1]:
+        cluster.go_back(peer)
+    cluster.until_connected()
+    yield from different(before, cluster.processes())
     yield from client.end()
 
 
@@ -193,16 +213,20 @@ def _goes_on(cluster: Cluster, what: str, began: float) -> Iterator[str]:
     )
 
 
-def printed(cluster: Cluster, volumes: Sequence[str]) -> dict[str, list[str]]:
+def printed(
+    cluster: Cluster, volumes: Sequence[str], *, by_path: bool = False
+) -> dict[str, list[str]]:
     """Lines by command. glusterd lists services as their peers happen to answer: those are sorted."""
     commands = ["volume info", "volume get all all", *(f"volume get {v} all" for v in volumes)]
     found = {command: cluster.gluster(*command.split()).splitlines() for command in commands}
-    if "glusterfs 10" not in cluster.peers[0].run(["gluster", "--version"]).stdout:
+    if _is_11():
         # glusterd 11 does not store it: the line is gone after its own restart, too
         found["volume info"] = [line for line in found["volume info"] if line != "nfs.disable: on"]
     found["pool list"] = cluster.gluster("pool", "list").splitlines()
     for volume in volumes:
         lines = cluster.gluster("volume", "status", volume).splitlines()
+        if _is_11():  # it is replaced: without its pid
+            lines = [re.sub(r"^(Quota Daemon .*?)\d+ *$", r"\1", line) for line in lines]
         bricks = cluster.gluster("volume", "info", volume)
         for peer in cluster.peers:  # gd2raft runs a volume's services only where it has bricks
             if not any(f" {name}:" in bricks for name in (peer.name, peer.address, alias(peer))):
@@ -211,9 +235,9 @@ def printed(cluster: Cluster, volumes: Sequence[str]) -> dict[str, list[str]]:
         found[f"volume status {volume}"] = sorted(
             lines, key=lambda line: line if "Daemon on" in line else ""
         )
-        limits = cluster.gluster(
-            "volume", "quota", volume, "list", at=min(1, len(cluster.peers) - 1), check=False
-        )
+        # with a path quotad is not asked: glusterd 11's would crash before the takeover
+        paths = ["/"] if by_path else []
+        limits = cluster.gluster("volume", "quota", volume, "list", *paths, check=False)
         found[f"volume quota {volume} list"] = re.findall(r"(?m)^/\S* +\S+", limits)
     return found
 
@@ -235,8 +259,14 @@ def _keys(cluster: Cluster, peer: Host) -> list[str]:
 def _working(cluster: Cluster) -> dict[tuple[str, str], int]:
     """glusterd runs a quota daemon for all volumes everywhere; peers 2 and 3 have bricks of all."""
     found = cluster.processes("glusterfsd", "glusterfs")
+    if _is_11():  # it is replaced by one with another graph
+        return {key: pid for key, pid in found.items() if key[1] != "gluster/quotad"}
     spare = {(peer.name, "gluster/quotad") for peer in cluster.peers if peer.number not in (2, 3)}
     return {key: pid for key, pid in found.items() if key not in spare or len(cluster.peers) < 3}
+
+
+def _is_11() -> bool:
+    return installed.op_version() >= 110000
 
 
 def different(

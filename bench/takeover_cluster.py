@@ -280,14 +280,12 @@ def _furnish(peer: Host, hosts: Sequence[Host], ipv6: bool) -> None:
     shutil.copytree(ETC, peer.folder / "etc", symlinks=True)
     peer.run(["mount", "--bind", peer.folder / "etc", ETC])
     peer.run(["mount", "--mkdir", "--bind", peer.folder / "bricks", BRICKS])
-    # without geo-replication: to configure it, each start of glusterd runs Python many times
-    for gsyncd in Path("/usr/lib").glob("*/glusterfs/gsyncd"):
-        upper, work, lower = "/run/upper", "/run/work", gsyncd.parent
-        layers = f"lowerdir={lower},upperdir={upper},workdir={work}"
-        hide = (
-            f"mkdir {upper} {work} && mount -t overlay -o {layers} overlay {lower} && rm {gsyncd}"
-        )
-        peer.run(["sh", "-c", hide], check=False)
+    # Its own, for the filter that `undo` may write. Without geo-replication: to configure it, each
+    # start of glusterd runs Python many times.
+    for lower in Path("/usr/lib").glob("*/glusterfs"):
+        layers = f"lowerdir={lower},upperdir=/run/upper,workdir=/run/work"
+        own = f"mkdir /run/upper /run/work; mount -t overlay -o {layers} overlay {lower}"
+        peer.run(["sh", "-ec", f"{own}; rm -f {lower}/gsyncd"], check=False)
     options = {"base-port": str(BASE_PORT), "max-port": str(MAX_PORT)}
     if ipv6:
         options["transport.address-family"] = "inet6"

@@ -28,6 +28,7 @@ sys.exit(main(sys.argv[2:]))
 
 def at_point(cluster: Cluster, peer: Host, point: int, volume: str, *code: str) -> bool:
     """All four ways; the peer is glusterd's before and after. False: there is no such point."""
+    alone = len(cluster.peers) == 1
     reached = _killed(peer, point, "run", *code)
     cluster.go_back(peer)
     _killed(peer, point, "run", *code)
@@ -35,11 +36,11 @@ def at_point(cluster: Cluster, peer: Host, point: int, volume: str, *code: str) 
         cluster.take_over(peer, *code)
         cluster.until_adopted(peer, volume)
         value = f"{point}-{stays}"
-        if not code:
+        if alone:
             cluster.gd2(peer, "volume", "set", volume, "user.point", value)
         reached |= _killed(peer, point, "undo")
     cluster.go_back(peer)
-    assert code or f"user.point: {value}" in cluster.gluster("volume", "info", volume)
+    assert not alone or f"user.point: {value}" in cluster.gluster("volume", "info", volume)
     return reached
 
 

@@ -421,7 +421,9 @@ class Daemon:
             metrics=DaemonMetrics(pool, self.processes, self.traffic),
             quorum_lost_at=lambda: self.observer.quorum_lost_at(),
         )
-        self.quota_list = glusterd_socket.quota_list(config.glusterdsocket, mounts)
+        self.quota_list = glusterd_socket.quota_list(
+            config.glusterdsocket, mounts, self.gluster.serve_quota
+        )
         cli = GlusterCli(api, self.rest.ask, lambda: secrets.token_hex(16), self.quota_list)
         self.sunrpc = SunRpcServer(self.gluster, log=structlog.get_logger("sunrpc"), programs=[cli])
         self.gluster.server = self.sunrpc

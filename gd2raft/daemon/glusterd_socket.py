@@ -11,7 +11,7 @@ from pathlib import Path
 import structlog
 
 from gd2raft.config import Config
-from gd2raft.gluster_cli.quota_list import QuotaList
+from gd2raft.gluster_cli.quota_list import QuotaList, Serve
 from gd2raft.port_mux import Handoff, PortMux
 from gd2raft.process.mount import MountPlace
 
@@ -22,12 +22,14 @@ CREDENTIALS = struct.Struct("3i")  # of the other end: pid, uid, gid
 log = structlog.get_logger("glusterd-socket")
 
 
-def quota_list(path: str, mounts: MountPlace) -> QuotaList | None:
+def quota_list(path: str, mounts: MountPlace, serve_quota: Serve) -> QuotaList | None:
     """The places that it writes to are compiled into `gluster`: they are for one daemon only, that
     which has glusterd's own socket."""
     if path != Config().glusterdsocket:
         return None
-    return QuotaList(mounts, mounts.rundir / "gluster" / "quotad" / "quotad-gluster.pid")
+    return QuotaList(
+        mounts, mounts.rundir / "gluster" / "quotad" / "quotad-gluster.pid", serve_quota
+    )
 
 
 async def serve(

@@ -16,7 +16,7 @@ from typing import NamedTuple
 import structlog
 
 import gd2volgen
-from gd2raft.core import model
+from gd2raft.core import model, quotas
 from gd2raft.core.kv import Versioned
 from gd2raft.core.option_values import truth
 from gd2raft.gluster import node_services
@@ -86,6 +86,7 @@ class DesiredProcesses:
         self._busy: dict[str, _Part] = {}  # those of them that are started or have a job
         self._seen = UNSEEN
         self._services: tuple[Basis, list[model.Volume], list[ServiceSpec]] = (0, 0), [], []
+        self._listed: dict[str, model.Volume] = {}
         self.held: dict[str, str] = {}
         """Path of a brick that a transaction keeps stopped -> that transaction."""
         self.released: set[str] = set()
@@ -95,6 +96,23 @@ class DesiredProcesses:
         """The started volumes with bricks on this peer."""
         self._update(self._membership.view())
         return [part.volume for part in self._busy.values() if part.started]
+
+    def add_listed(self, volume: model.Volume) -> None:
+        """quotad is to serve a volume without a brick here: `gluster` lists limits through it."""
+        self._listed[volume.name] = volume
+
+    def listed(self) -> list[model.Volume]:
+        """Those of `add_listed`, until they stop, lose quota, get a brick here or other certificates."""
+        view = self._membership.view()
+        self._listed = {
+            name: now
+            for name, before in self._listed.items()
+            if (now := view.volume(name)) is not None
+            and (now.id, now.tls, now.state) == (before.id, before.tls, model.VolumeState.STARTED)
+            and truth(now.options.get(quotas.ON, "off"))
+            and name not in view.bricks_of(self._membership.peer_id).volumes
+        }
+        return list(self._listed.values())
 
     def look(self) -> tuple[list[BrickSpec], list[ServiceSpec]]:
         """The bricks and services that the state wants here now."""
@@ -185,12 +203,13 @@ class DesiredProcesses:
     def _of_all(self, view: model.View, started: list[model.Volume]) -> list[ServiceSpec]:
         basis = _basis(view)
         concerned = [volume for volume in started if node_services.names_for(volume)]
-        if (basis, concerned) != self._services[:2]:
+        listed = self.listed()
+        if (basis, concerned + listed) != self._services[:2]:
             describe = Describer(view, self._membership.peer_id, self._workdir).describe
             self._services = (
                 basis,
-                concerned,
-                node_services.wanted(concerned, describe, self._host, self._port),
+                concerned + listed,
+                node_services.wanted(concerned, describe, self._host, self._port, listed),
             )
         return self._services[2]
 

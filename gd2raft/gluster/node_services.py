@@ -26,6 +26,8 @@ PREFIX = "gluster/"
 BITD, SCRUB = "gluster/bitd", "gluster/scrub"
 QUOTAD = "gluster/quotad"
 """A machine has one: its bricks find it by a socket whose path is compiled into GlusterFS."""
+ALL_VOLUMES = "all.volumes"
+"""An xlator of quotad; no volume has a dot in its name."""
 _PLACED = (
     *("option remote-host ", "option remote-subvolume ", "option brick-count "),
     *("option transport.socket.ssl-enabled on", "option transport.socket.ssl-enabled true"),
@@ -51,9 +53,33 @@ class Service(msgspec.Struct, frozen=True):
         return self.name.removeprefix(PREFIX)
 
 
+def quotad_overflows(op_version: int, volumes: int) -> bool:
+    """Whether quotad would corrupt its heap with glusterd's graph.
+
+    It makes all inodes from the table of its first subvolume. Since GlusterFS 11 they have room only
+    for the xlators below that one, so those of the other volumes write beyond their end.
+    """
+    return op_version >= 110000 and volumes > 1
+
+
+def quotad_volfile(volumes: Sequence[Description]) -> str:
+    """Where it would overflow, its first subvolume is one that spans all volumes and does nothing.
+
+    That is the last one too: an xlator's place in an inode follows from the last path to it.
+    """
+    text = gd2volgen.quotad_volfile(volumes)
+    if not quotad_overflows(volumes[0].op_version, len(volumes)):
+        return text
+    below, head, top = text.rpartition("volume quotad\n")
+    names = " ".join(sorted(volume.name for volume in volumes))
+    sink = f"volume {ALL_VOLUMES}\n    type debug/sink\n    subvolumes {names}\nend-volume\n\n"
+    top = top.replace(f"subvolumes {names}\n", f"subvolumes {ALL_VOLUMES} {names} {ALL_VOLUMES}\n")
+    return below + sink + head + top
+
+
 TIMER = ("--global-timer-wheel",)
 SERVICES = (
-    Service(QUOTAD, "features.quota", gd2volgen.needs_quotad, gd2volgen.quotad_volfile),
+    Service(QUOTAD, "features.quota", gd2volgen.needs_quotad, quotad_volfile),
     Service(BITD, "features.bitrot", gd2volgen.needs_bitd, gd2volgen.bitd_volfile, TIMER),
     Service(SCRUB, "features.bitrot", gd2volgen.needs_bitd, gd2volgen.scrub_volfile, TIMER),
 )
@@ -61,13 +87,17 @@ SERVICES = (
 
 
 def wanted(
-    volumes: Iterable[model.Volume], describe: Describe, host: str, port: int
+    volumes: Iterable[model.Volume],
+    describe: Describe,
+    host: str,
+    port: int,
+    listed: Sequence[model.Volume] = (),
 ) -> list[ServiceSpec]:
-    """`volumes`: the started ones with bricks on this peer."""
+    """`volumes`: the started ones with bricks on this peer. `listed`: more, for quotad only."""
     volumes = list(volumes)
     specs = []
     for service in SERVICES:
-        if text := volfile_of(service, volumes, describe):
+        if text := volfile_of(service, volumes, describe, listed):
             specs.append(
                 ServiceSpec(
                     name=service.name,
@@ -82,8 +112,15 @@ def wanted(
     return specs
 
 
-def volfile_of(service: Service, volumes: Iterable[model.Volume], describe: Describe) -> str:
+def volfile_of(
+    service: Service,
+    volumes: Iterable[model.Volume],
+    describe: Describe,
+    listed: Sequence[model.Volume],
+) -> str:
     """ "" when no volume needs it."""
+    if service.name == QUOTAD:
+        volumes = [*volumes, *listed]
     needing = [
         d
         for d in map(describe, (v for v in volumes if service.option in v.options))
@@ -92,10 +129,12 @@ def volfile_of(service: Service, volumes: Iterable[model.Volume], describe: Desc
     return service.volfile(needing) if needing else ""
 
 
-def reply(key: str, volumes: Iterable[model.Volume], describe: Describe) -> GetspecReply | None:
+def reply(
+    key: str, volumes: Iterable[model.Volume], describe: Describe, listed: Sequence[model.Volume]
+) -> GetspecReply | None:
     """To GETSPEC of a key that begins with PREFIX."""
     for service in SERVICES:
-        if service.name == key and (text := volfile_of(service, volumes, describe)):
+        if service.name == key and (text := volfile_of(service, volumes, describe, listed)):
             return GetspecReply(text, {}, key)
     return None
 

@@ -248,6 +248,19 @@ class Reconciler:
             keys += node_services.names_for(volume)
         return [str(p) for p in await self._processes.settled(keys, timeout_s)]
 
+    async def serve_quota(self, volume: model.Volume, timeout_s: float) -> bool:
+        """Have this peer's quotad serve the volume: whether it had to be started anew for that.
+
+        Raises OSError.
+        """
+        if any(v.id == volume.id for v in (*self._desired.started(), *self._desired.listed())):
+            return False
+        self._desired.add_listed(volume)
+        await self.follow()
+        if problems := await self._processes.settled([node_services.QUOTAD], timeout_s):
+            raise OSError(str(problems[0]))
+        return True
+
     async def brick_online(self, path: str, timeout_s: float) -> bool:
         """Whether the brick serves, or comes to within the time."""
         if not self._processes.status(path).online:
@@ -359,7 +372,8 @@ class Reconciler:
         describer = Describer(view, self._membership.peer_id, str(self._workdir))
         if key.startswith(node_services.PREFIX):
             self._processes.volfile_served(key)
-            return node_services.reply(key, self._desired.started(), describer.describe)
+            started, listed = self._desired.started(), self._desired.listed()
+            return node_services.reply(key, started, describer.describe, listed)
         if key.startswith(CRAWLED):
             return self._crawl_reply(view, key, describer)
         if (volume := view.volume(key.removesuffix(".tcp"))) is not None:

@@ -90,17 +90,11 @@ async def listed(call: Call) -> Values:
             "the list needs the socket /run/glusterd.socket, and this daemon has another one "
             f"(gd2 volume quota {volume.name} list)"
         )
-    if (
-        "path0" not in call.values
-        and limits(view, volume.name)
-        and call.api.peer_id not in volume.peer_ids()
-    ):
-        raise Refusal(
-            f"this peer has no brick of {volume.name}, so no quota daemon for it: name the paths, "
-            f"ask on {view.brick_host(next(iter(volume.bricks())))}, or use gd2 volume quota {volume.name} list"
-        )
     try:
-        await call.quota_list.prepare(volume.name, limits(view, volume.name))
+        found = limits(view, volume.name)
+        await call.quota_list.prepare(volume.name, found)
+        if found and "path0" not in call.values:
+            await call.quota_list.await_quotad(volume)
     except (MountFailed, OSError) as error:
         raise Refusal(str(error)) from error
     return {"default-soft-limit": f"{quotas.default_soft_limit(volume):g}%"}

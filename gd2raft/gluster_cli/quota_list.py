@@ -9,10 +9,12 @@ from __future__ import annotations
 import asyncio
 import os
 import uuid
+from collections.abc import Awaitable, Callable
 from pathlib import Path
 
 import structlog
 
+from gd2raft.core import model
 from gd2raft.core.quotas import QuotaLimit
 from gd2raft.mount_table import is_mounted
 from gd2raft.process.mount import MountFailed, MountPlace
@@ -25,31 +27,45 @@ USAGE, OBJECTS = b"\1", b"\2"
 CLIENT_PID = -5
 """What glusterfs calls a client that may read limits."""
 MOUNT_S, READ_S, POLL_S = 12.0, 30.0, 0.02
+START_S, RECONNECT_S = 15.0, 3.5
+"""`gluster` tries to connect to quotad every 3 s, and fails if it has to ask before it is connected."""
+
+Serve = Callable[[model.Volume, float], Awaitable[bool]]
 
 log = structlog.get_logger("gluster-cli")
 
 
 class QuotaList:
-    """`quotad`: pid file of this peer's."""
+    """`quotad`: pid file of this peer's. `serve`: Reconciler.serve_quota."""
 
-    def __init__(self, mounts: MountPlace, quotad: Path) -> None:
+    def __init__(self, mounts: MountPlace, quotad: Path, serve: Serve) -> None:
+        self._serve = serve
+        self._starting = asyncio.Lock()
         self._mounts = mounts
         self._quotad = quotad
         self._held: dict[str, asyncio.Task[None]] = {}
         self._writing = asyncio.Lock()
 
     def link(self) -> None:
-        """`gluster` talks to quotad only if it finds this file when it starts: while quotad doesn't
-        run, the link leads nowhere."""
+        """`gluster` talks to quotad only if it finds this file when it starts. So it is there,
+        empty, while quotad doesn't run."""
         place = RUN / "quotad" / "quotad.pid"
         try:
             place.parent.mkdir(parents=True, exist_ok=True)
-            if place.is_symlink():
+            self._quotad.parent.mkdir(parents=True, exist_ok=True)
+            self._quotad.touch()
+            if place.is_symlink() or (place.exists() and not place.read_bytes()):
                 place.unlink()
             if not place.exists():  # else it is a glusterd's
                 place.symlink_to(self._quotad)
         except OSError as error:
             log.warning("`gluster volume quota ... list` won't find quotad", cause=str(error))
+
+    async def await_quotad(self, volume: model.Volume) -> None:
+        """On a peer without a brick of the volume, the first list starts one. Raises OSError."""
+        async with self._starting:
+            if await self._serve(volume, START_S):
+                await asyncio.sleep(RECONNECT_S)
 
     async def prepare(self, volume: str, limits: list[QuotaLimit]) -> None:
         """When the last mount is gone: each `gluster` unmounts the one folder and removes it, and

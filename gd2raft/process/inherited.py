@@ -29,6 +29,15 @@ def begin(rundir: Path, elsewhere: Iterable[str]) -> None:
     (rundir / FOLDER / ELSEWHERE).write_text("\n".join(elsewhere))
 
 
+def replace(rundir: Path, key: str) -> None:
+    """This process of glusterd's is not as wanted, whatever is wanted."""
+    (rundir / FOLDER / _note_of(key)).write_text("replace")
+
+
+def _note_of(key: str) -> str:
+    return hashlib.sha256(key.encode()).hexdigest()[:32]
+
+
 class Inherited:
     """Without the folder of notes nothing is inherited."""
 
@@ -64,7 +73,7 @@ class Inherited:
         if line.brick_name and not self._is_brick(line, launch):
             return False
         digest = hashlib.sha256(repr(launch.identity).encode()).hexdigest()
-        note = self._notes / hashlib.sha256(launch.key.encode()).hexdigest()[:32]
+        note = self._notes / _note_of(launch.key)
         try:
             return note.read_text() == digest
         except FileNotFoundError:

@@ -83,10 +83,16 @@ def adopted(pid: int, pidfd: int, line: CommandLine) -> Spawned:
 
 
 def forget_files(line: CommandLine) -> None:
-    """Removes what a killed process left behind. A process that ends by itself removes its own."""
-    for path in (line.pid_file, line.socket):
-        if path:
-            Path(path).unlink(missing_ok=True)
+    """Removes what a process left behind. The pid file of quotad is only emptied: `gluster` must
+    find it before a quotad is started for it (gluster_cli/quota_list.py).
+    """
+    if line.volfile_id == "gluster/quotad":
+        with contextlib.suppress(FileNotFoundError):
+            os.truncate(line.pid_file, 0)
+    elif line.pid_file:
+        Path(line.pid_file).unlink(missing_ok=True)
+    if line.socket:
+        Path(line.socket).unlink(missing_ok=True)
 
 
 def _execute(words: list[str]) -> int:

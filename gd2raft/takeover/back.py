@@ -29,7 +29,7 @@ from gd2raft.recovery import recover
 from gd2raft.recovery.recover import stopped
 from gd2raft.store.raft.errors import StorageError
 from gd2raft.takeover import folder as glusterd
-from gd2raft.takeover import glusterd_run, quorum, services, settings, way_back
+from gd2raft.takeover import glusterd_run, quorum, quotad_filter, services, settings, way_back
 from gd2raft.takeover import journal as journals
 from gd2raft.takeover.journal import Journal, TakeoverRefused
 
@@ -124,6 +124,7 @@ def _decided(state: Path, journal: Journal) -> Decided:
     # `gluster volume quota list` leaves folders, and glusterd does not start with one that is no volume
     stray = [path.parent.name for path in workdir.glob("vols/*/quota.conf")]
     files |= {f"vols/{name}": None for name in stray if view.volume(name) is None}
+    files |= quotad_filter.prepare(view, identity.peer_id, state)
     return Decided(files, tuple(volume.name for volume in view.volumes() if asks(volume)))
 
 

@@ -10,13 +10,12 @@ from collections.abc import Callable, Iterator
 import msgspec
 
 from gd2raft.config import Config
-from gd2raft.core import model, quotas
+from gd2raft.core import model
 from gd2raft.takeover.folder import GlusterdFolder, GlusterdVolume
 from gd2raft.takeover.records import TYPES, volume_of
 
 IN_CLUSTER = "Peer in Cluster"
 ON = ("on", "enable", "yes", "true", "1")
-GLUSTER_11 = 110000
 HERE = "this peer"
 
 Copies = dict[str, dict[str, frozenset[str]]]
@@ -44,7 +43,7 @@ class Facts(msgspec.Struct, frozen=True, kw_only=True):
 
     `geo_replication`: sessions. `rebalancing`, `healing`: volumes. `multiplexed`: pids of bricks
     that serve several. `port`: that glusterd listens on. `config`: that gd2raft is going to have;
-    `cannot_listen`: why not on its address for peers.
+    `cannot_listen`: why not on its address for peers. `quota_at_risk`: see quotad_filter.py.
     """
 
     folder: GlusterdFolder
@@ -60,6 +59,7 @@ class Facts(msgspec.Struct, frozen=True, kw_only=True):
     cannot_listen: str = ""
     lost_settings: tuple[str, ...] = ()
     unknown_options: tuple[str, ...] = ()
+    quota_at_risk: tuple[str, ...] = ()
 
 
 def problems(facts: Facts) -> list[Problem]:
@@ -77,7 +77,15 @@ def notices(facts: Facts) -> Iterator[Problem]:
             f"volume {name} has files that wait for self-heal or are being written; healing goes on",
             f"if a brick is down, start it and let it heal first: gluster volume heal {name} info summary",
         )
-    yield from of_quota_daemon(facts.folder)
+    if facts.quota_at_risk:
+        yield Problem(
+            "quota-daemon",
+            "the quota daemon of GlusterFS 11 crashes when it has several volumes: gd2raft restarts "
+            f"it with a graph that avoids this, and writes to {', '.join(facts.quota_at_risk)} may "
+            "wait for some seconds",
+            "where `gluster volume status` has a Quota Daemon offline already: "
+            f"gluster volume start {facts.quota_at_risk[0]} force",
+        )
     if facts.lost_settings:
         yield Problem(
             "settings",
@@ -95,19 +103,6 @@ def notices(facts: Facts) -> Iterator[Problem]:
             "bind-address",
             f"gd2raft will listen on {facts.config.clientaddress} only",
             f"tell gd2 where it is: export GD2_ENDPOINTS=http://{facts.config.clientaddress}",
-        )
-
-
-def of_quota_daemon(folder: GlusterdFolder) -> Iterator[Problem]:
-    """https://github.com/gluster/glusterfs/issues/4095"""
-    names = [v.name for v in folder.volumes if v.info.get(quotas.ON) in ON]
-    if names and max(folder.op_version, folder.op_version_max) >= GLUSTER_11:
-        yield Problem(
-            "quota-daemon",
-            "the quota daemon of GlusterFS 11 may crash when a glusterd starts, as on the way back. "
-            f"glusterd does not restart it, and writes to {', '.join(names)} fail a minute later",
-            "pause their writers for gd2 takeover undo; where `gluster volume status` then has a "
-            f"Quota Daemon offline: gluster volume start {names[0]} force",
         )
 
 

@@ -20,8 +20,8 @@ from gd2raft.recovery.recover import RecoveryRefused
 from gd2raft.store.raft.errors import StorageError
 from gd2raft.takeover import back as going_back
 from gd2raft.takeover import check as checks
-from gd2raft.takeover import folder, look, settings
 from gd2raft.takeover import journal as journals
+from gd2raft.takeover import look, quotad_filter, settings
 from gd2raft.takeover import run as running
 from gd2raft.takeover import status as states
 from gd2raft.takeover.folder import FolderError
@@ -128,9 +128,11 @@ def undo(config: Config, options: argparse.Namespace) -> Outcome:
         if last
         else "Do the same on each other peer that is gd2raft's: gd2 takeover undo"
     )
-    with contextlib.suppress(FolderError):  # glusterd is writing in there
-        known = folder.read(Path(journal.workdir))
-        lines += [f"Note: {n.message}\n  {n.hint}" for n in checks.of_quota_daemon(known)]
+    lines += [
+        f"Note: keep {place}: without it the quota daemon of GlusterFS 11 crashes."
+        for place in quotad_filter.places()
+        if place.exists()
+    ]
     if journal.quorum:
         lines.append(
             f"The server quorum of {', '.join(journal.quorum)} is still off, since a peer is away: "

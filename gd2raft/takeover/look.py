@@ -13,7 +13,7 @@ from gd2raft.core.options import is_user_option
 from gd2raft.peers import identity
 from gd2raft.process import procfs
 from gd2raft.process.command_line import GLUSTER_RUN
-from gd2raft.takeover import folder, journal, rebalances, services, settings, stock
+from gd2raft.takeover import folder, journal, quotad_filter, rebalances, services, settings, stock
 from gd2raft.takeover.check import HERE, Copies, Facts, OtherPeer
 from gd2raft.takeover.records import is_option
 from gd2volgen import tables
@@ -44,6 +44,7 @@ def facts(config: Config) -> Facts:
         cannot_listen=_cannot_listen(config),
         lost_settings=tuple(name for name in options if name.startswith(settings.LOST)),
         unknown_options=tuple(sorted(itertools.filterfalse(is_user_option, unknown))),
+        quota_at_risk=quotad_filter.at_risk(known),
     )
 
 

@@ -21,6 +21,7 @@ from gd2raft.config import Config, join_address
 from gd2raft.core import model, takeover
 from gd2raft.core.server_quorum import TYPE as QUORUM_TYPE
 from gd2raft.durable_files import write_durably
+from gd2raft.gluster.node_services import QUOTAD
 from gd2raft.peers import identity as identities
 from gd2raft.peers import takeover_arrival
 from gd2raft.peers.identity import Identity, raft_folder
@@ -34,6 +35,7 @@ from gd2raft.takeover import (
     limits,
     look,
     quorum,
+    quotad_filter,
     rebalances,
     records,
     services,
@@ -72,6 +74,8 @@ def run(config: Config, code: str) -> Over:
     settings.save(state, settings.read())
     known = glusterd.read(Path(journal.workdir))
     inherited.begin(Path(config.rundir), [v.name for v in known.volumes if not known.own_bricks(v)])
+    if quotad_filter.at_risk(known):
+        inherited.replace(Path(config.rundir), QUOTAD)
     journals.save(state, msgspec.structs.replace(journal, phase="gd2raft"))
     services.give_to_gd2raft(Path(journal.volfile))
     return _start(config)

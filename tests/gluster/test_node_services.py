@@ -4,15 +4,18 @@ replaced.
 
 from __future__ import annotations
 
+import subprocess
 import sys
 from pathlib import Path
 
 import pytest
 
+import gd2volgen
 from gd2raft.core import model
 from gd2raft.gluster import node_services
 from gd2raft.gluster.reconciler import is_about
 from gd2raft.gluster.volgen_input import Describer
+from gd2raft.takeover import quotad_filter
 
 sys.path.append(str(Path(__file__).parents[1] / "commands"))
 from pool_kit import Pool, peer_id
@@ -80,6 +83,23 @@ def test_a_brick_that_takes_the_place_of_another_replaces_the_process() -> None:
     }
     do(pool, "volume-replace-brick", "a", **moved)
     assert digests(pool) != before
+
+
+@pytest.mark.parametrize("names", [("a",), ("b-1", "A_2", "c")])
+def test_glusterds_filter_gives_quotad_11_the_graph_that_we_give_it(
+    tmp_path: Path, names: tuple[str, ...]
+) -> None:
+    view = pool_of(*names).view()
+    describe = Describer(view, peer_id(1), "/w").describe
+    ten, eleven = ([describe(v, version) for v in view.volumes()] for version in (100000, 110000))
+    assert node_services.quotad_volfile(ten) == gd2volgen.quotad_volfile(ten)
+    ours = node_services.quotad_volfile(eleven)
+    assert ("debug/sink" in ours) is (len(names) > 1)
+    client = gd2volgen.client_volfile(eleven[0], True)
+    for given, wanted in ((gd2volgen.quotad_volfile(eleven), ours), (ours, ours), (client, client)):
+        (tmp_path / "a.vol").write_text(given)
+        subprocess.run(["sh", "-c", quotad_filter.SCRIPT, "filter", tmp_path / "a.vol"], check=True)
+        assert (tmp_path / "a.vol").read_text() == wanted
 
 
 def test_processes_of_several_volumes_are_looked_at_whichever_volume_changes() -> None:
