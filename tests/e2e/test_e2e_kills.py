@@ -176,7 +176,7 @@ def test_all_daemons_are_killed_during_load_and_bricks_and_mounts_go_on(
     stop, wrote, failed = threading.Event(), [], []
 
     def write() -> None:
-        while not stop.is_set():
+        while not stop.wait(0.03):
             path = mount.path / f"f{len(wrote)}"
             try:
                 path.write_bytes(str(path).encode() * 100)
@@ -188,7 +188,7 @@ def test_all_daemons_are_killed_during_load_and_bricks_and_mounts_go_on(
     acknowledged: list[str] = []
 
     def change() -> None:
-        while not stop.is_set():
+        while not stop.wait(0.03):
             key = f"user.n{len(acknowledged)}"
             try:
                 if (
@@ -315,7 +315,7 @@ def test_a_random_life_with_kills_ends_in_one_state_on_all_peers(
             "bricks": bricks,
             "flags": {"reuse-bricks": True},
         }
-        while not stop.is_set():
+        while not stop.wait(dice.uniform(0, 0.1)):
             method, target, body = dice.choice(
                 [
                     ("POST", "/v1/volumes", create),

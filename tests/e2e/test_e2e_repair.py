@@ -49,7 +49,12 @@ def tree(root: Path) -> dict[str, str]:
 def healed(brick: Path, mount: Mount) -> None:
     wanted = tree(mount.path)
     assert len(wanted) > 30
-    until(lambda: same(tree(brick), wanted), f"{brick} has everything that the mount has", HEAL_S)
+    until(
+        lambda: same(tree(brick), wanted),
+        f"{brick} has everything that the mount has",
+        HEAL_S,
+        every=0.5,
+    )
 
 
 def same(found: dict[str, str], wanted: dict[str, str]) -> bool:
@@ -247,6 +252,7 @@ def a_brick_is_not_replaced_when_no_other_copy_serves(pool: Pool, mount: Mount) 
         lambda: tree(pool[1].brick_folder("v1")) == tree(pool[0].brick_folder("v1")),
         "all copies are equal",
         HEAL_S,
+        every=0.5,
     )
 
 
@@ -269,6 +275,7 @@ def a_brick_of_an_erasure_coded_volume_is_replaced(pool: Pool, mount: Mount) -> 
         lambda: sizes == {name: os.stat(new / name).st_size for name in sizes},
         "every fragment is on the new brick",
         HEAL_S,
+        every=0.5,
     )
     versions = {
         name: os.getxattr(pool[1].brick_folder("ec") / name, "trusted.ec.version") for name in sizes
@@ -277,6 +284,7 @@ def a_brick_of_an_erasure_coded_volume_is_replaced(pool: Pool, mount: Mount) -> 
         lambda: versions == {name: os.getxattr(new / name, "trusted.ec.version") for name in sizes},
         "every fragment is whole",
         HEAL_S,
+        every=0.5,
     )
     pids = pool.online("ec")
     [first] = [pid for brick, pid in pids.items() if brick == pool[1].brick("ec")]

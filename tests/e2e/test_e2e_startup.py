@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from kit.forked import BY_DEFAULT
 from kit.machine import tmpfs
 from kit.peer import BIN, PEER_PORT, REST_PORT, Peer
 from kit.pool import MakePool, Pool
@@ -147,6 +148,7 @@ def test_a_state_folder_that_is_no_folder_or_can_not_be_written_is_named(
 @pytest.fixture
 def history(pool: Pool) -> Iterator[dict[str, Any]]:
     """The only peer has run, holds two volumes, and is stopped now."""
+    pool[0].machine.forks = BY_DEFAULT  # many starts, which differ only after the imports
     peer = pool[0].start().ready()
     pool.made("v1", started=False)
     pool.made("v2", started=False, metadata={"note": "x" * 1000})

@@ -28,6 +28,16 @@ def voters(peer: Peer) -> list[str]:
     return found
 
 
+def copy_state(original: Peer, copy: Peer) -> None:
+    """Of a daemon that runs: again if it has renamed a file meanwhile."""
+
+    def copied() -> Path:
+        shutil.rmtree(copy.state)
+        return shutil.copytree(original.state, copy.state)
+
+    until(copied, f"the state of {original} is copied")
+
+
 @pytest.mark.timeout(300)
 def test_as_many_peers_vote_as_were_asked_for_and_the_pool_takes_changes_meanwhile(
     five: Pool,
@@ -142,10 +152,9 @@ def test_three_voters_of_one_zone_give_way_to_learners_of_the_others(five: Pool)
         five[0].gd2_done("peer", "edit", peer_id, "zone", zone)
     for peer in five.peers:
         until(
-            lambda peer=peer: {zones[v] for v in voters(peer)} == set(zones.values()),
-            f"{peer} sees a voter in each zone",
+            lambda peer=peer: sorted(zones[v] for v in voters(peer)) == sorted({*zones.values()}),
+            f"{peer} sees one voter in each zone",
         )  # type: ignore[misc]
-        assert len(voters(peer)) == 3
     five.settled()
 
 
@@ -173,8 +182,7 @@ def test_a_copy_of_a_peer_ends_by_itself_with_a_message_and_the_original_goes_on
     pool.form(3)
     original = next(p for p in members if (p is pool.leader(members)) == leads)
     copy.kill()
-    shutil.rmtree(copy.state)
-    shutil.copytree(original.state, copy.state)
+    copy_state(original, copy)
     copy.start()
     assert copy.ended(120) == 1
     assert "must not run twice" in copy.log_tail()
@@ -197,8 +205,7 @@ def test_a_copy_of_a_voter_has_no_vote_also_when_another_voter_meets_it_first(
     original = pool.leader(members)
     second, third = (peer for peer in members if peer is not original)
     copy.kill()
-    shutil.rmtree(copy.state)
-    shutil.copytree(original.state, copy.state)
+    copy_state(original, copy)
     copy.start()
     pause(2.0)  # it dials the others; whenever the third starts anew, the same must hold
     third.kill()

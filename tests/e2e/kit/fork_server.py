@@ -1,7 +1,8 @@
 """A process that has `gd2raft` or `gd2` imported, and forks it for each request (see forked.py).
 
-    python fork_server.py PROGRAM < socket
+    python fork_server.py PROGRAM STATEMENT < socket
 
+STATEMENT is Python that runs before the imports; it may be empty.
 A request is a JSON object with three descriptors: a socket for the answers, stdout and stderr. The
 answers are two messages: the pid, then the exit code. The program is killed when that socket closes.
 """
@@ -17,6 +18,7 @@ import pkgutil
 import select
 import signal
 import socket
+import ssl
 import sys
 from collections.abc import Callable
 from pathlib import Path
@@ -33,16 +35,25 @@ def load_daemon() -> Callable[[], int]:
     from gd2raft.commands.registry import commands
     from gd2raft.main import main
     from gd2raft.steps.registry import steps
-    from gd2volgen.tables import option_table
+    from gd2volgen import render, tables
 
     for package in ("daemon", "certificates", "gluster", "observe", "peers", "rest"):
         import_all(f"gd2raft.{package}")
     import_all("gd2volgen")
-    for library in ("jinja2", "psutil", "uvloop", "cryptography.hazmat.backends.openssl"):
+    for library in (
+        "jinja2",
+        "psutil",
+        "uvloop",
+        "encodings.idna",
+        "cryptography.hazmat.backends.openssl",
+    ):
         importlib.import_module(library)
+    ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)  # OpenSSL sets up its algorithms
     commands()
     steps()
-    option_table()
+    tables.targets()
+    tables.graph_table()
+    render._template()
     return main
 
 
@@ -112,6 +123,7 @@ def supervise(pid: int, answers: int) -> None:
 
 if __name__ == "__main__":
     gc.disable()
+    exec(sys.argv[2], {})
     program = {"gd2raft": load_daemon, "gd2": load_cli}[sys.argv[1]]()
     gc.freeze()
     gc.enable()

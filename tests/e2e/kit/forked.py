@@ -27,12 +27,27 @@ Command = Sequence[str | os.PathLike[str]]
 BY_DEFAULT = not os.environ.get("GD2_E2E_EXEC")
 PROGRAMS = [Path(sys.executable).with_name(name) for name in ("gd2raft", "gd2")]
 PYTHONPATH = os.environ.get("PYTHONPATH")
+RUN_DAEMON = "\nfrom gd2raft.main import main\nraise SystemExit(main())"
 _SENDING = threading.Lock()
+
+
+def daemon_after(statement: str) -> list[Path | str]:
+    """The command of a daemon that runs this Python before its imports."""
+    return [sys.executable, "-c", statement + RUN_DAEMON]
+
+
+def _split(command: Command) -> tuple[str, list[str]]:
+    """The statement of `daemon_after` ("" for other commands), and the program's own argv."""
+    words = [os.fspath(word) for word in command]
+    if words[:2] == [sys.executable, "-c"] and words[2].endswith(RUN_DAEMON):
+        return words[2].removesuffix(RUN_DAEMON), [str(PROGRAMS[0]), *words[3:]]
+    return "", words
 
 
 def can_fork(command: Command) -> bool:
     """Whether it is one of our programs, and would import what the fork server has."""
-    return Path(command[0]) in PROGRAMS and os.environ.get("PYTHONPATH") == PYTHONPATH
+    _, argv = _split(command)
+    return Path(argv[0]) in PROGRAMS and os.environ.get("PYTHONPATH") == PYTHONPATH
 
 
 class Forked:
@@ -44,7 +59,7 @@ class Forked:
     def __init__(
         self, command: Command, out: IO[Any], err: IO[Any], namespaces_of: int | None
     ) -> None:
-        self.args = [os.fspath(word) for word in command]
+        statement, self.args = _split(command)
         self.returncode: int | None = None
         self._reading = threading.Lock()
         request = {
@@ -56,7 +71,7 @@ class Forked:
         self._answers, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
         with theirs, _SENDING:
             descriptors = [file.fileno() for file in (theirs, out, err)]
-            server = _server(Path(command[0]).name)
+            server = _server(Path(self.args[0]).name, statement)
             socket.send_fds(server, [json.dumps(request).encode()], descriptors)
         self.pid = self._answer()
 
@@ -98,12 +113,12 @@ class Forked:
 
 
 @functools.cache
-def _server(program: str) -> socket.socket:
-    """One for each program and test process. It ends when this socket closes."""
+def _server(program: str, statement: str) -> socket.socket:
+    """One for each program, statement and test process. It ends when this socket closes."""
     ours, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
     with theirs:
         process = subprocess.Popen(
-            [sys.executable, "-P", Path(__file__).with_name("fork_server.py"), program],
+            [sys.executable, "-P", Path(__file__).with_name("fork_server.py"), program, statement],
             stdin=theirs.fileno(),
             stdout=subprocess.DEVNULL,
             start_new_session=True,

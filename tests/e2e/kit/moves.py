@@ -81,7 +81,7 @@ class Writer:
 
     def _run(self) -> None:
         number = 0
-        while not self._stop.wait(0.02):
+        while not self._stop.wait(0.1):
             number += 1
             name, text = f"f{number}", f"text {number}\n" * 50
             try:

@@ -19,6 +19,7 @@ from urllib.parse import quote, urlencode
 
 from gd2cli import token
 
+from .forked import daemon_after
 from .machine import Machine, Running
 from .waiting import DEADLINE_S, until
 
@@ -108,9 +109,7 @@ class Peer:
         """From its next start on this daemon runs with a constant of its code changed: another
         release, or shorter waits.
         """
-        script = self.folder / "altered.py"
-        script.write_text(f"{statement}\nfrom gd2raft.main import main\nraise SystemExit(main())\n")
-        self.program = [sys.executable, script]
+        self.program = daemon_after(statement)
 
     def start(self) -> Peer:
         """Returns at once: see `ready`."""

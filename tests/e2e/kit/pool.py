@@ -121,7 +121,9 @@ class Pool:
                     and (status := peer.status)["quorum"]
                     and status["leader"]
                 ):
-                    return next(p for p in self.peers if p.alive and p.id == status["leader"])
+                    return next(
+                        (p for p in self.peers if p.alive and p.id == status["leader"]), None
+                    )
             return None
 
         leader = until(found, "the pool has a leader")
