@@ -18,6 +18,7 @@ from collections.abc import Generator
 from pathlib import Path
 from typing import TypeVar
 
+import hypothesis
 import pytest
 import structlog
 from _pytest.runner import runtestprotocol
@@ -26,8 +27,6 @@ Item = TypeVar("Item")
 
 # Debian keeps glusterfsd and mount.glusterfs where a plain user's PATH does not look.
 SYSTEM_PATH = "/usr/local/sbin:/usr/sbin:/sbin"
-MINUTES_S = 600
-"""The deadline of a test that takes minutes."""
 
 
 def lacking_for_real() -> list[str]:
@@ -56,6 +55,10 @@ def pytest_configure(config: pytest.Config) -> None:
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
     sys.dont_write_bytecode = False
     gc.set_threshold(50_000)
+    hypothesis.settings.register_profile(
+        "shared cores", deadline=None, suppress_health_check=[hypothesis.HealthCheck.too_slow]
+    )
+    hypothesis.settings.load_profile("shared cores")
     os.environ["PATH"] = f"{os.environ.get('PATH', '')}:{SYSTEM_PATH}"
     # from a shell script with `&`: what the tests start would ignore it too
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
@@ -82,33 +85,47 @@ def pytest_collection_finish() -> None:
     gc.freeze()  # modules and tests stay: no collection needs to look through them
 
 
+@pytest.hookimpl(trylast=True)  # after -m and -k have chosen
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """The few that take minutes go first, each worker's share of them, the longest before the
-    others: one that began last was waited for by all other workers."""
-    slow = sorted((i for i in items if _deadline_s(i) >= MINUTES_S), key=_deadline_s, reverse=True)
-    items[:] = dealt(
-        slow,
-        [i for i in items if _deadline_s(i) < MINUTES_S],
-        int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1")),
-    )
+    """For several workers: real tests, which mostly wait, go first, the longest deadline in front.
+    The thousands of short ones come last, and keep the cores busy while the last real ones end."""
+    workers = int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1"))
+    if workers == 1:
+        return
+    single, others = [], []
+    files: dict[Path, list[pytest.Item]] = {}
+    for item in items:
+        if item.get_closest_marker("real") is None:
+            others.append(item)
+        elif _shares_a_fixture(item):
+            files.setdefault(item.path, []).append(item)
+        else:
+            single.append([item])
+    groups = sorted([*single, *files.values()], key=lambda g: _deadline_s(g[0]), reverse=True)
+    items[:] = dealt(groups, others, workers)
 
 
-def dealt(slow: list[Item], others: list[Item], workers: int) -> list[Item]:
-    """In an order of which pytest-xdist's `worksteal` gives each worker an equal piece to begin with (it moves on from there): each begins
-    with its share of the slow ones.
+def dealt(groups: list[list[Item]], others: list[Item], workers: int) -> list[Item]:
+    """pytest-xdist's `worksteal` gives each worker an equal piece of the list to begin with. In
+    this order each piece begins with its share of `groups`.
 
-    >>> dealt(["S1", "S2", "S3"], list("abcdef"), 2)
-    ['S1', 'S3', 'a', 'b', 'S2', 'c', 'd', 'e', 'f']
+    >>> dealt([["A1", "A2"], ["B"], ["C"]], list("abcde"), 2)
+    ['A1', 'A2', 'C', 'a', 'B', 'b', 'c', 'd', 'e']
     """
     found: list[Item] = []
-    left = len(slow) + len(others)
+    left = sum(map(len, groups)) + len(others)
     for worker in range(workers):
         size = left // (workers - worker)
         left -= size
-        share = slow[worker::workers]
+        share = [item for group in groups[worker::workers] for item in group]
         found += share + others[: max(0, size - len(share))]
         others = others[max(0, size - len(share)) :]
     return found + others
+
+
+def _shares_a_fixture(item: pytest.Item) -> bool:
+    fixtures = item._fixtureinfo.name2fixturedefs.values()  # type: ignore[attr-defined]
+    return any(definitions[-1].scope == "module" for definitions in fixtures)
 
 
 def _deadline_s(item: pytest.Item) -> float:
