@@ -173,7 +173,7 @@ def killed(side: Side, bricks: int) -> Numbers:
     while time.monotonic() < deadline:
         now = side.served()
         least = min(least, now) if now >= 0 else least
-        time.sleep(0.1)
+        time.sleep(0.1 if least == bricks else 1.0)
     return {"lost bricks": bricks - least, "lost bricks 15 s later": bricks - side.served()}
 
 

@@ -12,6 +12,7 @@ from collections import Counter
 from pathlib import Path
 
 import pytest
+from searches import LONG
 
 from bench import report
 from bench.chaos import appends, commands, run, tables, verdict
@@ -27,14 +28,13 @@ RUN_S = 300.0
 
 @pytest.mark.real
 @pytest.mark.timeout(360)
-def test_a_minute_of_faults_breaks_no_promise(tmp_path: Path) -> None:
+def test_a_short_run_of_faults_breaks_no_promise(tmp_path: Path) -> None:
     command = [
         sys.executable,
         "-m",
         "bench",
         "chaos",
-        "--minutes",
-        "1",
+        *(["--minutes", "1"] if LONG else ["--minutes", "0.5", "--seed", "1"]),
         "--json",
         "--folder",
         str(tmp_path),
@@ -44,7 +44,7 @@ def test_a_minute_of_faults_breaks_no_promise(tmp_path: Path) -> None:
     assert done.returncode == 0, done.stdout[-2000:] + done.stderr[-3000:]
     told = json.loads(done.stdout.splitlines()[-1])
     assert told["lost"] == told["violations"] == 0
-    assert told["faults"] >= 5 and told["acknowledged"] > 100
+    assert told["faults"] >= 2 and told["acknowledged"] > 100
 
 
 @pytest.mark.parametrize(

@@ -5,45 +5,43 @@ they are for.
 from __future__ import annotations
 
 import json
-import subprocess
-import sys
 from collections import Counter
 from pathlib import Path
 
 import pytest
+from kit.forked import BY_DEFAULT, Command, Forked
 
-from bench import report
+from bench import ours, report
 from bench.life import files, run, tables
 from bench.life.files import Found, Ledger, Writer
 from bench.life.tables import Outcome, Phase
 
-FILES = 60
-RUN_S = 400.0
+FILES = 30
+
+
+@pytest.fixture
+def forked_daemons(monkeypatch: pytest.MonkeyPatch) -> None:
+    """They are started some twenty times."""
+
+    def launch(peer: ours.Peer, command: Command) -> None:
+        with (peer.host.folder / ours.LOG).open("ab") as log:
+            peer._process = Forked(command, log, log, peer.host.pid)
+
+    if BY_DEFAULT:
+        monkeypatch.setattr(ours.Peer, "launch", launch)
 
 
 @pytest.mark.real
 @pytest.mark.timeout(460)
-def test_a_volume_lives_through_everything_under_kill_9_and_no_file_is_lost(tmp_path: Path) -> None:
-    command = [
-        sys.executable,
-        "-m",
-        "bench",
-        "life",
-        "--files",
-        str(FILES),
-        "--every",
-        "4",
-        "--writes",
-        "1",
-        "--seed",
-        "11",
-        "--json",
-        "--folder",
-        str(tmp_path),
-    ]
-    done = subprocess.run(command, cwd=report.ROOT, capture_output=True, text=True, timeout=RUN_S)
-    assert done.returncode == 0, done.stderr[-3000:] + done.stdout[-2000:]
-    told = json.loads(done.stdout.splitlines()[-1])
+@pytest.mark.usefixtures("forked_daemons")
+def test_a_volume_lives_through_everything_under_kill_9_and_no_file_is_lost(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    words = f"--files {FILES} --every 4 --writes 0.5 --seed 11 --json --folder {tmp_path}"
+    code = run.main(words.split())
+    out, err = capsys.readouterr()
+    assert code == 0, err[-3000:] + out[-2000:]
+    told = json.loads(out.splitlines()[-1])
     assert told["wrong"] == told["missing"] == told["errors"] == told["violations"] == 0
     assert told["files"] > FILES and told["kills"] >= 3
     assert told["moved"] >= FILES, "the removed bricks held at least what was there before"

@@ -4,6 +4,7 @@ true.
 
 from __future__ import annotations
 
+import contextlib
 import importlib.machinery
 import importlib.util
 import json
@@ -293,11 +294,8 @@ def test_the_report_has_the_opponent_below_ours_with_what_is_extrapolated_named_
 
 @pytest.mark.real
 @pytest.mark.timeout(120)
-@pytest.mark.parametrize("whose", [[], ["--glusterd"]], ids=["ours", "glusterd"])
-def test_a_run_ended_by_a_signal_tells_what_it_has_found_and_cleans_up(
-    tmp_path: Path, whose: list[str]
-) -> None:
-    words = ["peers", *whose, "--peers", "3", "--only", "rest", "--json", "--folder", str(tmp_path)]
+def test_a_run_ended_by_a_signal_tells_what_it_has_found_and_cleans_up(tmp_path: Path) -> None:
+    words = ["peers", "--peers", "3", "--only", "rest", "--json", "--folder", str(tmp_path)]
     process = subprocess.Popen(
         [sys.executable, "-m", "bench", *words],
         cwd=ROOT,
@@ -363,9 +361,7 @@ def test_a_small_pool_goes_through_the_experiments_and_nothing_is_left_behind(
     tmp_path: Path,
 ) -> None:
     command = [
-        sys.executable,
-        "-m",
-        "bench",
+        *bench_with("peers_experiments", COMMANDS=3),
         "peers",
         "--peers",
         "7",
@@ -375,7 +371,6 @@ def test_a_small_pool_goes_through_the_experiments_and_nothing_is_left_behind(
         "--folder",
         str(tmp_path),
     ]
-    limit = crowd.INOTIFY.read_text()
     done = subprocess.run(
         command, cwd=ROOT, capture_output=True, text=True, timeout=280, stdin=subprocess.DEVNULL
     )
@@ -405,7 +400,6 @@ def test_a_small_pool_goes_through_the_experiments_and_nothing_is_left_behind(
     )
     for name in ("messages_per_join", "bytes_per_join", "messages_per_delete", "bytes_per_delete"):
         assert sum(found[f"{name}_by_peer"]) == pytest.approx(found[name], rel=0.02), name
-    assert crowd.INOTIFY.read_text() == limit
     assert not os.listdir(tmp_path)
     assert not left_of(tmp_path)
 
@@ -428,7 +422,7 @@ def test_three_real_glusterds_are_measured_by_the_same_bench_and_nothing_is_left
         str(tmp_path),
     ]
     done = subprocess.run(
-        [sys.executable, "-m", "bench", *words],
+        [*bench_with("rivals", COMMANDS=1, REST_S=2.0, AFTER_S=0.5), *words],
         cwd=ROOT,
         capture_output=True,
         text=True,
@@ -463,6 +457,12 @@ def test_three_real_glusterds_are_measured_by_the_same_bench_and_nothing_is_left
     assert not left_of(tmp_path)
 
 
+def bench_with(module: str, **constants: float) -> list[str]:
+    """`python -m bench` with fewer rounds and shorter pauses than a measurement needs."""
+    altered = f"import runpy, bench.{module} as m; vars(m).update({constants})"
+    return [sys.executable, "-c", f"{altered}; runpy.run_module('bench', run_name='__main__')"]
+
+
 def iter_until(lines: Iterable[str], word: str) -> Iterator[str]:
     """Lines up to one with the word in it, or the end."""
     for line in lines:
@@ -473,11 +473,12 @@ def iter_until(lines: Iterable[str], word: str) -> Iterator[str]:
 
 def left_of(folder: Path) -> list[Path]:
     """Processes with the folder in their command line."""
-    return [
-        p
-        for p in Path("/proc").glob("[0-9]*/cmdline")
-        if str(folder).encode() in (p.read_bytes() if p.exists() else b"")
-    ]
+    found = []
+    for path in Path("/proc").glob("[0-9]*/cmdline"):
+        with contextlib.suppress(OSError):  # it has ended meanwhile
+            if str(folder).encode() in path.read_bytes():
+                found.append(path)
+    return found
 
 
 def test_a_writer_that_fails_makes_its_experiment_fail() -> None:

@@ -8,13 +8,10 @@ import json
 import re
 import shutil
 import subprocess
-import sys
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "e2e"))
 from kit.pool import open_pool
 
 ROOT = Path(__file__).resolve().parents[2]

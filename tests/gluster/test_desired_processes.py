@@ -10,6 +10,7 @@ import msgspec
 import pytest
 from memberships import KnownPool
 from pool_kit import Pool, peer_id
+from searches import LONG
 
 from gd2raft.core import model
 from gd2raft.core.plan import delete, make_commit
@@ -139,7 +140,7 @@ class Life:
 
 
 @pytest.mark.parametrize("remembered", [10_000, 20])
-@pytest.mark.parametrize("seed", range(5))
+@pytest.mark.parametrize("seed", range(5) if LONG else [1])
 def test_what_should_run_is_as_found_out_anew_however_many_changes_came_since(
     seed: int, remembered: int
 ) -> None:

@@ -30,7 +30,7 @@ def run_one_real_test(folder: Path, lacks: list[str], ci: str) -> subprocess.Com
     return subprocess.run(
         command,
         cwd=folder,
-        env={**os.environ, "CI": ci},
+        env={**os.environ, "CI": ci, "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"},
         capture_output=True,
         text=True,
         timeout=100,

@@ -16,8 +16,6 @@ HERE = Path(__file__).resolve().parent
 EXAMPLE = HERE / "example_package"
 collect_ignore = ["example_package"]  # its tests run where it is installed
 
-sys.path.insert(0, str(HERE.parent / "e2e"))  # the kit for real daemons
-
 
 @pytest.fixture(scope="session")
 def source(tmp_path_factory: pytest.TempPathFactory) -> Path:

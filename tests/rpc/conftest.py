@@ -3,14 +3,11 @@
 from __future__ import annotations
 
 import os
-import sys
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 from c_kit import Reencoder, build
-
-sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "e2e"))  # the kit for real daemons
 
 
 @pytest.fixture(scope="session")

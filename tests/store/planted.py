@@ -8,8 +8,6 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Any
 
-import msgspec
-
 from gd2raft.store.raft import messages as m
 from gd2raft.store.raft.client import Request
 from gd2raft.store.raft.forwarding import LeaderClock
@@ -75,8 +73,8 @@ def deadline_from_arrival() -> Any:
 
     def request(
         self: LeaderClock, leader: str, operation: bytes, deadline: float, now: float
-    ) -> bytes:
-        return msgspec.msgpack.encode(Request(operation, deadline - now))
+    ) -> Request:
+        return Request(operation, deadline - now)
 
     return _replaced(LeaderClock, "request", request)
 

@@ -7,12 +7,13 @@ from __future__ import annotations
 import os
 
 import pytest
+from searches import LONG
 
 from gd2raft.store.raft.raft_core import RaftCore
 from gd2raft.transaction.leader import LeaderEngine
 from tests.store import planted, sim, simtransactions
 
-SEEDS_PER_TEST = 6
+SEEDS_PER_TEST = 12 if LONG else 2
 
 
 @pytest.mark.parametrize("block", range(6))
@@ -67,7 +68,7 @@ def test_a_tick_that_is_left_out_would_have_changed_nothing(
     assert left_out > 1000
 
 
-@pytest.mark.parametrize("block", range(3))
+@pytest.mark.parametrize("block", range(6 if LONG else 1))
 def test_simulated_transactions_end_done_or_undone_and_free_their_locks(block: int) -> None:
     ended = []
     for seed in range(20_000 + block * 4, 20_000 + (block + 1) * 4):
@@ -131,6 +132,7 @@ def test_a_seed_with_transactions_that_once_failed_does_not_fail_again(seed: int
     simtransactions.run(seed, peers=sim.peers_of(seed))
 
 
+@pytest.mark.skipif(not LONG, reason="a search with new seeds: GD2_LONG=1")
 def test_new_seeds_keep_every_promise_too() -> None:
     """The message of a failure names the seed:
 
@@ -161,7 +163,12 @@ FOUND = (
 """
 
 SEEDS_MAX = 200
-FIRST = {"stale_read": 1007, "two_votes": 396, "two_changes_at_once": 175}
+FIRST = {
+    "stale_read": 1009,
+    "two_votes": 398,
+    "two_changes_at_once": 182,
+    "deadline_from_arrival": 16,
+}
 """Where the search begins, to find it soon (the bench begins at 0)."""
 
 

@@ -8,10 +8,12 @@ world.py says what can go wrong.
 
 from __future__ import annotations
 
+import random
 from collections.abc import Iterator, Sequence
 
 import pytest
 from examples import EXAMPLES, Example, planned, state_of
+from searches import LONG
 from world import CLEARED_BY, ID, World, effect_of
 
 from gd2raft.commands.registry import commands
@@ -25,6 +27,8 @@ pytestmark = pytest.mark.fast
 
 CASES = [(name, example) for name, examples in EXAMPLES.items() for example in examples]
 IDS = [f"{name}-{i}" for name, examples in EXAMPLES.items() for i in range(len(examples))]
+PAIRS_MAX = 600
+"""Of a plan with more pairs of faults than this a seeded sample is tried; all with GD2_LONG=1."""
 
 
 class Run:
@@ -59,11 +63,15 @@ class Run:
 
 
 def runs(name: str, example: Example, faults: int) -> Iterator[tuple[World, list[str]]]:
-    """Every life with so many things going wrong at most."""
+    """Every life with so many things going wrong at most (but see PAIRS_MAX)."""
     start = state_of(example)
     run = Run(name, example, start, planned(name, example.request, start))
     waiting: list[tuple[list[int], int]] = [([], 0)]
-    while waiting:
+    last: list[tuple[list[int], int]] = []  # with all their faults; sampled once all are known
+    while waiting or last:
+        if not waiting:
+            sampled = not LONG and len(last) > PAIRS_MAX
+            waiting, last = random.Random(name).sample(last, PAIRS_MAX) if sampled else last, []
         script, wrong = waiting.pop()
         world, offered, chosen = run(script)
         yield world, chosen
@@ -72,7 +80,8 @@ def runs(name: str, example: Example, faults: int) -> Iterator[tuple[World, list
                 continue
             for choice in range(1, len(offered[at])):
                 fault = offered[at][choice] not in CLEARED_BY
-                waiting.append(([*script, *[0] * (at - len(script)), choice], wrong + fault))
+                queue = last if fault and wrong + 1 == faults else waiting
+                queue.append(([*script, *[0] * (at - len(script)), choice], wrong + fault))
 
 
 def values(state: KeyValueState) -> dict[str, bytes]:
