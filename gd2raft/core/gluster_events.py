@@ -114,11 +114,13 @@ class Settling:
 
     def put(self, taken: Taken, *, switching: bool) -> None:
         """`switching`: an "up" may be that of a new graph."""
-        self._latest, self.heard_at = taken, taken.event.at
+        self._latest = taken
+        self.heard_at = taken.event.at
         if taken.event.name in ENDS:
             if switching and not self._down:
                 self._switches.append(self.heard_at)
-            self._up, self._unexplained = taken, 0
+            self._up = taken
+            self._unexplained = 0
         elif not self._switches or self.heard_at - self._switches.pop() >= SWITCH_S:
             if not self._unexplained:
                 self.pending_since = self.heard_at
@@ -132,7 +134,8 @@ class Settling:
             return None
         self._down = not self._down
         if (window := int(taken.event.at) // WINDOW_S) != self._told_window:
-            self._told, self._told_window = [], window
+            self._told = []
+            self._told_window = window
         self._told.append(taken.key)
         # a second outage within the minute is not folded into the first
         return taken._replace(key=f"{taken.key}.{self._told.count(taken.key)}")

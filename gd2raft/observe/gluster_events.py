@@ -79,7 +79,8 @@ class GlusterEvents(asyncio.DatagramProtocol):
     def datagram_received(self, data: bytes, addr: tuple[str | Any, int]) -> None:
         now = time.monotonic()
         if now - self._second >= 1.0:
-            self._second, self._taken = now, 0
+            self._second = now
+            self._taken = 0
         self._taken += 1
         host = normalised(str(addr[0]))
         if self._taken > PER_SECOND_MAX or not self._believed(host, now):
@@ -115,7 +116,8 @@ class GlusterEvents(asyncio.DatagramProtocol):
 
     def _believed(self, host: str, now: float) -> bool:
         if now - self._known_at >= SENDERS_S:
-            self._known, self._known_at = {}, now
+            self._known = {}
+            self._known_at = now
             for client in self._sunrpc.clients():
                 self._known.setdefault(client.peer_host, set()).add(client.group)
         return host in self._known

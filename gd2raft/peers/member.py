@@ -54,10 +54,11 @@ from gd2raft.store.interface import StoreError
 from gd2raft.store.raft.log import Entry
 from gd2raft.store.raft.raft_store import RaftStore
 from gd2raft.store.state_watch import StateWatch
+from gd2raft.tasks import cancel_tasks
 from gd2raft.transaction.initiator import Initiator
 from gd2raft.transaction.leader import LeaderEngine
 from gd2raft.transaction.messages import StepCall
-from gd2raft.transaction.resume import Takeover
+from gd2raft.transaction.resume import Resumer
 from gd2raft.transaction.step_runner import StepRunner
 
 CURRENT_RETRY_S = 0.5
@@ -167,7 +168,7 @@ class Member:
             peer_id=identity.peer_id,
             expedite=self.expedite,
         )
-        self._takeover = Takeover(store, self.engine.resume_all, self.feed.tell_all)
+        self._resumer = Resumer(store, self.engine.resume_all, self.feed.tell_all)
         self._watch = StateWatch(store, self._state_changed)
         self._tasks: list[asyncio.Task[None]] = []
 
@@ -180,11 +181,11 @@ class Member:
             self.autopilot.start()
         self._watch.start()
         self._tasks = [
-            asyncio.create_task(self._takeover.run(), name="takeover"),
+            asyncio.create_task(self._resumer.run(), name="resume transactions"),
             asyncio.create_task(self._become_current(), name="member becomes current"),
             asyncio.create_task(
                 self.health_notices.run(lambda: self.leads() and len(self.members()) > 1),
-                name="member looks out",
+                name="health notices",
             ),
             asyncio.create_task(self.upgrade.run(), name="upgrade"),
         ]
@@ -192,9 +193,7 @@ class Member:
     async def close(self) -> None:
         self._watch.close()
         self._fan_out.close()
-        for task in self._tasks:
-            task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await cancel_tasks(*self._tasks)
         await self._exit_check.close()
         await self.autopilot.close()
         await self.follower.close()
@@ -228,10 +227,10 @@ class Member:
             self._note_feature_level()
         if changes is None:
             self._note_membership(None)
-            self._takeover.wake()
+            self._resumer.wake()
             return
-        if self._takeover.rests and changes.under(model.TRANSACTIONS):
-            self._takeover.wake()
+        if self._resumer.rests and changes.under(model.TRANSACTIONS):
+            self._resumer.wake()
         if changes.under(model.CLUSTER):
             self.autopilot.wake()
         if events := changes.under(model.PEERS):
@@ -362,7 +361,7 @@ class Member:
             self.autopilot.wake()
             self.upgrade.wake()
             self.feed.tell_all()
-            self._takeover.role_changed()
+            self._resumer.role_changed()
             self._around.pool_changed()
 
     def missing(self) -> dict[str, str]:

@@ -70,7 +70,7 @@ def spawn(
 
 
 def find_running(launch: Launch, places: Places) -> Spawned | None:
-    """The process that a daemon before us started, or that we started and lost sight of."""
+    """The process that a daemon before us started, or that we started and lost track of."""
     for pid in procfs.pids_of_pid_file(launch.pid_file):
         if (held := open_verified(pid, lambda line: line.pid_file == launch.pid_file)) is not None:
             return adopted(pid, *held)

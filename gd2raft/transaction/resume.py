@@ -18,10 +18,10 @@ CHECK_S = 1.0
 that on.
 """
 
-log = structlog.get_logger("takeover")
+log = structlog.get_logger("resume")
 
 
-class Takeover:
+class Resumer:
     """`resume` moves transactions on that nobody does; `taken` is told when this peer leads and has
     all that was committed before.
     """
@@ -52,7 +52,7 @@ class Takeover:
                 try:
                     await self._store.linearizable(timeout_s=5.0)
                 except StoreError as error:
-                    log.info("could not take the pool over yet", why=str(error))
+                    log.info("the new leader can't resume transactions yet", why=str(error))
                     continue
                 self._taken()
             if leads:

@@ -24,7 +24,7 @@ def test_a_peer_sees_itself() -> None:
     assert Liveness("me").online(0.0) == {"me"}
 
 
-def test_a_follower_is_in_sight_for_as_long_as_its_lease() -> None:
+def test_a_follower_is_online_for_as_long_as_its_lease() -> None:
     seen = liveness("a")
     assert seen.online(LEASE_S - 0.1) == {"me", "a"}
     assert seen.online(LEASE_S) == {"me"}
@@ -70,7 +70,7 @@ def test_a_broken_connection_never_lengthens_a_lease() -> None:
     assert "a" not in seen.online(LEASE_S)
 
 
-def test_the_loss_of_a_stranger_is_no_matter() -> None:
+def test_the_loss_of_an_outsider_is_no_matter() -> None:
     seen = liveness("a")
     seen.lost("b", 0.0)
     assert seen.online(0.0) == {"me", "a"}
@@ -92,7 +92,7 @@ def test_who_follows_again_when_this_peer_leads_again_counts_from_then() -> None
     assert seen.seen_s("a", 101.0) == 1.0
 
 
-def test_one_that_joined_is_unbroken_until_it_is_out_of_sight_for_the_first_time() -> None:
+def test_one_that_joined_is_unbroken_until_it_is_offline_for_the_first_time() -> None:
     seen = liveness("a")
     seen.joined(frozenset({"b", "c"}), 1.0)
     seen.online(1.0)
@@ -109,7 +109,7 @@ def test_one_that_joined_is_unbroken_until_it_is_out_of_sight_for_the_first_time
     assert not seen.unbroken("b")
 
 
-def test_it_knows_for_how_long_somebody_has_been_in_sight_or_gone() -> None:
+def test_it_knows_for_how_long_somebody_has_been_online_or_gone() -> None:
     seen = liveness("a")
     seen.online(0.0)
     assert (seen.seen_s("a", 3.0), seen.gone_s("a", 3.0, 0.0)) == (3.0, 0.0)
@@ -143,7 +143,7 @@ EVENTS = st.lists(
 
 
 @given(EVENTS)
-def test_nobody_is_in_sight_without_a_word_within_a_lease_and_nobody_is_both_seen_and_gone(
+def test_nobody_is_online_without_a_word_within_a_lease_and_nobody_is_both_seen_and_gone(
     events: list[Any],
 ) -> None:
     seen, now = Liveness("me"), 0.0

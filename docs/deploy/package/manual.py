@@ -102,7 +102,7 @@ def daemon_page() -> str:
         "Runs on every peer of a pool, in place of glusterd(8), in the foreground. SIGTERM and SIGINT stop it; bricks and self-heal daemons go on, "
         "and the next start adopts them.\n\nA key of FILE (TOML) is also a flag, and a flag wins."
     )
-    also = "gd2(1), glusterfsd(8). The administrator's guide has all the rest."
+    also = "gd2(1), glusterfsd(8). The manual has all the rest."
     return page(
         "gd2raft", 8, config.parser().description or "", "gd2raft [--config FILE] [--KEY VALUE ...]",
         {"DESCRIPTION": paragraphs(description), "KEYS": table(keys), "EXIT STATUS": text(DAEMON_STATUS), "SEE ALSO": text(also)},

@@ -4,6 +4,8 @@ It must not know of logs.
 A commit carries (session, sequence). When its fate is not known (the leader died, an answer was
 lost) it is sent again with the same sequence until the deadline; the state machine answers a
 repetition from memory. An error says "not proposed" only when no attempt can have reached a log.
+
+See Raft 8; thesis 6.3.
 """
 
 from __future__ import annotations

@@ -3,6 +3,8 @@ the leader answers.
 
 Commits travel in bunches (forward_batches.py): a request holds one or more operations, its answer
 as many answers in the same order. It must not know how the bytes travel.
+
+See thesis 6.2 (routing requests to the leader).
 """
 
 from __future__ import annotations

@@ -2,6 +2,8 @@
 fed. The same for voters and learners.
 
 It must not know of elections or clients: what votes and who asks is raft_store.py's, the `Owner`.
+
+See Raft 5.3 (entries are applied in order), 7 (compaction, installing a snapshot).
 """
 
 from __future__ import annotations

@@ -4,6 +4,8 @@ Pure; it sends by a function.
 Three states of a follower, as in the literature on pipelined Raft: PROBE (its log is not known: one
 message at a time), REPLICATE (messages follow each other within a window), SNAPSHOT (it needs what
 was compacted away).
+
+See Raft 5.3 (nextIndex and matchIndex); thesis 10.2 (batching and pipelining).
 """
 
 from __future__ import annotations

@@ -1,5 +1,7 @@
 """Linearizable reads, from any peer: a read index of the leader, then waiting until this peer has
 applied it.
+
+See Raft 8; thesis 6.4.
 """
 
 from __future__ import annotations

@@ -5,6 +5,8 @@ The same bytes lie on the disk and travel to a peer that lags too far behind. A 
 then chunks (length, crc, CBOR): meta, items in key order (in columns), sessions, end. A crc covers
 the chunk's number too, and the last chunk says how many there were, so that nothing can be lost,
 doubled or swapped unseen. A damaged one raises SnapshotCorrupt: never repaired.
+
+See Raft 7; thesis 5.
 """
 
 from __future__ import annotations

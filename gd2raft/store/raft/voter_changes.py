@@ -2,6 +2,8 @@
 time, wait until it is committed.
 
 It must not know who decides them: that is the daemon's.
+
+See thesis 4.1 (one change at a time), 4.2.1 (catching up), 3.10 (leadership transfer).
 """
 
 from __future__ import annotations
