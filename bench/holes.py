@@ -12,11 +12,8 @@ import re
 import sys
 import tempfile
 
-BIG = (131072, 65536, 32768, 16384, 8192, 4096, 2048, 1536, 1024, 768, 640, 528)
-"""Sizes of memory that the C library manages itself:
-
-Python's own allocator does what is 512 bytes or less.
-"""
+BIG = (131072, 65536, 32768, 16384, 8192, 4096, 2048, 1536, *range(1032, 8, -16))
+"""Sizes of memory that the C library manages; the small ones are mostly OpenSSL's."""
 HOLES_MAX = 200_000
 MALLINFO = (
     "arena",
@@ -85,6 +82,7 @@ def _fill_big_holes() -> None:
     for size in BIG:
         for _ in range(HOLES_MAX):
             end = libc.mallinfo2().keepcost
-            libc.malloc(size)
+            for _ in range(1 if size > 1024 else 16):  # to ask takes long while there are many
+                libc.malloc(size)
             if libc.mallinfo2().keepcost != end:
                 break
