@@ -350,8 +350,19 @@ class Feed:
             await self._followed.wait()
             await asyncio.sleep(STATE_EVERY_S)
             self.tell_all()
+            self._resume_left_behind()
             if not self._subscribers:
                 self._followed.clear()
+
+    def _resume_left_behind(self) -> None:
+        """A snapshot that this peer installs passes no entries on. In a pool at rest its followers
+        would not notice the gap, and serve the old state until the next change.
+        """
+        if not self._gathered:
+            for subscriber in self._live():
+                if self._source.entries_after(subscriber.index, 1) is None:
+                    subscriber.live = False
+                    self._spawn(self._catch_up(subscriber))
 
     def tell_all(self) -> None:
         """What is news to a follower, and to whom nothing was said for so long that nothing is new."""

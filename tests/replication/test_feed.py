@@ -443,3 +443,14 @@ async def test_too_many_followers_are_sent_to_their_places_once_and_stay_online(
     await live(feed, names[FAN_OUT])
     limit._shed()
     assert names[FAN_OUT] in feed.followers
+
+
+@with_feed
+async def test_followers_of_a_peer_that_installed_a_snapshot_are_made_to_fetch_it(feed, source, _):
+    (line,) = await live(feed, "a")
+    source.entries_after = lambda index, bytes_max: None
+    feed.start()
+    async with asyncio.timeout(DEADLINE_S):
+        while not line.closed:  # noqa: ASYNC110
+            await asyncio.sleep(0.05)
+    assert feed.followers == []
