@@ -10,6 +10,7 @@ from __future__ import annotations
 import contextlib
 import functools
 import http.client
+import itertools
 import json
 import os
 import resource
@@ -20,6 +21,7 @@ import subprocess
 import sys
 import threading
 import time
+from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
@@ -35,12 +37,16 @@ NETWORKS = ("127.27", "127.28", "127.29", "127.30")
 """A crowd has one of them to itself."""
 CLAIM_HOST, CLAIM_PORT = "255.254", 24009
 """NETWORK.255.254:24009 is bound as long as a crowd uses the network."""
-PEER_MIB, PEER_MIB_SHARED = 16.0, 8.0
+PEER_MIB, PEER_MIB_SHARED = 16.0, 9.0
 """What a daemon may need, for the check before; the second where it shares the objects that it was
 forked with (immortal.py).
 """
-EACH_OTHER_MIB = 0.008
+EACH_OTHER_MIB = 0.0035
 """And for each peer that it knows."""
+NEIGHBOUR_MIB = 1.5
+"""What one more daemon in a process needs."""
+ALONE = 60
+"""The first to join: the voters and the hosts of bricks are among them."""
 PIDS_EACH = 8
 CALL_S = 120.0
 END_S = 20.0
@@ -56,12 +62,14 @@ By default 128 are all that a user gets.
 Json = Any
 
 
-def needed_mib(size: int, *, shared: bool) -> float:
+def needed_mib(size: int, *, shared: bool, per_process: int = 1) -> float:
     """What so many daemons may need in all."""
-    return size * ((PEER_MIB_SHARED if shared else PEER_MIB) + EACH_OTHER_MIB * size)
+    processes = min(size, ALONE + (size - ALONE) / per_process)
+    own = processes * (PEER_MIB_SHARED if shared else PEER_MIB) + (size - processes) * NEIGHBOUR_MIB
+    return own + EACH_OTHER_MIB * size**2
 
 
-def why_not(size: int) -> str | None:
+def why_not(size: int, per_process: int = 1) -> str | None:
     """Why so many daemons must not be started here, in one line for a person."""
     if os.geteuid() != 0:
         return "needs root, for real bricks (trusted extended attributes) and real-time priorities"
@@ -77,7 +85,10 @@ def why_not(size: int) -> str | None:
         else f" (Python {'.'.join(map(str, immortal.SINCE))} or later needs less: daemons share more of their memory)"
     )
     return kernel.why_no_room(
-        f"{size} peers", needed_mib(size, shared=shared), size * PIDS_EACH, hint
+        f"{size} peers",
+        needed_mib(size, shared=shared, per_process=per_process),
+        size * PIDS_EACH,
+        hint,
     )
 
 
@@ -108,11 +119,12 @@ def claimed_network() -> Iterator[str]:
 class Crowd:
     """`size` daemons; a context manager that ends all of them, by pid.
 
-    Nobody is started before start().
+    Nobody is started before start(). Beyond the first ALONE, `per_process` share a process.
     """
 
-    def __init__(self, size: int, folder: Path) -> None:
+    def __init__(self, size: int, folder: Path, per_process: int = 1) -> None:
         self.size = size
+        self.per_process = per_process
         self.folder = folder
         self.pids: dict[int, int] = {}
         self.ended: list[int] = []  # in order
@@ -203,7 +215,8 @@ class Crowd:
         place, address = self.place(number), self.address(number)
         place.mkdir()
         (place / "gd2raft.toml").write_text(
-            settings(place, address, "WARNING") + f'hooksdir = "{place}/hooks"\n'
+            settings(place, address, "WARNING")
+            + f'hooksdir = "{place}/hooks"\nglusterdsocket = ""\n'
         )
         if SCRIPTS.is_dir():  # links to the machine's: if all watched the same folders, each open and close there would look through a thousand watches
             shutil.copytree(SCRIPTS, place / "hooks", copy_function=os.symlink)
@@ -228,8 +241,8 @@ class Crowd:
         assert self._zygote and self._zygote.stdin
         wanted = list(numbers)
         self.ended.clear()
-        for number in wanted:
-            self._zygote.stdin.write(f"start {number} {self.place(number)}/gd2raft.toml\n".encode())
+        for _, together in itertools.groupby(wanted, self._process_of):
+            self._zygote.stdin.write(f"{' '.join(map(str, together))}\n".encode())
         self._zygote.stdin.flush()
         with self._told:
             if not self._told.wait_for(
@@ -241,6 +254,9 @@ class Crowd:
             raise NotDone(
                 f"daemon {self.ended[0]} ended at once: {(self.place(self.ended[0]) / 'daemon.log').read_text()[-500:]}"
             )
+
+    def _process_of(self, number: int) -> int:
+        return number if number < ALONE else number - (number - ALONE) % self.per_process
 
     def kill(self, numbers: Iterable[int], how: signal.Signals = signal.SIGKILL) -> None:
         """Kill them and wait for their ends."""
@@ -269,7 +285,9 @@ class Crowd:
         wants to; then the next, in the order in which they came. (Of a thousand who want to run at
         once Linux lets each do a little at a time: all end last, and each piece begins with empty
         caches.)"""
-        chosen = list(numbers)
+        wanted = set(numbers)
+        others = set(self._alive(self.pids.keys() - wanted))
+        chosen = [number for number in wanted if self.pids.get(number) not in others]
         self._schedule(chosen, os.SCHED_FIFO, 1)
         try:
             yield
@@ -352,10 +370,12 @@ class Crowd:
 
     def cpu_s(self, numbers: Iterable[int] | None = None) -> float:
         """Of these daemons (default: all) so far."""
-        return kernel.cpu_s(self._alive(self.pids if numbers is None else numbers))
+        return kernel.cpu_s(set(self._alive(self.pids if numbers is None else numbers)))
 
     def pss_mib(self, numbers: Iterable[int]) -> list[float]:
-        return kernel.pss_mib(self._alive(numbers))
+        """Of each daemon: its part of its process."""
+        sharing = Counter(self.pids.values())
+        return [mib / sharing[pid] for pid in self._alive(numbers) for mib in kernel.pss_mib([pid])]
 
     def _alive(self, numbers: Iterable[int]) -> list[int]:
         """Process ids."""
@@ -365,8 +385,8 @@ class Crowd:
         """Number -> method -> frames and bytes in and out, since that daemon started."""
         wanted = [number for number in numbers if number in self.pids]
         began = time.time()
-        for number in wanted:
-            os.kill(self.pids[number], signal.SIGUSR2)
+        for pid in set(self._alive(wanted)):
+            os.kill(pid, signal.SIGUSR2)
         found = {}
         for number in wanted:
             path = self.place(number) / "traffic.json"

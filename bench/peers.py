@@ -33,7 +33,7 @@ def refusal(options: argparse.Namespace) -> str | None:
     """Why this can't be measured here."""
     if options.glusterd:
         return rivals.why_not(options.peers)
-    return crowd.why_not(options.peers)
+    return crowd.why_not(options.peers, options.per_process)
 
 
 def measured(options: argparse.Namespace) -> dict[str, Any] | None:
@@ -88,6 +88,12 @@ def main(words: list[str]) -> int:
         "--glusterd",
         action="store_true",
         help="the opponent: real glusterds, each in its own network namespace (needs root)",
+    )
+    parser.add_argument(
+        "--per-process",
+        type=arguments.count,
+        default=1,
+        help="daemons that share a process, where memory is short; then nobody is killed",
     )
     some = arguments.some_of(EXPERIMENTS)
     parser.add_argument(

@@ -43,6 +43,7 @@ EXPERIMENTS = {name: name for name in (*ALWAYS, "memory", "rest", "commands", "s
     "leader": "kill_leader", "relay": "kill_relay", "tenth": "kill_tenth", "behind": "behind", "storm": "storm", "thirty": "thirty", "volumes": "volumes",
 }  # fmt: skip
 """In their order, and the methods that make them."""
+KILLING = ("leader", "relay", "tenth", "behind", "storm", "volumes")
 BRICKS = 30
 JOINED_AT_ONCE = 50
 STARTED_AT_ONCE = 50
@@ -72,8 +73,10 @@ class Experiments(Pool):
     """One pool from its forming to its end."""
 
     def run(self) -> None:
+        possible = [n for n in EXPERIMENTS if self.crowd.per_process == 1 or n not in KILLING]
+        self.found["per_process"] = self.crowd.per_process
         for name in self.one_by_one(
-            arguments.chosen(EXPERIMENTS, self.options.only, self.options.skip, ALWAYS)
+            arguments.chosen(possible, self.options.only, self.options.skip, ALWAYS)
         ):
             if name not in ALWAYS:
                 self.feeders_first()
@@ -517,4 +520,6 @@ def all_at_once(writer: Callable[[int], Iterator[None]], count: int) -> None:
 
 
 def ours(stack: contextlib.ExitStack, options: argparse.Namespace, folder: Path) -> Experiments:
-    return Experiments(stack.enter_context(Crowd(options.peers, folder / "p")), options)
+    return Experiments(
+        stack.enter_context(Crowd(options.peers, folder / "p", options.per_process)), options
+    )

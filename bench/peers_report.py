@@ -8,6 +8,7 @@ import json
 from typing import Any
 
 from bench import report
+from bench.crowd import ALONE
 from bench.curve import Curve, fit
 
 ROWS = (
@@ -67,6 +68,11 @@ def _results(name: str) -> list[dict[str, Any]]:
 def _about(kept: list[dict[str, Any]]) -> list[str]:
     return [
         f"- {found['peers']} peers: {found.get('date', '')} commit {found['commit']}, {found['machine']}."
+        + (
+            f" **{n} daemons share a process**, except the first {ALONE}."
+            if (n := found.get("per_process", 1)) > 1
+            else ""
+        )
         + (f" It ended early: {found['failed'].splitlines()[0][:200]}" if "failed" in found else "")
         for found in kept
     ]

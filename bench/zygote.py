@@ -3,7 +3,8 @@ thousand then share one copy of the code.
 
     python -m bench.zygote BOARD NETWORK FOLDER < commands
 
-Commands, one a line: `start NUMBER CONFIG`. Prints `started NUMBER PID` and `ended PID STATUS`.
+Commands, one a line: the numbers of the daemons for one process, each of which has its
+configuration in the folder of that name beside FOLDER. Prints `started NUMBER PID`, `ended PID STATUS`.
 Ends (and with it every daemon) when stdin closes, or its parent ends. FOLDER is used for a moment,
 and must not be there. What is added to a daemon here is a probe that measures and changes nothing:
 it notes in a shared file when this peer's state reached which revision (board.py), and writes its
@@ -40,8 +41,7 @@ WARM_HOSTS = ("255.1", "255.2")
 def main(arguments: list[str]) -> None:
     ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
     _load()
-    probe = Probe(Board(Path(arguments[0])))
-    probe.attach()
+    Probe(Board(Path(arguments[0]))).attach()
     folder = Path(arguments[2])
     first, last = (f"{arguments[1]}.{host}" for host in WARM_HOSTS)
     warm.live_once(folder, (first, last))
@@ -58,8 +58,9 @@ def main(arguments: list[str]) -> None:
                 return
             *lines, waiting = (waiting + data).split(b"\n")
             for line in lines:
-                _, number, config = line.decode().split(" ", 2)
-                print(f"started {number} {_start(int(number), config, probe)}", flush=True)
+                places = [folder.with_name(number) for number in line.decode().split()]
+                pid = _start(places)
+                print(*(f"started {place.name} {pid}" for place in places), sep="\n", flush=True)
         _reap()
 
 
@@ -84,7 +85,7 @@ def _load() -> None:
     option_table()
 
 
-def _start(number: int, config: str, probe: Probe) -> int:
+def _start(places: list[Path]) -> int:
     from gd2raft.main import main as run
 
     if pid := os.fork():
@@ -93,13 +94,10 @@ def _start(number: int, config: str, probe: Probe) -> int:
         ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
         os.setsid()
         null = os.open(os.devnull, os.O_RDWR)
-        log = os.open(
-            str(Path(config).parent / "daemon.log"), os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600
-        )
+        log = os.open(places[0] / "daemon.log", os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
         for descriptor, to in ((null, 0), (log, 1), (log, 2)):
             os.dup2(descriptor, to)
-        probe.number, probe.folder = number, Path(config).parent
-        os._exit(run(["--config", config]))
+        os._exit(_run_together(places) if places[1:] else run(_arguments(places[0])))
     except BaseException:  # whatever it is: a fork must not go on as a second zygote
         import traceback
 
@@ -107,14 +105,32 @@ def _start(number: int, config: str, probe: Probe) -> int:
         os._exit(70)
 
 
-class Probe:
-    """What is added to each daemon. `number`: of the peer, None in the zygote itself."""
+def _arguments(place: Path) -> list[str]:
+    return ["--config", str(place / "gd2raft.toml")]
 
-    number: int | None = None
-    folder = Path()
+
+def _run_together(places: list[Path]) -> int:
+    """Each with its own store, keys, sockets and folders; they share interpreter, loop and log."""
+    from gd2raft.config import load
+    from gd2raft.daemon import daemon, event_loop
+
+    async def live(place: Path) -> None:
+        await daemon.Daemon(load(_arguments(place))[0]).run()
+
+    async def lives() -> None:
+        await asyncio.gather(*map(live, places))
+
+    event_loop.run(lives())
+    return 0
+
+
+class Probe:
+    """What is added to each daemon."""
 
     def __init__(self, board: Board) -> None:
         self._board = board
+        self._zygote = os.getpid()
+        self._daemons: dict[Path, Daemon] = {}
 
     def attach(self) -> None:
         """To the classes, before they are used: a child then has nothing to change."""
@@ -148,7 +164,9 @@ class Probe:
 
         def make_parts_and_listen(daemon: daemon.Daemon) -> None:
             make_parts(daemon)
-            asyncio.get_running_loop().add_signal_handler(signal.SIGUSR2, self._tell, daemon)
+            if os.getpid() != self._zygote:
+                self._daemons[daemon.config.state.parent] = daemon
+            asyncio.get_running_loop().add_signal_handler(signal.SIGUSR2, self._tell)
 
         pool_switch.PoolSwitch._committed = committed  # type: ignore[method-assign,assignment]
         pool_switch.PoolSwitch._store_changed = store_changed  # type: ignore[method-assign,assignment]
@@ -156,15 +174,17 @@ class Probe:
         daemon.Daemon._make_parts = make_parts_and_listen  # type: ignore[method-assign,assignment]
 
     def _reached(self, store: Store) -> None:
-        if self.number is not None:
-            self._board.reached(self.number, store.revision, time.monotonic())
+        for place, daemon in self._daemons.items():
+            pool = daemon.switch.pool
+            if pool.is_open and pool.member.store is store:
+                self._board.reached(int(place.name), store.revision, time.monotonic())
 
-    def _tell(self, daemon: Daemon) -> None:
-        said = {method: tally.as_dict() for method, tally in daemon.traffic.by_method.items()}
-        counters = self.folder / "traffic.json"
-        new = counters.with_suffix(".new")
-        new.write_text(json.dumps(said))
-        new.replace(counters)
+    def _tell(self) -> None:
+        for place, daemon in self._daemons.items():
+            said = {method: tally.as_dict() for method, tally in daemon.traffic.by_method.items()}
+            new = place / "traffic.new"
+            new.write_text(json.dumps(said))
+            new.replace(place / "traffic.json")
 
 
 def _reap() -> None:
