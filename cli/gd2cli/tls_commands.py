@@ -143,11 +143,22 @@ def certificate(session: Session, words: Parsed) -> None:
 
 def rekey_volume(session: Session, words: Parsed) -> None:
     volume = words.name(0)
-    session.confirm(
-        f"Mounts of {volume} on peers have to be made anew. If it talks TLS, all mounts have, with new files of `gd2 client certificate`."
-    )
-    answer = session.write("POST", "volumes", volume, "rekey", body={})
+    body = {"force": True} if words.flag("force") else {}
+    if body:
+        session.confirm(f"Mounts of {volume} on peers that auth.allow doesn't name will end.")
+    answer = session.write("POST", "volumes", volume, "rekey", body=body)
     session.show(answer, lambda _: f"volume rekey: success: {volume}")
+
+
+def rekey_clients(session: Session, words: Parsed) -> None:
+    action = one_of(words.name(0), ("start", "commit"), "word")
+    said = f"client rekey {action}: success"
+    if action == "commit":
+        session.confirm("A machine without its new files in place can't connect to bricks again.")
+    else:
+        said += "\nGive each machine new files (gd2 client certificate NAME), then: gd2 client rekey commit"
+    body = {"action": action, "force": words.flag("force")}
+    session.show(session.write("POST", "clients", "rekey", body=body), lambda _: said)
 
 
 def rekey_pool(session: Session, words: Parsed) -> None:
@@ -158,9 +169,14 @@ def rekey_pool(session: Session, words: Parsed) -> None:
 
 COMMANDS = {
     "rekey-volume": Spec(
-        Grammar("VOLUME", names=("VOLUME",)),
-        "Give a stopped volume a password and certificates that no former peer knows.",
+        Grammar("VOLUME [force]", names=("VOLUME",), words=(Word("force"),)),
+        "Give a volume a new password while it runs, as a detach does. force: also when a peer is down, or a mount on a peer needs the old one.",
         rekey_volume,
+    ),
+    "rekey-clients": Spec(
+        Grammar("start|commit [force]", names=("start|commit",), words=(Word("force"),)),
+        "Replace the certificates of all client machines while they are mounted: start, new files for each, commit. force shuts out those that got none.",
+        rekey_clients,
     ),
     "rekey-pool": Spec(
         Grammar(""),

@@ -95,7 +95,7 @@ TREE = {
             "quota": Leaf("quota_commands:quota", "Limits of directories."),
             "inode-quota": Leaf("quota_commands:inode-quota", "Count files and directories too."),
             "tls": Leaf("tls_commands:tls", "Encrypt what clients and bricks say."),
-            "rekey": Leaf("tls_commands:rekey-volume", "Keys that no former peer knows."),
+            "rekey": Leaf("tls_commands:rekey-volume", "A password that no former peer knows."),
             "set": Leaf("option_commands:set", "Set options."),
             "get": Leaf("option_commands:get", "Show options."),
             "reset": Leaf("option_commands:reset", "Give options their defaults again."),
@@ -158,7 +158,10 @@ TREE = {
     ),
     "client": Branch(
         "Machines that mount volumes.",
-        {"certificate": Leaf("tls_commands:certificate", "Files for volumes that talk TLS.")},
+        {
+            "certificate": Leaf("tls_commands:certificate", "Files for volumes that talk TLS."),
+            "rekey": Leaf("tls_commands:rekey-clients", "Replace the files of all machines."),
+        },
     ),
     "cluster": Branch(
         "The state store below it all.",

@@ -6,6 +6,7 @@
     peer_tls.py    this peer's key and certificates as files, and the TLS settings made of them
 
 Two authorities: `peers` signs what peers show each other, and stays as long as the pool. `services`
-signs what others see (HTTPS, bricks, clients), and is another one as soon as the pool's secret is,
-so that what a detached peer kept is worthless. Must not know the pool's state.
+signs what others see (HTTPS), and is another one as soon as the pool's secret is,
+so that what a detached peer kept is worthless. Volumes have one of their own
+(core/volume_authority.py).
 """

@@ -1,24 +1,26 @@
 """The certificates with which bricks and services of this peer talk TLS, where a volume has them from
 the pool: three files in the folder `tls/volumes/AUTHORITY` of the state folder, under the names
-that GlusterFS has for them.
-
-They have no end: GlusterFS reads them once, when a process starts, and a brick may run for years.
-AUTHORITY stands in the volume's record. Its key follows from that and the pool's key, so that every
-peer of now can have a certificate of it, and who has left none of those that came later.
+that GlusterFS has for them. They have no end, and are rewritten in place when the authority changes
+(core/volume_authority.py).
 """
 
 from __future__ import annotations
 
 import asyncio
+import hashlib
+import secrets
 from collections.abc import Callable
 from pathlib import Path
 from typing import NamedTuple
 
-from gd2raft.certificates.issuing import issue
+from gd2raft.certificates.issuing import CannotIssue, issue
 from gd2raft.certificates.orders import Issued, Order
+from gd2raft.core import model, volume_authority
+from gd2raft.core.volume_authority import Authority
 from gd2raft.durable_files import write_durably
 
 FOLDER = Path("tls") / "volumes"
+MADE_FOR = "made-for"
 
 
 def folder(state: Path, authority: str) -> Path:
@@ -39,21 +41,65 @@ class VolumeTls:
         self._member = member
         self._lock = asyncio.Lock()
 
-    async def issue(self, name: str, authority: str) -> Issued:
-        """Raises CannotIssue."""
-        member = self._member()
-        secrets = (member.pool_key, f"volumes {authority}")
-        order = Order(pool_id=member.pool_id, purpose="services", secrets=secrets, name=name)
-        return await issue(order)
+    async def for_client(self, name: str, authority: Authority) -> tuple[Issued, str]:
+        """Its three files, and its issuer for the pool to record. Raises CannotIssue."""
+        issuer = self._order(authority, secrets.token_hex(32))
+        own = await issue(issuer._replace(name=name))
+        above = self._order(authority, authority.for_clients[0])
+        link = await issue(above._replace(successor=issuer.secrets))
+        return Issued(own.key, own.certificate + link.certificate, link.authority), own.authority
 
-    async def ready(self, authority: str) -> None:
-        """Make the files if they aren't there. Raises CannotIssue, OSError."""
-        place = folder(self._state, authority)
+    def has(self, name: str) -> bool:
+        return folder(self._state, name).exists()
+
+    async def ready(self, view: Callable[[], model.View], name: str) -> None:
+        """Make the files of this authority what the state says. Raises CannotIssue, OSError."""
+        place = folder(self._state, name)
         async with self._lock:
-            if (place / "glusterfs.ca").exists():  # the last one that is written
-                return
-            issued = await self.issue(self._member().name, authority)
-            place.mkdir(mode=0o700, parents=True, exist_ok=True)
-            write_durably(place / "glusterfs.pem", issued.certificate.encode(), 0o644)
-            write_durably(place / "glusterfs.key", issued.key.encode())
-            write_durably(place / "glusterfs.ca", issued.authority.encode(), 0o644)
+            authority = volume_authority.find(view())
+            if authority is None or authority.name != name:
+                authority = Authority(name=name)
+            issuers = ""
+            if authority.signer != authority.root:
+                known = volume_authority.clients(view(), authority, authority.generation)
+                issuers = "".join(client.issuer for client in known.values())
+            wanted = f"{authority.root} {authority.signer} {issuers}"
+            digest = hashlib.sha256(wanted.encode()).hexdigest()
+            never_changed = not authority.signer and (place / "glusterfs.ca").exists()
+            if not never_changed and _text(place / MADE_FOR) != digest:
+                await self._write(place, authority, issuers)
+                write_durably(place / MADE_FOR, digest.encode())
+
+    async def _write(self, place: Path, authority: Authority, issuers: str) -> None:
+        """The key stays, so that it fits the certificate at every moment."""
+        signer = self._order(authority, authority.signer)
+        own = await issue(signer._replace(key=_text(place / "glusterfs.key")))
+        shown, trusted = own.certificate, own.authority + issuers
+        if authority.signer != authority.root:
+            root = self._order(authority, authority.root)
+            link = await issue(root._replace(successor=signer.secrets))
+            shown += link.certificate
+            if not authority.root:
+                _check_same_root(place, link.authority)
+                trusted += link.authority
+        place.mkdir(mode=0o700, parents=True, exist_ok=True)
+        write_durably(place / "glusterfs.key", own.key.encode())
+        write_durably(place / "glusterfs.pem", shown.encode(), 0o644)
+        write_durably(place / "glusterfs.ca", trusted.encode(), 0o644)
+
+    def _order(self, authority: Authority, secret: str) -> Order:
+        member = self._member()
+        keys = (secret,) if secret else (member.pool_key, f"volumes {authority.name}")
+        return Order(authority.pool or member.pool_id, "services", keys, member.name)
+
+
+def _check_same_root(place: Path, root: str) -> None:
+    if (trusted := _text(place / "glusterfs.ca")) and root not in trusted:
+        raise CannotIssue(
+            f"the files in {place} are of before the pool was recovered, and stay until `gd2 client rekey commit`: "
+            "only then do the new files of clients work"
+        )
+
+
+def _text(path: Path) -> str:
+    return path.read_text() if path.exists() else ""

@@ -101,6 +101,13 @@ class DismissPeer(Arguments, frozen=True, kw_only=True):
     peer_id: str
 
 
+class BrickPassword(Arguments, frozen=True, kw_only=True):
+    """Check that no mount on a peer needs the volume's present password to use this brick."""
+
+    volume: str
+    path: str
+
+
 class BrickOnline(Arguments, frozen=True, kw_only=True):
     """Check that the process of this brick runs and has signed in.
 
@@ -331,6 +338,9 @@ DISMISS_PEER = StepKind(
     missed="{address} was not told that it left the pool; it learns of it when it asks a peer",
 )
 BRICK_ONLINE = StepKind("brick.online", BrickOnline, undoable=True, timeout_s=15, traceless=True)
+BRICK_PASSWORD = StepKind(
+    "brick.password", BrickPassword, undoable=True, timeout_s=15, traceless=True
+)
 BRICK_EMPTIED = StepKind("brick.emptied", BrickEmptied, undoable=True, timeout_s=60, traceless=True)
 MARK_REPLICA = StepKind(
     "replica.mark",

@@ -209,6 +209,7 @@ def clone_of(
             key: value for key, value in source.options.items() if key not in OPTIONS_LEFT_OUT
         },
         starts=0,
+        running_tls={},
         job="",
         origin=source.origin or source.name,
     )

@@ -1,40 +1,70 @@
-"""volume rekey: a stopped volume gets a password and certificates that no former peer knows."""
+"""volume rekey: a volume gets a password that no former peer knows. The leader runs it after a detach.
+
+Bricks take the new one while they run. Self-heal and the other services don't, and don't try again
+once a brick has refused them: so they are replaced last, when all bricks have it.
+"""
 
 from __future__ import annotations
+
+from typing import Annotated
 
 import msgspec
 
 from gd2raft.commands import lookup
-from gd2raft.core import exposure, model, plan, secret_changes, volume_tls
+from gd2raft.commands.step_kinds import BRICK_PASSWORD, BrickPassword
+from gd2raft.commands.volume_start import follow_on_peers
+from gd2raft.core import features, jobs, model, plan, secret_changes
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.requests import ADDED
 
 
 class VolumeRekey(Request, frozen=True, kw_only=True):
+    """`force`: also when peers with bricks are down, or mounts on peers need the old password."""
+
     volume: str
+    force: Annotated[bool, ADDED] = False
 
 
 def plan_rekey(view: View, request: VolumeRekey, ids: Ids) -> Plan:
     volume = lookup.volume(view, request.volume)
-    if volume.state is model.VolumeState.STARTED:
-        raise Refused(
-            f"volume {volume.name} is started, and GlusterFS takes new keys only when it starts",
-            hint=f"stop it first (gd2 volume stop {volume.name}), then start it again",
-            code="volume-started",
-        )
-    changed_at = secret_changes.changed_at(view.glance)
-    authority = exposure.safe_authority(view, changed_at) if volume.tls else ""
-    changes = []
-    if volume.tls and not authority:  # the first volume brings it: a client machine has one for all
-        authority = ids.uuid().replace("-", "")
-        changes.append(plan.put(view, volume_tls.KEY, volume_tls.Authority(name=authority)))
+    key, changed_at = model.volume_key(volume.name), secret_changes.changed_at(view.glance)
     new = msgspec.structs.replace(
-        volume, username=ids.uuid(), password=ids.uuid(), tls=authority, rekeyed=changed_at
+        volume, username=ids.uuid(), password=ids.uuid(), rekeyed=changed_at
     )
-    return Plan(
+    stored = Plan(
         locks=(f"volume/{volume.name}",),
-        changes=(plan.put(view, model.volume_key(volume.name), new), *changes),
+        changes=(plan.put(view, key, new),),
         result={"volume": volume.name},
     )
+    if volume.state is not model.VolumeState.STARTED:
+        return stored
+    check_all_follow(view)
+    if (job := jobs.under_way(view, volume)) is not None:
+        raise Refused(
+            f"a {job.kind.value} of volume {volume.name} is in progress, and needs its password",
+            hint="wait for its end, or stop it first",
+            code="job-under-way",
+        )
+    unneeded = tuple(
+        BRICK_PASSWORD.at(b.peer_id, BrickPassword(volume=volume.name, path=b.path))
+        for b in volume.bricks()
+    )
+    return msgspec.structs.replace(
+        stored,
+        before=() if request.force else (unneeded,),
+        after=(follow_on_peers(volume),),
+        last=(plan.put(view, key, msgspec.structs.replace(new, rekeys=new.rekeys + 1)),),
+    )
+
+
+def check_all_follow(view: View) -> None:
+    """Raises Refused."""
+    if not features.enabled(view, "live-keys"):
+        raise Refused(
+            "not all peers have a daemon that can change keys while volumes run",
+            hint="gd2 cluster upgrade shows what is waited for",
+            code="old-peer",
+        )
 
 
 COMMAND = Command(
@@ -44,5 +74,5 @@ COMMAND = Command(
     scope="pool",
     plan=plan_rekey,
     route=Route("POST", "/v1/volumes/{volume}/rekey", 200, "volume"),
-    summary="Give a stopped volume a password and certificates that no former peer knows.",
+    summary="Give a volume a password that no former peer knows.",
 )

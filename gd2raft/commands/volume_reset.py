@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import msgspec
-
 from gd2raft.commands import bitrot, lookup, op_versions, option_checks
 from gd2raft.commands.hooked import around
 from gd2raft.core import model, options, plan, quotas, volume_tls
@@ -32,8 +30,7 @@ def plan_reset(view: View, request: VolumeReset, ids: Ids) -> Plan:
     if request.all:
         chosen = [key for key in volume.options if resettable(view, key, request.force)]
         chosen = [key for key in chosen if key not in volume_tls.fixed_options(volume)]
-    updated = msgspec.structs.replace(volume, options=without(volume, set(chosen)))
-    volume_tls.check_options(volume, updated.options)
+    updated = volume_tls.with_options(view, volume, without(volume, set(chosen)))
     option_checks.check_usable(view, volume.options, updated.options)
     return Plan(
         locks=(f"volume/{volume.name}",),

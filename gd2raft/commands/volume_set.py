@@ -42,8 +42,7 @@ def plan_set(view: View, request: VolumeSet, ids: Ids) -> Plan:
     )
     if changed.get(ADDRESS_FAMILY) != volume.options.get(ADDRESS_FAMILY):
         option_checks.check_family(changed, filter(None, map(view.peer, volume.peer_ids())))
-    volume_tls.check_options(volume, changed)
-    updated = msgspec.structs.replace(volume, options=changed)
+    updated = volume_tls.with_options(view, volume, changed)
     return Plan(
         locks=(f"volume/{volume.name}",),
         changes=(plan.put(view, model.volume_key(volume.name), updated),),

@@ -33,7 +33,7 @@ def plan_stop(view: View, request: VolumeStop, ids: Ids) -> Plan:
             hint="wait for its end, or stop it first",
             code="job-under-way",
         )
-    stopped = msgspec.structs.replace(volume, state=model.VolumeState.STOPPED)
+    stopped = msgspec.structs.replace(volume, state=model.VolumeState.STOPPED, running_tls={})
     return Plan(
         locks=(f"volume/{volume.name}",),
         changes=(plan.put(view, model.volume_key(volume.name), stopped),),

@@ -15,10 +15,11 @@ import msgspec
 
 from gd2raft.commands import brick_change, lookup, shrink
 from gd2raft.commands.step_kinds import BRICK_ONLINE, BrickOnline
-from gd2raft.core import features, model, plan
+from gd2raft.core import features, model, plan, volume_authority
 from gd2raft.core.option_values import truth
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
-from gd2raft.core.volume_tls import KEY, OPTIONS, Authority, current
+from gd2raft.core.volume_authority import KEY, Authority
+from gd2raft.core.volume_tls import OPTIONS, running
 
 Spoken = Literal["on", "off"]
 
@@ -30,7 +31,13 @@ class VolumeTls(Request, frozen=True, kw_only=True):
 
 def spoken(volume: model.Volume, brick: model.Brick) -> Spoken:
     """What the brick speaks now."""
-    return brick.tls or ("on" if truth(volume.options.get("server.ssl", "")) else "off")
+    return brick.tls or ("on" if truth(running(volume).get("server.ssl", "")) else "off")
+
+
+def has_own_certificates(volume: model.Volume) -> bool:
+    """server.ssl was switched on by `volume set`: in effect, or for the next start."""
+    both = (volume.options, volume.running_tls)
+    return not volume.tls and any(truth(options.get("server.ssl", "")) for options in both)
 
 
 def next_bricks(volume: model.Volume, wanted: Spoken) -> list[model.Brick]:
@@ -42,10 +49,11 @@ def next_bricks(volume: model.Volume, wanted: Spoken) -> list[model.Brick]:
 def plan_tls(view: View, request: VolumeTls, ids: Ids) -> Plan:
     volume = lookup.volume(view, request.volume)
     check(view, volume, request.tls)
-    authority = current(view) or ids.uuid().replace("-", "")
-    if request.tls == "on":
-        volume = msgspec.structs.replace(volume, tls=volume.tls or authority)
-    known = authority_change(view, volume, request.tls)
+    name, *secret = (ids.uuid().replace("-", "") for _ in range(3))
+    authority = volume_authority.find(view) or volume_authority.new(view, name, "".join(secret))
+    if request.tls == "on" and not has_own_certificates(volume):
+        volume = msgspec.structs.replace(volume, tls=volume.tls or authority.name)
+    known = authority_change(view, volume, request.tls, authority)
     bricks = next_bricks(volume, request.tls)
     started = volume.state is model.VolumeState.STARTED
     if not (started and bricks):
@@ -70,10 +78,13 @@ def plan_tls(view: View, request: VolumeTls, ids: Ids) -> Plan:
     )
 
 
-def authority_change(view: View, volume: model.Volume, wanted: Spoken) -> tuple[plan.Change, ...]:
+def authority_change(
+    view: View, volume: model.Volume, wanted: Spoken, authority: Authority
+) -> tuple[plan.Change, ...]:
     """The record of the authority comes with the first volume, and goes with the last."""
     if wanted == "on":
-        return () if current(view) else (plan.put(view, KEY, Authority(name=volume.tls)),)
+        first = volume.tls and volume_authority.find(view) is None
+        return (plan.put(view, KEY, authority),) if first else ()
     others = any(v.tls for v in view.glance.volumes() if v.id != volume.id)
     return (plan.delete(KEY),) if volume.tls and not others else ()
 
@@ -86,7 +97,8 @@ def check(view: View, volume: model.Volume, wanted: Spoken) -> None:
             hint="gd2 cluster upgrade shows what is waited for",
             code="old-peer",
         )
-    if wanted == "on" and not volume.tls and truth(volume.options.get("server.ssl", "")):
+    settled = not (volume.running_tls or any(brick.tls for brick in volume.bricks()))
+    if wanted == "on" and settled and has_own_certificates(volume):
         raise Refused(
             f"volume {volume.name} talks TLS already, with certificates of your own",
             hint=f"to have the pool's: gd2 volume tls {volume.name} off, then on",
@@ -148,6 +160,7 @@ def finished(volume: model.Volume, request: VolumeTls) -> model.Volume:
         volume,
         options=options | (dict.fromkeys(OPTIONS, "on") if on else {}),
         tls=volume.tls if on else "",
+        running_tls={},
     )
 
 

@@ -109,7 +109,15 @@ def rejected(options: Mapping[str, str], hosts: Collection[str]) -> bool:
     >>> [rejected({REJECT: v}, ["10.0.0.1"]) for v in ("10.0.0.0/23", "/a(*)", "/a(b),/(10.*)")]
     [True, False, True]
     """
-    value = options.get(REJECT, "")
+    return _lists_for_root(options.get(REJECT, ""), hosts)
+
+
+def allowed(options: Mapping[str, str], address: str) -> bool:
+    """Whether auth.allow lets an address mount the volume's root. Names are not looked up."""
+    return _lists_for_root(options.get(ALLOW, "*"), [address])
+
+
+def _lists_for_root(value: str, hosts: Collection[str]) -> bool:
     if "(" in value:
         value = ",".join(m[2] for m in _OF_DIRECTORY.finditer(value) if not m[1].strip("/"))
     return _lists(value, hosts)

@@ -42,6 +42,7 @@ ARGUMENTS: Mapping[str, str] = {
     "health-mute": "seconds",
     "option-group-create": "name",
     "option-group-delete": "group",
+    "client-rekey": "action force",
     "peer-edit": "zone address state tags",
     "peer-remove": "force keep_secret",
     "peer-replace": "addresses force",

@@ -1,43 +1,72 @@
-"""What a machine that has left the pool still knows, and only an administrator can change. PURE.
-
-GlusterFS's processes keep the password and the certificates that they started with, and client
-machines have their own files: so the keys of a volume change by a command, while it is stopped.
-"""
+"""What a machine that has left the pool still knows of its volumes. PURE."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from gd2raft.core import model, secret_changes, users, volume_tls
+from gd2raft.core import (
+    client_addresses,
+    model,
+    own_bricks,
+    secret_changes,
+    users,
+    volume_authority,
+    volume_tls,
+)
 from gd2raft.core.features import enabled
 from gd2raft.core.option_values import truth
 
 NAMES_SHOWN = 10
 
 
+def is_squashed(volume: model.Volume) -> bool:
+    return any(truth(volume.options.get(f"server.{who}-squash", "")) for who in ("root", "all"))
+
+
 def is_guarded(volume: model.Volume) -> bool:
-    """Whether its keys allow more than every machine may do anyway."""
-    options = volume.options
-    squashed = any(truth(options.get(f"server.{who}-squash", "")) for who in ("root", "all"))
-    return bool(volume.tls) or squashed or options.get("auth.allow", "*") != "*"
+    """Whether its password allows more than every machine may do anyway."""
+    return is_squashed(volume) or volume.options.get("auth.allow", "*") != "*"
 
 
-def safe_authority(view: model.View, changed_at: int) -> str:
-    """The pool's authority for volumes, if it is newer than that revision; else ""."""
-    item = view.reader.get(volume_tls.KEY)
-    return volume_tls.current(view) if item is not None and item.modified > changed_at else ""
+def needs_password(view: model.View, volume: model.Volume, peer_id: str, address: str) -> bool:
+    """Whether a mount from there may need it at this peer's bricks. With TLS it lets nobody in."""
+    tls = truth(volume_tls.running(volume).get("server.ssl", ""))
+    by_name = tls and not any(brick.tls for brick in volume.bricks())
+    by_address = client_addresses.allowed(own_bricks.allowing(view, volume, peer_id), address)
+    return is_squashed(volume) or not (by_name or by_address)
 
 
-def exposed_volumes(view: model.View) -> Iterator[model.Volume]:
-    """The guarded ones whose keys are older than the last change of the pool's secret."""
-    if not (changed_at := secret_changes.changed_at(view)):
-        return
-    safe = safe_authority(view, changed_at)
-    for volume in filter(is_guarded, view.volumes()):
-        item = view.reader.get(model.volume_key(volume.name))
-        old_password = item is not None and max(item.created, volume.rekeyed) < changed_at
-        if old_password or volume.tls not in ("", safe):
-            yield volume
+def known_passwords(view: model.View, among: Sequence[str] | None = None) -> list[str]:
+    """Names of the guarded volumes whose passwords are older than the pool's secret."""
+    if not view.reader.list(secret_changes.CHANGES, limit=1):
+        return []
+    volumes = view.volumes() if among is None else filter(None, map(view.volume, among))
+    guarded = list(filter(is_guarded, volumes))
+    changed_at = secret_changes.changed_at(view) if guarded else 0
+    return [
+        volume.name
+        for volume in guarded
+        if (item := view.reader.get(model.volume_key(volume.name))) is not None
+        and max(item.created, volume.rekeyed) < changed_at
+    ]
+
+
+def known_authority(view: model.View) -> str:
+    """What is open about the certificates of client machines; "" for nothing."""
+    item, authority = view.reader.get(volume_authority.KEY), volume_authority.find(view)
+    if item is None or authority is None:
+        return ""
+    of_before = not authority.root and item.created < secret_changes.changed_at(view)
+    found = []
+    if of_before or authority.signer_known:
+        found.append("a former peer can make certificates that bricks accept")
+    waiting = some(volume_authority.not_renewed(view, authority))
+    if authority.renewing:
+        more = f", and these machines have no new files: {waiting}" if waiting else ""
+        found.append(f"`gd2 client rekey` is not committed{more}")
+    elif waiting and authority.signer != authority.root:
+        found.append(f"client machines would take a former peer for a brick: {waiting}")
+    return "; ".join(found)
 
 
 def warnings(view: model.View, *, kept: bool) -> Iterator[str]:
@@ -51,13 +80,21 @@ def warnings(view: model.View, *, kept: bool) -> Iterator[str]:
         return
     yield (
         "the pool's secret changes within seconds, and with it tls/services/ca.pem: peers follow by themselves; "
-        "renew copies that are elsewhere, such as GD2_AUTH_SECRET, from the file `auth` of a peer"
+        "renew copies that are elsewhere, such as GD2_AUTH_SECRET, from the file `auth` of a peer. "
+        "An old copy of ca.pem goes on working, but trusts former peers too"
     )
     if old := [user.name for user in users.all_users(view) if not user.public_key]:
-        yield f"secrets that 0.2.0 made end with it: `gd2 user renew` for {_some(old)}"
+        yield f"secrets that 0.2.0 made end with it: `gd2 user renew` for {some(old)}"
     if guarded := [volume.name for volume in view.volumes() if is_guarded(volume)]:
-        yield f"the keys of volumes stay until `gd2 volume rekey`: {_some(guarded)}"
+        when = "" if enabled(view, "live-keys") else " once all peers are upgraded"
+        yield f"these volumes get new passwords by themselves{when}, and `gd2 health` names those that wait: {some(guarded)}"
+    if (authority := volume_authority.find(view)) is not None:
+        by_itself = authority.root and not authority.renewing
+        yield (
+            f"{'client machines' if by_itself else 'bricks and client machines'} trust certificates of former peers "
+            "until `gd2 client rekey`, which needs no unmount. TLS connections that are open stay: auth.reject ends them"
+        )
 
 
-def _some(names: Sequence[str]) -> str:
+def some(names: Sequence[str]) -> str:
     return ", ".join(names[:NAMES_SHOWN]) + (", ..." if len(names) > NAMES_SHOWN else "")

@@ -49,6 +49,7 @@ Feature = Literal[
     "user-keys",
     "seed-keys",
     "replace-tokens",
+    "live-keys",
 ]
 FEATURES: Mapping[Feature, int] = {
     # The log's file says which level it takes to read it: an older daemon leaves it alone.
@@ -72,6 +73,8 @@ FEATURES: Mapping[Feature, int] = {
     "seed-keys": 3,
     # A token names the peer whose place is taken: an older daemon would just let the machine join.
     "replace-tokens": 3,
+    # Keys and TLS options of started volumes change: an older daemon would cut their processes off.
+    "live-keys": 3,
 }
 assert set(FEATURES) == set(get_args(Feature)) and set(FEATURES.values()) <= set(LEVELS)
 

@@ -15,10 +15,9 @@ from typing import NamedTuple
 
 import msgspec
 
-from gd2raft.core import devices, jobs, model, takeover
+from gd2raft.core import devices, exposure, jobs, model, takeover, volume_tls
 from gd2raft.core.availability import usable
 from gd2raft.core.conditions import MACHINE, POOL, Condition, of_peers
-from gd2raft.core.exposure import exposed_volumes
 from gd2raft.core.phases import Leftover, Phase, Transaction
 from gd2raft.core.placement import shown
 from gd2raft.core.rest_options import plain_http
@@ -273,9 +272,26 @@ CODES = (
     Code(
         "VOLUME_KEYS_KNOWN",
         Severity.INFO,
-        "a volume lets in some machines only, and a peer that was detached has had its password or "
-        "can make certificates for it",
-        "unless that machine is trusted or wiped: stop the volume, gd2 volume rekey VOLUME, start it",
+        "a volume has `auth.allow` or squashing, and a peer that was detached knows its password. It "
+        "changes by itself, but waits for peers with bricks that are down, a rebalance, and mounts "
+        "on peers that need the old one",
+        "this changes it now, or says what it waits for; the volume goes on",
+        "gd2 volume rekey {volume}",
+    ),
+    Code(
+        "CLIENT_KEYS_OLD",
+        Severity.INFO,
+        "the files of client machines trust an authority whose key a detached peer has had, or "
+        "their replacement is under way",
+        "start, give each machine new files of `gd2 client certificate NAME`, then `gd2 client rekey commit`; mounts go on",
+        "gd2 client rekey start",
+    ),
+    Code(
+        "TLS_PENDING",
+        Severity.WARNING,
+        "`client.ssl` or `server.ssl` was changed on a started volume, which still runs as before",
+        "stop the volume and start it; one with copies changes over by `gd2 volume tls VOLUME on` or `off`",
+        "gd2 volume tls {volume} status",
     ),
     Code(
         "PLAIN_HTTP",
@@ -396,11 +412,11 @@ def findings(view: model.View, seen: Seen, unreachable: Iterable[Finding] = ()) 
         *_of_transactions(view),
         *_of_conditions(view, said, seen),
     ]
-    for exposed in exposed_volumes(view):
-        what = f"a former peer knows the keys of volume {exposed.name}"
-        found.append(
-            Finding("VOLUME_KEYS_KNOWN", what, About.VOLUME, exposed.name, volume=exposed.name)
-        )
+    for name in exposure.known_passwords(view):
+        what = f"a former peer knows the password of volume {name}"
+        found.append(Finding("VOLUME_KEYS_KNOWN", what, About.VOLUME, name, volume=name))
+    if what := exposure.known_authority(view):
+        found.append(Finding("CLIENT_KEYS_OLD", what, About.POOL))
     if plain_http(view) == "on":
         found.append(
             Finding("PLAIN_HTTP", "REST is open without TLS to the whole network", About.POOL)
@@ -408,6 +424,10 @@ def findings(view: model.View, seen: Seen, unreachable: Iterable[Finding] = ()) 
     for volume in view.volumes():
         if volume.state is model.VolumeState.STARTED:
             found += _of_volume(view, volume, down)
+            if what := volume_tls.pending(volume):
+                found.append(
+                    Finding("TLS_PENDING", what, About.VOLUME, volume.name, volume=volume.name)
+                )
             found += _of_unknown_bricks(volume, down, seen, said)
     found = [finding if finding.since else _dated(finding, said) for finding in found]
     return sorted(found, key=lambda finding: _RANK[finding.code])

@@ -222,6 +222,10 @@ class Volume(Record, frozen=True, kw_only=True, omit_defaults=True):
     tls: str = ""
     # revision of the last change of the pool's secret that its password is newer than
     rekeyed: int = 0
+    # how often its password changed while it was started: its services start anew each time
+    rekeys: int = 0
+    # client.ssl and server.ssl as it runs, where `options` has other values for its next start
+    running_tls: dict[str, str] = {}
     option_order: tuple[str, ...] = ()
 
     def pending_name(self, brick: Brick) -> str:

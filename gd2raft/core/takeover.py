@@ -105,5 +105,7 @@ def against_going_back(view: model.View) -> Iterator[str]:
         for option, value in options_for_glusterd(view, volume).items():
             if len(f"{option}={value}".encode()) > LINE_BYTES_MAX:
                 yield f"{option} of volume {name}, written out, is too long for glusterd (shorten it; networks of /8, /16 and /24 are shortest)"
+        if volume.running_tls:
+            yield f"TLS options of volume {name} are not in effect yet (set them back, or stop it)"
         if volume.tls:
             yield f"volume {name} has certificates of the pool (gd2 volume tls {name} off)"

@@ -1,57 +1,76 @@
-"""Which authority signs the certificates for volumes that talk TLS. PURE.
+"""The TLS options of a volume. PURE.
 
-    volume-tls      Authority: while a volume talks TLS, or a machine was given a certificate for it
-
-It goes with the last volume that needs it, so the next one is unknown to peers that have left.
+Running bricks and clients don't follow client.ssl and server.ssl, while new ones would, and could not
+talk to the others. So a started volume keeps the values that it runs with until it is stopped.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 
+import msgspec
+
 from gd2raft.core import model
+from gd2raft.core.features import enabled
 from gd2raft.core.option_values import truth
 from gd2raft.core.plan import Refused
 
-KEY = "volume-tls"
 OPTIONS = ("client.ssl", "server.ssl")
 PEER_NAMES = "????????-????-????-????-????????????"
 """Matches the names in the certificates of peers, their ids. No client machine gets such a one."""
 
 
-class Authority(model.Record, frozen=True, kw_only=True):
-    """`name`: hexadecimal digits that nobody can guess."""
-
-    name: str
-
-
-def current(view: model.View) -> str:
-    """ "" when there is none."""
-    item = view.reader.get(KEY)
-    return "" if item is None else model.load(KEY, item.value, Authority).name
-
-
 def fixed_options(volume: model.Volume) -> tuple[str, ...]:
-    """Those that can't change now: running bricks and clients would not follow."""
-    return OPTIONS if volume.state is model.VolumeState.STARTED or volume.tls else ()
+    """Those that only `volume tls` changes."""
+    return OPTIONS if volume.tls or any(brick.tls for brick in volume.bricks()) else ()
 
 
-def check_options(volume: model.Volume, wanted: Mapping[str, str]) -> None:
+def running(volume: model.Volume) -> Mapping[str, str]:
+    """Its options as its processes have them."""
+    return volume.options | volume.running_tls if volume.running_tls else volume.options
+
+
+def with_options(view: model.View, volume: model.Volume, wanted: dict[str, str]) -> model.Volume:
     """`wanted`: all options that the volume is to have. Raises Refused."""
-    for name in fixed_options(volume):
-        if (on := bool(truth(wanted.get(name, "")))) == bool(truth(volume.options.get(name, ""))):
+    started = volume.state is model.VolumeState.STARTED
+    for name in OPTIONS:
+        if _said(wanted, name) == _said(volume.options, name):
             continue
-        way = f"gd2 volume tls {volume.name} {'on' if on else 'off'}"
-        if volume.tls:
-            why = f"volume {volume.name} has its TLS from the pool"
+        way = f"gd2 volume tls {volume.name} {_said(wanted, name)}"
+        if fixed_options(volume):
+            why = "has its TLS from the pool" if volume.tls else "is changing over"
+        elif started and not enabled(view, "live-keys"):
+            why = "is started, and until all peers are upgraded its clients would lose it"
+            way = "stop the volume first"
         else:
-            why = f"volume {volume.name} is started, and its clients would lose it"
-            way = f"stop the volume first; or, while clients write, {way}"
-        raise Refused(f"option {name} can't change: {why}", hint=way, code="bad-option")
+            continue
+        raise Refused(
+            f"option {name} can't change: volume {volume.name} {why}", hint=way, code="bad-option"
+        )
+    now = {name: _said(running(volume), name) for name in OPTIONS} if started else {}
+    kept = {name: value for name, value in now.items() if value != _said(wanted, name)}
+    return msgspec.structs.replace(volume, options=wanted, running_tls=kept)
 
 
-def with_peers_allowed(volume: model.Volume) -> Mapping[str, str]:
-    """Its options for volfiles: a list of client machines must not shut out self-heal."""
-    if not volume.tls or (allowed := volume.options.get("auth.ssl-allow", "*")) == "*":
-        return volume.options
-    return {**volume.options, "auth.ssl-allow": f"{allowed},{PEER_NAMES}"}
+def pending(volume: model.Volume) -> str:
+    """What is set and not in effect yet; "" for nothing."""
+    if not volume.running_tls:
+        return ""
+    values = " and ".join(f"{name} {value}" for name, value in volume.running_tls.items())
+    text = f"volume {volume.name} runs with {values} until it is stopped and started"
+    if volume.kind != "distribute" and len({_said(volume.options, name) for name in OPTIONS}) == 1:
+        wanted = _said(volume.options, "server.ssl")
+        text += f"; `gd2 volume tls {volume.name} {wanted}` changes over while clients write"
+    return text
+
+
+def for_volfiles(volume: model.Volume) -> Mapping[str, str]:
+    """Its options: a list of client machines must not shut out self-heal."""
+    options = running(volume)
+    if not volume.tls or (allowed := options.get("auth.ssl-allow", "*")) == "*":
+        return options
+    return {**options, "auth.ssl-allow": f"{allowed},{PEER_NAMES}"}
+
+
+def _said(options: Mapping[str, str], name: str) -> str:
+    return "on" if truth(options.get(name, "")) else "off"

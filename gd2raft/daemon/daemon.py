@@ -31,7 +31,7 @@ from gd2raft.core.addresses import host_of, hosts_of, is_loopback
 from gd2raft.core.changes import Changes, Listener, tell, volumes_in
 from gd2raft.core.kv import Event
 from gd2raft.core.plan import BadExtension
-from gd2raft.daemon import glusterd_socket
+from gd2raft.daemon import glusterd_socket, volume_keys
 from gd2raft.daemon.device_evacuation import Evacuation
 from gd2raft.daemon.machine import Machine
 from gd2raft.daemon.metrics import DaemonMetrics
@@ -391,7 +391,7 @@ class Daemon:
             names=self.names,
             options=option_table(),
             changed=self._state_changed,
-            pool_changed=lambda: self.observer.pool_changed(),
+            pool_changed=self._pool_changed,
         )
         self.switch = PoolSwitch(
             config,
@@ -450,7 +450,11 @@ class Daemon:
             self.rpc.serve(part.handlers())
             connections.serve(part.handlers())
         secret_change = SecretChange(pool, self.service_tls.wake, self._spawn)
+        self.passwords = volume_keys.Passwords(pool, self._spawn)
+        certificates = volume_keys.Certificates(pool, self.gluster.certificates, self._spawn)
         self._listeners = [
+            Listener.of(self.passwords.on_events, *self.passwords.about),
+            Listener.of(certificates.on_events, *certificates.about),
             Listener.of(secret_change.on_events, secret_changes.CHANGES, secret_changes.DUE),
             Listener.of(undo_worker.on_events, model.LEFTOVERS, model.TRANSACTIONS),
             Listener.of(self.storage.on_events, model.DEVICES, model.SPACES),
@@ -469,6 +473,10 @@ class Daemon:
         ]
 
     # what happens to several parts
+
+    def _pool_changed(self) -> None:
+        self.observer.pool_changed()
+        self.passwords.on_events(None)
 
     def _process_changed(self, key: str) -> None:
         self.gluster.rebalances.process_changed(key)

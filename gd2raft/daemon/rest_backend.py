@@ -18,12 +18,15 @@ from gd2raft.commands.peer_add import PeerAdd
 from gd2raft.commands.peer_remove import PeerRemove
 from gd2raft.commands.peer_replace import PeerReplace
 from gd2raft.commands.peers_add import PeersAdd
+from gd2raft.commands.volume_reset import VolumeReset
+from gd2raft.commands.volume_set import VolumeSet
 from gd2raft.config import Config
-from gd2raft.core import exposure, jobs, model
+from gd2raft.core import exposure, jobs, model, volume_tls
 from gd2raft.core.findings import ASKED_MAX, Finding
 from gd2raft.core.kv import ABSENT, Commit, Event, Expect, Put
 from gd2raft.core.options import OptionTable
 from gd2raft.core.plan import Failed, Moved, OutcomeUnknown, Refused, Request, Unavailable
+from gd2raft.core.volume_authority import Authority
 from gd2raft.daemon.machine import Machine
 from gd2raft.daemon.network_checks import NetworkChecks
 from gd2raft.daemon.request_facts import RequestFacts
@@ -239,6 +242,10 @@ class DaemonApi:
             await self._come_online({found.id for found in request.found})
         if unreachable := await self._network.warnings(request):
             done = msgspec.structs.replace(done, warnings=(*done.warnings, *unreachable))
+        if isinstance(request, VolumeSet | VolumeReset):
+            volume = self.view().volume(request.volume)
+            if volume is not None and (pending := volume_tls.pending(volume)):
+                return msgspec.structs.replace(done, warnings=(*done.warnings, pending))
         if isinstance(request, PeerRemove | PeerReplace | ClusterRekey):
             kept = isinstance(request, PeerReplace) or (
                 isinstance(request, PeerRemove) and request.keep_secret
@@ -296,9 +303,11 @@ class DaemonApi:
     ) -> Mapping[str, Answered]:
         return await self._queries.ask(volume, ask, arguments, peers=peers, timeout_s=timeout_s)
 
-    async def client_certificate(self, name: str, authority: str) -> tuple[str, str, str]:
+    async def client_certificate(
+        self, name: str, authority: Authority
+    ) -> tuple[tuple[str, str, str], str]:
         try:
-            return await self._gluster.certificates.issue(name, authority)
+            return await self._gluster.certificates.for_client(name, authority)
         except CannotIssue as error:
             raise Failed(str(error), code="no-certificate") from error
 

@@ -117,6 +117,12 @@ class Context:
             RunningBrick(pid, line.brick_name, line.volfile_id) for pid, line in procfs.bricks()
         ]
 
+    async def mounted_from(self, volume: str, path: str) -> set[str]:
+        try:
+            return await self._world.gluster.mounted_from(volume, path)
+        except BrickOpFailed as error:
+            raise StepFailed(str(error), hint=f"gd2 volume status {volume}") from error
+
     async def brick_online(self, path: str, timeout_s: float) -> bool:
         return await self._world.gluster.brick_online(path, timeout_s)
 

@@ -192,7 +192,11 @@ class DesiredProcesses:
             return _Part(item, volume, (), None)
         mine = [b for b in volume.with_joining().bricks() if b.peer_id == self._membership.peer_id]
         description = Describer(view, self._membership.peer_id, self._workdir).describe(volume)
-        heal = self._heal_spec(description) if gd2volgen.needs_shd(description) else None
+        heal = (
+            self._heal_spec(description, volume.rekeys)
+            if gd2volgen.needs_shd(description)
+            else None
+        )
         return _Part(
             item,
             volume,
@@ -250,7 +254,7 @@ class DesiredProcesses:
             peer_id=self._membership.peer_id,
         )
 
-    def _heal_spec(self, volume: Description) -> ServiceSpec:
+    def _heal_spec(self, volume: Description, rekeys: int) -> ServiceSpec:
         """A brick that took another's place changes no xlator, only where one connects to: a
         self-heal daemon that runs takes that up as an option and stays with the old brick. So the
         bricks stand in its command line, and it is replaced."""
@@ -261,6 +265,8 @@ class DesiredProcesses:
         spoken = "on" if truth(volume.options.get("client.ssl", "")) else "off"
         if tls := [b.index for _, b in volume.bricks if (b.tls or spoken) == "on"]:
             places += repr(tls)
+        if rekeys:
+            places += f"rekeys {rekeys}"
         bricks = f"@bricks.digest={hashlib.sha256(places.encode()).hexdigest()[:16]}"
         return ServiceSpec(
             name=f"shd/{volume.name}",

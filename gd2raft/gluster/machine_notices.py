@@ -14,6 +14,7 @@ from typing import NamedTuple
 from gd2raft.core import model, option_conflicts
 from gd2raft.core.option_values import truth
 from gd2raft.core.own_bricks import rejected_peers
+from gd2raft.core.volume_tls import running
 from gd2raft.gluster import tls_files
 
 FOLDER_UNWRITABLE = "FOLDER_UNWRITABLE"
@@ -132,11 +133,11 @@ def _tls(volumes: Sequence[model.Volume]) -> Iterator[str]:
         yield trouble
     for volume in volumes:
         bricks, clients = (
-            truth(volume.options.get(option, "")) is True
+            truth(running(volume).get(option, "")) is True
             for option in (tls_files.SERVER, tls_files.CLIENT)
         )
         if bricks != clients:
             those, others = ("bricks", "clients") if bricks else ("clients", "bricks")
             yield f"the {those} of volume {volume.name} talk TLS and its {others} don't: set {tls_files.SERVER} and {tls_files.CLIENT} alike"
-        elif not volume.tls and (trouble := tls_files.trouble(volume.options)):
+        elif not volume.tls and (trouble := tls_files.trouble(running(volume))):
             yield f"it can't talk TLS, which volume {volume.name} wants: {trouble}"

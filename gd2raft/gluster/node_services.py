@@ -98,6 +98,8 @@ def wanted(
     specs = []
     for service in SERVICES:
         if text := volfile_of(service, volumes, describe, listed):
+            rekeyed = (v for v in (*volumes, *listed) if v.rekeys and service.option in v.options)
+            text += "".join(f"# {v.name} rekeys {v.rekeys}\n" for v in rekeyed)
             specs.append(
                 ServiceSpec(
                     name=service.name,

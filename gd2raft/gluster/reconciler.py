@@ -25,7 +25,7 @@ from gd2raft.certificates.issuing import CannotIssue
 from gd2raft.core import model
 from gd2raft.core.addresses import port_of
 from gd2raft.core.changes import Changes
-from gd2raft.gluster import caller_version, node_services
+from gd2raft.gluster import caller_version, node_services, volume_clients
 from gd2raft.gluster.desired_processes import DesiredProcesses
 from gd2raft.gluster.mount_readiness import MountReadiness
 from gd2raft.gluster.quota_crawl import FOLDER as CRAWL_NOTES
@@ -52,6 +52,7 @@ CLIENTS_GO_S = 4.0
 """So long a brick that has left its volume waits for its clients to go. One that does I/O has gone
 within a second; an idle one keeps its old graph until its next operation, and switches before that
 (seen)."""
+FETCH_S = 2.0
 CLIENTS_POLL_S = 0.2
 HIDDEN = "hidden"
 """In place of credentials."""
@@ -241,6 +242,7 @@ class Reconciler:
             ]
             keys = [path for path in mine if bricks is None or path in bricks]
             self._processes.retry(keys)
+            await self._bricks_fetch(name)
             keys.append(rebalance_key(name))
         else:
             keys = [key for key in self._processes.keys() if self._volume_of.get(key) == name]
@@ -260,6 +262,17 @@ class Reconciler:
         if problems := await self._processes.settled([node_services.QUOTAD], timeout_s):
             raise OSError(str(problems[0]))
         return True
+
+    async def _bricks_fetch(self, volume: str) -> None:
+        """What is started next may need their new volfile, such as its password."""
+        for _ in range(int(FETCH_S / BREATH_S)):
+            if self.server is None or not self.server.is_fetching(f"brick/{volume}"):
+                return
+            await asyncio.sleep(BREATH_S)
+
+    async def mounted_from(self, volume: str, path: str) -> set[str]:
+        """Raises BrickOpFailed."""
+        return await volume_clients.mounted_from(volume, path, self._processes)
 
     async def brick_online(self, path: str, timeout_s: float) -> bool:
         """Whether the brick serves, or comes to within the time."""
@@ -354,10 +367,11 @@ class Reconciler:
         reply = await self._volfile(request)
         if reply is not None and (found := CERTIFICATES.search(reply.spec)):
             try:
-                await self.certificates.ready(found[1])
+                await self.certificates.ready(self._membership.view, found[1])
             except (CannotIssue, OSError) as error:
                 log.error("no certificate for a volume", volfile=request.key, why=str(error))
-                return None
+                if not self.certificates.has(found[1]):  # else clients go on with the old ones
+                    return None
         return reply
 
     async def _volfile(self, request: GetspecRequest) -> GetspecReply | None:

@@ -12,7 +12,7 @@ from pathlib import Path
 import gd2volgen
 from gd2raft.certificates import volume_tls
 from gd2raft.core import model, own_bricks
-from gd2raft.core.volume_tls import with_peers_allowed
+from gd2raft.core.volume_tls import for_volfiles
 from gd2volgen.description import BrickDescription, Description, Subvol, ThinArbiter
 
 GLUSTER_TYPES = {
@@ -70,7 +70,7 @@ class Describer:
             else None,
             options={
                 **self._pool_options(),
-                **with_peers_allowed(volume),
+                **for_volfiles(volume),
                 **own_bricks.allowing(self._view, volume, self._peer_id),
             },
             subvols=tuple(self._subvol(s) for s in volume.subvols),

@@ -12,7 +12,8 @@ from gd2raft.process import ProcessManager
 from gd2raft.sunrpc.brickop import BrickOpClient, BrickOpFailed, StatusOf
 from gd2raft.sunrpc.server import SunRpcServer
 
-ASK_S = 1.0
+ASK_S, PATIENT_S = 1.0, 10.0
+SERVICES = ("glustershd", "quotad", "bitd", "scrub", "scrubber")
 CONNECTING_S = 3.0
 """A client that has had the volfile for less than this may still be on its way to the bricks."""
 
@@ -37,6 +38,19 @@ async def volume_clients(
         ),
         gave_up=server.recent.gave_up(group, [b.path for b in own], now) if own else frozenset(),
     )
+
+
+async def mounted_from(volume: str, path: str, processes: ProcessManager) -> set[str]:
+    """Addresses of a brick's clients, without the pool's services. Raises BrickOpFailed."""
+    if not processes.status(path).online:
+        return set()
+    client = BrickOpClient(processes.socket_of(path), timeout_s=PATIENT_S)
+    said = (await client.status(volume, path, StatusOf.CLIENTS)).output
+    return {
+        canonical(end.rpartition(":")[0])
+        for key, end in said.items()
+        if key.endswith(".hostname") and said.get(key.replace(".hostname", ".name")) not in SERVICES
+    }
 
 
 async def _connected(

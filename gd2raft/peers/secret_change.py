@@ -16,9 +16,9 @@ import structlog
 
 from gd2raft.certificates.issuing import CannotIssue, issue
 from gd2raft.certificates.orders import Order
-from gd2raft.core import secret_changes
-from gd2raft.core.kv import Commit, Event, Expect, Put
-from gd2raft.core.model import dump
+from gd2raft.core import secret_changes, volume_authority
+from gd2raft.core.kv import ABSENT, Commit, Event, Expect, Put
+from gd2raft.core.model import dump, load
 from gd2raft.peers.pool_membership import PoolMembership
 from gd2raft.store.interface import StoreError
 
@@ -86,8 +86,13 @@ class SecretChange:
         salt = secrets.token_hex(32)
         vouched = await self._vouch(current, secret_changes.following(current, salt))
         change = secret_changes.Change(salt=salt, certificate=vouched)
-        put = Put(secret_changes.key_of(current), dump(change))
-        commit = Commit((Expect(secret_changes.DUE, due),), (put,), (secret_changes.DUE,))
+        put = [Put(secret_changes.key_of(current), dump(change))]
+        item = self._pool.store.get(key := volume_authority.KEY)
+        if item is not None:
+            authority = load(key, item.value, volume_authority.Authority)
+            put.append(Put(key, dump(authority.after_detach(secrets.token_hex(32)), item.value)))
+        expect = Expect(secret_changes.DUE, due), Expect(key, item.modified if item else ABSENT)
+        commit = Commit(expect, tuple(put), (secret_changes.DUE,))
         await self._pool.store.commit(commit, timeout_s=COMMIT_TIMEOUT_S)
 
     async def _vouch(self, old: str, new: str) -> str:

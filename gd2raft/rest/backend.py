@@ -17,6 +17,7 @@ from gd2raft.core.findings import Finding
 from gd2raft.core.kv import Event, Expect
 from gd2raft.core.options import OptionTable
 from gd2raft.core.plan import CommandError, Request
+from gd2raft.core.volume_authority import Authority
 
 Builtins = Mapping[str, Any]
 
@@ -274,8 +275,10 @@ class Api(Protocol):
         """
         ...
 
-    async def client_certificate(self, name: str, authority: str) -> tuple[str, str, str]:
-        """Key, certificate, and that of the authority, in PEM. Raises CommandError."""
+    async def client_certificate(
+        self, name: str, authority: Authority
+    ) -> tuple[tuple[str, str, str], str]:
+        """Key, certificate and authority, and its own issuer, in PEM. Raises CommandError."""
         ...
 
     def watch(self, prefix: str, from_revision: int) -> Watch:

@@ -11,8 +11,9 @@ import msgspec
 
 from gd2raft.commands import lookup
 from gd2raft.commands.volume_tls import spoken
+from gd2raft.core import volume_authority
 from gd2raft.core.plan import Refused
-from gd2raft.core.volume_tls import KEY, PEER_NAMES, Authority, current
+from gd2raft.core.volume_tls import PEER_NAMES
 from gd2raft.rest import accounts
 from gd2raft.rest.body import decode_object, to_request
 from gd2raft.rest.call import Call
@@ -80,11 +81,15 @@ async def make_certificate(call: Call) -> Reply:
             hint="1 to 64 of A-Z a-z 0-9 . _ @ -, the first one a letter or digit; no UUID, which peers have",
             code="bad-name",
         )
-    signer = current(call.view())
-    if not signer:
-        signer = secrets.token_hex(16)
-        await call.api.keep(KEY, Authority(name=signer), revision=0)
-    key, certificate, authority = await call.api.client_certificate(name, signer)
+    signer = volume_authority.find(call.view())
+    if signer is None:
+        signer = volume_authority.new(call.view(), secrets.token_hex(16), secrets.token_hex(32))
+        await call.api.keep(volume_authority.KEY, signer, revision=0)
+    (key, certificate, authority), issuer = await call.api.client_certificate(name, signer)
+    client = volume_authority.Client(
+        name=name, issuer=issuer, authority=signer.name, generation=signer.for_clients[1]
+    )
+    await call.api.keep(volume_authority.CLIENTS + secrets.token_hex(8), client, revision=0)
     await record_event(call, "CLIENT_CERTIFICATE", {"host": name})
     return Reply(
         body=ClientCertificate(name=name, certificate=certificate, key=key, authority=authority)

@@ -99,6 +99,10 @@ class StepContext(Protocol):
         """Blocks shortly: call it in a thread."""
         ...
 
+    async def mounted_from(self, volume: str, path: str) -> set[str]:
+        """Addresses of a brick's clients, without the pool's services. Raises StepFailed."""
+        ...
+
     async def brick_online(self, path: str, timeout_s: float) -> bool:
         """Whether the brick serves, or does so within `timeout_s`."""
         ...

@@ -227,6 +227,11 @@ class SunRpcServer:
             return False
         return True
 
+    def is_fetching(self, group: str) -> bool:
+        """Whether a connection of this group was told of another volfile, and hasn't asked yet."""
+        watches = (connection.watch for connection in self._connections.values())
+        return any(watch and watch.group == group and watch.told for watch in watches)
+
     def clients(self) -> list[ClientInfo]:
         """Every live connection, oldest first."""
         return [_client(connection) for connection in self._connections.values()]

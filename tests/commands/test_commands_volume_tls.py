@@ -6,10 +6,10 @@ import pytest
 from pool_kit import Pool
 
 from gd2raft.commands.volume_tls import spoken
-from gd2raft.core import model
+from gd2raft.core import model, volume_authority
 from gd2raft.core.features import FEATURE_LEVEL
 from gd2raft.core.plan import Refused
-from gd2raft.core.volume_tls import current
+from gd2raft.core.volume_tls import running
 
 pytestmark = pytest.mark.fast
 
@@ -22,6 +22,11 @@ def made(replica: int, started: bool = True, feature_level: int = FEATURE_LEVEL)
     if started:
         assert pool.do("volume-start", None, volume="v").outcome == "done"
     return pool
+
+
+def current(view: model.View) -> str:
+    authority = volume_authority.find(view)
+    return authority.name if authority else ""
 
 
 def change(pool: Pool, tls: str) -> str:
@@ -69,11 +74,26 @@ def test_old_daemons_in_the_pool_keep_it_away() -> None:
         made(replica=3, feature_level=1).plan("volume-tls", volume="v", tls="on")
 
 
-def test_tls_options_do_not_change_under_running_clients() -> None:
+def test_tls_options_of_a_started_volume_count_from_its_next_start() -> None:
+    pool, own = made(replica=0), {"client.ssl": "on", "server.ssl": "on"}
+
+    def after(command: str, **words: object) -> list[str | None]:
+        assert pool.do(command, None, volume="v", **words).outcome == "done"
+        volume = pool.view().volume("v")
+        assert volume is not None
+        return [volume.options.get("server.ssl"), running(volume).get("server.ssl")]
+
+    assert after("volume-set", options=own) == ["on", "off"]
+    assert after("volume-reset", all=True) == [None, None]
+    assert after("volume-set", options=own) == ["on", "off"]
+    assert after("volume-stop") == after("volume-start") == ["on", "on"]
+    assert after("volume-reset", options=list(own)) == [None, "on"]
+    with pytest.raises(Refused, match="until all peers are upgraded"):
+        made(replica=0, feature_level=2).plan("volume-set", volume="v", options=own)
+
+
+def test_the_pools_tls_is_not_switched_by_options() -> None:
     pool = made(replica=3)
-    with pytest.raises(Refused, match="its clients would lose it"):
-        pool.plan("volume-set", volume="v", options={"client.ssl": "on", "server.ssl": "on"})
-    pool.plan("volume-set", volume="v", options={"client.ssl": "off"})
     for _ in range(4):
         change(pool, "on")
     with pytest.raises(Refused, match="from the pool"):

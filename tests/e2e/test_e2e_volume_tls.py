@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import re
 import ssl
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -14,7 +13,6 @@ from kit.machine import Machine, run_well, tmpfs
 from kit.peer import Peer
 from kit.pool import MakePool, Pool
 from kit.traffic import Writer
-from kit.volfile import volfile
 from kit.waiting import until
 
 from bench import debian
@@ -101,21 +99,9 @@ def test_a_machine_mounts_with_a_certificate_of_the_pool_and_not_without(
         run_well(client, ["cp", "/etc/hostname", target / "file"])
         run_well(client, ["umount", target])
 
-        def known() -> bool:
-            return "VOLUME_KEYS_KNOWN" in str(peer.get("/v1/health"))
-
-        password = re.findall(rb"option password (\S+)", volfile(peer, "v"))[0]
-        assert "gd2 volume rekey`: v" in peer.gd2_done("cluster", "rekey").err
-        until(known, "health says that the volume's keys are of before")
-        assert "stop it first" in peer.gd2("volume", "rekey", "v").err
-        for words in (("stop",), ("rekey",), ("set", "auth.ssl-allow", "app1,app3"), ("start",)):
-            peer.gd2_done("volume", words[0], "v", *words[1:])
-        assert not known() and password not in volfile(peer, "v")
+        peer.gd2_done("volume", "set", "v", "auth.ssl-allow", "app1,app3")
         certify(client, peer, "app2")
         assert client.run(mount).returncode != 0, "a name that auth.ssl-allow doesn't have"
-        old = client.folder / "app1"
-        run_well(client, ["cp", old / "glusterfs.pem", old / "glusterfs.key", LOOKED_FOR])
-        assert client.run(mount).returncode != 0, "a certificate of the authority of before"
         certify(client, peer, "app3")
         run_well(client, mount)
         run_well(client, ["umount", target])
@@ -138,18 +124,21 @@ def test_bricks_and_clients_with_secure_access_and_certificates_of_ones_own(
             made = fill(Order("a company", "services", ("its own",), machine.address))
             for end, text in zip(("key", "pem", "ca"), made, strict=True):
                 machine.seen(LOOKED_FOR / f"glusterfs.{end}").write_text(text)
-        pool.made("v", peers=(0, 0), replica=2, started=False)
-        peer.gd2_done("volume", "set", "v", "client.ssl", "on", "server.ssl", "on")
-        peer.gd2_done("volume", "start", "v")
+        pool.made("v", peers=(0, 0), replica=2)
+        said = peer.gd2_done("volume", "set", "v", "client.ssl", "on", "server.ssl", "on").err
+        assert "until it is stopped" in said and "TLS_PENDING" in str(peer.get("/v1/health"))
         target = client.folder / "mount"
         target.mkdir()
         run_well(client, ["mount", "-t", "glusterfs", f"{peer.address}:/v", target])
         run_well(client, ["cp", "/etc/hostname", target / "file"])
+        assert "of your own" in peer.gd2("volume", "tls", "v", "on", timeout_s=240).out
+        run_well(client, ["cp", "/etc/hostname", target / "later"])
+        assert all(talks_tls(peer, brick["port"]) for brick in pool.brick_status("v"))
         run_well(client, ["umount", target])
         https = "--endpoints", peer, "--cacert", peer.state / "tls/services/ca.pem"
         until(lambda: peer.gd2(*https, "volume", "heal", "v").code == 0, "self-heal runs", every=1)
         assert "not connected" not in peer.gd2_done(*https, "volume", "heal", "v", "info").out
-        assert "TLS_UNUSABLE" not in str(peer.get("/v1/health"))
+        assert "'TLS_" not in str(peer.get("/v1/health"))
 
 
 def test_files_that_are_being_written_do_not_hold_a_dispersed_volume_back(

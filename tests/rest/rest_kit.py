@@ -29,6 +29,7 @@ from gd2raft.commands.quota_remove import QuotaRemove
 from gd2raft.commands.registry import commands
 from gd2raft.core import jobs, kv, model, plan
 from gd2raft.core.features import FEATURE_LEVEL, marks
+from gd2raft.core.volume_authority import Authority
 from gd2raft.daemon.event_loop import Loop
 from gd2raft.rest.backend import Answered, BrickFacts, Compacted, Limits, RequestContext, SizeInfo
 from gd2raft.rest.server import RestServer
@@ -261,8 +262,10 @@ class MemoryApi:
     def describe(self, volume: model.Volume) -> Mapping[str, Any]:
         return {"name": volume.name, "username": "hidden"}
 
-    async def client_certificate(self, name: str, authority: str) -> tuple[str, str, str]:
-        return "a key", f"a certificate of {name}", authority
+    async def client_certificate(
+        self, name: str, authority: Authority
+    ) -> tuple[tuple[str, str, str], str]:
+        return ("a key", f"a certificate of {name}", authority.name), "an issuer"
 
     def watch(self, prefix: str, from_revision: int) -> MemoryWatch:
         start = from_revision

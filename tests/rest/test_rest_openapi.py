@@ -190,7 +190,7 @@ DEVICES = (
     "device-get",
 )
 """And these: test_rest_devices.py."""
-LATER = ("user-add", "user-renew", "user-remove", "volume-tls", "volume-rekey")
+LATER = ("user-add", "user-renew", "user-remove", "volume-tls", "volume-rekey", "client-rekey")
 """Not before all peers know them: test_rest_users.py, test_commands_volume_tls.py."""
 LAST = ("volume-stop", "volume-delete", "peer-remove")
 

@@ -15,7 +15,7 @@ import msgspec
 
 from gd2raft.commands.hooked import hooked
 from gd2raft.commands.registry import commands
-from gd2raft.core import devices, hooks, model, takeover
+from gd2raft.core import devices, hooks, model, takeover, volume_authority
 from gd2raft.core.features import FEATURE_LEVEL
 from gd2raft.core.kv import ABSENT, Commit, Expect, KeyValueState, Operation, Put
 from gd2raft.core.phases import Leftover, Phase, Transaction, Undo
@@ -110,6 +110,11 @@ def all_features(state: KeyValueState) -> None:
     apply(state, Commit(put=(Put(model.CLUSTER, model.dump(cluster)),)))
 
 
+def with_authority(state: KeyValueState) -> None:
+    record = volume_authority.Authority(name="ab")
+    apply(state, Commit(put=(Put(volume_authority.KEY, model.dump(record)),)))
+
+
 def taken_over(state: KeyValueState) -> None:
     """All peers came from glusterd, and may go back."""
     record = takeover.Takeover(glusterds=())
@@ -180,6 +185,7 @@ EXAMPLES: dict[str, tuple[Example, ...]] = {
         Example({"volume": "v1", "signing-time": 10, "scrub": "pause"}, (CREATED, STARTED, BITROT)),
     ),
     "bitrot-enable": (Example({"volume": "v1"}, (CREATED, STARTED)),),
+    "client-rekey": (Example({"action": "start"}, (all_features, with_authority)),),
     "cluster-rekey": (Example({}, (all_features,)),),
     "cluster-voters": (Example({"voters": 3}),),
     "takeover-back": (Example({"peer": "node1"}, (taken_over,)),),
@@ -257,7 +263,10 @@ EXAMPLES: dict[str, tuple[Example, ...]] = {
     "user-add": (Example(USER, (all_features,)),),
     "user-renew": (Example({"name": "ann"}, (all_features, ("user-add", USER))),),
     "user-remove": (Example({"name": "ann"}, (all_features, ("user-add", USER))),),
-    "volume-rekey": (Example({"volume": "v1"}, (CREATED, all_features)),),
+    "volume-rekey": (
+        Example({"volume": "v1"}, (CREATED, all_features)),
+        Example({"volume": "v1"}, (CREATED, STARTED, all_features)),
+    ),
     "volume-tls": (
         Example({"volume": "v1", "tls": "on"}, (CREATED, all_features)),
         Example({"volume": "v1", "tls": "on"}, (CREATED, STARTED, all_features)),

@@ -1,0 +1,67 @@
+"""client rekey: client machines get a new root while they are mounted (core/volume_authority.py).
+
+Between start and commit bricks take the old files and the new ones.
+"""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from msgspec.structs import replace
+
+from gd2raft.commands.volume_rekey import check_all_follow
+from gd2raft.core import plan, volume_authority
+from gd2raft.core.exposure import some
+from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.volume_authority import KEY, Authority
+
+DELETED_MAX = 2000
+"""Records of old certificates in one commit. Those that stay have no effect."""
+
+
+class ClientRekey(Request, frozen=True, kw_only=True):
+    """`force`: commit although some machines have no new files, and shut them out."""
+
+    action: Literal["start", "commit"]
+    force: bool = False
+
+
+def plan_rekey(view: View, request: ClientRekey, ids: Ids) -> Plan:
+    check_all_follow(view)
+    if (authority := volume_authority.find(view)) is None:
+        raise Refused(
+            "the pool has made no certificates for volumes",
+            hint="gd2 client certificate NAME makes the first one",
+            code="not-possible",
+        )
+    secret = (ids.uuid() + ids.uuid()).replace("-", "")
+    if request.action == "start":
+        pool = authority.pool or volume_authority.pool_id(view)
+        begun = replace(authority, pool=pool, signer=secret, renewing=True)
+        return Plan(changes=(plan.put(view, KEY, authority if authority.renewing else begun),))
+    check_commit(view, authority, force=request.force)
+    old = list(volume_authority.clients(view.glance, authority, authority.generation))
+    renewed = plan.put(view, KEY, authority.renewed(secret))
+    return Plan(changes=(renewed, *map(plan.delete, old[:DELETED_MAX])))
+
+
+def check_commit(view: View, authority: Authority, *, force: bool) -> None:
+    """Raises Refused."""
+    if not authority.renewing:
+        raise Refused("it is not started", hint="gd2 client rekey start", code="not-started")
+    if not force and (waiting := volume_authority.not_renewed(view.glance, authority)):
+        raise Refused(
+            f"these machines have no new files yet: {some(waiting)}",
+            hint="gd2 client certificate NAME for each; or force, which shuts them out",
+            code="not-renewed",
+        )
+
+
+COMMAND = Command(
+    name="client-rekey",
+    request=ClientRekey,
+    role="admin",
+    plan=plan_rekey,
+    route=Route("POST", "/v1/clients/rekey", 204, "none"),
+    summary="Start or commit the replacement of all certificates of client machines.",
+)

@@ -1,0 +1,35 @@
+"""brick.password: no mount on a peer depends on the password that the volume has now.
+
+A mount keeps the password that it began with, and exits when a brick refuses it. Mounts of machines
+that are no peers any more are meant to be refused.
+"""
+
+from __future__ import annotations
+
+from gd2raft.commands.step_kinds import BRICK_PASSWORD, BrickPassword
+from gd2raft.core import exposure
+from gd2raft.core.addresses import canonical, hosts_of, is_loopback
+from gd2raft.steps.brick_leave import nothing
+from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed
+
+
+async def do(context: StepContext, arguments: BrickPassword) -> Facts:
+    if (volume := context.view().volume(arguments.volume)) is None:
+        return {}
+    mounts = await context.mounted_from(volume.name, arguments.path)
+    view, here = context.view(), context.peer_id
+    needing = [host for host in sorted(mounts) if exposure.needs_password(view, volume, here, host)]
+    if not needing:
+        return {}
+    peers = {canonical(host) for peer in view.peers() for host in hosts_of(peer)}
+    if held := [host for host in needing if host in peers or is_loopback(host)]:
+        raise StepFailed(
+            f"mounts of {volume.name} on peers depend on its present password: {exposure.some(held)}",
+            hint=f"unless they are mounted with no-root-squash, or auth.allow lacks them: gd2 volume rekey {volume.name} force"
+            if exposure.is_squashed(volume)
+            else "add these addresses to auth.allow, and they go on; or unmount them",
+        )
+    return {}
+
+
+STEP = StepCode(BRICK_PASSWORD, do, nothing)

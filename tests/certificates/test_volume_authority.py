@@ -1,0 +1,75 @@
+"""Who accepts whom while the authority of volumes changes: handshakes with the files themselves."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import ssl
+from pathlib import Path
+
+from msgspec.structs import replace
+
+from gd2raft.certificates.orders import Issued, Order, fill
+from gd2raft.certificates.volume_tls import Member, VolumeTls, folder
+from gd2raft.core import model
+from gd2raft.core.kv import Items, Versioned
+from gd2raft.core.volume_authority import KEY, Authority
+
+MEMBER = Member("pool", "key", "peer")
+
+
+def of_peer(state: Path, authority: Authority, member: Member = MEMBER) -> Path:
+    view = model.View(Items({KEY: Versioned(model.dump(authority), 1, 1)}))
+    asyncio.run(VolumeTls(state, lambda: member).ready(lambda: view, authority.name))
+    return folder(state, authority.name)
+
+
+def saved(place: Path, issued: Issued) -> Path:
+    place.mkdir(parents=True)
+    for end, text in zip(("key", "pem", "ca"), issued, strict=True):
+        (place / f"glusterfs.{end}").write_text(text)
+    return place
+
+
+def accepts(one: Path, other: Path) -> bool:
+    trusting, shown = map(ssl.SSLContext, (ssl.PROTOCOL_TLS_CLIENT, ssl.PROTOCOL_TLS_SERVER))
+    trusting.check_hostname = False
+    trusting.load_verify_locations(one / "glusterfs.ca")
+    shown.load_cert_chain(other / "glusterfs.pem", other / "glusterfs.key")
+    there, back = ssl.MemoryBIO(), ssl.MemoryBIO()
+    client = trusting.wrap_bio(back, there)
+    for end in (client, shown.wrap_bio(there, back, server_side=True)):
+        with contextlib.suppress(ssl.SSLWantReadError):
+            end.do_handshake()
+    try:
+        client.do_handshake()
+    except ssl.SSLCertVerificationError:
+        return False
+    return True
+
+
+def test_clients_of_an_earlier_release_go_on_until_they_are_renewed(tmp_path: Path) -> None:
+    order = Order("pool", "services", ("key", "volumes ab"), "made by 0.2.0")
+    old, brick = saved(tmp_path / "old", fill(order)), saved(folder(tmp_path, "ab"), fill(order))
+    authority = Authority(name="ab")
+    assert authority.after_detach("1") == authority
+    authority = replace(authority, pool="pool", signer="2", renewing=True)
+    files, _ = asyncio.run(VolumeTls(tmp_path, lambda: MEMBER).for_client("app", authority))
+    new = saved(tmp_path / "new", files)
+    of_peer(tmp_path, authority)
+    assert all(accepts(brick, client) and accepts(client, brick) for client in (old, new))
+    of_peer(tmp_path, authority.renewed("3"))
+    assert accepts(brick, new) and accepts(new, brick)
+    assert not accepts(brick, old) and not accepts(new, old)
+
+
+def test_a_peer_that_leaves_during_a_renewal_is_shut_out_at_its_end(tmp_path: Path) -> None:
+    authority = Authority(name="ab", pool="pool", root="1", signer="2", renewing=True)
+    leaver = of_peer(tmp_path / "leaver", authority)
+    assert not accepts(of_peer(tmp_path, authority.after_detach("3").renewed("4")), leaver)
+
+
+def test_the_authority_outlasts_a_recovery_of_the_pool(tmp_path: Path) -> None:
+    authority = Authority(name="ab", pool="pool", root="1", signer="1")
+    later = of_peer(tmp_path / "later", authority, Member("recovered", "another key", "peer"))
+    assert accepts(of_peer(tmp_path, authority), later)

@@ -1,0 +1,124 @@
+"""What a detached peer kept opens no brick, while the volumes and their mounts go on."""
+
+from __future__ import annotations
+
+import shutil
+from pathlib import Path
+
+import pytest
+from kit.machine import Machine, run_well
+from kit.peer import Peer
+from kit.pool import MakePool
+from kit.traffic import Writer
+from kit.volfile import volfile
+from kit.waiting import until
+from test_e2e_volume_tls import LOOKED_FOR, certify, client_machine
+
+pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
+
+
+def mounts(machine: Machine, text: bytes) -> bool:
+    """Whether a new client with this volfile is served."""
+    file, target = machine.folder / "kept.vol", machine.folder / "tried"
+    file.write_bytes(text[text.index(b"volume ") :] + b"end-volume\n")
+    target.mkdir(exist_ok=True)
+    machine.run(["glusterfs", "-f", str(file), "-l", f"{file}.log", str(target)])
+    served = machine.run(["cat", str(target / "mark")]).returncode == 0
+    machine.run(["umount", "-l", str(target)])
+    return served
+
+
+def health(peer: Peer) -> str:
+    return str(peer.get("/v1/health"))
+
+
+def changes(file: Path, before: str) -> str:
+    until(lambda: file.read_text() != before, f"{file.name} is rewritten")
+    return file.read_text()
+
+
+def test_a_leaver_is_shut_out_while_clients_write(make_pool: MakePool) -> None:
+    pool = make_pool(3, "namespaces")
+    with client_machine(pool) as client:
+        peer, leaver = pool.start().form().peers
+        pool.made("plain", bricks=[*map(peer.brick, "ab")], replica=2)
+        peer.must("POST", "/v1/volumes/plain/options", {"options": {"auth.allow": client.address}})
+        pool.made("tls", peers=(0,), started=False)
+        peer.must("POST", "/v1/volumes/tls/tls", {"tls": "on"})
+        peer.must("POST", "/v1/volumes/tls/start")
+        certify(client, peer)
+        (target := client.folder / "mount").mkdir()
+        run_well(client, ["mount", "-t", "glusterfs", f"{peer.address}:/tls", target])
+        writers = [Writer(at, 0.3) for at in (client.seen(target), pool.mount("plain").path)]
+        for writer in writers:
+            writer.write("mark")
+            writer.start()
+        pool.settled()
+        kept = [volfile(leaver, name) for name in ("plain", "tls")]
+        assert all(mounts(leaver.machine, text) for text in kept)
+        pids = pool.online("plain"), pool.online("tls")
+        (trusted,) = peer.state.glob("tls/volumes/*/glusterfs.ca")
+        before = trusted.read_text()
+
+        said = peer.gd2_done("peer", "detach", leaver.address).err
+        assert "new passwords" in said and "gd2 client rekey" in said
+        changes(trusted, before)
+        assert "VOLUME_KEYS_KNOWN" in health(peer), "the mount on the peer needs the password"
+        assert peer.address in peer.gd2("volume", "rekey", "plain").err
+        allowed = {"auth.allow": f"{client.address},{peer.address}"}
+        peer.must("POST", "/v1/volumes/plain/options", {"options": allowed})
+        until(lambda: "VOLUME_KEYS_KNOWN" not in health(peer), "the password changes", every=0.5)
+        pool.settled([peer])
+        assert not any(mounts(leaver.machine, text) for text in kept)
+        assert mounts(peer.machine, volfile(peer, "tls"))
+        clients_get_new_files(peer, client, trusted)
+
+        for writer in writers:
+            writer.end()
+            writer.check()
+        assert (pool.online("plain"), pool.online("tls")) == pids
+        run_well(client, ["umount", target])
+    pool.mounts.pop().detach()
+    self_heal_gets_the_new_password(peer, client.address)
+
+
+def clients_get_new_files(peer: Peer, client: Machine, trusted: Path) -> None:
+    lines = volfile(peer, "tls").splitlines(keepends=True)
+    text = b"".join(line for line in lines if b"tls/volumes" not in line)
+    assert mounts(client, text), "with its files of before the detach"
+    assert "CLIENT_KEYS_OLD" in health(peer)
+    before = trusted.read_text()
+    peer.gd2_done("client", "rekey", "start")
+    before = changes(trusted, before)
+    assert mounts(client, text), "with the same, two signers later"
+    assert "app1" in peer.call("POST", "/v1/clients/rekey", {"action": "commit"}).message
+    old = Path(shutil.move(client.folder / "app1", client.folder / "old"))
+    certify(client, peer)
+    assert (old / "glusterfs.ca").read_text() not in (
+        client.folder / "app1/glusterfs.ca"
+    ).read_text()
+    assert mounts(client, text), "with the new ones, before the commit"
+    peer.gd2_done("client", "rekey", "commit")
+    changes(trusted, before)
+    assert mounts(client, text) and "CLIENT_KEYS_OLD" not in health(peer)
+    run_well(client, ["cp", old / "glusterfs.pem", old / "glusterfs.key", LOOKED_FOR])
+    assert not mounts(client, text), "with its old certificate"
+
+
+def self_heal_gets_the_new_password(peer: Peer, allowed: str) -> None:
+    """Where only the password lets it in."""
+
+    def connections() -> set[str]:
+        bricks = peer.get("/v1/volumes/plain/status/clients")
+        clients = (c for brick in bricks for c in brick["details"].get("client", ()))
+        return {f"{n} {c['name']}" for n, c in enumerate(clients)}
+
+    def processes() -> set[int]:
+        return set(peer.machine.gluster_processes())
+
+    healing = {"0 glustershd", "1 glustershd"}
+    peer.must("POST", "/v1/volumes/plain/options", {"options": {"auth.allow": allowed}})
+    until(lambda: connections() == healing, "only self-heal is connected")
+    before = processes()
+    peer.must("POST", "/v1/volumes/plain/rekey", {})
+    until(lambda: processes() - before and connections() == healing, "self-heal is back")
