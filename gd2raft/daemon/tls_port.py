@@ -8,6 +8,7 @@ shown the machine's glusterfs.pem, which is what they trust: their hello names n
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import socket
 import ssl
 import time
@@ -17,12 +18,15 @@ from typing import cast
 import structlog
 
 from gd2raft.certificates.service_tls import ServiceTls
+from gd2raft.core.addresses import canonical
 from gd2raft.gluster import tls_files
 from gd2raft.port_mux import PEEK_BYTES, classify
 from gd2raft.rpc.opening import alert_of
 
 DECIDE_S = 10.0
 HELLO_BYTES_MAX = 1 << 14
+OTHER_NAME = "the certificate is for another name"
+NOT_VALID_YET = "for the client the certificate is not valid yet"
 LOG_EVERY_S = 10.0
 """For each cause: others decide how often they fail, not how much is logged."""
 
@@ -40,19 +44,18 @@ class TlsPort:
         self._logged_at: dict[str, float] = {}
 
     async def adopt(self, sock: socket.socket) -> None:
-        remote, glusterfs = "", False
+        remote, here, hello, glusterfs = "", "", b"", False
         try:
-            remote = sock.getpeername()[0]
-            glusterfs = tls_files.SECURE_ACCESS.exists() and is_of_glusterfs(
-                sock.recv(HELLO_BYTES_MAX, socket.MSG_PEEK)
-            )
+            remote, here = sock.getpeername()[0], sock.getsockname()[0]
+            hello = sock.recv(HELLO_BYTES_MAX, socket.MSG_PEEK)
+            glusterfs = tls_files.SECURE_ACCESS.exists() and is_of_glusterfs(hello)
             context = (
                 await asyncio.to_thread(tls_files.secure_access_context)
                 if glusterfs
                 else self._tls.context
             )
         except OSError as error:
-            self._failed(remote, error, glusterfs=glusterfs)
+            self._failed(remote, error, hello, here, glusterfs=glusterfs)
             context = None
         if context is None:
             sock.close()
@@ -65,32 +68,51 @@ class TlsPort:
                 ssl_handshake_timeout=DECIDE_S,
             )
         except OSError as error:
-            self._failed(remote, error, glusterfs=glusterfs)
+            self._failed(remote, error, hello, here, glusterfs=glusterfs)
 
-    def _failed(self, remote: str, error: OSError, *, glusterfs: bool) -> None:
+    def _failed(
+        self, remote: str, error: OSError, hello: bytes, here: str, *, glusterfs: bool
+    ) -> None:
         if not isinstance(error, ssl.SSLError | FileNotFoundError):
             return  # the client is gone
         cause = getattr(error, "verify_message", "") or alert_of(error)
+        asked = ""
+        if "bad certificate" in cause and not glusterfs:  # OpenSSL has one alert for both
+            asked = canonical(server_name(hello) or here)
+            cause = NOT_VALID_YET if asked in map(canonical, self._tls.hosts()) else OTHER_NAME
         now = asyncio.get_running_loop().time()
         if cause in self._logged_at and now < self._logged_at[cause] + LOG_EVERY_S:
             return
         self._logged_at[cause] = now
         self._tls.wake()  # if this peer's clock was set, it needs another certificate
-        hint = self._hint(cause, glusterfs=glusterfs)
+        hint = self._hint(cause, asked, glusterfs=glusterfs)
         log.warning("TLS handshake with a client failed", remote=remote, cause=cause, hint=hint)
 
-    def _hint(self, cause: str, *, glusterfs: bool) -> str:
+    def _hint(self, cause: str, asked: str, *, glusterfs: bool) -> str:
         clock = time.strftime("this peer's clock says %Y-%m-%d %H:%M UTC", time.gmtime())
         if glusterfs:
             return f"with secure-access each machine needs a valid glusterfs.pem that the other's glusterfs.ca knows; {clock}"
         if "expired" in cause:
             return f"for the client the certificate has expired: compare the clocks, {clock}"
-        if "bad certificate" in cause:  # one alert for both
+        if cause == OTHER_NAME:
             hosts = ", ".join(self._tls.hosts())
-            return f"the client uses another name than {hosts}; or its clock is behind, {clock}"
+            return f"the client asks for {asked!r}: let it use one of {hosts}"
+        if cause == NOT_VALID_YET:
+            return f"the certificate fits {asked}, where the client arrived, so its clock is behind or this one is ahead: set it; {clock}"
         if "unknown" in cause:
             return "the client doesn't trust the pool's authority: give it tls/services/ca.pem. GlusterFS with secure-access needs that on this peer too"
         return "the client has to speak TLS 1.3, and trust tls/services/ca.pem"
+
+
+def server_name(hello: bytes) -> str:
+    """The name that a client asks for (SNI); "" when it uses an address."""
+    names: list[str | None] = [None]
+    context, incoming = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), ssl.MemoryBIO()
+    context.sni_callback = lambda _stream, name, _context: names.append(name)
+    incoming.write(hello)
+    with contextlib.suppress(ssl.SSLError):  # it has no certificate to go on with
+        context.wrap_bio(incoming, ssl.MemoryBIO(), server_side=True).do_handshake()
+    return names[-1] or ""
 
 
 def is_of_glusterfs(hello: bytes) -> bool:
