@@ -347,6 +347,10 @@ class Crowd:
             self._secret = (self.place(0) / "state" / "auth").read_text().strip()
         return self._secret
 
+    def forget_secret(self) -> None:
+        """It has changed."""
+        self._secret = None
+
     def answers(self, number: int) -> bool:
         connection = http.client.HTTPConnection(self.address(number), CLIENT_PORT, timeout=5.0)
         try:

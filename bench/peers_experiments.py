@@ -17,7 +17,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor, as_completed
 from pathlib import Path
 
-from bench import arguments, immortal
+from bench import arguments, immortal, peers_detach
 from bench.crowd import Crowd
 from bench.kernel import available_mib
 from bench.peers_pool import CURRENT_S, FAST_RATE, Pool
@@ -40,7 +40,7 @@ JOIN = (
 FEED = ("follow.frames", "follow.run")
 ALWAYS = ("start", "form")
 EXPERIMENTS = {name: name for name in (*ALWAYS, "memory", "rest", "commands", "spread", "fast", "commits", "lists")} | {
-    "leader": "kill_leader", "relay": "kill_relay", "tenth": "kill_tenth", "behind": "behind", "storm": "storm", "thirty": "thirty", "volumes": "volumes",
+    "leader": "kill_leader", "relay": "kill_relay", "tenth": "kill_tenth", "behind": "behind", "storm": "storm", "detach": "detach", "thirty": "thirty", "volumes": "volumes",
 }  # fmt: skip
 """In their order, and the methods that make them."""
 KILLING = ("leader", "relay", "tenth", "behind", "storm", "volumes")
@@ -403,6 +403,9 @@ class Experiments(Pool):
         self.crowd.start([away])
         self.everybody_current(60, [away])
         self.note(catch_up_s=time.monotonic() - began, catch_up_changes=count)
+
+    def detach(self) -> None:
+        peers_detach.detach(self)
 
     def storm(self) -> None:
         """Everybody is killed at once, and started again at once."""
