@@ -35,6 +35,7 @@ def open_page() -> Iterator[Page]:
     options = Options()
     for flag in (*FLAGS, *(["no-sandbox"] if os.geteuid() == 0 else [])):
         options.add_argument(f"--{flag}")
+    options.accept_insecure_certs = True  # of the pool's own authority
     options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
     with WebDriver(options, Service(str(DRIVER))) as browser:
         yield Page(browser)
@@ -49,6 +50,9 @@ class Page:
     def open(self, host: str, page: str = "") -> None:
         self.browser.get(f"http://{host}:{CLIENT_PORT}/ui#/{page}")
         self.find("h1")
+        if not self.run("return isSecureContext"):
+            self.click("a", "HTTPS")
+            self.find("h1")
 
     def log_in(self, host: str, secret: str, user: str = "gd2") -> None:
         self.open(host)

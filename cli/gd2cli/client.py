@@ -16,7 +16,7 @@ from collections.abc import Mapping
 from typing import Any, NamedTuple
 from urllib.parse import quote, urlencode
 
-from gd2cli import token
+from gd2cli import to_https, token
 from gd2cli.problems import OutcomeUnknown, Problem, of_answer
 from gd2cli.settings import Settings
 from gd2cli.tls_problems import OLD_AUTHORITY, UNTRUSTED
@@ -55,6 +55,7 @@ class Client:
         self.settings = settings
         self.request_id = str(uuid.uuid4())
         self.writing = False
+        self.raw_warnings: tuple[str, ...] = ()  # of the last `raw`
         self.silent: set[Endpoint] = set()
 
     def endpoints(self) -> list[Endpoint]:
@@ -112,6 +113,7 @@ class _Attempt:
         endpoint, raw = self._heard()
         if not 200 <= raw.status < 300:
             raise self._refused(endpoint, raw)
+        self.client.raw_warnings = tuple(raw.headers.get_all("X-Gluster-Warning") or ())
         return raw.body
 
     def _heard(self) -> tuple[Endpoint, RawAnswer]:
@@ -155,9 +157,8 @@ class _Attempt:
                     endpoint, self.settings.tls, min(deadline, time.monotonic() + patience_s)
                 )
                 patience_s = SENT_S if alone else OTHERS_S
-            return exchange(
-                endpoint, self._request(endpoint), self.settings.tls, deadline, patience_s
-            )
+            way, tls = to_https.way_for(self.path, endpoint, self.settings)
+            return exchange(way, self._request(way), tls, deadline, patience_s)
         except NotSent as error:
             self._note(endpoint, error)
         except Lost as error:

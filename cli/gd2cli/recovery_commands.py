@@ -33,6 +33,7 @@ def export(session: Session, words: Parsed) -> None:
         "export",
         query={"consistency": "local" if words.flag("local") else "linearizable"},
     )
+    session.warn(session.client.raw_warnings)
     try:
         write_new(path, data)
     except FileExistsError:

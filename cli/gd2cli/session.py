@@ -54,12 +54,15 @@ class Session:
             return self._heard(self.client.write(method, *path, body=body, query=query))
 
     def _heard(self, answer: Answer) -> Answer:
-        for warning in answer.warnings:
+        self.warn(answer.warnings)
+        return answer
+
+    def warn(self, warnings: tuple[str, ...]) -> None:
+        for warning in warnings:
             if warning in self._warned:
                 continue  # once a command, however many requests it takes
             self._warned.add(warning)
             print(f"gd2: {self.what}: warning: {clean(warning)}", file=sys.stderr)
-        return answer
 
     def show(self, answer: Answer, render: Callable[[Any], str]) -> None:
         """JSON as it came; tables by `render`, which gets the JSON's value."""

@@ -70,11 +70,15 @@ class Endpoint(NamedTuple):
 
 
 class Tls(NamedTuple):
-    """`pool_ca`: trusted beside the system's certificates, if it can be read and no `cacert` is given."""
+    """`pool_ca`: trusted beside the system's certificates, if it can be read and no `cacert` is given.
+
+    `proved_ca`: PEM, trusted alone and under any name: it signs for peers only.
+    """
 
     cacert: str = ""
     insecure: bool = False
     pool_ca: str = ""
+    proved_ca: str = ""
 
 
 class Request(NamedTuple):
@@ -178,13 +182,16 @@ def _connection(endpoint: Endpoint, tls: Tls, timeout_s: float) -> http.client.H
     if endpoint.scheme == "http":
         return http.client.HTTPConnection(endpoint.host, endpoint.port, timeout=timeout_s)
     try:
-        context = ssl.create_default_context(cafile=tls.cacert or None)
+        context = ssl.create_default_context(
+            cafile=tls.cacert or None, cadata=tls.proved_ca or None
+        )
     except (OSError, ValueError) as error:
         raise NotSent(f"--cacert {tls.cacert}: {reason_of(error)}") from None
     if tls.pool_ca and not tls.cacert:
         with contextlib.suppress(OSError):
             context.load_verify_locations(tls.pool_ca)
     context.set_alpn_protocols(["http/1.1"])  # the port speaks more than HTTP within TLS
+    context.check_hostname = not tls.proved_ca
     if tls.insecure:
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     return http.client.HTTPSConnection(

@@ -12,6 +12,7 @@ from typing import Any
 import msgspec
 
 from gd2raft import __version__
+from gd2raft.certificates import service_tls
 from gd2raft.certificates.issuing import CannotIssue
 from gd2raft.commands.cluster_rekey import ClusterRekey
 from gd2raft.commands.peer_add import PeerAdd
@@ -21,7 +22,7 @@ from gd2raft.commands.peers_add import PeersAdd
 from gd2raft.commands.volume_reset import VolumeReset
 from gd2raft.commands.volume_set import VolumeSet
 from gd2raft.config import Config
-from gd2raft.core import exposure, jobs, model, volume_tls
+from gd2raft.core import export_secrets, exposure, jobs, model, volume_tls
 from gd2raft.core.findings import ASKED_MAX, Finding
 from gd2raft.core.kv import ABSENT, Commit, Event, Expect, Put
 from gd2raft.core.options import OptionTable
@@ -45,6 +46,7 @@ from gd2raft.store.interface import Compacted as StoreCompacted
 from gd2raft.store.interface import NoQuorum, StoreError
 from gd2raft.store.interface import OutcomeUnknown as StoreOutcomeUnknown
 from gd2raft.store.interface import Watch as StoreWatch
+from gd2raft.store.raft import snapshot
 from gd2raft.transaction.messages import Done
 from gd2raft.transaction.wait_for_revision import ON_ITS_WAY_S, expected
 from gd2volgen.tables import option_table_of
@@ -191,14 +193,22 @@ class DaemonApi:
     async def look_up(self, hosts: Sequence[str]) -> Mapping[str, Sequence[str]]:
         return await self._facts.look_up(hosts)
 
-    def export(self) -> Iterator[bytes]:
+    def https_authority(self) -> str:
+        try:
+            return (self._config.state / service_tls.FOLDER / "ca.pem").read_text()
+        except OSError as error:
+            raise Unavailable(
+                f"this peer has no certificate for HTTPS: {error.strerror}", hint="its log says why"
+            ) from error
+
+    def export(self, *, with_secrets: bool) -> Iterator[bytes]:
         log = self._pool.member.log
         if isinstance(log, NoLog):
             raise Refused(
                 "this pool keeps its state in etcd", hint="etcdctl snapshot save", code="in-etcd"
             )
         try:
-            return log.export()
+            return log.export() if with_secrets else _without_secrets(log.export())
         except StoreError as error:
             raise Unavailable(str(error), hint="ask another peer") from error
 
@@ -316,6 +326,11 @@ class DaemonApi:
             return _Watch(self._pool.store.watch(prefix, from_revision))
         except StoreCompacted as error:
             raise Compacted(str(error)) from error
+
+
+def _without_secrets(pieces: Iterator[bytes]) -> Iterator[bytes]:
+    meta, frozen = snapshot.decode("export", b"".join(pieces))
+    yield from snapshot.encode(meta, export_secrets.without_secrets(frozen, os.urandom(32)))
 
 
 class _Watch:

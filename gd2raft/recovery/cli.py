@@ -13,6 +13,7 @@ import time
 from pathlib import Path
 
 from gd2raft import config as configuration
+from gd2raft.core import export_secrets
 from gd2raft.core.wording import counted
 from gd2raft.peers import identity as identities
 from gd2raft.peers.identity import IdentityError
@@ -161,7 +162,13 @@ def restore(state: Path, options: argparse.Namespace) -> Outcome:
     state.mkdir(parents=True, exist_ok=True, mode=0o700)
     with recover.stopped(state):
         invitation = asyncio.run(recover.restore(state, needed(options), options.peer))
-    return went_on(state, invitation)
+    lines, data = went_on(state, invitation)
+    return [*lines, *caveats(offline_log.read_file(needed(options)))], data
+
+
+def caveats(found: Salvaged) -> list[str]:
+    lacks = export_secrets.lacks_secrets(found.frozen)
+    return [f"Warning: {export_secrets.WARNING}."] if lacks else []
 
 
 def begun_at(state: Path) -> str:
@@ -225,7 +232,7 @@ def verify(state: Path, options: argparse.Namespace) -> Outcome:
         ) from error
     except OSError as error:
         raise RecoveryRefused(f"{options.file} can't be read: {error.strerror}") from error
-    return ["The file is whole.", *lines_of(found)], described(found)
+    return ["The file is whole.", *lines_of(found), *caveats(found)], described(found)
 
 
 def needed(options: argparse.Namespace) -> Path:

@@ -20,6 +20,7 @@ from gd2raft.core.users import EVERYTHING, NOTHING, Access, Role, User
 from gd2raft.rest import auth
 from gd2raft.rest.backend import Api, Done
 from gd2raft.rest.call import Call
+from gd2raft.rest.plain_http import may_be_overheard
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import READ, VOLUME, Endpoint
 from gd2raft.rest.schemas import Shape
@@ -162,7 +163,7 @@ def check_private(call: Call) -> None:
     """Before a secret is made that the answer would show to others on the network. Who has read a
     token there can't fetch the secret with it over TLS either.
     """
-    if not call.private or (call.encrypted and call.claims.get("plain")):
+    if may_be_overheard(call):
         raise Forbidden(
             "a new secret is not sent over plain HTTP",
             hint="use an endpoint that begins with https://, or type it on a peer",

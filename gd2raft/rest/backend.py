@@ -206,7 +206,11 @@ class Api(Protocol):
         """Addresses of those names by which no single peer is known (`resolved` of model.View)."""
         ...
 
-    def export(self) -> Iterator[bytes]:
+    def https_authority(self) -> str:
+        """PEM. Raises CommandError."""
+        ...
+
+    def export(self, *, with_secrets: bool) -> Iterator[bytes]:
         """This peer's state, now, as the pieces of a log snapshot file. Raises CommandError."""
         ...
 

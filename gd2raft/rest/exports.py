@@ -4,8 +4,12 @@ cluster verify` and `restore`.
 
 from __future__ import annotations
 
+import asyncio
+
+from gd2raft.core.export_secrets import WARNING
 from gd2raft.core.plan import Refused
 from gd2raft.rest.call import Call
+from gd2raft.rest.plain_http import may_be_overheard
 from gd2raft.rest.reply import Reply, Sink
 from gd2raft.rest.routes import READ, Endpoint
 
@@ -35,17 +39,19 @@ class Exports:
                 hint="ask another peer, or try again",
             )
         call.view()
-        pieces = call.api.export()
+        overheard = may_be_overheard(call)
+        pieces = call.api.export(with_secrets=not overheard)
         self.open += 1
 
         async def stream(sink: Sink) -> None:
             try:
-                for piece in pieces:
+                for piece in await asyncio.to_thread(list, pieces) if overheard else pieces:
                     await sink.write(piece)
             finally:
                 self.open -= 1
 
-        return Reply(content_type=FILE_TYPE, stream=stream, close=True)
+        headers = {"X-Gluster-Warning": WARNING} if overheard else {}
+        return Reply(content_type=FILE_TYPE, stream=stream, close=True, headers=headers)
 
     def endpoints(self) -> list[Endpoint]:
         return [
@@ -56,7 +62,7 @@ class Exports:
                 role="admin",
                 handler=self.export,
                 media=FILE_TYPE,
-                summary="The pool's whole state as a log snapshot file. It holds the passwords of volumes.",
+                summary="The pool's whole state as a log snapshot file. It holds secrets, but not over plain HTTP to another machine.",
                 parameters=READ,
                 errors=(400, 429),
             )

@@ -1,15 +1,60 @@
-"""Requests without TLS are answered as far as the pool's option rest.plain-http says."""
+"""Requests without TLS are answered as far as the pool's option rest.plain-http says; and how
+a client gets from there to HTTPS.
+"""
 
 from __future__ import annotations
+
+import hmac
 
 from gd2raft.core.plan import CommandError
 from gd2raft.core.rest_options import plain_http
 from gd2raft.rest.call import Call
+from gd2raft.rest.reply import Reply
+from gd2raft.rest.routes import Endpoint
+from gd2raft.rest.schemas import Shape
 
 
 class NeedsTls(CommandError):
     http = 403
     code = "needs-https"
+
+
+class AuthorityInfo(Shape, frozen=True, kw_only=True):
+    """`certificate`: PEM. `proofs`: HMAC-SHA256 in hex, by the pool's secret (several while that
+    changes), of: `gd2raft authority`, the request's Authorization header and the certificate, with
+    newlines between them.
+    """
+
+    certificate: str
+    proofs: list[str]
+
+
+async def get_authority(call: Call) -> Reply:
+    certificate = call.api.https_authority()
+    proved = f"gd2raft authority\n{call.headers.get('Authorization', '')}\n{certificate}"
+    secrets = (call.api.secret(), *call.api.other_secrets())
+    proofs = [hmac.digest(key, proved.encode(errors="replace"), "sha256").hex() for key in secrets]
+    return Reply(body=AuthorityInfo(certificate=certificate, proofs=proofs))
+
+
+def endpoints() -> list[Endpoint]:
+    return [
+        Endpoint(
+            name="cluster-authority",
+            method="GET",
+            path="/v1/cluster/authority",
+            role="admin",
+            handler=get_authority,
+            reply=AuthorityInfo,
+            summary="The certificate authority of HTTPS, proved by the pool's secret.",
+            errors=(503,),
+        )
+    ]
+
+
+def may_be_overheard(call: Call) -> bool:
+    """Also over TLS, with a token that anybody may have read on the network."""
+    return not call.private or (call.encrypted and bool(call.claims.get("plain")))
 
 
 def check(call: Call) -> None:

@@ -29,6 +29,8 @@ from gd2raft.sunrpc.xdr import Writer
 
 pytestmark = pytest.mark.real
 
+HOOK_TOKEN = "what-the-receiver-wants"
+
 
 def secrets_of(peer: Peer) -> Iterator[tuple[str, bytes]]:
     """What must never be read on a wire, as it would be written there."""
@@ -52,13 +54,24 @@ def test_nothing_secret_is_said_in_clear_when_a_peer_joins_and_is_given_work(
         afar = "--endpoints", first, "--cacert", first.state / "tls/services/ca.pem", "--json"
         ann = second.gd2_done(*afar, "user", "add", "ann", "role", "admin").json["secret"]
         token = second.gd2_done(*afar, "peer", "invite").json["token"]
-        refused = second.gd2("--endpoints", f"http://{first}", "peer", "invite")
-        assert "not sent over plain HTTP" in refused.err
+        plain = "--endpoints", f"http://{first}"
+        second.gd2_done(*plain, "webhook", "add", "http://127.0.0.1:9/", "token", HOOK_TOKEN)
+        second.gd2_done(*plain, "client", "certificate", "app", "folder", second.folder / "app")
+        whole, bare = second.folder / "whole", second.folder / "bare"
+        assert not second.gd2_done(*plain, "cluster", "export", whole).err
+        (second.folder / "ann").write_text(ann)  # her secret can't prove the pool's authority
+        as_ann = *plain, "--user", "ann", "--secret-file", second.folder / "ann"
+        assert "not sent over plain HTTP" in second.gd2(*as_ann, "peer", "invite").err
+        assert "plain HTTP" in second.gd2_done(*as_ann, "cluster", "export", bare).err
+    assert "plain HTTP" in second.gd2_done("cluster", "verify", bare).out
+    stored = re.findall(rb'"(password|root|secret|token)":"([^"]+)"', whole.read_bytes())
+    assert len(dict(stored)) == 4
     found = streams(record)
     between = {flow: data for flow, data in found.items() if PEER_PORT in (flow[1], flow[3])}
     assert sum(map(len, between.values())) > 10_000, "the daemons' streams were recorded"
     secrets = [*secrets_of(first), *secrets_of(second)]
     secrets += [("a user's secret", ann.encode()), ("a token", token.encode())]
+    secrets += [(f"the state's {name.decode()}", value) for name, value in stored]
     password = re.findall(rb"option password (\S+)", asked(first, first, [volfile_ask("v")])[0])[0]
     shown = {
         str(flow): data
@@ -177,6 +190,7 @@ def test_port_24007_answers_https_and_glusterfs_within_tls(make_pool: MakePool) 
     both_say(
         "is not for", "another name", *trusting, "--endpoints", f"https://{number}:{REST_PORT}"
     )
+    assert "its clock is behind" not in peer.log.read_text()
     days.write_text("61")
     both_say("not valid yet: a clock is wrong", "its clock is behind", *trusting)
     days.write_text("-100")

@@ -179,7 +179,10 @@ class MemoryApi:
     async def look_up(self, hosts: object) -> dict[str, list[str]]:
         return {}
 
-    def export(self) -> Iterator[bytes]:
+    def https_authority(self) -> str:
+        return "a certificate"
+
+    def export(self, *, with_secrets: bool) -> Iterator[bytes]:
         yield from (b"a log ", b"snapshot")
 
     async def wait_revision(self, revision: int, timeout_s: float) -> None:

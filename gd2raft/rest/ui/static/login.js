@@ -3,7 +3,17 @@
 import { ask } from "./api.js";
 import { h } from "./dom.js";
 
+// Where others on the network could read the secret, it isn't asked for.
+function toHttps() {
+  return h("main", { class: "center" }, h("div", { class: "login card" },
+    h("img", { src: "/ui/icon.svg", alt: "", class: "mark" }),
+    h("h1", {}, "Log in to the pool"),
+    h("p", {}, h("a", { href: location.href.replace(/^http:/, "https:") }, "Go on with HTTPS"), ": without it, others on the network could read your secret."),
+    h("p", { class: "quiet" }, "The browser trusts the pool once it has this authority, from any peer:", h("br"), h("code", {}, "/var/lib/gd2raft/tls/services/ca.pem"))));
+}
+
 export function login(done) {
+  if (!window.isSecureContext) return toHttps();
   const said = h("p", { class: "said", role: "alert" });
   const form = h("form", {
     class: "login card",
@@ -20,8 +30,6 @@ export function login(done) {
   },
     h("img", { src: "/ui/icon.svg", alt: "", class: "mark" }),
     h("h1", {}, "Log in to the pool"),
-    ...(window.isSecureContext ? [] : [h("p", { class: "quiet" }, "Others on the network can read a secret that is typed here. ",
-      h("a", { href: location.href.replace(/^http:/, "https:") }, "Use HTTPS"))]),
     h("label", {}, "User", h("input", { name: "user", value: "gd2", required: true, autocomplete: "username" })),
     h("label", {}, "Secret", h("input", { name: "secret", type: "password", required: true, autocomplete: "current-password", autofocus: true })),
     h("p", { class: "quiet" }, "The secret of gd2, as root on any peer:", h("br"), h("code", {}, "cat /var/lib/gd2raft/auth")),

@@ -1,0 +1,43 @@
+"""A request with a secret in it or in its answer goes by HTTPS, also where no --cacert is given: the
+daemon shows the pool's certificate authority, and proves it with the pool's secret.
+"""
+
+from __future__ import annotations
+
+import hmac
+import json
+import time
+
+from gd2cli import token
+from gd2cli.settings import Settings
+from gd2cli.wire import Endpoint, Lost, NotSent, Request, Tls, connect, exchange
+
+PATH = "/v1/cluster/authority"
+WITH_SECRETS = (
+    *("/v1/cluster/export", "/v1/cluster/invitations", "/v1/cluster/join"),
+    *("/v1/users", "/v1/clients/certificate", "/v1/events/webhook"),
+)
+OWN_MACHINE = ("localhost", "127.0.0.1", "::1")
+ASK_S = 5.0
+
+
+def way_for(path: str, endpoint: Endpoint, settings: Settings) -> tuple[Endpoint, Tls]:
+    """The given one where there is no better: an older daemon, a proxy, a user's own secret."""
+    given = endpoint, settings.tls
+    exposed = endpoint.scheme == "http" and endpoint.host not in OWN_MACHINE
+    if not (exposed and settings.secret and path.startswith(WITH_SECRETS)):
+        return given
+    secret, deadline = settings.secret_now(), time.monotonic() + ASK_S
+    signed = token.bearer(settings.user, secret, "GET", PATH, int(time.time()), plain=True)
+    headers = {"Authorization": f"Bearer {signed}", "User-Agent": "gd2", "Connection": "close"}
+    try:
+        answer = exchange(endpoint, Request("GET", PATH, headers, None), settings.tls, deadline)
+        shown = json.loads(answer.body)
+        proved = f"gd2raft authority\n{headers['Authorization']}\n{shown['certificate']}"
+        if hmac.digest(secret, proved.encode(), "sha256").hex() not in shown["proofs"]:
+            return given
+        better = endpoint._replace(scheme="https"), Tls(proved_ca=shown["certificate"])
+        connect(*better, deadline).close()
+    except (NotSent, Lost, ValueError, KeyError, TypeError, RecursionError):
+        return given
+    return better
