@@ -25,7 +25,7 @@ from gd2raft.core import (
     secret_changes,
     transaction,
     users,
-    volume_tls,
+    volume_authority,
 )
 from gd2raft.peers import identity
 from gd2raft.store.raft import wal
@@ -57,7 +57,7 @@ RECORDS: dict[str, type[model.Record]] = {
     users.USERS: users.User,
     invitations.INVITATIONS: invitations.Invitation,
     secret_changes.CHANGES: secret_changes.Change,
-    volume_tls.KEY: volume_tls.Authority,
+    volume_authority.KEY: volume_authority.Authority,
     mutes.MUTES: mutes.Mute,
     conditions.key_of(""): conditions.Conditions,
     "jobs/": jobs.Job,
