@@ -476,7 +476,7 @@ class Daemon:
 
     def _pool_changed(self) -> None:
         self.observer.pool_changed()
-        self.passwords.on_events(None)
+        self.passwords.pool_changed()
 
     def _process_changed(self, key: str) -> None:
         self.gluster.rebalances.process_changed(key)

@@ -330,7 +330,8 @@ class DaemonApi:
 
 def _without_secrets(pieces: Iterator[bytes]) -> Iterator[bytes]:
     meta, frozen = snapshot.decode("export", b"".join(pieces))
-    yield from snapshot.encode(meta, export_secrets.without_secrets(frozen, os.urandom(32)))
+    frozen = export_secrets.without_secrets(frozen, os.urandom(32))
+    yield from snapshot.encode(msgspec.structs.replace(meta, items=len(frozen.items)), frozen)
 
 
 class _Watch:

@@ -38,10 +38,15 @@ class Passwords:
         self._spawn = spawn
         self._due: set[str] = set()
         self._wake = asyncio.Event()
-        self._running = False
+        self._running = self._leads = False
+
+    def pool_changed(self) -> None:
+        led, self._leads = self._leads, self._pool.is_open and self._pool.leads()
+        if self._leads and not led:
+            self.on_events(None)
 
     def on_events(self, events: Sequence[Event] | None) -> None:
-        """None: anything may have changed, also who leads."""
+        """None: anything may have changed."""
         if not (self._pool.is_open and self._pool.leads()):
             return
         view, names = self._pool.view(), None
