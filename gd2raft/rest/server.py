@@ -118,7 +118,6 @@ class RestServer:
                 *webhooks.endpoints(),
                 *accounts.endpoints(),
                 *volume_tls.endpoints(),
-                *plain_http.endpoints(),
                 *files.endpoints(),
                 *Sessions(self.auth_required).endpoints(),
                 *history.endpoints(),

@@ -14,7 +14,7 @@ from gd2raft.commands.volume_tls import spoken
 from gd2raft.core import volume_authority
 from gd2raft.core.plan import Refused
 from gd2raft.core.volume_tls import PEER_NAMES
-from gd2raft.rest import accounts
+from gd2raft.rest import accounts, plain_http
 from gd2raft.rest.body import decode_object, to_request
 from gd2raft.rest.call import Call
 from gd2raft.rest.events import record_event
@@ -119,4 +119,5 @@ def endpoints() -> list[Endpoint]:
             summary="A new certificate with which a machine mounts volumes that talk TLS.",
             errors=(400, 403, 500, 503),
         ),
+        *plain_http.endpoints(),
     ]
