@@ -80,6 +80,8 @@ class Connection:
         return record
 
     async def _read(self, deadline: float | None) -> bytes:
+        if deadline is None:
+            return await self._reader.read(_CHUNK_BYTES)
         try:
             async with asyncio.timeout_at(deadline):
                 return await self._reader.read(_CHUNK_BYTES)
@@ -113,6 +115,8 @@ class Connection:
 
     async def drain(self) -> None:
         """Waits until the other end takes what it asked for; backpressure for pipelined requests."""
+        if not self._writer.transport.get_write_buffer_size():
+            return
         try:
             async with asyncio.timeout(self._limits.drain_s):
                 await self._writer.drain()
