@@ -3,8 +3,7 @@ by the same rules as bench/commands.py.
 
 A round is the life of one volume: looked at, grown, balanced, shrunk, repaired, profiled, with
 quota and with bitrot. It is empty, so that a command is timed and not the moving of files. Not
-here: `heal info` (no RPC of glusterd), peer probe and detach (`bench gluster` has these), `rebalance
-stop` (an empty volume is balanced before it can be stopped).
+here: `rebalance stop` (an empty volume is balanced before it can be stopped).
 """
 
 from __future__ import annotations
@@ -22,6 +21,8 @@ from gd2raft.process.mount import SHARED_S
 
 LOOKS = 5
 """Questions are quick: so many of each in a round."""
+LEFT_S = 3.0
+"""A probe shall not pay for the new keys that follow a detach."""
 ENDED_WORD, ENDED_NUMBER = "completed", "3"
 NAMES = (
     "info, both by gluster's RPC", "peer status", "status inode", "status fd", "status callpool",
@@ -31,6 +32,7 @@ NAMES = (
     "profile stop", "top", "statedump", "barrier enable", "barrier disable", "quota enable", "quota limit", "quota list", "quota remove",
     "quota limit, after a pause", "quota list, after a pause", "quota remove, after a pause",
     "quota disable", "bitrot enable", "bitrot scrub status", "bitrot disable",
+    "heal info, both by gluster", "peer detach", "peer probe",
 )  # fmt: skip
 
 
@@ -66,6 +68,17 @@ class EveryCommand(Round):
             lambda: count(self.side.hosts, BRICK) + count(self.side.hosts, CLIENT) == 0,
         )
         self.side.delete(self.volume)
+        self._leave_and_return()
+
+    def _leave_and_return(self) -> None:
+        side = self.side
+        assert isinstance(side, ours.Gd2raft | theirs.RealGlusterd)
+        address = side.hosts[-1].address
+        self._timed("peer detach", lambda: side.connection.detach(address))
+        side.until_whole(PEERS - 1)
+        time.sleep(LEFT_S)
+        self._timed("peer probe", lambda: side.connection.probe(address))
+        side.until_whole(PEERS)
 
     def _give(self, name: str, order: Order, times: int = 1) -> object:
         answer: list[object] = []
@@ -157,6 +170,8 @@ class EveryCommand(Round):
                 functools.partial(self._taken, orders.heal(what)),
             )
         self._give("heal-count", orders.heal("heal-count"), LOOKS)
+        words = ["gluster", "volume", "heal", self.volume, "info"]
+        self._timed("heal info, both by gluster", lambda: self.side.hosts[0].run(words))
         self._give("heal", orders.heal("index"), LOOKS)
         self._give("heal full", orders.heal("full"), LOOKS)
 

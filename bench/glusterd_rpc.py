@@ -20,6 +20,7 @@ from types import TracebackType
 
 PROGRAM, VERSION = 1238463, 2
 PROBE, LIST_PEERS, CREATE, GET_VOLUME, DELETE, START, STOP, SET, RESET = 1, 3, 4, 5, 7, 8, 9, 12, 20
+DETACH = 2
 TYPE_REPLICATE = "2"
 GET_BY_NAME = "2"  # flags of GET_VOLUME
 OTHERS_ONLY = 1  # flags of LIST_PEERS
@@ -141,6 +142,10 @@ class Glusterd:
             PROBE,
             {"hostname": address, "port": "24007", "cmd-str": f"peer probe {address}"},
         )
+
+    def detach(self, address: str) -> None:
+        entries = {"hostname": address, "port": "24007", "flags": "0"}
+        self.command(f"peer detach {address}", DETACH, entries)
 
     def peers(self) -> list[dict[str, str]]:
         """The other peers: [{"hostname", "uuid", "connected", "state", ...}]; state is text like

@@ -274,13 +274,17 @@ class Gd2raft:
     def _form_pool(self) -> None:
         for peer in self.peers[1:]:
             self.peers[0].call("POST", "/v1/peers", {"addresses": [peer.host.address]})
-        wait_for(
+        self.until_whole(self._size)
+
+    def until_whole(self, size: int) -> float:
+        """Until the first `size` see each other and their voters: seconds."""
+        return wait_for(
             "every peer sees the whole pool and its voters",
-            lambda: all(map(self._sees_pool, self.peers)),
+            lambda: all(self._sees_pool(peer, size) for peer in self.peers[:size]),
             every=0.1,
         )
 
-    def _sees_pool(self, peer: Peer) -> bool:
+    def _sees_pool(self, peer: Peer, size: int) -> bool:
         peer.forget_secret()
         try:
             status, peers = peer.call("GET", "/v1/cluster/status"), peer.call("GET", "/v1/peers")
@@ -289,8 +293,8 @@ class Gd2raft:
             return False
         return (
             bool(status["quorum"])
-            and len(status["voters"]) == VOTERS.get(self._size, 5)
-            and [entry["online"] for entry in peers] == [True] * self._size
+            and len(status["voters"]) == VOTERS.get(size, 5)
+            and [entry["online"] for entry in peers] == [True] * size
         )
 
     def create(self, volume: str, bricks: Sequence[Brick]) -> None:
