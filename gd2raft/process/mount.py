@@ -32,6 +32,8 @@ UNCACHED = (
     "--xlator-option=*-nl-cache.pass-through=true",
 )
 """Who uses a mount after somebody else must see what other clients have done in between."""
+ONE_THREAD = "--xlator-option=*-client-*.event-threads=1"
+"""A client that is asked for a few attributes starts sooner with it."""
 END_BY_ITSELF_S, END_S = 1.0, 10.0
 FUSE = "/dev/fuse"
 REJECTED = (
@@ -68,7 +70,7 @@ class MountPlace:
             if mount.open and made_for == (volume, client_pid):
                 return mount.used()
         fresh = self.mounted(
-            volume.name, client_pid=client_pid, timeout_s=timeout_s, options=UNCACHED
+            volume.name, client_pid=client_pid, timeout_s=timeout_s, options=(*UNCACHED, ONE_THREAD)
         )
         mount = SharedMount(fresh, SHARED_S, self._shared.pop)
         self._shared[mount] = (volume, client_pid)

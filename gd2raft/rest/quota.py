@@ -5,6 +5,7 @@ Nothing here changes the state.
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Mapping
 from typing import Any
 
@@ -61,9 +62,11 @@ async def get_limits(call: Call) -> Reply:
         return Reply(body=[])
     arguments = {"gfids": [] if path else list(limits), "path": path}
     me = call.api.peer_id
-    answered = (await call.api.ask(volume, "quota-used", arguments, peers=(me,), timeout_s=ASK_S))[
-        me
-    ]
+    answers, warnings = await asyncio.gather(
+        call.api.ask(volume, "quota-used", arguments, peers=(me,), timeout_s=ASK_S),
+        not_counted(call, volume),
+    )
+    answered = answers[me]
     if answered.error:
         raise Failed(answered.error, hint=f"gd2 volume status {volume.name}", code="not-mounted")
     found = answered.value["directories"]
@@ -74,9 +77,7 @@ async def get_limits(call: Call) -> Reply:
             code="no-directory",
         )
     infos = [info_of(volume, each, limits.get(each["gfid"])) for each in found]
-    return Reply(
-        body=sorted(infos, key=lambda info: info.path), warnings=await not_counted(call, volume)
-    )
+    return Reply(body=sorted(infos, key=lambda info: info.path), warnings=warnings)
 
 
 async def not_counted(call: Call, volume: model.Volume) -> list[str]:
