@@ -21,7 +21,7 @@ from typing import Any
 
 from bench import arguments, crowd, report, rivals, traces
 from bench.ending import ended_by_signals
-from bench.peers_experiments import BEHIND, EXPERIMENTS, MANY_VOLUMES, Experiments, ours
+from bench.peers_experiments import BEHIND, EXPERIMENTS, Experiments, ours
 from bench.peers_report import write_docs
 from bench.rivals import Rivals
 from bench.sides import NotDone
@@ -107,12 +107,6 @@ def main(words: list[str]) -> int:
         type=arguments.count,
         default=BEHIND,
         help="changes that a peer misses (default: %(default)s)",
-    )
-    parser.add_argument(
-        "--volumes",
-        type=arguments.count,
-        default=MANY_VOLUMES,
-        help="how many the experiment of that name makes (default: %(default)s)",
     )
     parser.add_argument(
         "--seed", type=int, default=1, help="decides who is killed (default: %(default)s)"

@@ -10,11 +10,9 @@ import contextlib
 import functools
 import http.client
 import statistics
-import threading
 import time
 from collections import defaultdict
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor, as_completed
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from bench import arguments, immortal, peers_detach
@@ -40,10 +38,10 @@ JOIN = (
 FEED = ("follow.frames", "follow.run")
 ALWAYS = ("start", "form")
 EXPERIMENTS = {name: name for name in (*ALWAYS, "memory", "rest", "commands", "spread", "fast", "commits", "lists")} | {
-    "leader": "kill_leader", "relay": "kill_relay", "tenth": "kill_tenth", "behind": "behind", "storm": "storm", "detach": "detach", "thirty": "thirty", "volumes": "volumes",
+    "leader": "kill_leader", "relay": "kill_relay", "tenth": "kill_tenth", "behind": "behind", "storm": "storm", "detach": "detach", "thirty": "thirty",
 }  # fmt: skip
 """In their order, and the methods that make them."""
-KILLING = ("leader", "relay", "tenth", "behind", "storm", "volumes")
+KILLING = ("leader", "relay", "tenth", "behind", "storm", "detach")
 BRICKS = 30
 JOINED_AT_ONCE = 50
 STARTED_AT_ONCE = 50
@@ -66,7 +64,6 @@ AFTER_FORMING_S = 95.0
 """Connections that peers joined by are closed after 60 to 90 s, and pinged until then."""
 IDLE_S = 20.0
 BEHIND, MISSED_AT_ONCE = 10_000, 100
-MANY_VOLUMES, WITH_VOLUMES = 5_000, 100
 
 
 class Experiments(Pool):
@@ -430,54 +427,6 @@ class Experiments(Pool):
         self.crowd.until("everybody is online", self.is_whole, 180)
         self.note(restart_all_s=time.monotonic() - began, restart_states_s=states)
 
-    def volumes(self) -> None:
-        """Many volumes in the store: made fast, by several writers. Every daemon holds them all, so
-        of a large pool only some go on: a thousand copies are more than this machine's memory."""
-        self.thin_out(WITH_VOLUMES)
-        leader = self.leader()
-        hosts = self.alive()[:3]
-        count = self.options.volumes
-        for n in hosts:
-            (self.crowd.place(n) / "many").mkdir(exist_ok=True)
-        times_few = self.set_times(leader)
-
-        def writer(first: int) -> Iterator[None]:
-            connection = http.client.HTTPConnection(self.crowd.address(leader), 24007, timeout=120)
-            for number in range(first, count, 8):
-                n = hosts[number % len(hosts)]
-                brick = f"{self.crowd.address(n)}:{self.crowd.place(n)}/many/{number}"
-                self.crowd.ask_on(
-                    connection,
-                    leader,
-                    "POST",
-                    "/v1/volumes",
-                    {"name": f"many{number:05}", "bricks": [brick], "force": True},
-                )
-                yield
-
-        began = time.monotonic()
-        all_at_once(writer, 8)
-        made = time.monotonic() - began
-        self.everybody_current(120)
-        began = time.monotonic()
-        self.crowd.ask(leader, "GET", "/v1/volumes?limit=100")
-        listed = time.monotonic() - began
-        times_many = self.set_times(leader)
-        restarted = next(n for n in hosts if n != leader)
-        newest = self.revision()
-        self.crowd.kill([restarted])
-        began = time.monotonic()
-        self.crowd.start([restarted])
-        self.crowd.until("it answers", lambda: self.crowd.answers(restarted), 60, 0.01)
-        self.crowd.until(
-            "it has its state again", lambda: self.status(restarted)["revision"] >= newest, 60, 0.01
-        )
-        took = time.monotonic() - began
-        self.note(
-            volumes=count, volumes_daemons=len(self.alive()), volumes_made_s=made, volumes_page_s=listed, volumes_restart_s=took,
-            volumes_memory_mib=max(self.crowd.pss_mib([leader, restarted])), set_ms_few=times_few, set_ms_many=times_many,
-        )  # fmt: skip
-
 
 def grown_by(
     before: Sequence[tuple[int, int]], after: Sequence[tuple[int, int]]
@@ -502,24 +451,6 @@ def per_command(
             statistics.median(of_peer) for of_peer in zip(*counts, strict=True)
         ]
     return found
-
-
-def all_at_once(writer: Callable[[int], Iterator[None]], count: int) -> None:
-    """Each in a thread of its own. Raises what one of them raised: what was not written must not
-    count. Then, or when the benchmark is ended, the others stop at their next step."""
-    stopped = threading.Event()
-
-    def write(number: int) -> None:
-        for _ in writer(number):
-            if stopped.is_set():
-                return
-
-    with ThreadPoolExecutor(count) as threads:
-        try:
-            for done in as_completed([threads.submit(write, number) for number in range(count)]):
-                done.result()
-        finally:
-            stopped.set()
 
 
 def ours(stack: contextlib.ExitStack, options: argparse.Namespace, folder: Path) -> Experiments:

@@ -10,7 +10,6 @@ import argparse
 import http.client
 import json
 import random
-import statistics
 import subprocess
 import sys
 import time
@@ -25,7 +24,6 @@ from bench.sides import NotDone
 
 FAST_RATE = 50
 CURRENT_S = 60.0
-AFTERMATH_S = 15.0
 FOLLOWED_BY = 5
 """Who has so many connections of others feeds them; one or two are of a command, or of somebody's
 join.
@@ -99,14 +97,6 @@ class Pool(Findings):
             number for number in self.alive() if followed[self.crowd.address(number)] >= FOLLOWED_BY
         }
         return feeders | {self.number_of(peer) for peer in self.status(self.alive()[0])["voters"]}
-
-    def thin_out(self, most: int) -> None:
-        """End all daemons but so many; those that vote stay.
-
-        The pool has as many members as before.
-        """
-        voters = {self.number_of(peer) for peer in self.status(self.alive()[0])["voters"]}
-        self.crowd.kill([n for n in self.alive() if n not in voters][max(0, most - len(voters)) :])
 
     def alive(self) -> list[int]:
         return sorted(self.crowd.pids)
@@ -274,16 +264,3 @@ class Pool(Findings):
                 except (NotDone, OSError, http.client.HTTPException):
                     time.sleep(0.02)
         raise NotDone(f"no write within {seconds} s")
-
-    def set_times(self, leader: int) -> float:
-        """Milliseconds for a `volume set`, the median of many (one takes 3 to 8), in a pool at
-        rest: for some seconds after thousands of changes those who don't vote write their logs."""
-        self.make_quiet_volume(leader)
-        time.sleep(AFTERMATH_S)
-        times = []
-        for number in range(100):
-            began = time.monotonic()
-            body = {"options": {"performance.io-cache": "on" if number % 2 else "off"}}
-            self.crowd.ask(leader, "POST", f"/v1/volumes/{self.quiet_volume}/options", body)
-            times.append(time.monotonic() - began)
-        return 1000 * statistics.median(times)

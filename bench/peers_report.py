@@ -27,6 +27,8 @@ ROWS = (
     ("fast_behind_max_s", "anybody behind under 50 changes a second, at most, s"),
     ("leader_kill_s", "leader killed: writes again, s"),
     ("restart_all_s", "all killed and started: whole again, s"),
+    ("detach_new_keys_s", "a peer is detached: all have new keys, s"),
+    ("detach_commands_failed", "commands that failed meanwhile"),
     ("catch_up_s", "away for 10,000 changes: current again, s"),
 )
 """What a reader asks for. The raw results have more."""

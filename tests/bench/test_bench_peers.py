@@ -32,7 +32,6 @@ from bench import (
 )
 from bench.board import REMEMBERED, Board
 from bench.curve import fit
-from bench.peers_experiments import all_at_once
 from bench.sides import NotDone, wait_for
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -351,7 +350,7 @@ def test_names_of_experiments_that_there_are_not_are_refused(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     with pytest.raises(SystemExit):
-        peers.main(["--skip", "volumes,strom"])
+        peers.main(["--skip", "rest,strom"])
     assert "'strom' is none of start, form, memory" in capsys.readouterr().err
 
 
@@ -457,6 +456,22 @@ def test_three_real_glusterds_are_measured_by_the_same_bench_and_nothing_is_left
     assert not left_of(tmp_path)
 
 
+def measured(*command: str) -> dict:
+    done = subprocess.run(
+        [*command, "--json"], cwd=ROOT, capture_output=True, text=True, timeout=280
+    )
+    assert done.returncode == 0, done.stderr[-2000:]
+    return json.loads(done.stdout.splitlines()[-1])
+
+
+@pytest.mark.real
+@pytest.mark.timeout(300)
+def test_the_pages_of_many_volumes_are_checked_and_timed(tmp_path: Path) -> None:
+    short = bench_with("many_volumes", ROUNDS=1, ASKED=2, PAGE=2, SETTLED_S=0)
+    found = measured(*short, "volumes", "--volumes", "5", "--folder", str(tmp_path))
+    assert min(found["volume info V, ms"]) > 0 and max(found["memory after it (RSS), MB"]) < 150
+
+
 def bench_with(module: str, **constants: float) -> list[str]:
     """`python -m bench` with fewer rounds and shorter pauses than a measurement needs."""
     altered = f"import runpy, bench.{module} as m; vars(m).update({constants})"
@@ -479,23 +494,3 @@ def left_of(folder: Path) -> list[Path]:
             if str(folder).encode() in path.read_bytes():
                 found.append(path)
     return found
-
-
-def test_a_writer_that_fails_makes_its_experiment_fail() -> None:
-    """The catch-up of a thousand was once told as of 10,000 changes, of which the writers had given
-    up some.
-    """
-
-    others = list[int]()
-
-    def writer(number: int) -> Iterator[None]:
-        yield
-        if number == 2:
-            raise NotDone("no quorum")
-        while True:  # for ever: it is stopped when one has failed
-            others.append(number)
-            yield
-
-    with pytest.raises(NotDone, match="no quorum"):
-        all_at_once(writer, 4)
-    assert 2 not in others
