@@ -7,16 +7,16 @@ never of volumes or peers: a pool of a thousand peers must not make a thousand t
 
 from __future__ import annotations
 
-import functools
 import os
 import resource
 import sys
 import time
+import weakref
 from collections import Counter
 from typing import NamedTuple
 
 from gd2raft.core import model, mutes
-from gd2raft.core.exposition import Piece, gauge, head, sample, series
+from gd2raft.core.exposition import gauge, head, sample, series
 from gd2raft.core.findings import ALWAYS_TOLD, CODES, ON_REQUEST, Seen, findings
 from gd2raft.core.phases import Phase, Transaction
 from gd2raft.peers.pool_membership import PoolMembership
@@ -25,6 +25,7 @@ from gd2raft.rpc.traffic import Tally, Traffic
 
 MEMORY_S = 60.0
 """Memory and descriptors are read so often at most: /proc costs as much as the rest of a scrape."""
+PAGE_BYTES = resource.getpagesize()
 STARTED = time.time()
 CPU = "gd2raft_process_cpu_seconds_total"
 HEALTH = "gd2raft_health_findings"
@@ -43,18 +44,24 @@ class DaemonMetrics:
         self._pool = pool
         self._processes = processes
         self._traffic = traffic
+        self._proc: ProcFiles | None = None
         self._memory = b""
         self._memory_due = 0.0
-        self._counters = Piece(self._counters_template)
+        self._template = b""
+        self._methods = -1  # that the template has lines for
         self._tallies: list[Tally] = []
         self._fields: list[str] = []  # which of each tally
 
     def state(self) -> object:
         member, keys = self._pool.member, self._processes.keys()
         status = member.store.status()
-        running = [(s.key, s.online, s.restarts) for s in map(self._processes.status, keys)]
-        muted = status.role == "leader" and self._muted()
-        return member, member.current, status, member.online(), running, muted
+        leads = status.role == "leader"
+        running = keys and [
+            (s.key, s.online, s.restarts) for s in map(self._processes.status, keys)
+        ]
+        # as member.online(), which would ask for the status again
+        online = member.online_peers.online(time.monotonic(), leads=leads, members=member.members)
+        return member, member.current, status, online, running, leads and self._muted()
 
     def gauges(self) -> str:
         numbers = (*self._of_log(), *self._of_pool(), *self._of_processes())
@@ -155,11 +162,13 @@ class DaemonMetrics:
 
     def counters(self) -> bytes:
         if (now := time.monotonic()) >= self._memory_due:
-            self._memory = _memory_template() % _memory()
-            self._memory_due = now + MEMORY_S
-        template = self._counters.text(len(self._traffic.by_method))
-        cpu = divmod(time.process_time_ns() // 1_000_000, 1000)
-        return template % (*map(getattr, self._tallies, self._fields), *cpu) + self._memory
+            self._proc = self._proc or ProcFiles()
+            self._memory, self._memory_due = self._proc.text(), now + MEMORY_S
+        if (methods := len(self._traffic.by_method)) != self._methods:
+            self._template, self._methods = self._counters_template().encode() + b"%b", methods
+        cpu_ms = time.process_time_ns() // 1_000_000
+        traffic = map(getattr, self._tallies, self._fields)
+        return self._template % (*traffic, cpu_ms // 1000, cpu_ms % 1000, self._memory)
 
     def _counters_template(self) -> str:
         lines, self._tallies, self._fields = [], [], []
@@ -177,7 +186,6 @@ class DaemonMetrics:
         return "".join([*lines, head(CPU, "counter", "User and system time."), f"{CPU} %d.%03d\n"])
 
 
-@functools.cache
 def _memory_template() -> bytes:
     lines = [gauge("gd2raft_process_start_time_seconds", "Start, since the epoch.", STARTED)]
     for name, text in (
@@ -190,13 +198,26 @@ def _memory_template() -> bytes:
     return "".join(lines).encode()
 
 
-def _memory() -> tuple[int, int, int, int]:
-    statm = os.open("/proc/self/statm", os.O_RDONLY)
-    try:
-        virtual, resident, _ = os.read(statm, 200).split(maxsplit=2)
-    finally:
-        os.close(statm)
-    # since Linux 6.2 the size of the folder is their number
-    fds = os.stat("/proc/self/fd").st_size or len(os.listdir("/proc/self/fd"))
-    page, (fds_max, _) = resource.getpagesize(), resource.getrlimit(resource.RLIMIT_NOFILE)
-    return int(virtual) * page, int(resident) * page, fds, fds_max
+class ProcFiles:
+    """Kept open: finding them in /proc costs more than reading them."""
+
+    def __init__(self) -> None:
+        self._template = _memory_template()
+        self._statm, self._fds = self._open("/proc/self/statm"), self._open("/proc/self/fd")
+
+    def _open(self, path: str) -> int:
+        descriptor = os.open(path, os.O_RDONLY)
+        weakref.finalize(self, os.close, descriptor)
+        return descriptor
+
+    def text(self) -> bytes:
+        virtual, resident, _ = os.pread(self._statm, 200, 0).split(None, 2)
+        # since Linux 6.2 the size of the folder is their number
+        fds = os.fstat(self._fds).st_size or len(os.listdir(self._fds))
+        fds_max, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
+        return self._template % (
+            int(virtual) * PAGE_BYTES,
+            int(resident) * PAGE_BYTES,
+            fds,
+            fds_max,
+        )

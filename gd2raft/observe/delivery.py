@@ -79,7 +79,9 @@ class Delivery:
         expect, put = [], []
         for hook in webhooks.hooks(view):
             receiver = self._receivers.get(hook.webhook)
-            reached = webhooks.without((receiver or hook).reached, gone)
+            # the last leader's final commit may have been applied after the receiver was made
+            furthest = max((receiver or hook).reached, hook.reached, key=lambda each: each.place)
+            reached = webhooks.without(furthest, gone)
             if receiver is not None:
                 receiver.reached = reached
             if reached != hook.reached:

@@ -45,7 +45,8 @@ class Metrics:
         self._requests: Counter[tuple[str, str, int]] = Counter()
         self._buckets: dict[str, list[int]] = defaultdict(lambda: [0] * (len(BUCKETS_S) + 1))
         self._seconds: dict[str, float] = defaultdict(float)
-        self._server = Piece(lambda: "".join(self._of_server()))
+        self._steady = b""
+        self._steady_key: object = None
         self._state = Piece(self._of_state)
 
     def answered(self, method: str, route: str, status: int, seconds: float) -> None:
@@ -54,10 +55,13 @@ class Metrics:
         self._buckets[route][bisect_left(BUCKETS_S, seconds)] += 1
         self._seconds[route] += seconds
 
-    def text(self, state: object) -> bytes:
-        """`state`: what state() says now."""
-        server = self._server.text((self._answered, self.refused, self._connections()))
-        return b"".join((server, self._state.text(state), self._counters()))
+    def text(self, state: object) -> tuple[bytes, bytes]:
+        """In two parts, so that the long one isn't copied twice. `state`: what state() says now."""
+        key = (self._answered, self.refused, self._connections(), state)
+        if key != self._steady_key:
+            self._steady = "".join(self._of_server()).encode() + self._state.text(state)
+            self._steady_key = key
+        return self._steady, self._counters()
 
     def _of_state(self) -> str:
         api = self._api

@@ -54,17 +54,11 @@ class Protocol(RequestHandler):
     def on_repeat(self, reply: Callable[[], bytes | None]) -> None:
         """While the request that is being answered comes again byte for byte, send what `reply`
         gives, without parsing it. When that is None, the request takes the usual way.
+
+        Such a connection has no idle timer, whose wake-ups would cost as much as a reply: TCP's
+        keep-alive ends it, or `make_room`.
         """
         self._repeat = reply if self._head else None
-
-    def _answer_repeated(self) -> bool:
-        if self._repeat is None or self.transport is None or self._paused or self._close:
-            return False
-        if not self.idle or (reply := self._repeat()) is None:
-            return False
-        self.transport.write(reply)
-        self._next_keepalive_close_time = self._loop.time() + self._keepalive_timeout
-        return True
 
     @property
     def idle(self) -> bool:
@@ -76,7 +70,13 @@ class Protocol(RequestHandler):
 
         (Bodies have their own deadline, in call.py.)
         """
-        if data == self._head and self._answer_repeated():
+        # `_repeat` is set only while nothing else has come, so a waiter means that it is idle
+        repeated = data == self._head and self._waiter and not (self._paused or self._close)
+        if repeated and self._repeat and self.transport and (reply := self._repeat()):
+            self.transport.write(reply)
+            if self._keepalive_handle is not None:
+                self._keepalive_handle.cancel()
+                self._keepalive_handle = None
             return
         self._head = b""
         self._repeat = None
@@ -164,6 +164,7 @@ class HttpServer(Server):
         super().__init__(respond)
         self._limits = limits
         self._broken = broken
+        self.count: Callable[[], int] = self._connections.__len__
 
     def __call__(self) -> RequestHandler:
         limits = self._limits

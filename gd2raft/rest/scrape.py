@@ -3,7 +3,8 @@
 Prometheus keeps its connection and sends the same bytes every time. The first request goes through
 all checks of the server. What they decide depends only on those bytes, the connection and the pool's
 state, so while the state stays the same the next ones are answered straight from the socket's
-callback: no parser, no task, no router.
+callback: no parser, no task, no router. A daemon at rest wakes up with cold caches, where every
+function call costs microseconds: this path has as few as it can.
 """
 
 from __future__ import annotations
@@ -30,12 +31,12 @@ class Scrape:
         headers = base_headers(call.api, f"{call.request_id}.%d", call.revision)
         headers |= {"Connection": "keep-alive", "Content-Type": TEXT_TYPE, "Content-Length": "%d"}
         lines = "".join(f"{name}: {value}\r\n" for name, value in headers.items())
-        self._template = f"HTTP/1.1 200 OK\r\n{lines}\r\n%b".encode()
+        self._template = f"HTTP/1.1 200 OK\r\n{lines}\r\n%b%b".encode()
 
     def again(self) -> bytes | None:
         """The whole HTTP reply; None when the request has to be checked anew."""
         if self._metrics.state() != self._state:
             return None
         self._repeats += 1
-        body = self._metrics.text(self._state)
-        return self._template % (self._repeats, len(body), body)
+        steady, counters = self._metrics.text(self._state)
+        return self._template % (self._repeats, len(steady) + len(counters), steady, counters)

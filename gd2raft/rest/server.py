@@ -85,7 +85,7 @@ class RestServer:
         self.auth_required = auth_required
         self.limits = limits or Limits()
         self.log: Log = log or structlog.get_logger("rest")
-        self.metrics = Metrics(api, lambda: len(self._http.connections), metrics)
+        self._of_daemon = metrics
         self._commands = list(all_commands().values() if commands is None else commands)
         self._heketi_keys = (heketi_keys or Keys()) if auth_required else None
         self._health = health.HealthRoutes(quorum_lost_at)
@@ -94,12 +94,11 @@ class RestServer:
 
     async def start(self) -> None:
         self._http = HttpServer(self._respond, self.limits, self._respond_broken)
+        self.metrics = Metrics(self.api, self._http.count, self._of_daemon)
         self._watches = Watches()
         outlets = exports.Exports()
         self._heketi = HeketiServer(self.api, self.log, outlets, self._heketi_keys)
-        system = System(
-            lambda: self.endpoints, lambda: len(self._http.connections), self.metrics, self._watches
-        )
+        system = System(lambda: self.endpoints, self._http.count, self.metrics, self._watches)
         self._router = Router(
             [
                 *read_endpoints(),

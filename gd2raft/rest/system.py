@@ -88,7 +88,9 @@ class System:
         )
 
     async def metrics(self, call: Call) -> Reply:
-        return Reply(body=self._metrics.text(self._metrics.state()), content_type=TEXT_TYPE)
+        return Reply(
+            body=b"".join(self._metrics.text(self._metrics.state())), content_type=TEXT_TYPE
+        )
 
     async def openapi(self, call: Call) -> Reply:
         self._openapi = self._openapi or msgspec.json.encode(

@@ -15,10 +15,12 @@ from typing import Any
 
 import jwt
 import pytest
+from kit.machine import tmpfs
 from kit.peer import Peer
 from kit.pool import MakePool, Pool
 from kit.waiting import until
 
+from gd2raft.certificates.orders import Order, fill
 from gd2raft.observe.pool_watch import ELECTION_S
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
@@ -188,3 +190,36 @@ def test_events_of_glusterfs_are_taken_in_from_its_processes_only_and_folded(
     send(LOCAL, 1, "b")
     until(lambda: "<gfid:b>" in told(), "another file is another event")
     assert told() == ["<gfid:a>", "<gfid:b>"]
+
+
+def test_a_full_disk_and_a_certificate_that_ends_are_told_and_so_is_their_repair(
+    make_pool: MakePool,
+) -> None:
+    pool = make_pool(1, "namespaces")
+    peer = pool[0]
+    peer.altered("import gd2raft.observe.local_watch as w; w.DISKS_S = 0.2")
+    files = {f"ssl.{name}": peer.folder / name for name in ("private-key", "own-cert", "ca-list")}
+
+    def certify(days: int) -> None:
+        order = Order("a company", "services", ("s",), "n", valid_s=days * 86400, now=time.time())
+        for path, text in zip(files.values(), fill(order), strict=True):
+            path.with_suffix(".new").write_text(text)
+            path.with_suffix(".new").replace(path)
+
+    def told(*names: str) -> None:
+        until(lambda: {e["name"] for e in peer.get("/v1/events")} >= {*names}, f"{names}")
+
+    certify(days=3)
+    with tmpfs(peer.machine, peer.brick_folder("v").parent, "size=20m") as disk:
+        pool.start().made("v", started=False)
+        options = {"server.ssl": "on", "client.ssl": "on"} | {k: str(v) for k, v in files.items()}
+        peer.must("POST", "/v1/volumes/v/options", {"options": options})
+        peer.must("POST", "/v1/volumes/v/start")
+        filler = peer.machine.seen(disk) / "filler"
+        filler.write_bytes(bytes(19 << 20))
+        told("BRICK_NEARLY_FULL", "CERTIFICATE_ENDS")
+        assert codes(peer).keys() >= {"BRICK_FULL", "CERTIFICATE_ENDS"}
+        filler.unlink()
+        certify(days=300)
+        told("BRICK_HAS_SPACE", "CERTIFICATE_RENEWED")
+        assert not codes(peer).keys() & {"BRICK_FULL", "CERTIFICATE_ENDS"}
