@@ -4,6 +4,7 @@ Processor time of all daemons in windows of 2 s, one heartbeat. A round is four 
 with, with and without scrapes, so that a machine whose speed drifts favours neither. Scrapes come
 at the rate of one for each peer in 15 s, and go round the pool from window to window. A few bare
 servers are scraped among the peers: they show what waking up, reading and writing cost by themselves.
+(A peer's turn comes every 30 s, so what it reads once a minute weighs more than under Prometheus.)
 
 A dashboard is open in Chromium all the time. What its peer uses more than the median peer is counted
 as its cost, and so is opening it, spread over the 15 minutes after which it asks for health again.
@@ -83,7 +84,7 @@ class Watched(Experiments):
         while time.monotonic() < at_rest:
             self.window(WARM_UP_RATE)
         self.say(f"{self.options.rounds} rounds")
-        rounds = [[self.window(rate) for rate in (0, 1, 1, 0)] for _ in range(self.options.rounds)]
+        rounds = [self.round(first_rate=number % 2) for number in range(self.options.rounds)]
         self.sum_up(rounds, self.opening(page))
         if self.options.pictures is not None:
             self.take_pictures(page, self.options.pictures)
@@ -99,6 +100,13 @@ class Watched(Experiments):
         self.targets += [stack.enter_context(bare_server(body)) for _ in range(BARE_SERVERS)]
         self.turns = itertools.cycle(self.rng.sample(range(len(self.targets)), len(self.targets)))
         self.due = 0.0
+
+    def round(self, first_rate: int) -> list[Window]:
+        """Given as without, with, with, without. Every other one is run the other way round, since
+        the daemons' own timers may keep step with the rounds.
+        """
+        a, b, c, d = (self.window(rate ^ first_rate) for rate in (0, 1, 1, 0))
+        return [b, a, d, c] if first_rate else [a, b, c, d]
 
     def window(self, rate: int) -> Window:
         """`rate`: scrapes of each target in an interval."""

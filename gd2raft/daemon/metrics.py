@@ -56,12 +56,13 @@ class DaemonMetrics:
         member, keys = self._pool.member, self._processes.keys()
         status = member.store.status()
         leads = status.role == "leader"
-        running = keys and [
-            (s.key, s.online, s.restarts) for s in map(self._processes.status, keys)
-        ]
+        running = keys and self._running(keys)
         # as member.online(), which would ask for the status again
         online = member.online_peers.online(time.monotonic(), leads=leads, members=member.members)
         return member, member.current, status, online, running, leads and self._muted()
+
+    def _running(self, keys: list[str]) -> object:
+        return [(s.key, s.online, s.restarts) for s in map(self._processes.status, keys)]
 
     def gauges(self) -> str:
         numbers = (*self._of_log(), *self._of_pool(), *self._of_processes())

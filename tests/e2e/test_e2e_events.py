@@ -134,6 +134,9 @@ def test_a_killed_brick_is_told_within_a_second_and_nothing_is_lost_with_the_lea
     ids = [body["id"] for body in receiver.taken[1:]]
     assert ids == sorted(ids), "in order"
     assert {"LEADER_CHANGED", "PEER_DISCONNECT"} <= set(receiver.names())
+    last = {body["event"]: body["ts"] for body in receiver.taken}
+    waited_s = last["PEER_DISCONNECT"] - last["LEADER_CHANGED"]
+    assert waited_s <= 4 * a_second(), "the dead leader's lease of 5 s is not waited for"
     noted = others[0].get("/v1/events")
     added = next(event["id"] for event in noted if event["name"] == "WEBHOOK_ADD")
     ids = [event["id"] for event in noted if event["id"] > added]
