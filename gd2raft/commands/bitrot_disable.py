@@ -5,11 +5,8 @@ Signatures stay on the bricks; settings stay for the next enable.
 
 from __future__ import annotations
 
-import msgspec
-
 from gd2raft.commands import bitrot
-from gd2raft.commands.volume_start import follow_on_peers
-from gd2raft.core import model, plan
+from gd2raft.commands.volume_change import change_volume
 from gd2raft.core.plan import Command, Ids, Plan, Request, Route, View
 
 
@@ -19,14 +16,11 @@ class BitrotDisable(Request, frozen=True, kw_only=True):
 
 def plan_disable(view: View, request: BitrotDisable, ids: Ids) -> Plan:
     volume = bitrot.bitrot_volume(view, request.volume)
-    updated = msgspec.structs.replace(
-        volume, options={**volume.options, bitrot.ON: "off", bitrot.SCRUB: bitrot.INACTIVE}
-    )
-    return Plan(
-        locks=(f"volume/{volume.name}",),
-        changes=(plan.put(view, model.volume_key(volume.name), updated),),
-        after=(follow_on_peers(volume),),
-        result={"volume": volume.name},
+    return change_volume(
+        view,
+        volume,
+        options={**volume.options, bitrot.ON: "off", bitrot.SCRUB: bitrot.INACTIVE},
+        wait=True,
     )
 
 

@@ -6,10 +6,8 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-import msgspec
-
 from gd2raft.commands import bitrot
-from gd2raft.core import model, plan
+from gd2raft.commands.volume_change import change_volume
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 
 THROTTLES = ("lazy", "normal", "aggressive")
@@ -44,12 +42,7 @@ def plan_edit(view: View, request: BitrotEdit, ids: Ids) -> Plan:
             hint="there is nothing to do",
             code="already-so",
         )
-    updated = msgspec.structs.replace(volume, options={**volume.options, **wanted})
-    return Plan(
-        locks=(f"volume/{volume.name}",),
-        changes=(plan.put(view, model.volume_key(volume.name), updated),),
-        result={"volume": volume.name},
-    )
+    return change_volume(view, volume, options={**volume.options, **wanted})
 
 
 def options_of(request: BitrotEdit) -> dict[str, str]:

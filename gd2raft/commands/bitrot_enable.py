@@ -4,11 +4,8 @@ and compared with their signatures.
 
 from __future__ import annotations
 
-import msgspec
-
 from gd2raft.commands import bitrot, lookup
-from gd2raft.commands.volume_start import follow_on_peers
-from gd2raft.core import model, plan
+from gd2raft.commands.volume_change import change_volume
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 
 
@@ -24,14 +21,11 @@ def plan_enable(view: View, request: BitrotEnable, ids: Ids) -> Plan:
             hint="there is nothing to do",
             code="already-so",
         )
-    updated = msgspec.structs.replace(
-        volume, options={**volume.options, bitrot.ON: "on", bitrot.SCRUB: bitrot.ACTIVE}
-    )
-    return Plan(
-        locks=(f"volume/{volume.name}",),
-        changes=(plan.put(view, model.volume_key(volume.name), updated),),
-        after=(follow_on_peers(volume),),
-        result={"volume": volume.name},
+    return change_volume(
+        view,
+        volume,
+        options={**volume.options, bitrot.ON: "on", bitrot.SCRUB: bitrot.ACTIVE},
+        wait=True,
     )
 
 

@@ -7,10 +7,8 @@ from __future__ import annotations
 import msgspec
 
 from gd2raft.commands.step_kinds import (
-    FOLLOW_VOLUME,
     KEEP_HEALING,
     MARK_PENDING_HEAL,
-    FollowVolume,
     KeepHealing,
     MarkPendingHeal,
 )
@@ -57,14 +55,6 @@ def check_redundant(volume: model.Volume, what: str) -> None:
         )
 
 
-def others_needed(position: Position) -> int:
-    """How many of the other bricks must serve, so that the new one can be filled."""
-    subvol = position.subvol
-    if subvol.type is model.SubvolumeType.DISPERSE:
-        return subvol.disperse_count - subvol.redundancy_count
-    return 1
-
-
 def sources(position: Position) -> tuple[model.Brick, ...]:
     """The bricks that the new one can be filled from: with data, and not away themselves."""
     return tuple(b for b in position.others if b.type is model.BrickType.BRICK and not b.reset)
@@ -73,10 +63,10 @@ def sources(position: Position) -> tuple[model.Brick, ...]:
 def check_sources(view: View, volume: model.Volume, position: Position) -> None:
     """Raises Refused when too few peers with good copies are online."""
     online = [b for b in sources(position) if b.peer_id in view.online]
-    if len(online) < others_needed(position):
+    if len(online) < position.subvol.data_count:
         raise Refused(
             f"brick {position.brick.path} of volume {volume.name} can't be filled: online are {counted(len(online), 'peer')} with other bricks of its set, "
-            f"{others_needed(position)} are needed",
+            f"{position.subvol.data_count} are needed",
             hint="start their daemons first; `gd2 peer status` shows who is online",
             code="peer-offline",
         )
@@ -94,7 +84,7 @@ def mark_pending(volume: model.Volume, position: Position, peer_id: str, path: s
             index=position.brick.index,
             subvolume=f"{volume.name}-{position.subvol.type.value}-{position.number}",
             others=[b.index for b in sources(position)],
-            others_min=others_needed(position),
+            others_min=position.subvol.data_count,
             replicate=position.subvol.type is model.SubvolumeType.REPLICATE,
         ),
     )
@@ -109,16 +99,6 @@ def with_brick(volume: model.Volume, old: model.Brick, new: model.Brick) -> mode
         for s in volume.subvols
     )
     return msgspec.structs.replace(volume, subvols=subvols)
-
-
-def follow(peer_ids: tuple[str, ...], volume: model.Volume) -> plan.Barrier:
-    """Wait until these peers have done what the state says; one that is down does it when it
-    returns.
-    """
-    return tuple(
-        FOLLOW_VOLUME.at(p, FollowVolume(volume=volume.name), must=False)
-        for p in dict.fromkeys(peer_ids)
-    )
 
 
 def heal(volume: model.Volume) -> plan.Barrier:

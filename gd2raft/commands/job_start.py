@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import msgspec
 
-from gd2raft.commands.step_kinds import FOLLOW_VOLUME, FollowVolume
 from gd2raft.core import jobs, plan
 from gd2raft.core.model import Brick, Volume
 from gd2raft.core.plan import Change, Ids, View
@@ -53,15 +52,3 @@ def forgotten(view: View, volume: Volume) -> tuple[Change, ...]:
 
 def moved_to(view: View, job: jobs.Job, phase: jobs.Phase) -> Change:
     return plan.put(view, jobs.job_key(job.id), msgspec.structs.replace(job, phase=phase))
-
-
-def follow(volume: Volume, bricks: list[Brick]) -> plan.Barrier:
-    """The volume's peers do what the state says.
-
-    Of its bricks only these are waited for: what is down already is not about them.
-    """
-    paths = [b.path for b in bricks]
-    return tuple(
-        FOLLOW_VOLUME.at(p, FollowVolume(volume=volume.name, bricks=paths), must=False)
-        for p in volume.peer_ids()
-    )

@@ -56,10 +56,7 @@ def check_knows_clones(view: View, hostname: str, steps: Sequence[str]) -> None:
     for peer in view.glance.peers():
         # a guard key: a clone that begins before the join does touches one
         view.reader.get(model.brick_prefix(peer.id).rstrip("/"))
-    unfinished = (
-        model.load(key, item.value, Transaction)
-        for key, item in view.glance.reader.list(model.TRANSACTIONS)
-    )
+    unfinished = model.read_all(view.glance.reader, model.TRANSACTIONS, Transaction)
     if any(transaction.command == CLONE for transaction in unfinished):
         raise Conflict(f"{says} a volume of this pool is being cloned", hint=HINT, code="old-peer")
 

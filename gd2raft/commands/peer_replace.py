@@ -30,6 +30,7 @@ from gd2raft.commands.step_kinds import (
     MarkReplica,
     PrepareBrick,
 )
+from gd2raft.commands.volume_change import follow_on_peers
 from gd2raft.core import conditions, devices, invitations, model, plan
 from gd2raft.core.addresses import canonical, hosts_of
 from gd2raft.core.heketi import STORAGE
@@ -100,7 +101,7 @@ def plan_replace(view: View, request: PeerReplace, ids: Ids) -> Plan:
         ),
         after=(
             *(
-                brick_change.follow(v.peer_ids(), v)
+                follow_on_peers(v)
                 for v in (handed_over(v, old, new) for v in volumes)
                 if is_started(v)
             ),

@@ -7,7 +7,7 @@ from __future__ import annotations
 import msgspec
 
 from gd2raft.commands import quota
-from gd2raft.commands.volume_start import follow_on_peers
+from gd2raft.commands.volume_change import follow_on_peers
 from gd2raft.core import model, plan, quotas
 from gd2raft.core.plan import Command, Ids, Plan, Request, Route, View
 

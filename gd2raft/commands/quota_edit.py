@@ -4,11 +4,10 @@ how often to warn.
 
 from __future__ import annotations
 
-import msgspec
-
 from gd2raft.commands import quota
+from gd2raft.commands.volume_change import change_volume
 from gd2raft.commands.volume_create import with_options
-from gd2raft.core import model, plan, quotas
+from gd2raft.core import quotas
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 
 
@@ -38,17 +37,7 @@ def plan_edit(view: View, request: QuotaEdit, ids: Ids) -> Plan:
             code="bad-request",
         )
     changed = with_options(view, volume.options, wanted, volume.kind, replicas=volume.replicas)
-    return Plan(
-        locks=(f"volume/{volume.name}",),
-        changes=(
-            plan.put(
-                view,
-                model.volume_key(volume.name),
-                msgspec.structs.replace(volume, options=changed),
-            ),
-        ),
-        result={"volume": volume.name},
-    )
+    return change_volume(view, volume, options=changed)
 
 
 COMMAND = Command(

@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-import msgspec
-
 from gd2raft.commands import lookup
-from gd2raft.commands.volume_start import follow_on_peers
-from gd2raft.core import model, plan, quotas
+from gd2raft.commands.volume_change import change_volume
+from gd2raft.core import quotas
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 
 
@@ -25,14 +23,12 @@ def plan_enable(view: View, request: QuotaEnable, ids: Ids) -> Plan:
             code="already-so",
         )
     on = dict.fromkeys((quotas.ON, quotas.INODES_ON, quotas.DEEM_STATFS), "on")
-    updated = msgspec.structs.replace(
-        volume, options={**volume.options, **on}, quota_version=volume.quota_version + 1
-    )
-    return Plan(
-        locks=(f"volume/{volume.name}",),
-        changes=(plan.put(view, model.volume_key(volume.name), updated),),
-        after=(follow_on_peers(volume),),
-        result={"volume": volume.name},
+    return change_volume(
+        view,
+        volume,
+        options={**volume.options, **on},
+        quota_version=volume.quota_version + 1,
+        wait=True,
     )
 
 

@@ -5,11 +5,9 @@ Quota does that by itself; a volume that came from an old GlusterFS may not.
 
 from __future__ import annotations
 
-import msgspec
-
 from gd2raft.commands import quota
-from gd2raft.commands.volume_start import follow_on_peers
-from gd2raft.core import model, plan, quotas
+from gd2raft.commands.volume_change import change_volume
+from gd2raft.core import quotas
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 
 
@@ -25,16 +23,12 @@ def plan_enable(view: View, request: QuotaInodesEnable, ids: Ids) -> Plan:
             hint="there is nothing to do",
             code="already-so",
         )
-    updated = msgspec.structs.replace(
+    return change_volume(
+        view,
         volume,
         options={**volume.options, quotas.INODES_ON: "on"},
         quota_version=volume.quota_version + 1,
-    )
-    return Plan(
-        locks=(f"volume/{volume.name}",),
-        changes=(plan.put(view, model.volume_key(volume.name), updated),),
-        after=(follow_on_peers(volume),),
-        result={"volume": volume.name},
+        wait=True,
     )
 
 

@@ -51,7 +51,7 @@ def plan_limit(view: View, request: QuotaSetLimit, ids: Ids) -> Plan:
     name, value = request.bound()
     assert request.gfid, "the daemon looks the path up before it asks for a plan"
     old = quotas.find(view, volume.name, request.gfid)
-    check_room(view, volume.name, request.gfid, old)
+    check_count(view, volume.name, request.gfid, old)
     limit = msgspec.structs.replace(old or QuotaLimit(id=request.gfid, path=path), path=path)
     limit = msgspec.structs.replace(limit, **{"usage" if name == quota.USAGE else "objects": value})
     step = SetLimit(
@@ -65,7 +65,7 @@ def plan_limit(view: View, request: QuotaSetLimit, ids: Ids) -> Plan:
     )
 
 
-def check_room(view: View, volume: str, gfid: str, old: QuotaLimit | None) -> None:
+def check_count(view: View, volume: str, gfid: str, old: QuotaLimit | None) -> None:
     if old is None and len(quotas.bucket(view, volume, gfid)) >= quotas.BUCKET_MAX:
         raise Refused(
             f"volume {volume} has too many directories with limits already: no room for this one",

@@ -5,7 +5,9 @@ layout is mended (fix-layout).
 from __future__ import annotations
 
 from gd2raft.commands import lookup, shrink
-from gd2raft.commands.job_start import follow, new_job
+from gd2raft.commands.job_start import new_job
+from gd2raft.commands.option_checks import distributed_over
+from gd2raft.commands.volume_change import follow_on_peers
 from gd2raft.core import jobs, model, plan
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 
@@ -40,25 +42,18 @@ def plan_rebalance(view: View, request: RebalanceStart, ids: Ids) -> Plan:
     return Plan(
         locks=(f"volume/{volume.name}",),
         changes=(plan.put(view, model.volume_key(volume.name), volume), *changes),
-        after=(follow(volume, []),),
+        after=(follow_on_peers(volume, bricks=[]),),
         result={"volume": volume.name, "job": job.id},
     )
 
 
 def check_distributed(volume: model.Volume) -> None:
-    if leaves(volume) < 2:
+    if distributed_over(volume) < 2:
         raise Refused(
             f"volume {volume.name} is not distributed: there is nothing to balance",
             hint="add bricks to it first",
             code="not-distributed",
         )
-
-
-def leaves(volume: model.Volume) -> int:
-    """Subvolumes of distribute."""
-    return sum(
-        len(s.bricks) if s.type is model.SubvolumeType.DISTRIBUTE else 1 for s in volume.subvols
-    )
 
 
 COMMAND = Command(

@@ -11,8 +11,9 @@ import msgspec
 
 from gd2raft.commands import lookup, option_checks, shrink, sizing
 from gd2raft.commands.hooked import around
-from gd2raft.commands.job_start import follow, moved_to
+from gd2raft.commands.job_start import moved_to
 from gd2raft.commands.step_kinds import BRICK_EMPTIED, LEAVE_BRICK, BrickEmptied, LeaveBrick
+from gd2raft.commands.volume_change import follow_on_peers
 from gd2raft.core import devices, jobs, model, plan
 from gd2raft.core.model import Brick, Volume
 from gd2raft.core.plan import Change, Command, Ids, Plan, Refused, Request, Route, View
@@ -63,7 +64,7 @@ def plan_commit(view: View, request: RemoveBrickCommit, ids: Ids) -> Plan:
             *devices.given_back(view, leaving),
         ),
         after=(
-            follow(smaller, []),
+            follow_on_peers(smaller, bricks=[]),
             tuple(leave(volume, b) for b in leaving),
             *sizing.free(leaving),
         ),

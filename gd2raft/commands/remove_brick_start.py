@@ -8,8 +8,9 @@ import msgspec
 
 from gd2raft.commands import lookup, shrink
 from gd2raft.commands.hooked import around
-from gd2raft.commands.job_start import follow, new_job
+from gd2raft.commands.job_start import new_job
 from gd2raft.commands.step_kinds import BRICK_ONLINE, BrickOnline
+from gd2raft.commands.volume_change import follow_on_peers
 from gd2raft.core import jobs, model, plan
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 
@@ -56,7 +57,7 @@ def plan_start(view: View, request: RemoveBrickStart, ids: Ids) -> Plan:
         locks=(f"volume/{volume.name}",),
         before=(online,),
         changes=(plan.put(view, model.volume_key(volume.name), marked), *changes),
-        after=(follow(volume, []),),
+        after=(follow_on_peers(volume, bricks=[]),),
         result={"volume": volume.name, "job": job.id},
         hook=around("remove-brick", volume),
     )

@@ -168,7 +168,7 @@ def wanted_of(
     )
 
 
-def beside(
+def replacement(
     view: View, volume: model.Volume, brick: model.Brick, others: Sequence[model.Brick], ids: Ids
 ) -> Spot:
     """A spot for a brick that takes the place of `brick`, on another device, beside the others of
@@ -221,7 +221,7 @@ def bytes_of(subvols: Sequence[model.Subvolume]) -> int:
         if subvol.type is model.SubvolumeType.DISTRIBUTE:
             total += sum(brick.size for brick in subvol.bricks)
         else:
-            total += subvol.bricks[0].size * max(1, subvol.disperse_count - subvol.redundancy_count)
+            total += subvol.bricks[0].size * subvol.data_count
     return total
 
 
@@ -335,18 +335,7 @@ def make(spots: Iterable[Spot]) -> plan.Barrier:
 
 
 def storage_of(spot: Spot) -> MakeStorage:
-    device = spot.device
-    return MakeStorage(
-        provisioner=device.provisioner,
-        device=device.id,
-        device_path=device.path,
-        brick=devices.hex_of(spot.brick),
-        mount=devices.brick_path(device, spot.brick).rpartition("/")[0],
-        size=spot.size,
-        pool=spot.pool,
-        metadata=spot.metadata,
-        arbiter=spot.arbiter,
-    )
+    return storage_of_space(spot.device, space_of("", spot))
 
 
 def provisioned(volume: model.Volume, brick: model.Brick, *, empty: bool = False) -> PrepareBrick:

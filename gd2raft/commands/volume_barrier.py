@@ -4,11 +4,8 @@ let them go again.
 
 from __future__ import annotations
 
-import msgspec
-
 from gd2raft.commands import lookup
-from gd2raft.commands.volume_start import follow_on_peers
-from gd2raft.core import model, plan
+from gd2raft.commands.volume_change import change_volume
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 
 OPTION = "features.barrier"
@@ -30,13 +27,7 @@ def plan_barrier(view: View, request: VolumeBarrier, ids: Ids) -> Plan:
             hint="there is nothing to do",
             code="already-so",
         )
-    updated = msgspec.structs.replace(volume, options={**volume.options, OPTION: word})
-    return Plan(
-        locks=(f"volume/{volume.name}",),
-        changes=(plan.put(view, model.volume_key(volume.name), updated),),
-        after=(follow_on_peers(volume),),
-        result={"volume": volume.name},
-    )
+    return change_volume(view, volume, options={**volume.options, OPTION: word}, wait=True)
 
 
 COMMAND = Command(

@@ -12,7 +12,7 @@ from collections.abc import Iterator
 
 import msgspec
 
-from gd2raft.commands import layout, lookup, old_daemons, shrink, sizing
+from gd2raft.commands import lookup, old_daemons, shrink, sizing
 from gd2raft.commands import volume_create as create
 from gd2raft.commands.step_kinds import (
     COPY_STORAGE,
@@ -56,8 +56,9 @@ def plan_clone(view: View, request: VolumeClone, ids: Ids) -> Plan:
     old_daemons.check_peers_know_clones(view)
     check_source(view, source)
     copies = tuple(copies_of(view, source, ids))
-    check_room(view, copies)
-    check_places(view, request.name, copies)
+    check_space(view, copies)
+    places = [create.resolve(view, sizing.place_of(copy.spot)) for copy in copies]
+    create.check_bricks(view, request.name, places)
     volume = clone_of(source, request, copies, ids)
     fresh = tuple(volume.bricks())
     copied = tuple(storage_of(copy) for copy in copies)
@@ -67,15 +68,7 @@ def plan_clone(view: View, request: VolumeClone, ids: Ids) -> Plan:
         tuple(THAW_STORAGE.at(b.peer_id, part) for b, part in zip(fresh, copied, strict=True)),
         tuple(PREPARE_BRICK.at(b.peer_id, prepare_of(volume, b)) for b in fresh),
     )
-    facts = tuple(
-        plan.put(
-            view,
-            model.brick_key(b.peer_id, b.path),
-            model.BrickClaim(volume=volume.name, brick=b.id),
-            facts_from=i,
-        )
-        for i, b in enumerate(fresh, 3 * len(fresh))
-    )
+    facts = create.claims_with_facts(view, volume, fresh, 3 * len(fresh))
     return Plan(
         locks=tuple(sorted((f"volume/{source.name}", f"volume/{volume.name}"))),
         claims=(
@@ -120,7 +113,7 @@ def check_source(view: View, source: model.Volume) -> None:
 
 def copies_of(view: View, source: model.Volume, ids: Ids) -> Iterator[Copy]:
     for brick in source.bricks():
-        device, space = devices.find(view, brick.device), space_of(view, brick)
+        device, space = devices.find(view, brick.device), devices.space_of(view, brick)
         if device is None or space is None:
             raise Refused(
                 f"the device of brick {view.host(brick.peer_id)}:{brick.path} is not in the pool",
@@ -144,13 +137,7 @@ def copies_of(view: View, source: model.Volume, ids: Ids) -> Iterator[Copy]:
         yield Copy(brick, spot)
 
 
-def space_of(view: View, brick: model.Brick) -> devices.Space | None:
-    key = devices.space_key(brick.device, brick.id)
-    item = view.reader.get(key)
-    return None if item is None else model.load(key, item.value, devices.Space)
-
-
-def check_room(view: View, copies: tuple[Copy, ...]) -> None:
+def check_space(view: View, copies: tuple[Copy, ...]) -> None:
     """On each device, for the copies of all of its bricks. What is read for it is relied on."""
     wanted: dict[str, int] = {}
     for copy in copies:
@@ -170,17 +157,6 @@ def check_room(view: View, copies: tuple[Copy, ...]) -> None:
             hint="move bricks to other devices (replace-brick), or delete volumes",
             fields={"devices": short},
         )
-
-
-def check_places(view: View, name: str, copies: tuple[Copy, ...]) -> None:
-    places = tuple(sizing.place_of(copy.spot) for copy in copies)
-    shape = layout.Layout(type=model.SubvolumeType.DISTRIBUTE, set_size=1, bricks=places)
-    create.check_bricks(
-        view,
-        create.VolumeCreate(name=name, force=True),
-        shape,
-        [create.resolve(view, place) for place in places],
-    )
 
 
 def clone_of(

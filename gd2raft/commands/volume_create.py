@@ -7,7 +7,7 @@ GlusterD2's request (subvols, or a size for which bricks are placed), glusterd's
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 
 import msgspec
 
@@ -123,22 +123,18 @@ def plan_create(view: View, request: VolumeCreate, ids: Ids) -> Plan:
         sizing.placed(view, request, ids) if request.size else (layout.of_request(request), ())
     )
     bricks = [resolve(view, brick) for brick in shape.bricks]
-    check_bricks(view, request, shape, bricks)
+    check_bricks(view, request.name, bricks)
+    if not request.force:
+        check_spread(shape, bricks)
     sizing.relied_on(view, spots)
     volume = build_volume(view, request, shape, bricks, ids, spots)
     check_size(volume)
     option_checks.check(volume, volume.options)
-    prepare = tuple(prepare_step(request, volume, brick) for brick in volume.bricks())
-    make = sizing.make(spots)
-    facts = tuple(
-        plan.put(
-            view,
-            model.brick_key(b.peer_id, b.path),
-            model.BrickClaim(volume=volume.name, brick=b.id),
-            facts_from=i,
-        )
-        for i, b in enumerate(volume.bricks(), len(make))
+    prepare = tuple(
+        prepare_step(volume, brick, request.force, request.flags) for brick in volume.bricks()
     )
+    make = sizing.make(spots)
+    facts = claims_with_facts(view, volume, volume.bricks(), len(make))
     return Plan(
         locks=(f"volume/{request.name}",),
         claims=(
@@ -189,8 +185,11 @@ def check_request(request: VolumeCreate) -> None:
             f"transport {request.transport!r} is not supported", hint="tcp is", code="bad-transport"
         )
     check_metadata(request.metadata)
-    unknown = sorted(set(request.flags) - FLAGS)
-    if unknown or len(request.flags) > len(FLAGS):
+    check_flags(request.flags)
+
+
+def check_flags(flags: dict[str, bool]) -> None:
+    if unknown := sorted(set(flags) - FLAGS):
         raise Refused(
             f"unknown flag {unknown[0]!r}",
             hint="known flags: " + ", ".join(sorted(FLAGS)),
@@ -302,10 +301,8 @@ def normalise(path: str) -> str:
     return clean
 
 
-def check_bricks(
-    view: View, request: VolumeCreate, shape: layout.Layout, bricks: list[Placed]
-) -> None:
-    check_volfile_ids(view.volume(request.name), bricks)
+def check_bricks(view: View, volume: str, bricks: list[Placed]) -> None:
+    check_volfile_ids(view.volume(volume), bricks)
     seen: set[tuple[str, str]] = set()
     for brick in bricks:
         where = f"{brick.peer.hostname}:{shown(brick.path)}"
@@ -314,7 +311,7 @@ def check_bricks(
                 f"duplicate brick entry {where}", hint="name each brick once", code="bad-brick"
             )
         seen.add((brick.peer.id, brick.path))
-        name = f"{request.name}.{brick.peer.hostname}.{brick.path[1:].replace('/', '-')}.vol"
+        name = f"{volume}.{brick.peer.hostname}.{brick.path[1:].replace('/', '-')}.vol"
         if len(name.encode()) > VOLFILE_NAME_MAX:
             raise Refused(
                 f"brick {where}: volume name, host and path are too long together ({len(name.encode())} bytes, {VOLFILE_NAME_MAX} fit)",
@@ -330,8 +327,6 @@ def check_bricks(
                 http=500,
             )
     check_no_device(view, bricks)
-    if not request.force:
-        check_spread(shape, bricks)
 
 
 def check_volfile_ids(volume: model.Volume | None, bricks: list[Placed]) -> None:
@@ -530,21 +525,43 @@ def claim(volume: str, brick: model.Brick) -> plan.Change:
     )
 
 
-def prepare_step(request: VolumeCreate, volume: model.Volume, brick: model.Brick) -> plan.Step:
+def claims_with_facts(
+    view: View, volume: model.Volume, bricks: Iterable[model.Brick], first_step: int
+) -> tuple[plan.Change, ...]:
+    """The claims again, with what the steps that prepared the bricks (from `first_step` on) found."""
+    return tuple(
+        plan.put(
+            view,
+            model.brick_key(b.peer_id, b.path),
+            model.BrickClaim(volume=volume.name, brick=b.id),
+            facts_from=i,
+        )
+        for i, b in enumerate(bricks, first_step)
+    )
+
+
+def prepare_step(
+    volume: model.Volume,
+    brick: model.Brick,
+    force: bool,
+    flags: dict[str, bool],
+    *,
+    empty: bool = False,
+) -> plan.Step:
     if brick.device:
-        return PREPARE_BRICK.at(brick.peer_id, sizing.provisioned(volume, brick))
-    flags = request.flags
+        return PREPARE_BRICK.at(brick.peer_id, sizing.provisioned(volume, brick, empty=empty))
     return PREPARE_BRICK.at(
         brick.peer_id,
         PrepareBrick(
             volume=volume.name,
             volume_id=volume.id,
             path=brick.path,
-            force=request.force,
-            create_folder=request.force or flags.get("create-brick-dir", False),
-            allow_root=request.force or flags.get("allow-root-dir", False),
-            allow_mount=request.force or flags.get("allow-mount-as-brick", False),
+            force=force,
+            create_folder=force or flags.get("create-brick-dir", False),
+            allow_root=force or flags.get("allow-root-dir", False),
+            allow_mount=force or flags.get("allow-mount-as-brick", False),
             reuse=flags.get("reuse-bricks", False),
+            empty=empty,
         ),
     )
 

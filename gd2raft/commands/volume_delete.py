@@ -10,7 +10,7 @@ from __future__ import annotations
 from gd2raft.commands import lookup, sizing
 from gd2raft.commands.hooked import around
 from gd2raft.commands.job_start import forgotten
-from gd2raft.commands.volume_start import follow_on_peers
+from gd2raft.commands.volume_change import follow_on_peers
 from gd2raft.core import devices, model, plan, quotas
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 

@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-import msgspec
-
 from gd2raft.commands import lookup
+from gd2raft.commands.volume_change import change_volume
 from gd2raft.commands.volume_create import check_metadata
-from gd2raft.core import model, plan
 from gd2raft.core.plan import Command, Ids, Plan, Request, Route, View
 
 
@@ -26,17 +24,7 @@ def plan_edit(view: View, request: VolumeEdit, ids: Ids) -> Plan:
         else {**volume.metadata, **request.metadata}
     )
     check_metadata({**request.metadata, **metadata})
-    return Plan(
-        locks=(f"volume/{volume.name}",),
-        changes=(
-            plan.put(
-                view,
-                model.volume_key(volume.name),
-                msgspec.structs.replace(volume, metadata=metadata),
-            ),
-        ),
-        result={"volume": volume.name},
-    )
+    return change_volume(view, volume, metadata=metadata)
 
 
 COMMAND = Command(

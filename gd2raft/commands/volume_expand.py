@@ -14,7 +14,6 @@ import msgspec
 from gd2raft.commands import brick_change, layout, lookup, option_checks, quota, shrink, sizing
 from gd2raft.commands import volume_create as create
 from gd2raft.commands.hooked import around
-from gd2raft.commands.job_start import follow
 from gd2raft.commands.step_kinds import (
     BRICK_ONLINE,
     FILL_REPLICA,
@@ -22,6 +21,7 @@ from gd2raft.commands.step_kinds import (
     BrickOnline,
     MarkReplica,
 )
+from gd2raft.commands.volume_change import follow_on_peers
 from gd2raft.core import jobs, model, plan
 from gd2raft.core.model import Brick, BrickType, Subvolume, SubvolumeType, Volume, VolumeState
 from gd2raft.core.placement import Spot
@@ -65,14 +65,8 @@ def plan_expand(view: View, request: VolumeExpand, ids: Ids) -> Plan:
     places = [sizing.place_of(spot) for spot in spots] or named
     shape = shape_of(volume, request, len(places))
     placed = [create.resolve(view, p) for p in places]
-    like_create = create.VolumeCreate(name=volume.name, force=True, flags=request.flags)
-    create.check_request(like_create)
-    create.check_bricks(
-        view,
-        like_create,
-        layout.Layout(type=SubvolumeType.DISTRIBUTE, set_size=1, bricks=tuple(places)),
-        placed,
-    )
+    create.check_flags(request.flags)
+    create.check_bricks(view, volume.name, placed)
     sizing.relied_on(view, spots)
     fresh = new_bricks(volume, shape, placed, ids, spots)
     grown = msgspec.structs.replace(
@@ -312,8 +306,7 @@ def steps_and_changes(
     shape: Shape,
     spots: tuple[Spot, ...],
 ) -> Plan:
-    like_create = create.VolumeCreate(name=volume.name, force=request.force, flags=request.flags)
-    prepare = tuple(create.prepare_step(like_create, volume, b) for b in fresh)
+    prepare = tuple(create.prepare_step(volume, b, request.force, request.flags) for b in fresh)
     good = (
         good_copies(volume, grown, fresh)
         if shape.raised and volume.state is VolumeState.STARTED
@@ -329,15 +322,7 @@ def steps_and_changes(
         for b, _ in good
     )
     make = sizing.make(spots)
-    facts = tuple(
-        plan.put(
-            view,
-            model.brick_key(b.peer_id, b.path),
-            model.BrickClaim(volume=volume.name, brick=b.id),
-            facts_from=i,
-        )
-        for i, b in enumerate(fresh, len(looks) + len(make))
-    )
+    facts = create.claims_with_facts(view, volume, fresh, len(looks) + len(make))
     first, after, last = in_order(view, volume, grown, fresh, good)
     return Plan(
         locks=(f"volume/{volume.name}",),
@@ -399,17 +384,17 @@ def in_order(
         return last, (), ()
     joining = plan.put(view, key, msgspec.structs.replace(volume, joining=grown.subvols))
     if good and volume.kind == "distribute":
-        return joining, (follow(grown, fresh), brick_change.heal(grown)), (last,)
+        return joining, (follow_on_peers(grown, bricks=fresh), brick_change.heal(grown)), (last,)
     if good:
         return (
             last,
             (
-                follow(grown, fresh),
+                follow_on_peers(grown, bricks=fresh),
                 tuple(FILL_REPLICA.at(b.peer_id, a, must=False) for b, a in good),
             ),
             (),
         )
-    return joining, (follow(grown, fresh),), (last,)
+    return joining, (follow_on_peers(grown, bricks=fresh),), (last,)
 
 
 COMMAND = Command(

@@ -2,13 +2,10 @@
 
 from __future__ import annotations
 
-import msgspec
-
 from gd2raft.commands import lookup
-from gd2raft.core import model, plan
+from gd2raft.commands.volume_change import change_volume
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
-
-OPTIONS = ("diagnostics.latency-measurement", "diagnostics.count-fop-hits")
+from gd2raft.core.throughput import OPTIONS
 
 
 class VolumeProfileStart(Request, frozen=True, kw_only=True):
@@ -23,14 +20,7 @@ def plan_start(view: View, request: VolumeProfileStart, ids: Ids) -> Plan:
             hint=f"gd2 volume profile {volume.name} info",
             code="already-started",
         )
-    updated = msgspec.structs.replace(
-        volume, options={**volume.options, **dict.fromkeys(OPTIONS, "on")}
-    )
-    return Plan(
-        locks=(f"volume/{volume.name}",),
-        changes=(plan.put(view, model.volume_key(volume.name), updated),),
-        result={"volume": volume.name},
-    )
+    return change_volume(view, volume, options={**volume.options, **dict.fromkeys(OPTIONS, "on")})
 
 
 COMMAND = Command(

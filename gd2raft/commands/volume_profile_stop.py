@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-import msgspec
-
 from gd2raft.commands import lookup
-from gd2raft.commands.volume_profile_start import OPTIONS
-from gd2raft.core import model, plan
+from gd2raft.commands.volume_change import change_volume
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.throughput import OPTIONS
 
 
 class VolumeProfileStop(Request, frozen=True, kw_only=True):
@@ -23,15 +21,7 @@ def plan_stop(view: View, request: VolumeProfileStop, ids: Ids) -> Plan:
             code="profile-not-started",
         )
     kept = {name: value for name, value in volume.options.items() if name not in OPTIONS}
-    return Plan(
-        locks=(f"volume/{volume.name}",),
-        changes=(
-            plan.put(
-                view, model.volume_key(volume.name), msgspec.structs.replace(volume, options=kept)
-            ),
-        ),
-        result={"volume": volume.name},
-    )
+    return change_volume(view, volume, options=kept)
 
 
 COMMAND = Command(

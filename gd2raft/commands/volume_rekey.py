@@ -12,7 +12,7 @@ import msgspec
 
 from gd2raft.commands import lookup
 from gd2raft.commands.step_kinds import BRICK_PASSWORD, BrickPassword
-from gd2raft.commands.volume_start import follow_on_peers
+from gd2raft.commands.volume_change import follow_on_peers
 from gd2raft.core import features, jobs, model, plan, secret_changes
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.requests import ADDED

@@ -12,14 +12,17 @@ from __future__ import annotations
 import msgspec
 
 from gd2raft.commands import brick_change, layout, lookup, shrink, sizing
-from gd2raft.commands.step_kinds import HOLD_BRICK, PREPARE_BRICK, HoldBrick, PrepareBrick
+from gd2raft.commands.step_kinds import HOLD_BRICK, HoldBrick
+from gd2raft.commands.volume_change import follow_on_peers
 from gd2raft.commands.volume_create import (
-    FLAGS,
     Placed,
     check_claims,
+    check_flags,
     check_no_device,
     check_volfile_ids,
     claim,
+    claims_with_facts,
+    prepare_step,
     resolve,
 )
 from gd2raft.core import devices, model, plan
@@ -47,12 +50,7 @@ class VolumeReplaceBrick(Request, frozen=True, kw_only=True):
 def plan_replace(view: View, request: VolumeReplaceBrick, ids: Ids) -> Plan:
     volume = lookup.started_volume(view, request.volume)
     brick_change.check_redundant(volume, "replace-brick")
-    if unknown := sorted(set(request.flags) - FLAGS):
-        raise Refused(
-            f"unknown flag {unknown[0]!r}",
-            hint="known flags: " + ", ".join(sorted(FLAGS)),
-            code="bad-flag",
-        )
+    check_flags(request.flags)
     position = brick_change.find(view, volume, request.src_peerid, request.src_brickpath)
     spots = spots_of(view, request, volume, position, ids)
     place = resolve(view, place_of(request, spots))
@@ -78,23 +76,18 @@ def plan_replace(view: View, request: VolumeReplaceBrick, ids: Ids) -> Plan:
         claims=(claim(volume.name, new), *sizing.claims(volume.name, spots, filling=True)),
         before=(
             *((make,) if make else ()),
-            (prepare(request, volume, new),),
+            (prepare_step(volume, new, request.force, request.flags, empty=True),),
             (HOLD_BRICK.at(old.peer_id, HoldBrick(volume=volume.name, path=old.path), must=False),),
             (brick_change.mark_pending(volume, position, new.peer_id, new.path),),
         ),
         changes=(
             plan.put(view, model.volume_key(volume.name), changed),
-            plan.put(
-                view,
-                model.brick_key(new.peer_id, new.path),
-                model.BrickClaim(volume=volume.name, brick=new.id),
-                facts_from=len(make),
-            ),
+            *claims_with_facts(view, volume, [new], len(make)),
             plan.delete(model.brick_key(old.peer_id, old.path)),
             *devices.given_back(view, [old]),
         ),
         after=(
-            brick_change.follow((*changed.peer_ids(), old.peer_id), changed),
+            follow_on_peers(changed, peers=(*changed.peer_ids(), old.peer_id)),
             brick_change.heal(changed),
             *sizing.free([old]),
         ),
@@ -122,7 +115,7 @@ def spots_of(
             code="no-bricks",
         )
     check_filled(view, volume, position)
-    spots = (sizing.beside(view, volume, position.brick, position.others, ids),)
+    spots = (sizing.replacement(view, volume, position.brick, position.others, ids),)
     sizing.relied_on(view, spots)
     return spots
 
@@ -134,10 +127,10 @@ def check_filled(view: View, volume: model.Volume, position: brick_change.Positi
         for b in brick_change.sources(position)
         if b.peer_id in view.online and not devices.is_filling(view, b)
     ]
-    if len(whole) < brick_change.others_needed(position):
+    if len(whole) < position.subvol.data_count:
         raise Refused(
             f"brick {position.brick.path} of volume {volume.name} can't be moved: {len(whole)} other bricks of its set are whole and online, "
-            f"{brick_change.others_needed(position)} are needed",
+            f"{position.subvol.data_count} are needed",
             hint=f"wait until those that were moved before are filled: gd2 volume heal {volume.name} info",
             code="not-filled",
         )
@@ -175,26 +168,6 @@ def check_place(
             hint="one machine down would take both; choose another peer, or add force",
             code="same-peer",
         )
-
-
-def prepare(request: VolumeReplaceBrick, volume: model.Volume, brick: model.Brick) -> plan.Step:
-    if brick.device:
-        return PREPARE_BRICK.at(brick.peer_id, sizing.provisioned(volume, brick, empty=True))
-    flags, force = request.flags, request.force
-    return PREPARE_BRICK.at(
-        brick.peer_id,
-        PrepareBrick(
-            volume=volume.name,
-            volume_id=volume.id,
-            path=brick.path,
-            force=force,
-            create_folder=force or flags.get("create-brick-dir", False),
-            allow_root=force or flags.get("allow-root-dir", False),
-            allow_mount=force or flags.get("allow-mount-as-brick", False),
-            reuse=flags.get("reuse-bricks", False),
-            empty=True,
-        ),
-    )
 
 
 COMMAND = Command(

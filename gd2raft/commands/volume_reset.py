@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from gd2raft.commands import bitrot, lookup, op_versions, option_checks
 from gd2raft.commands.hooked import around
-from gd2raft.core import model, options, plan, quotas, volume_tls
+from gd2raft.commands.volume_change import change_volume
+from gd2raft.core import model, options, quotas, volume_tls
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 
 
@@ -32,12 +33,7 @@ def plan_reset(view: View, request: VolumeReset, ids: Ids) -> Plan:
         chosen = [key for key in chosen if key not in volume_tls.fixed_options(volume)]
     updated = volume_tls.with_options(view, volume, without(volume, set(chosen)))
     option_checks.check_usable(view, volume.options, updated.options)
-    return Plan(
-        locks=(f"volume/{volume.name}",),
-        changes=(plan.put(view, model.volume_key(volume.name), updated),),
-        result={"volume": volume.name},
-        hook=around("reset", volume),
-    )
+    return change_volume(view, updated, hook=around("reset", volume))
 
 
 def check_chosen(names: list[str], everything: bool) -> None:

@@ -11,7 +11,8 @@ import msgspec
 from gd2raft.commands import brick_change, lookup
 from gd2raft.commands.layout import BrickPlace
 from gd2raft.commands.step_kinds import PREPARE_BRICK, PrepareBrick
-from gd2raft.commands.volume_create import resolve
+from gd2raft.commands.volume_change import follow_on_peers
+from gd2raft.commands.volume_create import claims_with_facts, resolve
 from gd2raft.core import model, plan
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.requests import ADDED
@@ -65,7 +66,6 @@ def plan_commit(view: View, request: VolumeResetBrickCommit, ids: Ids) -> Plan:
     brick_change.check_sources(view, volume, position)
     back = msgspec.structs.replace(brick, reset=False, host=new_host(view, brick, request.hostname))
     changed = brick_change.with_brick(volume, brick, back)
-    claim = model.BrickClaim(volume=volume.name, brick=brick.id)
     return Plan(
         locks=(f"volume/{volume.name}",),
         before=(
@@ -74,9 +74,9 @@ def plan_commit(view: View, request: VolumeResetBrickCommit, ids: Ids) -> Plan:
         ),
         changes=(
             plan.put(view, model.volume_key(volume.name), changed),
-            plan.put(view, model.brick_key(brick.peer_id, brick.path), claim, facts_from=0),
+            *claims_with_facts(view, volume, [brick], 0),
         ),
-        after=(brick_change.follow(volume.peer_ids(), changed), brick_change.heal(changed)),
+        after=(follow_on_peers(volume), brick_change.heal(changed)),
         result={"volume": volume.name},
     )
 

@@ -7,6 +7,7 @@ from __future__ import annotations
 import msgspec
 
 from gd2raft.commands import brick_change, lookup, shrink
+from gd2raft.commands.volume_change import follow_on_peers
 from gd2raft.core import model, plan
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 
@@ -30,7 +31,7 @@ def plan_start(view: View, request: VolumeResetBrickStart, ids: Ids) -> Plan:
             hint=f"gd2 volume reset-brick {volume.name} ... commit ends it",
             code="already-reset",
         )
-    if len(brick_change.sources(position)) < brick_change.others_needed(position):
+    if len(brick_change.sources(position)) < position.subvol.data_count:
         raise Refused(
             f"brick {brick.path} can't be reset: too few other bricks of its set would serve",
             hint="other bricks of the set are reset: commit those first",
@@ -41,7 +42,7 @@ def plan_start(view: View, request: VolumeResetBrickStart, ids: Ids) -> Plan:
     return Plan(
         locks=(f"volume/{volume.name}",),
         changes=(plan.put(view, model.volume_key(volume.name), changed),),
-        after=(brick_change.follow((brick.peer_id,), volume),),
+        after=(follow_on_peers(volume, peers=(brick.peer_id,)),),
         result={"volume": volume.name},
     )
 

@@ -6,8 +6,9 @@ import msgspec
 
 from gd2raft.commands import lookup, option_checks
 from gd2raft.commands.hooked import around, pairs
+from gd2raft.commands.volume_change import change_volume
 from gd2raft.commands.volume_create import with_options
-from gd2raft.core import model, plan, volume_tls
+from gd2raft.core import model, volume_tls
 from gd2raft.core.options import ADDRESS_FAMILY
 from gd2raft.core.plan import Command, Ids, NotFound, Plan, Refused, Request, Route, View
 
@@ -43,12 +44,8 @@ def plan_set(view: View, request: VolumeSet, ids: Ids) -> Plan:
     if changed.get(ADDRESS_FAMILY) != volume.options.get(ADDRESS_FAMILY):
         option_checks.check_family(changed, filter(None, map(view.peer, volume.peer_ids())))
     updated = volume_tls.with_options(view, volume, changed)
-    return Plan(
-        locks=(f"volume/{volume.name}",),
-        changes=(plan.put(view, model.volume_key(volume.name), updated),),
-        result={"volume": volume.name},
-        hook=msgspec.structs.replace(around("set", volume), options=pairs(wanted)),
-    )
+    hook = msgspec.structs.replace(around("set", volume), options=pairs(wanted))
+    return change_volume(view, updated, hook=hook)
 
 
 def group_options(view: View, name: str) -> dict[str, str]:

@@ -8,7 +8,8 @@ import msgspec
 
 from gd2raft.commands import lookup
 from gd2raft.commands.hooked import around
-from gd2raft.commands.step_kinds import CHECK_BRICK, FOLLOW_VOLUME, CheckBrick, FollowVolume
+from gd2raft.commands.step_kinds import CHECK_BRICK, CheckBrick
+from gd2raft.commands.volume_change import follow_on_peers
 from gd2raft.core import model, plan
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 
@@ -54,16 +55,6 @@ def plan_start(view: View, request: VolumeStart, ids: Ids) -> Plan:
         after=(follow_on_peers(volume),),
         result={"volume": volume.name},
         hook=around("start", volume),
-    )
-
-
-def follow_on_peers(volume: model.Volume) -> plan.Barrier:
-    """Wait until the peers with bricks have done what the state says; one that is down does it when
-    it returns.
-    """
-    return tuple(
-        FOLLOW_VOLUME.at(peer_id, FollowVolume(volume=volume.name), must=False)
-        for peer_id in volume.peer_ids()
     )
 
 

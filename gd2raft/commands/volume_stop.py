@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-import msgspec
-
 from gd2raft.commands import lookup
 from gd2raft.commands.hooked import around
-from gd2raft.commands.volume_start import follow_on_peers
-from gd2raft.core import jobs, model, plan
+from gd2raft.commands.volume_change import change_volume
+from gd2raft.core import jobs, model
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 
 
@@ -33,12 +31,12 @@ def plan_stop(view: View, request: VolumeStop, ids: Ids) -> Plan:
             hint="wait for its end, or stop it first",
             code="job-under-way",
         )
-    stopped = msgspec.structs.replace(volume, state=model.VolumeState.STOPPED, running_tls={})
-    return Plan(
-        locks=(f"volume/{volume.name}",),
-        changes=(plan.put(view, model.volume_key(volume.name), stopped),),
-        after=(follow_on_peers(volume),),
-        result={"volume": volume.name},
+    return change_volume(
+        view,
+        volume,
+        state=model.VolumeState.STOPPED,
+        running_tls={},
+        wait=True,
         hook=around("stop", volume),
     )
 

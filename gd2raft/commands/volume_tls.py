@@ -15,6 +15,7 @@ import msgspec
 
 from gd2raft.commands import brick_change, lookup, shrink
 from gd2raft.commands.step_kinds import BRICK_ONLINE, BrickOnline
+from gd2raft.commands.volume_change import follow_on_peers
 from gd2raft.core import features, model, plan, volume_authority
 from gd2raft.core.option_values import truth
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
@@ -62,7 +63,7 @@ def plan_tls(view: View, request: VolumeTls, ids: Ids) -> Plan:
             locks=(f"volume/{volume.name}",),
             before=(online(volume, healed=()),) if started else (),
             changes=(plan.put(view, model.volume_key(volume.name), done), *known),
-            after=(brick_change.follow(volume.peer_ids(), done),),
+            after=(follow_on_peers(volume),),
             result={"volume": volume.name},
         )
     check_can_change_over(view, volume, bricks)
@@ -72,7 +73,7 @@ def plan_tls(view: View, request: VolumeTls, ids: Ids) -> Plan:
         locks=(f"volume/{volume.name}",),
         before=(online(volume, healed=[brick.id for brick in bricks]),),
         changes=(plan.put(view, key, away), *(known if request.tls == "on" else ())),
-        after=(brick_change.follow(volume.peer_ids(), away),),
+        after=(follow_on_peers(volume),),
         last=(plan.put(view, key, back),),
         result={"volume": volume.name},
     )

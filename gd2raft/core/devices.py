@@ -15,7 +15,7 @@ Keys:
 from __future__ import annotations
 
 import enum
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from typing import Literal
 
 import msgspec
@@ -112,13 +112,12 @@ def brick_path(device: Device, brick_id: str) -> str:
 
 
 def find(view: model.View, device_id: str) -> Device | None:
-    item = view.reader.get(device_key(device_id))
-    return None if item is None else model.load(device_key(device_id), item.value, Device)
+    return model.read(view.reader, device_key(device_id), Device)
 
 
 def all_devices(view: model.View) -> list[Device]:
     """By id."""
-    return [model.load(key, item.value, Device) for key, item in view.reader.list(model.DEVICES)]
+    return model.read_all(view.reader, model.DEVICES, Device)
 
 
 def of_peer(view: model.View, peer_id: str) -> list[Device]:
@@ -126,16 +125,16 @@ def of_peer(view: model.View, peer_id: str) -> list[Device]:
 
 
 def spaces(view: model.View, device_id: str) -> list[Space]:
-    return [
-        model.load(key, item.value, Space)
-        for key, item in view.reader.list(space_prefix(device_id))
-    ]
+    return model.read_all(view.reader, space_prefix(device_id), Space)
 
 
 def is_filling(view: model.View, brick: model.Brick) -> bool:
+    return (space := space_of(view, brick)) is not None and space.filling
+
+
+def space_of(view: model.View, brick: model.Brick) -> Space | None:
     key = space_key(brick.device, brick.id)
-    item = view.reader.get(key) if brick.device else None
-    return item is not None and model.load(key, item.value, Space).filling
+    return model.read(view.reader, key, Space) if brick.device else None
 
 
 def used(held: Iterable[Space]) -> int:
@@ -155,22 +154,15 @@ def claim(device_id: str, space: Space) -> plan.Change:
 
 def given_back(view: model.View, bricks: Iterable[model.Brick]) -> tuple[plan.Change, ...]:
     """The spaces of bricks that leave their volume: their peers take them apart."""
-    return tuple(_leaving(view, bricks))
-
-
-def _leaving(view: model.View, bricks: Iterable[model.Brick]) -> Iterator[plan.Change]:
-    for brick in bricks:
-        if not brick.device:
-            continue
-        key = space_key(brick.device, brick.id)
-        if (item := view.reader.get(key)) is not None:
-            yield plan.put(
-                view,
-                key,
-                msgspec.structs.replace(
-                    model.load(key, item.value, Space), leaving=True, filling=False
-                ),
-            )
+    return tuple(
+        plan.put(
+            view,
+            space_key(brick.device, brick.id),
+            msgspec.structs.replace(space, leaving=True, filling=False),
+        )
+        for brick in bricks
+        if (space := space_of(view, brick)) is not None
+    )
 
 
 def gone_with(view: model.View, peer_id: str) -> tuple[plan.Change, ...]:

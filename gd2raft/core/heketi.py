@@ -76,19 +76,16 @@ def operation_key(operation_id: str) -> str:
 
 
 def operation(view: model.View, operation_id: str) -> Operation | None:
-    key = operation_key(operation_id)
-    item = view.reader.get(key)
-    return None if item is None else model.load(key, item.value, Operation)
+    return model.read(view.reader, operation_key(operation_id), Operation)
 
 
 def operations(view: model.View) -> list[Operation]:
     """By id."""
-    return [model.load(key, item.value, Operation) for key, item in view.reader.list(OPERATIONS)]
+    return model.read_all(view.reader, OPERATIONS, Operation)
 
 
 def settings(view: model.View) -> Settings:
-    item = view.reader.get(SETTINGS)
-    return Settings() if item is None else model.load(SETTINGS, item.value, Settings)
+    return model.read(view.reader, SETTINGS, Settings) or Settings()
 
 
 def outlived(found: list[Operation], now: float) -> list[Operation]:

@@ -79,8 +79,7 @@ def key_of(invitation_id: str) -> str:
 
 def find(view: model.View, invitation_id: str) -> Invitation | None:
     """By its id in hex."""
-    item = view.reader.get(key_of(invitation_id))
-    return None if item is None else model.load(key_of(invitation_id), item.value, Invitation)
+    return model.read(view.reader, key_of(invitation_id), Invitation)
 
 
 def check(invitation: Invitation | None, now: float) -> Invitation:

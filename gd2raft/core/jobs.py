@@ -112,8 +112,7 @@ def result_key(job_id: str, peer_id: str) -> str:
 
 
 def find(view: model.View, job_id: str) -> Job | None:
-    item = view.reader.get(job_key(job_id)) if job_id else None
-    return None if item is None else model.load(job_key(job_id), item.value, Job)
+    return model.read(view.reader, job_key(job_id), Job) if job_id else None
 
 
 def of_volume(view: model.View, volume: model.Volume) -> Job | None:

@@ -188,6 +188,11 @@ class Subvolume(Record, frozen=True, kw_only=True, omit_defaults=True):
     redundancy_count: int = 0
     thin_arbiter: ThinArbiter | None = None
 
+    @property
+    def data_count(self) -> int:
+        """How many of its bricks it takes to hold a file once: more than 1 only if dispersed."""
+        return max(1, self.disperse_count - self.redundancy_count)
+
 
 class Volume(Record, frozen=True, kw_only=True, omit_defaults=True):
     """`options`: as the user set them, plus those that create stores. `username`, `password`: of
@@ -424,6 +429,17 @@ class Reader(Protocol):
     def list(
         self, prefix: str, *, after: str = "", limit: int | None = None
     ) -> list[tuple[str, Versioned]]: ...
+
+
+def read(reader: Reader, key: str, type_: type[R]) -> R | None:
+    """The record under this key, if there is one. Raises BadRecord."""
+    item = reader.get(key)
+    return None if item is None else load(key, item.value, type_)
+
+
+def read_all(reader: Reader, prefix: str, type_: type[R]) -> list[R]:
+    """The records under this prefix, in the order of their keys. Raises BadRecord."""
+    return [load(key, item.value, type_) for key, item in reader.list(prefix)]
 
 
 Cache = dict[str, tuple[int, Any]]

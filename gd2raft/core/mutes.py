@@ -21,5 +21,5 @@ def key_of(code: str) -> str:
 
 def holding(view: model.View, now: float) -> list[Mute]:
     """Those that count now."""
-    found = [model.load(key, item.value, Mute) for key, item in view.reader.list(MUTES)]
+    found = model.read_all(view.reader, MUTES, Mute)
     return [mute for mute in found if not mute.until or mute.until > now]

@@ -205,12 +205,12 @@ def ring(candidates: Sequence[Candidate]) -> list[Candidate]:
     zones: dict[str, dict[str, list[Candidate]]] = {}
     for each in sorted(candidates, key=lambda c: c.device.id):
         zones.setdefault(each.zone, {}).setdefault(each.device.peer_id, []).append(each)
-    return in_turns(
-        [in_turns([peers[p] for p in sorted(peers)]) for _, peers in sorted(zones.items())]
+    return interleaved(
+        [interleaved([peers[p] for p in sorted(peers)]) for _, peers in sorted(zones.items())]
     )
 
 
-def in_turns(lists: Sequence[Sequence[Candidate]]) -> list[Candidate]:
+def interleaved(lists: Sequence[Sequence[Candidate]]) -> list[Candidate]:
     return [
         each[i] for i in range(max(map(len, lists), default=0)) for each in lists if i < len(each)
     ]
@@ -258,8 +258,8 @@ class _Attempt:
         """
         if self.wanted.arbiter:
             return True  # not known: its bricks have two sizes
-        rooms = self._rooms(self.brick_bytes)
-        return sum(min(room, count) for room in rooms.values()) >= count * self.wanted.set_size
+        slots = self._slots(self.brick_bytes)
+        return sum(min(free, count) for free in slots.values()) >= count * self.wanted.set_size
 
     def _set(self) -> tuple[Spot, ...] | None:
         wanted = self.wanted
@@ -317,11 +317,11 @@ class _Attempt:
         return near
 
     def _emptiest(self, size: int, arbiter: bool) -> Candidate | None:
-        rooms = self._rooms(size)
+        slots = self._slots(size)
         return min(
             (c for c in self._ring if self._fits(c, size, arbiter)),
             key=lambda c: (
-                -rooms[self._group(c)],
+                -slots[self._group(c)],
                 c.zone in self._zones,
                 -self._left[c.device.id],
                 c.device.id,
@@ -333,13 +333,13 @@ class _Attempt:
         """What a set may use once: a peer, or a zone."""
         return candidate.zone if self.wanted.strict_zones else candidate.device.peer_id
 
-    def _rooms(self, size: int) -> dict[str, int]:
+    def _slots(self, size: int) -> dict[str, int]:
         """For how many more such bricks each group has room."""
-        rooms: dict[str, int] = {}
+        slots: dict[str, int] = {}
         for each in self._ring:
             fit = self._left[each.device.id] // max(1, self._needed(each, size))
-            rooms[self._group(each)] = rooms.get(self._group(each), 0) + fit
-        return rooms
+            slots[self._group(each)] = slots.get(self._group(each), 0) + fit
+        return slots
 
     def _needed(self, candidate: Candidate, size: int) -> int:
         return sum(cost(candidate.device, size, self.wanted.snapshot_factor))

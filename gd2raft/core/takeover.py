@@ -45,8 +45,7 @@ class Takeover(model.Record, frozen=True, kw_only=True, omit_defaults=True):
 
 
 def of(reader: model.Reader) -> Takeover | None:
-    item = reader.get(KEY)
-    return None if item is None else model.load(KEY, item.value, Takeover)
+    return model.read(reader, KEY, Takeover)
 
 
 def check(view: View, command: str) -> None:
@@ -95,10 +94,10 @@ def options_for_glusterd(view: model.View, volume: model.Volume) -> dict[str, st
 def against_going_back(view: model.View) -> Iterator[str]:
     """What glusterd could not go on with, each with the way out."""
     for volume in view.volumes():
-        name, job = volume.name, jobs.of_volume(view, volume)
+        name = volume.name
         if any(brick.decommissioned for brick in volume.bricks()):
             yield f"bricks are leaving volume {name} (gd2 volume remove-brick {name} ... commit, or stop)"
-        elif job and jobs.overall(job, jobs.results(view, job)) is jobs.Status.RUNNING:
+        elif jobs.under_way(view, volume):
             yield f"volume {name} is being rebalanced (wait, or gd2 volume rebalance {name} stop)"
         if any(brick.reset for brick in volume.bricks()):
             yield f"a brick of volume {name} is being reset (gd2 volume reset-brick {name} ... commit)"

@@ -57,7 +57,5 @@ def of_volume(volume: model.Volume, bricks: Mapping[str, Load]) -> Load:
         if subvol.type is model.SubvolumeType.DISTRIBUTE:
             write += sum(written)
         else:
-            write += max(written, default=0) * max(
-                1, subvol.disperse_count - subvol.redundancy_count
-            )
+            write += max(written, default=0) * subvol.data_count
     return Load(*map(sum, zip(*bricks.values(), strict=True)))._replace(write=write)

@@ -67,12 +67,11 @@ def key_of(name: str) -> str:
 
 
 def find(view: model.View, name: str) -> User | None:
-    item = view.reader.get(key_of(name))
-    return None if item is None else model.load(key_of(name), item.value, User)
+    return model.read(view.reader, key_of(name), User)
 
 
 def all_users(view: model.View) -> list[User]:
-    return [model.load(key, item.value, User) for key, item in view.reader.list(USERS)]
+    return model.read_all(view.reader, USERS, User)
 
 
 def volume_of(view: model.View, volume_id: str) -> model.Volume | None:

@@ -235,6 +235,6 @@ def is_whole(subvol: model.Subvolume, brick_id: str, waiting: Mapping[str, int])
     `waiting`: entries by brick, of those that could be asked.
     """
     others = [b.id for b in subvol.bricks if b.id != brick_id]
-    enough = subvol.disperse_count - subvol.redundancy_count if subvol.disperse_count else 1
+    enough = subvol.data_count
     known = brick_id in waiting and sum(b in waiting for b in others) >= enough
     return known and not any(waiting.get(b.id) for b in subvol.bricks)

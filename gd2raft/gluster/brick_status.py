@@ -82,7 +82,7 @@ def volume_size(volume: model.Volume, facts: dict[str, BrickFacts]) -> SizeInfo:
             if subvol.type is model.SubvolumeType.DISTRIBUTE
             else [subvol.bricks]
         )
-        data = subvol.disperse_count - subvol.redundancy_count if subvol.disperse_count else 1
+        data = subvol.data_count
         for bricks in sets:
             sizes = [
                 facts[b.id].size
