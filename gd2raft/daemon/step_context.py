@@ -4,26 +4,17 @@ from __future__ import annotations
 
 import contextlib
 import itertools
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from gd2raft.commands.step_kinds import (
-    CloneStorage,
-    DropDevice,
-    FreezeStorage,
-    MakeStorage,
-    MeasureDevice,
-    SetUpDevice,
-)
 from gd2raft.config import Config
 from gd2raft.core import model
 from gd2raft.core.features import enabled
 from gd2raft.core.hooks import Hook
 from gd2raft.core.membership import first_upstreams
 from gd2raft.devices.manager import Storage
-from gd2raft.devices.run_command import DeviceAway, ProvisionFailed
 from gd2raft.gluster.diagnostics import glfsheal
 from gd2raft.gluster.diagnostics.query import AskFailed
 from gd2raft.gluster.heal_trigger import HealTrigger
@@ -73,6 +64,7 @@ class Context:
     def __init__(self, world: StepWorld, transaction: str) -> None:
         self._world = world
         self.transaction = transaction
+        self.storage = world.storage
         self.peer_id = world.pool.peer_id
         self.localstatedir = world.config.state
         self.rundir = Path(world.config.rundir)
@@ -149,50 +141,6 @@ class Context:
     async def job_ended(self, volume: str, job: str, timeout_s: float) -> bool:
         return await self._world.gluster.rebalances.ended(job, timeout_s)
 
-    async def set_up_device(self, wanted: SetUpDevice) -> dict[str, Any]:
-        with in_words():
-            return await self._world.storage.set_up(wanted)
-
-    async def undo_set_up_device(self, wanted: SetUpDevice) -> None:
-        with in_words():
-            await self._world.storage.undo_set_up(wanted)
-
-    async def measure_device(self, wanted: MeasureDevice) -> dict[str, Any]:
-        with in_words():
-            return await self._world.storage.measure(wanted)
-
-    async def drop_device(self, gone: DropDevice) -> None:
-        with in_words():
-            await self._world.storage.drop(gone)
-
-    async def make_storage(self, part: MakeStorage) -> None:
-        with in_words():
-            await self._world.storage.make(part)
-
-    async def undo_make_storage(self, part: MakeStorage) -> None:
-        with in_words():
-            await self._world.storage.undo_make(part)
-
-    async def freeze_storage(self, wanted: FreezeStorage) -> None:
-        with in_words():
-            await self._world.storage.freeze(wanted)
-
-    async def undo_freeze_storage(self, wanted: FreezeStorage) -> None:
-        with in_words():
-            await self._world.storage.undo_freeze(wanted)
-
-    async def copy_storage(self, part: CloneStorage) -> None:
-        with in_words():
-            await self._world.storage.copy(part)
-
-    async def thaw_storage(self, part: CloneStorage) -> None:
-        with in_words():
-            await self._world.storage.thaw(part)
-
-    async def free_storage(self, spaces: list[str]) -> None:
-        with in_words():
-            await self._world.storage.free(spaces)
-
     async def invite(self, address: str, peer_id: str) -> None:
         pool = self._world.pool
         view, online = pool.view(), pool.online()
@@ -223,14 +171,3 @@ class Context:
 
     async def dismiss(self, address: str, peer_id: str) -> None:
         await self._world.prober.dismiss(address, peer_id, self._world.pool.identity.pool_id)
-
-
-@contextlib.contextmanager
-def in_words() -> Iterator[None]:
-    """A failure of the storage as one of the step."""
-    try:
-        yield
-    except DeviceAway as error:
-        raise DiskAway(str(error), hint=error.hint) from error
-    except ProvisionFailed as error:
-        raise StepFailed(str(error), hint=error.hint) from error

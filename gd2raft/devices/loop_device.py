@@ -30,6 +30,7 @@ from gd2raft.core.paths import overlap
 from gd2raft.core.placement import shown
 from gd2raft.devices import command_lines, mounts
 from gd2raft.devices.run_command import DeviceAway, ProvisionFailed, run
+from gd2raft.durable_files import sync_folder
 from gd2raft.mount_table import is_mounted
 
 MARK = ".gd2-device.json"
@@ -269,14 +270,10 @@ def make_sparse(path: str, size: int) -> None:
 def settle(draft: str, path: str) -> None:
     """The draft is on disk, whole, under its name."""
     try:
-        for name in (draft, os.path.dirname(path)):
-            descriptor = os.open(name, os.O_RDONLY)
-            try:
-                os.fsync(descriptor)
-            finally:
-                os.close(descriptor)
-            if name == draft:
-                os.replace(draft, path)
+        with open(draft, "rb") as file:
+            os.fsync(file.fileno())
+        os.replace(draft, path)
+        sync_folder(Path(path).parent)
     except OSError as error:
         raise ProvisionFailed(f"{path} can't be made: {error.strerror}") from error
 

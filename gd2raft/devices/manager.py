@@ -181,15 +181,21 @@ class Storage:
     # what steps do
 
     async def set_up(self, wanted: SetUpDevice) -> dict[str, Any]:
+        """Facts of the device: see SetUpDevice.
+
+        Again does nothing. Raises ProvisionFailed, as all of the next do.
+        """
         return {
             **await self._provisioner(wanted.provisioner).set_up(wanted),
             "mounts": str(self._folder),
         }
 
     async def undo_set_up(self, wanted: SetUpDevice) -> None:
+        """The disk or folder is what it was. Where nothing was set up, nothing is done."""
         await self._provisioner(wanted.provisioner).undo_set_up(wanted)
 
     async def measure(self, wanted: MeasureDevice) -> dict[str, Any]:
+        """Facts of the device: see MeasureDevice."""
         size = await self._provisioner(wanted.provisioner).measure(wanted)
         if size < wanted.held:
             raise ProvisionFailed(
@@ -202,6 +208,7 @@ class Storage:
         await self._provisioner(gone.provisioner).drop(gone)
 
     async def make(self, part: MakeStorage) -> None:
+        """Its file system is mounted. Again does nothing."""
         async with self._locked(part):
             await self._provisioner(part.provisioner).make(part)
 
@@ -222,6 +229,7 @@ class Storage:
             await still.hold.release()
 
     async def copy(self, part: CloneStorage) -> None:
+        """The brick's file system is copied as it stands still."""
         if (still := self._still.get(part.source)) is None:
             raise not_still(part)
         async with self._locked(part):
@@ -255,6 +263,7 @@ class Storage:
             await self._provisioner(part.provisioner).unmake(part)
 
     async def undo_make(self, part: MakeStorage) -> None:
+        """What was made of it is gone. Raises DeviceAway too."""
         async with self._locked(part):
             try:
                 await self._provisioner(part.provisioner).undo_make(part)

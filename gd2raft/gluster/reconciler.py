@@ -336,8 +336,11 @@ class Reconciler:
     def _volume_ids(self) -> frozenset[str]:
         return frozenset(volume.id for volume in self._membership.view().volumes())
 
+    def _describer(self) -> Describer:
+        return Describer(self._membership.view(), self._membership.peer_id, str(self._workdir))
+
     def _crawl_key(self, volume: model.Volume, brick: model.Brick) -> str:
-        describer = Describer(self._membership.view(), self._membership.peer_id, str(self._workdir))
+        describer = self._describer()
         return f"{CRAWLED}{volume.name}.client.{gd2volgen.brick_file_stem(describer.host(brick.peer_id), brick.path)}.vol"
 
     async def hold(self, path: str, transaction: str, timeout_s: float) -> list[str]:
@@ -383,7 +386,7 @@ class Reconciler:
         if key.startswith("rebalance/"):
             return self._rebalance_reply(key[len("rebalance/") :])
         view = self._membership.view()
-        describer = Describer(view, self._membership.peer_id, str(self._workdir))
+        describer = self._describer()
         if key.startswith(node_services.PREFIX):
             self._processes.volfile_served(key)
             started, listed = self._desired.started(), self._desired.listed()
@@ -395,12 +398,10 @@ class Reconciler:
         return self._brick_reply(request, view, key, describer)
 
     def _remote_reply(self, request: GetspecRequest, key: str) -> GetspecReply | None:
-        view = self._membership.view()
-        volume = view.volume(key.removesuffix(".tcp"))
+        volume = self._membership.view().volume(key.removesuffix(".tcp"))
         if volume is None:
             return None
-        describer = Describer(view, self._membership.peer_id, str(self._workdir))
-        return self._client_reply(request, volume, describer)
+        return self._client_reply(request, volume, self._describer())
 
     def _client_reply(
         self, request: GetspecRequest, volume: model.Volume, describer: Describer
@@ -431,18 +432,14 @@ class Reconciler:
         shown = msgspec.structs.replace(
             volume, username=HIDDEN, password=HIDDEN, tls=volume.tls and HIDDEN
         )
-        described = Describer(
-            self._membership.view(), self._membership.peer_id, str(self._workdir)
-        ).describe(shown)
+        described = self._describer().describe(shown)
         built: dict[str, Any] = msgspec.to_builtins(described)
         return built
 
     def client_volfile(self, volume: model.Volume, *, trusted: bool = True) -> str:
         """What a client on this peer is given; on another machine it isn't `trusted`."""
         return gd2volgen.client_volfile(
-            Describer(
-                self._membership.view(), self._membership.peer_id, str(self._workdir)
-            ).describe(volume),
+            self._describer().describe(volume),
             trusted,
         )
 
@@ -480,26 +477,20 @@ class Reconciler:
         return None
 
     def _shd_reply(self, name: str) -> GetspecReply | None:
-        view = self._membership.view()
-        volume = view.volume(name)
+        volume = self._membership.view().volume(name)
         if volume is None:
             return None
-        spec = gd2volgen.shd_volfile(
-            Describer(view, self._membership.peer_id, str(self._workdir)).describe(volume)
-        )
+        spec = gd2volgen.shd_volfile(self._describer().describe(volume))
         # without it the shd stays idle (facts/glusterfs.md 3.6)
         pidfile = self._processes.pid_file_of(f"shd/{name}")
         self._processes.volfile_served(f"shd/{name}")
         return GetspecReply(spec, {"pidfile": pidfile}, f"shd/{name}")
 
     def _rebalance_reply(self, name: str) -> GetspecReply | None:
-        view = self._membership.view()
-        volume = view.volume(name)
+        volume = self._membership.view().volume(name)
         if volume is None or volume.state is not model.VolumeState.STARTED:
             return None
-        spec = gd2volgen.rebalance_volfile(
-            Describer(view, self._membership.peer_id, str(self._workdir)).describe(volume)
-        )
+        spec = gd2volgen.rebalance_volfile(self._describer().describe(volume))
         self._processes.volfile_served(rebalance_key(name))
         return GetspecReply(spec, {}, f"rebalance/{name}")
 

@@ -6,7 +6,6 @@ It must not know processes or connections.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Mapping
 from pathlib import Path
 
 import gd2volgen
@@ -69,15 +68,12 @@ class Describer:
             if volume.tls
             else None,
             options={
-                **self._pool_options(),
+                **self._view.global_options(),
                 **for_volfiles(volume),
                 **own_bricks.allowing(self._view, volume, self._peer_id),
             },
             subvols=tuple(self._subvol(s) for s in volume.subvols),
         )
-
-    def _pool_options(self) -> Mapping[str, str]:
-        return self._view.global_options()
 
     def _subvol(self, subvol: model.Subvolume) -> Subvol:
         thin = subvol.thin_arbiter

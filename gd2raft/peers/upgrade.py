@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Set
-from typing import Protocol
 
 import msgspec
 import structlog
@@ -17,9 +16,10 @@ import structlog
 from gd2raft.commands.old_daemons import OP_VERSION_LOCK
 from gd2raft.core import features, model
 from gd2raft.core.kv import ABSENT, Commit, Expect, Put
+from gd2raft.membership import Membership
 from gd2raft.peers.member_list import PEERS_GUARD
 from gd2raft.rpc.hello import HelloInfo, Refusal
-from gd2raft.store.interface import Store, StoreError
+from gd2raft.store.interface import StoreError
 
 EVERY_S = 1.0
 COMMIT_TIMEOUT_S = 5.0
@@ -46,24 +46,11 @@ def is_too_old(peer_id: str, code: str, message: str) -> bool:
     return code == OLD_DAEMON and message.startswith(f"peer {peer_id} ")
 
 
-class Lead(Protocol):
-    """What it asks of this peer's part in the pool."""
-
-    @property
-    def store(self) -> Store: ...
-
-    def leads(self) -> bool: ...
-
-    def view(self) -> model.View: ...
-
-    def online(self) -> frozenset[str]: ...
-
-
 class PoolUpgrade:
     """`now`: seconds on a monotonic clock."""
 
-    def __init__(self, lead: Lead, now: Callable[[], float]) -> None:
-        self._lead = lead
+    def __init__(self, membership: Membership, now: Callable[[], float]) -> None:
+        self._membership = membership
         self._now = now
         self._follow_since: float | None = None
         self._wake = asyncio.Event()
@@ -87,20 +74,22 @@ class PoolUpgrade:
             await asyncio.sleep(EVERY_S)
 
     def _unfinished(self) -> bool:
-        cluster = self._lead.view().cluster()
+        cluster = self._membership.view().cluster()
         return (
-            self._lead.leads()
+            self._membership.leads()
             and cluster is not None
             and cluster.feature_level < features.FEATURE_LEVEL
         )
 
     async def look(self) -> None:
         """Raise it if it is time. Raises StoreError."""
-        view = self._lead.view()
+        view = self._membership.view()
         cluster, peers = view.cluster(), view.peers()
         assert cluster is not None, "a pool without a cluster record"
         level = min(features.possible_level(peers), features.FEATURE_LEVEL)
-        if level <= cluster.feature_level or not self._is_time(cluster, peers, self._lead.online()):
+        if level <= cluster.feature_level or not self._is_time(
+            cluster, peers, self._membership.online()
+        ):
             return
         await self._raise(cluster, level)
 
@@ -116,7 +105,7 @@ class PoolUpgrade:
 
     async def _raise(self, cluster: model.Cluster, level: int) -> None:
         """Unless a peer, or the operator's wish, changes meanwhile, or an old daemon is joining."""
-        store = self._lead.store
+        store = self._membership.store
         item, guard = store.get(model.CLUSTER), store.get(PEERS_GUARD)
         assert item is not None and guard is not None, "a pool without its records"
         raised = msgspec.structs.replace(cluster, feature_level=level, upgrade="auto")

@@ -101,27 +101,6 @@ def read_pid_file(path: str) -> int:
     return int(text) if text.isdigit() and len(text) <= 10 else 0
 
 
-def started_at(pid: int) -> float:
-    """Seconds since 1970, 0 when it is gone.
-
-    The name in stat may hold anything, also a bracket: cut at the last one.
-    """
-    fields = _read(f"/proc/{pid}/stat", 4096).rpartition(b")")[2].split()
-    boot = next(
-        (
-            line.split()[1]
-            for line in _read("/proc/stat", 1 << 20).splitlines()
-            if line.startswith(b"btime ")
-        ),
-        b"",
-    )
-    return (
-        int(boot) + int(fields[_START_TIME_FIELD]) / os.sysconf("SC_CLK_TCK")
-        if boot and len(fields) > _START_TIME_FIELD
-        else 0.0
-    )
-
-
 def listens(pid: int, port: int) -> bool:
     """Does this process listen on this TCP port, on any address?"""
     return bool(inodes := _listening_inodes(pid, port)) and any(

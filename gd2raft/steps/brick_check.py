@@ -15,7 +15,7 @@ from gd2raft.core import options
 from gd2raft.gluster import tls_files, user_xlators
 from gd2raft.steps import brick_paths
 from gd2raft.steps.brick_prepare import INDICES
-from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed
+from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, nothing_to_undo
 from gd2raft.steps.threads import in_thread
 
 FORCED_S = 2.0
@@ -38,10 +38,6 @@ async def do(context: StepContext, arguments: CheckBrick) -> Facts:
         return {}
     with contextlib.suppress(TimeoutError):  # a disk that hangs must not keep the other bricks down
         await asyncio.wait_for(asyncio.to_thread(_check_mark, arguments), FORCED_S)
-    return {}
-
-
-async def undo(context: StepContext, arguments: CheckBrick) -> Facts:
     return {}
 
 
@@ -91,4 +87,4 @@ def _check_xlators(volume: str, names: Iterable[str]) -> None:
         raise StepFailed(trouble, hint=f"install it, or: gd2 volume reset {volume} OPTION")
 
 
-STEP = StepCode(CHECK_BRICK, do, undo)
+STEP = StepCode(CHECK_BRICK, do, nothing_to_undo)

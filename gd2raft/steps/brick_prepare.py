@@ -107,8 +107,10 @@ def _check_and_mark(context: StepContext, arguments: PrepareBrick, known: Known)
         mark = brick_paths.volume_id_of(path)
         # storage of our own goes with its own undo
         mount = "" if arguments.provisioned else brick_paths.mount_of(path)
-        _remember(
-            context, arguments, Note(path, made, mark.hex() if mark else "", _missing(path), mount)
+        notes.write(
+            context,
+            _name_of(arguments),
+            Note(path, made, mark.hex() if mark else "", _missing(path), mount),
         )
     elif known.fresh and notes.read(context, _name_of(arguments), Note) is None:
         raise brick_use.same_folder(path)
@@ -116,10 +118,6 @@ def _check_and_mark(context: StepContext, arguments: PrepareBrick, known: Known)
         return _mark(path, ours, arguments.gid)
     except OSError as error:
         raise explain(path, error) from error
-
-
-def _remember(context: StepContext, arguments: PrepareBrick, note: Note) -> None:
-    notes.write(context, _name_of(arguments), note)
 
 
 def _missing(path: str) -> tuple[str, ...]:

@@ -11,6 +11,7 @@ import msgspec
 import structlog
 
 from gd2raft.core.plan import Arguments
+from gd2raft.devices.run_command import DeviceAway, ProvisionFailed
 from gd2raft.steps.step import DiskAway, Facts, StepCode, StepContext, StepFailed
 
 TEXT_CHARS_MAX = 1000
@@ -32,9 +33,9 @@ async def call(
         raise StepFailed(f"step {name} can't be undone")
     try:
         facts = await function(context, arguments)
-    except StepFailed as error:
+    except (StepFailed, ProvisionFailed) as error:
         # not the step's own class: it may want other arguments
-        failed = DiskAway if isinstance(error, DiskAway) else StepFailed
+        failed = DiskAway if isinstance(error, DiskAway | DeviceAway) else StepFailed
         raise failed(told(str(error)), hint=told(error.hint)) from error
     except asyncio.CancelledError as error:
         if (task := asyncio.current_task()) is None or task.cancelling():

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from gd2raft.commands.step_kinds import RUN_HOOKS, RunHooks
 from gd2raft.core.hooks import Hook
-from gd2raft.steps.step import Facts, StepCode, StepContext
+from gd2raft.steps.step import Facts, StepCode, StepContext, nothing_to_undo
 
 
 async def do(context: StepContext, arguments: RunHooks) -> Facts:
@@ -19,8 +19,4 @@ async def do(context: StepContext, arguments: RunHooks) -> Facts:
     return {}
 
 
-async def undo(context: StepContext, arguments: RunHooks) -> Facts:
-    return {}
-
-
-STEP = StepCode(RUN_HOOKS, do, undo)
+STEP = StepCode(RUN_HOOKS, do, nothing_to_undo)

@@ -17,14 +17,14 @@ import struct
 import uuid
 from pathlib import Path
 
+from gd2raft.commands.quota import ROOT_GFID
 from gd2raft.commands.step_kinds import FILL_REPLICA, MARK_REPLICA, MarkReplica
+from gd2raft.gluster.diagnostics.self_heal import INDEX, indexed
 from gd2raft.steps.brick_paths import explain, volume_id_of
 from gd2raft.steps.step import DiskAway, Facts, StepCode, StepContext, StepFailed
 from gd2raft.steps.threads import in_thread
 
 PENDING = struct.pack(">III", 1, 1, 1)
-ROOT_GFID = "00000000-0000-0000-0000-000000000001"
-INDEX = ".glusterfs/indices/xattrop"
 FILL_POLL_S = 0.5
 
 
@@ -96,7 +96,7 @@ def listed(brick: Path) -> int:
     or lacked until a moment ago.
     """
     try:
-        return sum(not name.startswith("xattrop-") for name in os.listdir(brick / INDEX))
+        return indexed(str(brick))
     except FileNotFoundError:
         return 0
     except OSError as error:

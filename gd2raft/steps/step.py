@@ -9,17 +9,10 @@ from typing import Any, Generic, Protocol, TypeVar
 
 import msgspec
 
-from gd2raft.commands.step_kinds import (
-    CloneStorage,
-    DropDevice,
-    FreezeStorage,
-    MakeStorage,
-    MeasureDevice,
-    SetUpDevice,
-)
 from gd2raft.core import model
 from gd2raft.core.hooks import Hook
 from gd2raft.core.plan import Arguments, StepKind
+from gd2raft.devices.manager import Storage
 
 Facts = dict[str, Any]
 
@@ -57,6 +50,7 @@ class StepContext(Protocol):
     transaction: str
     localstatedir: Path
     rundir: Path
+    storage: Storage
 
     def view(self) -> model.View: ...
 
@@ -127,54 +121,6 @@ class StepContext(Protocol):
 
     async def job_ended(self, volume: str, job: str, timeout_s: float) -> bool: ...
 
-    async def set_up_device(self, wanted: SetUpDevice) -> Facts:
-        """Facts of the device: see SetUpDevice.
-
-        Again does nothing. Raises StepFailed, as all of the next do.
-        """
-        ...
-
-    async def undo_set_up_device(self, wanted: SetUpDevice) -> None:
-        """The disk or folder is what it was. Where nothing was set up, nothing is done."""
-        ...
-
-    async def measure_device(self, wanted: MeasureDevice) -> Facts:
-        """Facts of the device: see MeasureDevice."""
-        ...
-
-    async def drop_device(self, gone: DropDevice) -> None: ...
-
-    async def make_storage(self, part: MakeStorage) -> None:
-        """Its file system is mounted. Again does nothing."""
-        ...
-
-    async def undo_make_storage(self, part: MakeStorage) -> None:
-        """What was made of it is gone. Raises DiskAway too."""
-        ...
-
-    async def freeze_storage(self, wanted: FreezeStorage) -> None:
-        """It stands still from now on, for some seconds at most.
-
-        Again does nothing while it does.
-        """
-        ...
-
-    async def undo_freeze_storage(self, wanted: FreezeStorage) -> None: ...
-
-    async def copy_storage(self, part: CloneStorage) -> None:
-        """The brick's file system is copied as it stands still."""
-        ...
-
-    async def thaw_storage(self, part: CloneStorage) -> None:
-        """The source is let go, after it is sure that it has stood still since before the copy; the
-        copy is mounted.
-        """
-        ...
-
-    async def free_storage(self, spaces: list[str]) -> None:
-        """What these records hold is taken apart, and they are deleted."""
-        ...
-
     async def invite(self, address: str, peer_id: str) -> None: ...
 
     async def uninvite(self, address: str, peer_id: str) -> None: ...
@@ -193,3 +139,8 @@ class StepCode(msgspec.Struct, Generic[A], frozen=True):
     kind: StepKind[A]
     do: Callable[[StepContext, Any], Awaitable[Facts]]
     undo: Callable[[StepContext, Any], Awaitable[Facts]] | None = None
+
+
+async def nothing_to_undo(context: StepContext, arguments: Arguments) -> Facts:
+    """The undo of a step that leaves nothing which could or should be taken back."""
+    return {}

@@ -23,7 +23,7 @@ from gd2raft.commands.step_kinds import (
 )
 from gd2raft.core import devices
 from gd2raft.steps import brick_paths
-from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed
+from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, nothing_to_undo
 from gd2raft.steps.threads import in_thread
 
 
@@ -35,7 +35,7 @@ async def set_up(context: StepContext, arguments: SetUpDevice) -> Facts:
         if device.id != arguments.device
     ]
     await in_thread(check_place, arguments.path, others, list(view.brick_claims(context.peer_id)))
-    return await context.set_up_device(arguments)
+    return await context.storage.set_up(arguments)
 
 
 def check_place(path: str, others: list[str], bricks: list[str]) -> None:
@@ -56,61 +56,57 @@ def check_place(path: str, others: list[str], bricks: list[str]) -> None:
 
 
 async def take_back(context: StepContext, arguments: SetUpDevice) -> Facts:
-    await context.undo_set_up_device(arguments)
+    await context.storage.undo_set_up(arguments)
     return {}
 
 
 async def measure(context: StepContext, arguments: MeasureDevice) -> Facts:
-    return await context.measure_device(arguments)
-
-
-async def nothing(context: StepContext, arguments: MeasureDevice) -> Facts:
-    return {}
+    return await context.storage.measure(arguments)
 
 
 async def drop(context: StepContext, arguments: DropDevice) -> Facts:
-    await context.drop_device(arguments)
+    await context.storage.drop(arguments)
     return {}
 
 
 async def make(context: StepContext, arguments: MakeStorage) -> Facts:
-    await context.make_storage(arguments)
+    await context.storage.make(arguments)
     return {}
 
 
 async def unmake(context: StepContext, arguments: MakeStorage) -> Facts:
-    await context.undo_make_storage(arguments)
+    await context.storage.undo_make(arguments)
     return {}
 
 
 async def freeze(context: StepContext, arguments: FreezeStorage) -> Facts:
-    await context.freeze_storage(arguments)
+    await context.storage.freeze(arguments)
     return {}
 
 
 async def let_go(context: StepContext, arguments: FreezeStorage) -> Facts:
-    await context.undo_freeze_storage(arguments)
+    await context.storage.undo_freeze(arguments)
     return {}
 
 
 async def copy(context: StepContext, arguments: CloneStorage) -> Facts:
-    await context.copy_storage(arguments)
+    await context.storage.copy(arguments)
     return {}
 
 
 async def thaw(context: StepContext, arguments: CloneStorage) -> Facts:
-    await context.thaw_storage(arguments)
+    await context.storage.thaw(arguments)
     return {}
 
 
 async def free(context: StepContext, arguments: FreeStorage) -> Facts:
-    await context.free_storage(arguments.spaces)
+    await context.storage.free(arguments.spaces)
     return {}
 
 
 STEPS = (
     StepCode(SET_UP_DEVICE, set_up, take_back),
-    StepCode(MEASURE_DEVICE, measure, nothing),
+    StepCode(MEASURE_DEVICE, measure, nothing_to_undo),
     StepCode(DROP_DEVICE, drop),
     StepCode(MAKE_STORAGE, make, unmake),
     StepCode(FREEZE_STORAGE, freeze, let_go),

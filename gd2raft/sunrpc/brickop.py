@@ -125,9 +125,6 @@ class BrickOpClient:
     async def xlator_op(self, values: Mapping[str, str | bytes]) -> BrickOpReply:
         return await self.call(BrickOp.XLATOR_OP, "", values)
 
-    async def node_profile(self, volume: str, values: Mapping[str, str | bytes]) -> BrickOpReply:
-        return await self.call(BrickOp.NODE_PROFILE, volume, values)
-
     async def scrub(self, volume: str, value: str) -> BrickOpReply:
         """On the scrub daemon: `status` or `ondemand`."""
         return await self.call(

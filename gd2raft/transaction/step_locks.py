@@ -9,16 +9,11 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections.abc import AsyncIterator
+from weakref import WeakValueDictionary
 
 import msgspec
 
 from gd2raft.core.plan import Arguments
-
-
-class _StepLock:
-    def __init__(self) -> None:
-        self.lock = asyncio.Lock()
-        self.users = 0
 
 
 class StepLocks:
@@ -27,17 +22,10 @@ class StepLocks:
     """
 
     def __init__(self) -> None:
-        self._locks: dict[tuple[str, str, bytes], _StepLock] = {}
+        self._locks = WeakValueDictionary[tuple[str, str, bytes], asyncio.Lock]()
 
     @contextlib.asynccontextmanager
     async def take(self, transaction: str, kind: str, arguments: Arguments) -> AsyncIterator[None]:
         key = (transaction, kind, msgspec.json.encode(arguments, order="deterministic"))
-        step_lock = self._locks.setdefault(key, _StepLock())
-        step_lock.users += 1
-        try:
-            async with step_lock.lock:
-                yield
-        finally:
-            step_lock.users -= 1
-            if not step_lock.users:
-                del self._locks[key]
+        async with self._locks.setdefault(key, asyncio.Lock()):
+            yield

@@ -85,7 +85,7 @@ class UndoWorker:
     async def _run(self) -> None:
         while True:
             await wait_event(
-                self._wake, RETRY_S if self._membership.current and self._has_leftovers() else None
+                self._wake, RETRY_S if self._membership.current and self._leftovers() else None
             )
             self._wake.clear()
             # an old state has leftovers that were seen to long ago; it is told when the state is
@@ -106,9 +106,6 @@ class UndoWorker:
 
     def _leftovers(self) -> list[tuple[str, Versioned]]:
         return self._membership.store.list(model.leftovers_prefix(self._membership.peer_id))
-
-    def _has_leftovers(self) -> bool:
-        return bool(self._leftovers())
 
     async def make_way(self, transaction: str) -> None:
         """Before a step of a transaction: what was left here is undone.
@@ -133,7 +130,7 @@ class UndoWorker:
 
     async def tidy(self) -> None:
         """One try to undo everything that was left here."""
-        if not self._has_leftovers():
+        if not self._leftovers():
             return
         async with self._busy:
             for key, item in self._leftovers():

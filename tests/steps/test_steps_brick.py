@@ -289,7 +289,7 @@ def test_a_look_at_a_brick_can_be_repeated_and_undone_without_a_trace(place: Pla
     for _ in range(2):
         place.check()
     asyncio.run(
-        brick_check.undo(
+        brick_check.STEP.undo(
             place.context, CheckBrick(volume="v", volume_id=OURS, path=str(place.brick))
         )
     )  # type: ignore[arg-type]

@@ -6,12 +6,13 @@ from __future__ import annotations
 
 import asyncio
 import os
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import Any
 
 from gd2raft.core import model
 from gd2raft.gluster.diagnostics.query import Answer, AskFailed, Here
 from gd2raft.sunrpc.brickop import BrickOpClient, BrickOpFailed, HealOp
+from gd2raft.sunrpc.messages import BrickOpReply
 
 INDEX = ".glusterfs/indices/xattrop"
 COUNT_TIMEOUT_S = 8.0
@@ -48,15 +49,7 @@ def indexed(path: str) -> int:
 
 async def statistics(here: Here, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
     """{"crawls": [...]} for each brick: the latest that this peer's self-heal daemon has made of it."""
-    service = f"shd/{volume.name}"
-    if not here.processes.status(service).online:
-        raise AskFailed("the self-heal daemon does not run")
-    client = BrickOpClient(here.processes.socket_of(service), timeout_s=LAUNCH_TIMEOUT_S)
-    sets = [f"{volume.name}-{volume.kind}-{n}" for n in range(len(volume.subvols))]
-    try:
-        reply = await client.heal(HealOp.STATISTICS, sets)
-    except BrickOpFailed as error:
-        raise AskFailed(str(error)) from error
+    reply = await _ask_daemon(here, volume, HealOp.STATISTICS, range(len(volume.subvols)))
     return {
         brick.id: {"crawls": crawls_of(reply.output, f"{number}-{child}")}
         for number, subvol in enumerate(volume.subvols)
@@ -99,18 +92,24 @@ async def launch(here: Here, volume: model.Volume, arguments: Mapping[str, Any])
     numbers = [int(n) for n in arguments["sets"].get(here.peer_id, ())]
     if not numbers:
         return {}
-    service = f"shd/{volume.name}"
-    if not here.processes.status(service).online:
-        raise AskFailed("the self-heal daemon does not run")
     op = HealOp.FULL if arguments["type"] == "full" else HealOp.INDEX
-    client = BrickOpClient(here.processes.socket_of(service), timeout_s=LAUNCH_TIMEOUT_S)
-    try:
-        reply = await client.heal(op, [f"{volume.name}-{volume.kind}-{n}" for n in numbers])
-    except BrickOpFailed as error:
-        raise AskFailed(str(error)) from error
+    reply = await _ask_daemon(here, volume, op, numbers)
     said = sorted({str(value) for key, value in reply.output.items() if key.endswith("-status")})
     # one brick that is away makes it -1 too
     if reply.op_ret != 0 and not any(text.startswith(STARTED) for text in said):
         why = reply.error or ", ".join(said) or "it does not say why"
         raise AskFailed(f"the self-heal daemon did not begin: {why}")
     return {"output": {k: str(v) for k, v in reply.output.items()}}
+
+
+async def _ask_daemon(
+    here: Here, volume: model.Volume, op: HealOp, sets: Iterable[int]
+) -> BrickOpReply:
+    service = f"shd/{volume.name}"
+    if not here.processes.status(service).online:
+        raise AskFailed("the self-heal daemon does not run")
+    client = BrickOpClient(here.processes.socket_of(service), timeout_s=LAUNCH_TIMEOUT_S)
+    try:
+        return await client.heal(op, [f"{volume.name}-{volume.kind}-{n}" for n in sets])
+    except BrickOpFailed as error:
+        raise AskFailed(str(error)) from error

@@ -49,10 +49,6 @@ class ModeRequest(Body, frozen=True, kw_only=True):
     state: Annotated[str, told(enum=[mode.value for mode in heketi.Mode])] = ""
 
 
-class LogLevelRequest(Body, frozen=True, kw_only=True):
-    loglevel: dict[str, str] = {}
-
-
 def parse(type_: type[Q], data: bytes) -> Q:
     """Raises Unparsable: no JSON object, or a field of a wrong type."""
     try:

@@ -43,7 +43,7 @@ class Queue:
         self._log = log
         self._kinds = kinds
         self._working: dict[str, asyncio.Task[None]] = {}
-        self._turns = asyncio.Semaphore(AT_ONCE_MAX)
+        self._slots = asyncio.Semaphore(AT_ONCE_MAX)
         self._supervisor: asyncio.Task[None] | None = None
         self._there = asyncio.Event()  # operations may be in the state
         self._there.set()
@@ -129,7 +129,7 @@ class Queue:
         task.add_done_callback(lambda _: self._working.pop(operation.id, None))
 
     async def _bring_to_end(self, operation: Operation) -> None:
-        async with self._turns:
+        async with self._slots:
             try:
                 location = await self._kinds[operation.kind](
                     Work(self._api, operation.id, operation.request)

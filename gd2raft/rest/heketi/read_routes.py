@@ -43,11 +43,8 @@ async def list_nodes(call: Call) -> Reply:
 
 
 async def get_node(call: Call) -> Reply:
-    return json_reply(node_body(call, await node_of(call)))
-
-
-def node_body(call: Call, peer: model.Peer) -> schemas.Node:
-    return schemas.node(call.view(), peer, call.api.cluster_id())
+    peer = await node_of(call)
+    return json_reply(schemas.node(call.view(), peer, call.api.cluster_id()))
 
 
 async def get_device(call: Call) -> Reply:
