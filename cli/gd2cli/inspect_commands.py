@@ -4,6 +4,7 @@ of a volume tell of themselves.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 from gd2cli.problems import clean
@@ -58,7 +59,9 @@ def of_volume(name: str, what: str, bricks: list[dict[str, Any]], paint: Paint) 
 
 
 def inspected_text(what: str, bricks: list[dict[str, Any]], paint: Paint) -> str:
-    return (clients_text if what == "clients" else details_text)(bricks, paint)
+    return (
+        clients_text(bricks, paint) if what == "clients" else by_brick(bricks, brick_details, paint)
+    )
 
 
 def clients_text(bricks: list[dict[str, Any]], paint: Paint) -> str:
@@ -88,10 +91,12 @@ def clients_text(bricks: list[dict[str, Any]], paint: Paint) -> str:
     return table(["Brick", "Client", "Kind", "Read", "Written", "Op-version"], rows, paint)
 
 
-def details_text(bricks: list[dict[str, Any]], paint: Paint) -> str:
+def by_brick(
+    bricks: list[dict[str, Any]], lines: Callable[[dict[str, Any], Paint], list[str]], paint: Paint
+) -> str:
+    """A paragraph for each brick, below its name."""
     return "\n\n".join(
-        "\n".join([clean(f"Brick {brick_name(b['info'])}"), *brick_details(b, paint)])
-        for b in bricks
+        "\n".join([clean(f"Brick {brick_name(b['info'])}"), *lines(b, paint)]) for b in bricks
     )
 
 
@@ -132,7 +137,7 @@ def profile(session: Session, words: Parsed) -> None:
     elif first == "info":
         session.show(
             session.get("volumes", name, "profile", info_option(rest)),
-            lambda bricks: profiles_text(bricks, session.paint),
+            lambda bricks: by_brick(bricks, profile_lines, session.paint),
         )
     else:
         raise WordError("start, stop or info is missing", PROFILE_USAGE)
@@ -147,13 +152,6 @@ def info_option(rest: list[str]) -> str:
     if len(words) > 1 or not set(words) <= {"incremental", "cumulative", "clear"}:
         raise WordError(f"unexpected word {words[-1]!r}", PROFILE_USAGE)
     return "-".join(["info", *words, *(["peek"] if peek else [])])
-
-
-def profiles_text(bricks: list[dict[str, Any]], paint: Paint) -> str:
-    return "\n\n".join(
-        "\n".join([clean(f"Brick {brick_name(b['info'])}"), *profile_lines(b, paint)])
-        for b in bricks
-    )
 
 
 def profile_lines(brick: dict[str, Any], paint: Paint) -> list[str]:
@@ -193,13 +191,7 @@ def top(session: Session, words: Parsed) -> None:
     if words.count("bs") or words.count("count"):
         query |= {"bs": str(words.count("bs")), "blocks": str(words.count("count"))}
     answer = session.get("volumes", name, "top", what, query=query)
-    session.show(answer, lambda bricks: tops_text(bricks, session.paint))
-
-
-def tops_text(bricks: list[dict[str, Any]], paint: Paint) -> str:
-    return "\n\n".join(
-        "\n".join([clean(f"Brick {brick_name(b['info'])}"), *top_lines(b, paint)]) for b in bricks
-    )
+    session.show(answer, lambda bricks: by_brick(bricks, top_lines, session.paint))
 
 
 def top_lines(brick: dict[str, Any], paint: Paint) -> list[str]:

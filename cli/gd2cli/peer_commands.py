@@ -26,7 +26,7 @@ def probe(session: Session, words: Parsed) -> None:
         probe_many(session, (*words.names, *words.rest))
         return
     answer = session.write("POST", "peers", body={"addresses": [words.name(0)]})
-    session.show(answer, lambda peer: probed_text(peer))
+    session.show(answer, probed_text)
 
 
 def probed_text(peer: dict[str, Any]) -> str:

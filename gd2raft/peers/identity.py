@@ -9,6 +9,7 @@ never a mixture.
 from __future__ import annotations
 
 import contextlib
+import hashlib
 import os
 import secrets
 import shutil
@@ -106,8 +107,6 @@ def damaged(path: Path, why: str) -> str:
 
 
 def _checksum(identity: Identity) -> str:
-    import hashlib
-
     text = msgspec.json.encode(
         msgspec.structs.replace(identity, checksum=""), order="deterministic"
     )

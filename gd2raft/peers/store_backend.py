@@ -128,7 +128,7 @@ def tls(config: Config) -> ssl.SSLContext | None:
 async def unfit(config: Config, invitation: methods.Invitation) -> str:
     """Why this peer can't be in the pool that invites it ("" when it can)."""
     if invitation.store != config.store:
-        return differs(config.store, invitation.store)
+        return f"it is configured with store = {config.store}, the pool with store = {invitation.store}: they must be the same"
     if config.store != "etcd":
         return ""
     from gd2raft.store.etcd.store import holds
@@ -142,10 +142,6 @@ async def unfit(config: Config, invitation: methods.Invitation) -> str:
         if there
         else f"its etcd ({config.etcdendpoints}) does not hold that pool: is it another etcd, or another etcdprefix?"
     )
-
-
-def differs(theirs: str, ours: str) -> str:
-    return f"it is configured with store = {theirs}, the pool with store = {ours}: they must be the same"
 
 
 async def forget(store: PoolStore, folder: Path) -> None:

@@ -5,13 +5,13 @@ gone; also when the leader changes meanwhile.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
 from typing import Any
 
 import pytest
 from aiohttp import web
 from aiohttp.test_utils import RawTestServer
 from memberships import KnownPool
+from waiting import until
 
 from gd2raft.core import events, model, webhooks
 from gd2raft.core.kv import Commit, Put
@@ -50,12 +50,6 @@ class Scene:
             await self.put(f"{model.EVENTS}{self.made}", events.Event(name=str(self.made), at=1.0))
             self.made += 1
         await until(lambda: self.asked and len(self.pool.store.list(model.EVENTS)) <= KEPT)
-
-
-async def until(condition: Callable[[], object]) -> None:
-    async with asyncio.timeout(30):
-        while not condition():  # noqa: ASYNC110
-            await asyncio.sleep(0.005)
 
 
 @pytest.mark.parametrize(

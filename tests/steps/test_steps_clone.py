@@ -10,13 +10,13 @@ import signal
 import subprocess
 import sys
 import threading
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 
 import msgspec
 import pytest
 from memberships import KnownPool
+from waiting import eventually
 
 from gd2raft.commands.step_kinds import CloneStorage, FreezeStorage, MakeStorage, SetUpDevice
 from gd2raft.core.kv import KeyValueState
@@ -86,13 +86,6 @@ def is_frozen(mount: str) -> bool:
     if done.returncode == 0:
         subprocess.run(["fsfreeze", "-u", mount], check=True)
     return done.returncode != 0
-
-
-def until(holds: Callable[[], bool], what: str) -> None:
-    deadline = time.monotonic() + DEADLINE_S
-    while not holds():
-        assert time.monotonic() < deadline, what
-        time.sleep(0.02)
 
 
 @pytest.mark.fast
@@ -170,7 +163,7 @@ def test_a_copy_that_takes_longer_than_writes_may_wait_is_no_clone(
         await storage.freeze(still(folder))
         await storage.copy(clone_of(folder))
         await asyncio.to_thread(
-            until, lambda: not is_frozen(part(folder, SOURCE).mount), "it is let go by itself"
+            eventually, lambda: not is_frozen(part(folder, SOURCE).mount), "it is let go by itself"
         )
         with pytest.raises(ProvisionFailed, match="could be kept still for 1 s only"):
             await storage.thaw(clone_of(folder))
@@ -216,7 +209,7 @@ def test_a_daemon_that_is_killed_leaves_nothing_frozen(folder: Path) -> None:
         assert daemon.stdout is not None and daemon.stdout.readline() == "frozen\n"
         assert is_frozen(mount)
         daemon.send_signal(signal.SIGKILL)
-    until(lambda: not is_frozen(mount), "it is let go")
+    eventually(lambda: not is_frozen(mount), "it is let go")
 
 
 @pytest.mark.real
