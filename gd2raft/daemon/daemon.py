@@ -86,6 +86,7 @@ from gd2raft.store.interface import StoreError
 from gd2raft.store.raft.errors import StorageError
 from gd2raft.sunrpc.brickop import BrickOpClient
 from gd2raft.sunrpc.server import SunRpcServer
+from gd2raft.tasks import cancel_tasks, wait_event
 from gd2raft.transaction.step_locks import StepLocks
 from gd2raft.transaction.step_runner import StepRunner
 from gd2raft.transaction.undo_worker import UndoWorker
@@ -205,16 +206,11 @@ class Daemon:
         """A second process of this peer (its state folder was copied) must not start its bricks:
         others are given a moment to say whether this peer runs already.
         """
-        member = self.pool.member
-        with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(ALONE_S):
-                await member.became_current.wait()
+        await wait_event(self.pool.member.became_current, ALONE_S)
         while self.duplicates.suspected(asyncio.get_running_loop().time()) and not (
             self.pool.current or self._stop.is_set()
         ):
-            with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(0.1):
-                    await self._stop.wait()
+            await wait_event(self._stop, 0.1)
 
     async def _accept(self, listener: socket.socket) -> None:
         tls = TlsPort(
@@ -231,9 +227,7 @@ class Daemon:
             listener.close()
 
     async def _close(self) -> None:
-        for task in list(self._tasks):
-            task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await cancel_tasks(*self._tasks)
         for part in reversed(self._to_close):
             with contextlib.suppress(Exception):
                 await part.close()

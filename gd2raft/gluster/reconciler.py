@@ -481,7 +481,7 @@ class Reconciler:
         if volume is None:
             return None
         spec = gd2volgen.shd_volfile(self._describer().describe(volume))
-        # without it the shd stays idle (facts/glusterfs.md 3.6)
+        # without it the shd stays idle
         pidfile = self._processes.pid_file_of(f"shd/{name}")
         self._processes.volfile_served(f"shd/{name}")
         return GetspecReply(spec, {"pidfile": pidfile}, f"shd/{name}")

@@ -17,8 +17,7 @@ from pathlib import Path
 
 from gd2raft.commands.step_kinds import BRICK_EMPTIED, BrickEmptied
 from gd2raft.core import jobs, model
-from gd2raft.steps.brick_leave import nothing
-from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed
+from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, nothing_to_undo
 from gd2raft.steps.threads import in_thread
 
 LOOK_S = 40.0
@@ -118,4 +117,4 @@ def _files(brick: str) -> Iterator[os.DirEntry[str]]:
             continue
 
 
-STEPS = (StepCode(BRICK_EMPTIED, do, nothing),)
+STEPS = (StepCode(BRICK_EMPTIED, do, nothing_to_undo),)

@@ -17,7 +17,7 @@ from gd2raft.commands.step_kinds import (
     StopJob,
 )
 from gd2raft.steps.replica_mark import listed
-from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed
+from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, nothing_to_undo
 
 HEALED_S, HEALED_POLL_S = 4.0, 0.5
 
@@ -54,10 +54,6 @@ async def _unhealed(context: StepContext, arguments: BrickOnline) -> int:
     return waiting
 
 
-async def nothing(context: StepContext, arguments: object) -> Facts:
-    return {}
-
-
 async def leave(context: StepContext, arguments: LeaveBrick) -> Facts:
     await context.release_brick(arguments.volume, arguments.path, LEAVE_BRICK.timeout_s - 5)
     return {}
@@ -70,7 +66,7 @@ async def stop(context: StepContext, arguments: StopJob) -> Facts:
 
 
 STEPS = (
-    StepCode(BRICK_ONLINE, online, nothing),
+    StepCode(BRICK_ONLINE, online, nothing_to_undo),
     StepCode(LEAVE_BRICK, leave),
     StepCode(STOP_JOB, stop),
 )

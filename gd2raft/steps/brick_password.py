@@ -9,8 +9,7 @@ from __future__ import annotations
 from gd2raft.commands.step_kinds import BRICK_PASSWORD, BrickPassword
 from gd2raft.core import exposure
 from gd2raft.core.addresses import canonical, hosts_of, is_loopback
-from gd2raft.steps.brick_leave import nothing
-from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed
+from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, nothing_to_undo
 
 
 async def do(context: StepContext, arguments: BrickPassword) -> Facts:
@@ -32,4 +31,4 @@ async def do(context: StepContext, arguments: BrickPassword) -> Facts:
     return {}
 
 
-STEP = StepCode(BRICK_PASSWORD, do, nothing)
+STEP = StepCode(BRICK_PASSWORD, do, nothing_to_undo)

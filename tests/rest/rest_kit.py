@@ -478,12 +478,3 @@ def answers_in(data: bytes) -> Iterator[Answer]:
     file = io.BytesIO(data)
     while file.tell() < len(data):
         yield read_answer_of(file)
-
-
-def eventually(condition: Callable[[], Any], what: str) -> Any:
-    end = time.monotonic() + DEADLINE_S
-    while time.monotonic() < end:
-        if value := condition():
-            return value
-        time.sleep(0.01)
-    raise AssertionError(f"not within {DEADLINE_S:g} s: {what}")

@@ -12,7 +12,8 @@ from urllib.parse import quote
 
 import msgspec
 import pytest
-from rest_kit import OTHER, PEER, Answer, Rest, answers_in, eventually, make_token
+from rest_kit import OTHER, PEER, Answer, Rest, answers_in, make_token
+from waiting import eventually
 
 from gd2raft.core import model
 from gd2raft.core.plan import Conflict, Failed, Moved, OutcomeUnknown, Unavailable

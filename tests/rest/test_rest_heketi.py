@@ -8,8 +8,9 @@ from typing import Any
 import msgspec
 import pytest
 from heketi_kit import CLUSTER, NODE, OTHER_NODE, UNKNOWN, ask, equipped, get, make_volume, refusal
-from rest_kit import OTHER, PEER, Rest, eventually, make_token
+from rest_kit import OTHER, PEER, Rest, make_token
 from test_rest_openapi import complaints
+from waiting import eventually
 
 from gd2raft.core import devices, heketi, kv, model
 from gd2raft.core.devices import hex_of

@@ -21,7 +21,8 @@ from heketi_kit import (
     make_volume,
     refusal,
 )
-from rest_kit import OTHER, PEER, Answer, Rest, eventually, make_token
+from rest_kit import OTHER, PEER, Answer, Rest, make_token
+from waiting import eventually
 
 from gd2raft.core import devices, heketi, model, plan
 from gd2raft.core.devices import hex_of

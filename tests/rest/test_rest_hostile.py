@@ -9,7 +9,8 @@ import time
 from collections.abc import Callable, Iterator
 
 import pytest
-from rest_kit import SECRET, Rest, answers_in, eventually, make_token, read_answer, read_answer_of
+from rest_kit import SECRET, Rest, answers_in, make_token, read_answer, read_answer_of
+from waiting import eventually
 
 from gd2raft.rest.backend import Limits
 

@@ -11,7 +11,8 @@ from contextlib import contextmanager
 from typing import Any
 
 import pytest
-from rest_kit import OTHER, PEER, Rest, eventually, make_token, read_head
+from rest_kit import OTHER, PEER, Rest, make_token, read_head
+from waiting import eventually
 
 from gd2raft.core import kv, model
 from gd2raft.rest.backend import Compacted, Limits
