@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from bench.volfile_cases import Seen, Words
 from bench.volfile_sides import Outcome
-from gd2raft.core.option_conflicts import implied
+from gd2raft.core.option_conflicts import IO_CACHE, implied
 from gd2raft.core.option_values import truth
 from gd2volgen.tables import option_table
 
@@ -202,7 +202,7 @@ def _set_to(words: Words, option: str) -> str | None:
 
 
 UNUSABLE = re.compile(
-    r"no client c|keep it off|clients hang|as 100 bytes|takes at most|'-\d+' is out of range, allowed is 0 or more"
+    r"no client c|keep it off|clients hang|as 100 bytes|takes at most|'-\d+' is out of range, allowed is (0|-1) "
     r"|cache-priority: |certificate-depth: |network.compression.[a-z-]+: "
 )
 IMPLIED = "an option that works only with another sets that one too; glusterd leaves it to the administrator"
@@ -211,7 +211,7 @@ IMPLIED = "an option that works only with another sets that one too; glusterd le
 def sets_more(words: Words) -> bool:
     """See IMPLIED."""
     given = {name: value for name in option_table().options if (value := _set_to(words, name))}
-    return bool(implied(given, {}))
+    return bool(implied(given, {IO_CACHE: "on"}))
 
 
 def _is_nfs(name: str) -> bool:
