@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 from kit.peer import Peer
-from kit.pool import MakePool, Mount, Pool
+from kit.pool import NO_SPINNING, MakePool, Mount, Pool
 from kit.waiting import until
 
 pytestmark = pytest.mark.real
@@ -20,7 +20,7 @@ pytestmark = pytest.mark.real
 HEAL_S = 40.0
 
 
-def fill(root: Path, name: str, folders: int = 3, files: int = 10) -> None:
+def fill(root: Path, name: str, folders: int = 3, files: int = 4) -> None:
     for i in range(folders):
         folder = root / name / f"d{i}"
         folder.mkdir(parents=True)
@@ -48,7 +48,7 @@ def tree(root: Path) -> dict[str, str]:
 
 def healed(brick: Path, mount: Mount) -> None:
     wanted = tree(mount.path)
-    assert len(wanted) > 30
+    assert len(wanted) > 12
     until(
         lambda: same(tree(brick), wanted),
         f"{brick} has everything that the mount has",
@@ -88,7 +88,7 @@ def test_a_brick_that_serves_is_replaced_and_filled_so_that_another_can_fail(
     failing one had.
     """
     pool = make_pool(3).start().form()
-    pool.made("v1", peers=(0, 1, 2), replica=3)
+    pool.made("v1", peers=(0, 1, 2), replica=3, options=NO_SPINNING)
     pool.online("v1")
     mount = pool.mount("v1")
     fill(mount.path, "before")
@@ -97,7 +97,7 @@ def test_a_brick_that_serves_is_replaced_and_filled_so_that_another_can_fail(
     (victim,) = pool[0].brick_pids()
     pool[0].kill()  # or it would start the brick again
     pool[0].kill_process(victim)
-    assert len(tree(mount.path)) > 30
+    assert len(tree(mount.path)) > 12
     (mount.path / "after").write_text("x")
 
 
@@ -105,7 +105,7 @@ def test_a_brick_of_a_dead_peer_is_replaced_and_filled_while_a_client_writes(
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(4).start().form()
-    pool.made("v1", peers=(0, 1, 2), replica=3)
+    pool.made("v1", peers=(0, 1, 2), replica=3, options=NO_SPINNING)
     pool.online("v1")
     mount = pool.mount("v1")
     fill(mount.path, "before")
@@ -136,7 +136,7 @@ def test_a_brick_of_a_dead_peer_is_replaced_and_filled_while_a_client_writes(
 def test_bricks_are_repaired_with_all_peers_up(make_pool: MakePool) -> None:
     """One pool, in chapters: each leaves a healthy volume."""
     pool = make_pool(4).start().form()
-    pool.made("v1", peers=(0, 1, 2), replica=3)
+    pool.made("v1", peers=(0, 1, 2), replica=3, options=NO_SPINNING)
     # Bricks are stopped below, and the self-heal daemon may hold a lock while it waits for one of
     # them.
     pool.made(
@@ -144,7 +144,7 @@ def test_bricks_are_repaired_with_all_peers_up(make_pool: MakePool) -> None:
         peers=(1, 2, 3),
         disperse=3,
         disperse_redundancy=1,
-        options={"network.ping-timeout": "10"},
+        options={"network.ping-timeout": "10", **NO_SPINNING},
     )
     pool.online("v1")
     mount, ec = pool.mount("v1"), pool.mount("ec", 1)

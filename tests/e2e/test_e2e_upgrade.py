@@ -133,7 +133,12 @@ class Upgrade:
         done("reset", name, "performance.cache-size")
         done("add-brick", name, *more, "force")
         done(*leaving, "start")
-        until(lambda: "completed" in done(*leaving, "status"), f"{name} leaves {more}", JOB_S)
+        until(
+            lambda: "completed" in done(*leaving, "status"),
+            f"{name} leaves {more}",
+            JOB_S,
+            every=0.5,
+        )
         done(*leaving, "commit")
         done("replace-brick", name, bricks[0], f"{bricks[0]}-new", "commit", "force")
         done("quota", name, "enable")
@@ -170,7 +175,7 @@ def upgraded(pool: Pool, old: Program, order: Sequence[int], *, thorough: bool =
     drawn = random.randrange(len(pairs))
     # each in a folder of its own: AFR itself may get a directory that two clients make at once wrong
     folders = [pool.mount("v", by).path / f"client{by}" for by in (0, len(order) - 1)]
-    writers = [Writer(folder, every_s=0.1) for folder in folders]
+    writers = [Writer(folder, every_s=0.4) for folder in folders]
     for writer in writers:
         writer.mount.mkdir()
         writer.start()

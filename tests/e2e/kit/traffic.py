@@ -17,6 +17,7 @@ from pathlib import Path
 from kit.waiting import pause
 
 FOLDERS = 10
+READ_EVERY_S = 0.01
 MISSING_S = 10.0
 """A client learns of a rebalance's commit hash when it asks for the root's attributes again, 1 s
 after it did so last. It doesn't look in other places for files of folders that were changed
@@ -28,7 +29,7 @@ class Writer(threading.Thread):
     of what was acknowledged. `every_s`: more where what it writes has to be healed, which is dear.
     """
 
-    def __init__(self, mount: Path, every_s: float = 0.02) -> None:
+    def __init__(self, mount: Path, every_s: float = 0.1) -> None:
         super().__init__(daemon=True)
         self.mount = mount
         self._every_s = every_s
@@ -120,8 +121,9 @@ class Reader(threading.Thread):
         self.ending = threading.Event()
 
     def run(self) -> None:
-        while not self.ending.is_set():
+        while not self.ending.is_set() or self.rounds < 2:
             for name in self.names:
+                self.ending.wait(READ_EVERY_S)
                 try:
                     (self.mount / name).read_bytes()
                 except OSError as error:
