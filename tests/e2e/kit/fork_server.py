@@ -10,6 +10,7 @@ answers are two messages: the pid, then the exit code. The program is killed whe
 from __future__ import annotations
 
 import ctypes
+import faulthandler
 import gc
 import importlib
 import json
@@ -128,4 +129,5 @@ if __name__ == "__main__":
     gc.freeze()
     gc.enable()
     serve()
+    faulthandler.enable()  # a crash is in its log
     sys.exit(program())
