@@ -28,6 +28,7 @@ can be expected.
 
 from __future__ import annotations
 
+import contextlib
 import enum
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Literal, NamedTuple, Protocol, TypeVar
@@ -395,6 +396,15 @@ R = TypeVar("R", bound=Record)
 
 class BadRecord(ValueError):
     """A stored value that this daemon can't read: names the key and what is wrong with it."""
+
+
+def prepare_decoding(base: type[Record] = Record) -> None:
+    """Call this before any thread may `load`. msgspec (0.22) analyses a type when it first decodes
+    it, and a second thread that decodes the same type meanwhile crashes the process."""
+    for type_ in base.__subclasses__():
+        with contextlib.suppress(NameError, TypeError):  # another package's; `load` will say so
+            msgspec.json.Decoder(type_)
+        prepare_decoding(type_)
 
 
 def load(key: str, value: bytes, type_: type[R]) -> R:

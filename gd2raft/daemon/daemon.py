@@ -30,6 +30,7 @@ from gd2raft.core import heketi, model, secret_changes, throughput
 from gd2raft.core.addresses import host_of, hosts_of, is_loopback
 from gd2raft.core.changes import Changes, Listener, tell, volumes_in
 from gd2raft.core.kv import Event
+from gd2raft.core.model import prepare_decoding
 from gd2raft.core.plan import BadExtension
 from gd2raft.daemon import glusterd_socket, volume_keys
 from gd2raft.daemon.device_evacuation import Evacuation
@@ -166,6 +167,7 @@ class Daemon:
         self.pool.load()
         await self.pool.open_tls()
         self._make_parts()
+        prepare_decoding()
         await self.processes.start()
         await forget_mounts(Path(self.config.rundir))
         await self.switch.open()

@@ -12,6 +12,7 @@ from __future__ import annotations
 import asyncio
 import hashlib
 import os
+import threading
 from collections.abc import Sequence
 from pathlib import Path
 from typing import TypeVar
@@ -22,6 +23,7 @@ from gd2raft.durable_files import create_durably
 from gd2raft.steps.step import StepContext, StepFailed
 
 FOLDER = "undo"
+_DECODING = threading.Lock()  # steps read notes in threads: see core.model.prepare_decoding
 
 N = TypeVar("N", bound=msgspec.Struct)
 
@@ -44,7 +46,9 @@ def write(context: StepContext, what: str, note: msgspec.Struct) -> None:
 def read(context: StepContext, what: str, type_: type[N]) -> N | None:
     """None when nothing was touched: there is no note, or it never became whole."""
     try:
-        return msgspec.json.decode(path_of(context, what).read_bytes(), type=type_)
+        data = path_of(context, what).read_bytes()
+        with _DECODING:
+            return msgspec.json.decode(data, type=type_)
     except (FileNotFoundError, NotADirectoryError, msgspec.MsgspecError):
         return None
 

@@ -34,6 +34,7 @@ def load_daemon() -> Callable[[], int]:
     import gd2raft.daemon.lean_imports  # noqa: F401, I001  (first, as in the daemon)
 
     from gd2raft.commands.registry import commands
+    from gd2raft.core.model import prepare_decoding
     from gd2raft.main import main
     from gd2raft.steps.registry import steps
     from gd2volgen import render, tables
@@ -52,6 +53,7 @@ def load_daemon() -> Callable[[], int]:
     ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)  # OpenSSL sets up its algorithms
     commands()
     steps()
+    prepare_decoding()
     tables.targets()
     tables.graph_table()
     render._template()
