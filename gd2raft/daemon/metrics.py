@@ -164,9 +164,11 @@ class DaemonMetrics:
     def counters(self) -> bytes:
         if (now := time.monotonic()) >= self._memory_due:
             self._proc = self._proc or ProcFiles()
-            self._memory, self._memory_due = self._proc.text(), now + MEMORY_S
+            self._memory = self._proc.text()
+            self._memory_due = now + MEMORY_S
         if (methods := len(self._traffic.by_method)) != self._methods:
-            self._template, self._methods = self._counters_template().encode() + b"%b", methods
+            self._template = self._counters_template().encode() + b"%b"
+            self._methods = methods
         cpu_ms = time.process_time_ns() // 1_000_000
         traffic = map(getattr, self._tallies, self._fields)
         return self._template % (*traffic, cpu_ms // 1000, cpu_ms % 1000, self._memory)
@@ -204,7 +206,8 @@ class ProcFiles:
 
     def __init__(self) -> None:
         self._template = _memory_template()
-        self._statm, self._fds = self._open("/proc/self/statm"), self._open("/proc/self/fd")
+        self._statm = self._open("/proc/self/statm")
+        self._fds = self._open("/proc/self/fd")
 
     def _open(self, path: str) -> int:
         descriptor = os.open(path, os.O_RDONLY)

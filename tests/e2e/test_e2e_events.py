@@ -186,7 +186,7 @@ def test_events_of_glusterfs_are_taken_in_from_its_processes_only_and_folded(
     def told() -> list[str]:
         return [e["data"]["file"] for e in peer.get("/v1/events") if e["name"] == "AFR_SPLIT_BRAIN"]
 
-    send("127.0.0.99", 1, "of-a-stranger")
+    send("127.0.0.99", 1, "of-an-outsider")
     for sender in range(20):
         send(LOCAL, sender, "a")
     until(lambda: told(), "a brick is believed")
