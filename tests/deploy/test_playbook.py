@@ -43,7 +43,7 @@ n=0
 until [ -e /tmp/enough ]; do
   n=$((n + 1))
   echo $n > /mnt/data/steady && [ "$(cat /mnt/data/steady)" = $n ] || exit 1
-  sleep 0.1
+  sleep 0.4
 done
 rm /tmp/enough
 echo $n
