@@ -20,7 +20,14 @@ from gd2raft.commands.registry import commands
 from gd2raft.core import features, model
 from gd2raft.core.changes import Changes
 from gd2raft.core.kv import Commit, Event, Expect, Put, Versioned
-from gd2raft.core.membership import VOTERS_MAX, Candidate, VotersWished, upstreams, voters_wanted
+from gd2raft.core.membership import (
+    FAN_OUT,
+    VOTERS_MAX,
+    Candidate,
+    VotersWished,
+    upstreams,
+    voters_wanted,
+)
 from gd2raft.core.options import OptionTable
 from gd2raft.core.phases import StepOutcome
 from gd2raft.gluster.hooks import Hooks
@@ -254,6 +261,9 @@ class Member:
             self._renewal.clear()
             await self._renew_own_record()
             await self._arrive(self.store, self.identity.peer_id)
+            if len(self.members()) > FAN_OUT and not self.votes():
+                # else the leader holds a TLS connection of each of thousands that start together
+                self._around.connections.release(self.address_of(self.store.status().leader))
             await self._renewal.wait()
 
     def renew(self) -> None:

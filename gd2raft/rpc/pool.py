@@ -192,6 +192,15 @@ class ConnectionPool:
             self._on_refused(error)
             raise
 
+    def release(self, address: str) -> None:
+        """Close the connection in a moment, unless it is used again until then."""
+        if address in self._open:
+            loop = asyncio.get_running_loop()
+            self._used_at[address] = loop.time() - self._limits.idle_s + GRACE_S
+            if self._timer is not None:
+                self._timer.cancel()
+            self._timer = loop.call_later(2 * GRACE_S, self._sweep)
+
     def forget(self, addresses: Iterable[str]) -> None:
         """End the pause after failures: there is reason to believe that who is there is back.
 

@@ -285,3 +285,16 @@ def test_what_is_no_address_is_refused(address: str) -> None:
 def test_addresses_are_split() -> None:
     assert split_address("a.example:24008") == ("a.example", 24008)
     assert split_address("[fe80::1]:1") == ("fe80::1", 1)
+
+
+def test_a_released_connection_is_closed_unless_it_is_used_again() -> None:
+    async def main() -> None:
+        async with serving({ECHO: echo}) as done, serving({ECHO: echo}) as used, pooling() as pool:
+            for server in (done, used):
+                await pool.call(server.address, ECHO, Say("x"), 30)
+                pool.release(server.address)
+            await pool.call(used.address, ECHO, Say("x"), 30)
+            await until(lambda: not done.connections)
+            assert len(pool) == 1 and used.connections
+
+    asyncio.run(main())
