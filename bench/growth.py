@@ -146,6 +146,7 @@ def _plot(found: dict[int, Figures]) -> None:
                 grows = f"{label}: $n^{{{exponent(found, name):z.1f}}}$"
                 axes.plot(list(found), [one[name] for one in found.values()], "o-", label=grows)
             axes.set(xscale="log", yscale="log", xlabel="peers", title=title)
+            axes.set_ylim(axes.get_ylim()[0] / 2, axes.get_ylim()[1] * 5)  # room for the legend
             axes.grid(alpha=0.3)
             axes.legend()
 

@@ -222,10 +222,16 @@ def figure(name: str, *grid: int, figsize: tuple[float, float]) -> Iterator[Any]
 
     matplotlib.use("Agg")
     matplotlib.rcParams["svg.hashsalt"] = "bench"  # the same numbers give the same file
-    from matplotlib import pyplot
+    from matplotlib import pyplot, ticker
 
     made, axes = pyplot.subplots(*grid, figsize=figsize)
     yield axes
+    for axis in (one for each in made.axes for one in (each.xaxis, each.yaxis)):
+        if isinstance(axis.get_major_formatter(), ticker.LogFormatter):  # 20, not 2 x 10^1
+            low, high = axis.get_view_interval()
+            axis.set_major_locator(ticker.LogLocator(subs=(1, 2, 5) if high < 300 * low else (1,)))
+            axis.set_major_formatter("{x:,.10g}")
+            axis.set_minor_formatter("")
     made.tight_layout()
     (DOCS / "plots").mkdir(parents=True, exist_ok=True)
     made.savefig(DOCS / "plots" / f"{name}.svg", metadata={"Date": None})
@@ -235,14 +241,16 @@ def figure(name: str, *grid: int, figsize: tuple[float, float]) -> Iterator[Any]
 def plot(name: str, title: str, measured: Comparison) -> None:
     """Medians as dots on a logarithmic scale (bars would start nowhere), the whisker ends at p99."""
     samples, labels, operations = measured.samples, measured.labels, measured.operations
-    with figure(name, figsize=(8, 0.55 * len(operations) + 1.5)) as axes:
+    with figure(name, figsize=(8, 0.36 * len(operations) + 1.5)) as axes:
         for index, label in enumerate(labels):
             medians = [samples.median_ms(label, operation) for operation in operations]
             whiskers = [
                 max(samples.percentile_ms(label, name, 99) - median, 0.0)
                 for name, median in zip(operations, medians, strict=True)
             ]
-            places = [row + 0.3 * (index - (len(labels) - 1) / 2) for row in range(len(operations))]
+            places = [
+                row + 0.36 * (index - (len(labels) - 1) / 2) for row in range(len(operations))
+            ]
             axes.errorbar(
                 medians,
                 places,
@@ -261,7 +269,7 @@ def plot(name: str, title: str, measured: Comparison) -> None:
                     va="center",
                     fontsize=8,
                 )
-        axes.margins(x=0.15)
+        axes.margins(x=0.15, y=0.5 / len(operations))
         axes.set_yticks(range(len(operations)), operations)
         axes.invert_yaxis()
         axes.set(xscale="log", xlabel="milliseconds, median; whisker to p99", title=title)
