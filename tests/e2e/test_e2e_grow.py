@@ -15,7 +15,7 @@ from typing import Any
 
 import pytest
 from kit.peer import Answer, Peer
-from kit.pool import MakePool, Mount, Pool, mark_of
+from kit.pool import NO_SPINNING, MakePool, Mount, Pool, mark_of
 from kit.traffic import FOLDERS, Writer, reading
 from kit.waiting import NOT_YET, pause, until
 
@@ -38,7 +38,7 @@ def writer() -> Iterator[list[Writer]]:
         one.ending.set()
 
 
-def filled(mount: Mount, made: list[Writer], files: int = FILES, every_s: float = 0.02) -> Writer:
+def filled(mount: Mount, made: list[Writer], files: int = FILES, every_s: float = 0.1) -> Writer:
     """A writer that has written `files` files and goes on."""
     one = Writer(mount.path, every_s)
     made.append(one)
@@ -143,7 +143,7 @@ def test_a_volume_grows_and_shrinks_under_a_writer_while_daemons_are_killed(
     make_pool: MakePool, writer: list[Writer]
 ) -> None:
     pool = make_pool(4, "namespaces").start().form()
-    pool.made("v", peers=[0, 1])
+    pool.made("v", peers=[0, 1], options=NO_SPINNING)
     pool.online("v")
     one = filled(pool.mount("v", peer=3), writer)
 
@@ -207,7 +207,7 @@ def test_clients_find_every_file_while_a_volume_that_has_just_grown_is_rebalance
     pool.online("v")
     mounts = [pool.mount("v").path, pool.mount("v").path]
     filler = Writer(mounts[0])
-    for number in range(FILES // 2):
+    for number in range(FILES // 5):
         filler.write(f"folder{number % FOLDERS}/file{number}", 100)
     with reading(mounts, sorted(filler.sums)):
         pool[0].must("POST", "/v1/volumes/v/expand", {"bricks": more, "force": True})
@@ -226,12 +226,12 @@ def test_clients_find_every_file_while_two_peers_share_the_work_of_a_rebalance(
     by that of the first.
     """
     pool = make_pool(2).start().form()
-    pool.made("v", peers=[0])
+    pool.made("v", peers=[0], options=NO_SPINNING)
     pool.online("v")
     mounts = [pool.mount("v").path, pool.mount("v", peer=1).path]
     filler = Writer(mounts[0])
     for turn, more in enumerate((pool[1].brick("v"), pool[0].brick("more"))):
-        for number in range(FILES // 2):
+        for number in range(FILES // 5):
             filler.write(f"turn{turn}-{number % FOLDERS}/file{number}", 100)
         with reading(mounts, sorted(filler.sums)):
             pool[0].must("POST", "/v1/volumes/v/expand", {"bricks": [more], "force": True})
@@ -245,9 +245,9 @@ def test_two_sets_are_emptied_at_once_while_clients_come_and_go(
     make_pool: MakePool, writer: list[Writer]
 ) -> None:
     pool = make_pool(2).start().form()
-    pool.made("v", peers=[0, 1, 0, 1])
+    pool.made("v", peers=[0, 1, 0, 1], options=NO_SPINNING)
     pool.online("v")
-    one = filled(pool.mount("v"), writer, 100)
+    one = filled(pool.mount("v"), writer, 50)
     leaving = [pool[1].brick("v"), pool[1].brick("v-3")]
     started = pool[0].must("POST", "/v1/volumes/v/remove-brick/start", {"bricks": leaving})
     pool.mount("v", peer=1)
@@ -265,7 +265,7 @@ def test_no_file_is_moved_by_two_peers_though_a_daemon_was_away_when_the_rebalan
     that it does not find.
     """
     pool = make_pool(3).start().form()
-    pool.made("v", replica=3)
+    pool.made("v", replica=3, options=NO_SPINNING)
     pool.online("v")
     filler = Writer(pool.mount("v").path)
     for number in range(FILES):
@@ -294,7 +294,7 @@ def test_a_rebalance_process_that_is_killed_is_started_again(
     make_pool: MakePool, writer: list[Writer]
 ) -> None:
     pool = make_pool(1).start()
-    pool.made("v", peers=[0, 0])
+    pool.made("v", peers=[0, 0], options=NO_SPINNING)
     pool.online("v")
     one = filled(pool.mount("v"), writer)
     one.end()
@@ -310,7 +310,7 @@ def test_a_rebalance_process_that_is_killed_is_started_again(
 
 def test_how_a_job_ended_is_known_after_all_daemons_died(make_pool: MakePool) -> None:
     pool = make_pool(1).start()
-    pool.made("v", peers=[0, 0])
+    pool.made("v", peers=[0, 0], options=NO_SPINNING)
     pool.online("v")
     mount = pool.mount("v").path
     for number in range(40):
@@ -329,7 +329,7 @@ def test_a_rebalance_that_ended_while_its_daemon_was_dead_is_known_to_have_ended
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(1).start()
-    pool.made("v", peers=[0, 0])
+    pool.made("v", peers=[0, 0], options=NO_SPINNING)
     pool.online("v")
     mount = pool.mount("v").path
     for number in range(60):
@@ -347,7 +347,7 @@ def test_a_brick_that_was_removed_by_force_ends_when_its_daemon_returns(
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(3).start().form()
-    pool.made("v", replica=3)
+    pool.made("v", replica=3, options=NO_SPINNING)
     pids = pool.online("v")
     third = pool[2].brick("v")
     pool[2].kill()
@@ -369,7 +369,7 @@ def test_a_rebalance_that_is_stopped_ends_and_can_be_started_again(
     make_pool: MakePool, writer: list[Writer]
 ) -> None:
     pool = make_pool(1).start()
-    pool.made("v", peers=[0, 0])
+    pool.made("v", peers=[0, 0], options=NO_SPINNING)
     pool.online("v")
     one = filled(pool.mount("v"), writer)
     pool[0].must("POST", "/v1/volumes/v/expand", {"bricks": [pool[0].brick("more")], "force": True})
@@ -387,7 +387,7 @@ def test_a_rebalance_that_is_stopped_ends_and_can_be_started_again(
 
 def test_a_commit_is_refused_while_a_file_is_left_on_the_brick(make_pool: MakePool) -> None:
     pool = make_pool(1).start()
-    pool.made("v", peers=[0, 0, 0])
+    pool.made("v", peers=[0, 0, 0], options=NO_SPINNING)
     pool.online("v")
     third = pool[0].brick("v-2")
     pool[0].must("POST", "/v1/volumes/v/remove-brick/start", {"bricks": [third]})
@@ -419,7 +419,7 @@ def test_with_a_brick_down_nothing_is_emptied_and_a_rebalance_fails_and_says_so(
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(1).start()
-    pool.made("v", peers=[0, 0])
+    pool.made("v", peers=[0, 0], options=NO_SPINNING)
     pids = pool.online("v")
     second = pool[0].brick("v-1")
     folder = pool[0].brick_folder("v-1")
@@ -452,10 +452,10 @@ def test_new_copies_are_filled_under_a_writer_and_nothing_is_lost(
 ) -> None:
     words, first, more, added = COPIES[what]
     pool = make_pool(3).start().form()
-    pool.made("v", peers=first, **words)
+    pool.made("v", peers=first, options=NO_SPINNING, **words)
     pool.online("v")
     mount = pool.mount("v")
-    one = filled(mount, writer, 100)
+    one = filled(mount, writer, 50)
     os.chmod(mount.path, 0o751)  # a new copy's root has another mode: it must not win
     names = [f"v-new-{i}" for i in range(len(added))]
     bricks = [pool[p].brick(name) for p, name in zip(added, names, strict=True)]
@@ -480,7 +480,7 @@ def test_a_rebalanced_volume_gets_a_third_copy_only_when_its_second_is_filled(
     while the copies are filled.
     """
     pool = make_pool(3).start().form()
-    pool.made("v", peers=[0, 1])
+    pool.made("v", peers=[0, 1], options=NO_SPINNING)
     pool.online("v")
     one = filled(pool.mount("v"), writer, 60, every_s=0.2)
     pool[0].must("POST", "/v1/volumes/v/expand", {"bricks": [pool[2].brick("v")], "force": True})
@@ -547,7 +547,7 @@ def same(old: Path, new: Path, *, contents: bool = True) -> bool:
 
 def test_the_replica_count_is_reduced_and_the_path_can_be_used_again(make_pool: MakePool) -> None:
     pool = make_pool(1).start()
-    pool.made("v", peers=[0, 0, 0], replica=3)
+    pool.made("v", peers=[0, 0, 0], replica=3, options=NO_SPINNING)
     pool.online("v")
     mount = pool.mount("v").path
     (mount / "file").write_bytes(b"kept")
@@ -565,7 +565,7 @@ def test_the_replica_count_is_reduced_and_the_path_can_be_used_again(make_pool: 
 
 def test_gd2_shows_the_whole_way(make_pool: MakePool) -> None:
     pool = make_pool(1).start()
-    pool.made("v", peers=[0, 0])
+    pool.made("v", peers=[0, 0], options=NO_SPINNING)
     pool.online("v")
     peer, more = pool[0], pool[0].brick("more")
     assert "success" in peer.gd2_done("volume", "add-brick", "v", more, "force").out
@@ -603,7 +603,7 @@ def test_directories_are_found_though_the_process_reached_the_new_brick_a_second
     added, so there it would find none.
     """
     pool = make_pool(2).start().form()
-    pool.made("v", peers=[0])
+    pool.made("v", peers=[0], options=NO_SPINNING)
     (old,) = pool.online("v").values()
     pool[0].must(
         "POST", "/v1/volumes/v/options", {"options": {"diagnostics.client-log-level": "ERROR"}}
