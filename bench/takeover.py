@@ -82,11 +82,11 @@ def make(cluster: Cluster, more: int) -> list[str]:
     if size < 3:
         return list(shapes)
     cluster.gluster("volume", "rebalance", "spread", "start")
+    # not by `rebalance status`: asked while the process ends, glusterd may stay "in progress"
+    states = [peer.folder / "lib/vols/spread/node_state.info" for peer in cluster.peers]
     wait_for(
         "the rebalance has ended",
-        lambda: (
-            cluster.gluster("volume", "rebalance", "spread", "status").count("completed") == size
-        ),
+        lambda: all("status=3" in state.read_text().split() for state in states),
         READY_S,
         every=1.0,
     )

@@ -12,6 +12,7 @@ import asyncio
 import secrets
 import shutil
 import socket
+import time
 import uuid
 from pathlib import Path
 
@@ -99,6 +100,8 @@ def _begin(config: Config, before: Journal | None, code: str) -> Journal:
 
     `before`: of a takeover that was interrupted, or went back.
     """
+    if before is not None and not services.glusterd_runs():
+        _resume_glusterd(before)
     facts = look.facts(config)
     if problems := check.problems(facts):
         told = "".join(f"\n{p.message}\n  {p.hint}" for p in problems)
@@ -124,6 +127,19 @@ def _begin(config: Config, before: Journal | None, code: str) -> Journal:
     if code:
         journal = _join(config, journal, known, code)
     return journals.save(config.state, msgspec.structs.replace(journal, checked=True))
+
+
+def _resume_glusterd(journal: Journal) -> None:
+    """An `undo` was interrupted before it started glusterd, which alone knows how its peers are."""
+    if not glusterd.read(Path(journal.workdir)).peers:
+        return
+    services.start_glusterd(journal.command)
+    deadline = time.monotonic() + quorum.CONNECT_S
+    while time.monotonic() < deadline:
+        peers = stock.other_peers()
+        if peers and all(p.over or (p.connected and p.state == check.IN_CLUSTER) for p in peers):
+            return
+        time.sleep(quorum.POLL_S)
 
 
 def _join(config: Config, journal: Journal, known: glusterd.GlusterdFolder, code: str) -> Journal:

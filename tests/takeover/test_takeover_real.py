@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import random
+import sys
 import time
 from pathlib import Path
 
@@ -69,6 +70,12 @@ def test_half_way_only_a_peer_with_the_token_and_the_same_volumes_gets_in(tmp_pa
         assert not any((second.folder / "state").iterdir())
 
         code = cluster.take_over(first)
+        cluster.take_over(second, code)
+        cluster.until_adopted(second, "spread")
+        cluster.take_over(second)
+        cluster.go_back(second)  # and as if that was killed before it started glusterd:
+        end = "from gd2raft.takeover import services; services.end_glusterd()"
+        second.run([sys.executable, "-c", end])
         cluster.take_over(second, code)
         cluster.until_adopted(second, "spread")
         cluster.take_over(second)  # returns when the pool knows
