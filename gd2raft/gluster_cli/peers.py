@@ -12,7 +12,7 @@ from gd2raft.rest.schemas import PeerInfo
 
 ALL = 2
 """Flag: this peer too (`pool list`)."""
-SELF = "Probe on localhost not needed"
+SELF, IS_SELF = "Probe on localhost not needed", 1
 MEMBER = {"state": "Peer in Cluster", "stateId": "3"}
 
 
@@ -66,7 +66,7 @@ async def probe(call: Call) -> Values:
     """Someone who is a member already is no error: `gluster` tells by the error number."""
     host = call.text("hostname")
     if host == "localhost":
-        raise Refusal(SELF, 0, ret=0)
+        raise Refusal(SELF, IS_SELF, ret=0)
     try:
         found: PeerInfo = await call.change("POST", "/v1/peers", {"addresses": [host]})
     except CommandError as error:
@@ -74,10 +74,10 @@ async def probe(call: Call) -> Values:
             text = f"Host {host} port 24007 already in peer list"
             raise Refusal(text, errno.ENOENT, ret=0) from None
         if error.code == "is-self":
-            raise Refusal(SELF, 0, ret=0) from None
+            raise Refusal(SELF, IS_SELF, ret=0) from None
         raise
     if found.id == call.api.peer_id:  # it has learnt another name of its own
-        raise Refusal(SELF, 0, ret=0)
+        raise Refusal(SELF, IS_SELF, ret=0)
     return {}
 
 

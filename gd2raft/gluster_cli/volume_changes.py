@@ -91,7 +91,7 @@ async def remove_brick(call: Call) -> Values:
     volume = call.view().volume(name)
     body["force"] = what == FORCED
     found = await change(call, "remove-brick/commit", body)
-    return {**found, "remove-brick-id": volume.job if volume is not None else ""}
+    return {**found, "remove-brick-id": volume.job} if volume and what == COMMIT else found
 
 
 async def replace_brick(call: Call) -> Values:

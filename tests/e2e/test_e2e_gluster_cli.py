@@ -106,6 +106,8 @@ def test_bricks_come_and_go(pool: Pool) -> None:
     until(lambda: ended("volume", "remove-brick", "grows", new, "status"), "the brick is empty")
     done(peer, "volume", "remove-brick", "grows", new, "commit")
     assert new not in done(peer, "volume", "info", "grows")
+    forced = xml(peer, "volume", "remove-brick", "grows", pool[1].brick("grows"), "force")
+    assert (forced.findtext("opRet"), forced.find(".//task-id")) == ("0", None)
     pool.remove("grows")
 
 
@@ -116,6 +118,7 @@ def test_peers_are_shown_and_what_isnt_there_is_said(pool: Pool) -> None:
     assert done(peer, "peer", "status").count("State: Peer in Cluster (Connected)") == 2
     assert "already in peer list" in done(peer, "peer", "probe", pool[1].address)
     assert "not needed" in done(peer, "peer", "probe", peer.address)
+    assert xml(peer, "peer", "probe", "localhost").findtext("opErrno") == "1"
     assert done(peer, "snapshot", "list") == "No snapshots present\n"
     assert "not supported by gd2raft" in refused(peer, "snapshot", "create", "s1", "gv0").err
     described = ET.fromstring(done(peer, "volume", "set", "help-xml")).findall("option")
@@ -141,9 +144,11 @@ def test_reads_go_over_tcp_and_changes_dont(pool: Pool) -> None:
     pool.remove("far")
 
 
+@pytest.mark.timeout(1500)  # on a new machine it waits for debootstrap
 def test_healing_and_quota_are_listed_by_the_socket_of_glusterd(make_pool: MakePool) -> None:
     """`gluster` looks in places that are compiled in: the peer has a machine of its own."""
     peer = make_pool(1, "namespaces")[0]
+    peer.machine.install_debian(13)
     peer.socket = Path("/run/glusterd.socket")
     peer.configure()
     peer.start().ready()
@@ -152,10 +157,18 @@ def test_healing_and_quota_are_listed_by_the_socket_of_glusterd(make_pool: MakeP
     done(peer, "volume", "start", "v1")
     healed = until(lambda: peer.gluster("volume", "heal", "v1", "info").out, "glfsheal answers")
     assert healed.count("Status: Connected") == 3
+    # a smaller volume before it: with glusterd's graph, quotad of GlusterFS 11 would crash
+    done(peer, "volume", "create", "v0", peer.brick("v0"), "force")
+    done(peer, "volume", "start", "v0")
+    done(peer, "volume", "quota", "v0", "enable")
     done(peer, "volume", "quota", "v1", "enable")
     done(peer, "volume", "quota", "v1", "limit-usage", "/", "1GB")
     until(lambda: "1.0GB" in peer.gluster("volume", "quota", "v1", "list").out, "usage is counted")
-    assert peer.gluster("volume", "quota", "v1", "list").err == ""
+    quotad = done(peer, "volume", "status", "v1", "quotad")
+    for _ in range(4):
+        ran = peer.gluster("volume", "quota", "v1", "list")
+        assert "1.0GB" in ran.out and ran.err == ""
+    assert done(peer, "volume", "status", "v1", "quotad") == quotad
     with ThreadPoolExecutor(2) as users:  # each `gluster` unmounts the same folder
         lists = users.map(lambda _: done(peer, "volume", "quota", "v1", "list", "/"), range(4))
         assert ["1.0GB" in text for text in lists] == [True] * 4
