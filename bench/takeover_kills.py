@@ -48,7 +48,10 @@ def _killed(cluster: Cluster, peer: Host, point: int, *words: str) -> bool:
     line = ["env", f"PYTHONPATH={site}", "PYTHONDONTWRITEBYTECODE=1", f"KILL_AT={point}"]
     line += cluster.command(peer, "takeover", *words, "config", str(config(peer)))
     done = peer.run(line, check=False, timeout_s=180)
-    killed = done.stdout.startswith("killed")
-    assert killed or done.returncode == 0, done.stderr
-    print(f"{words[0]} {point}: {done.stdout.strip() if killed else 'ran to its end'}", flush=True)
+    killed = "killed before" in done.stdout
+    assert killed or done.returncode == 0, done
+    print(
+        f"{words[0]} {point}: {done.stdout.splitlines()[-1] if killed else 'ran to its end'}",
+        flush=True,
+    )
     return killed
