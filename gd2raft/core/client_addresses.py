@@ -34,7 +34,7 @@ _NUMBERS = re.compile(r"(.*\.)?([0-9]+|0[xX][0-9a-fA-F]*)")
 _OCTET = r"(25[0-5]|2[0-4][0-9]|1?[0-9]{1,2}|\*)"
 _IPV4_PATTERN = re.compile(rf"({_OCTET}\.){{1,3}}{_OCTET}")
 _IPV4_RANGE = re.compile(r"((?:[0-9]{1,3}\.){3})([0-9]{1,3})-([0-9]{1,3})")
-_IPV6_PATTERN = re.compile(r"[0-9a-fA-F:*]*:\*")
+_IPV6_PATTERN = re.compile(r"(?!.*:::|.*::.*::)(([0-9a-fA-F]{0,4}|\*):){1,7}\*")
 _OF_DIRECTORY = re.compile(r"(/[^()|,]*)\(([^()]*)\)")
 
 
@@ -178,7 +178,11 @@ def _addresses(entries: list[str], separator: str) -> tuple[str, tuple[str, ...]
     if "*" in entries:
         return "*", ()
     readings = [_read(entry) for entry in entries]
-    for reading in readings:
+    for entry, reading in zip(entries, readings, strict=True):
+        if any(pattern.partition("%")[0].endswith("::") for pattern in reading.patterns):
+            raise AddressRefused(
+                f"has {entry!r}, but no brick starts with an address that ends in '::': name a network of /112 or larger, such as fd00::/64, or other single addresses"
+            )
         _check_exceptions(reading, readings)
     patterns = dict.fromkeys(p for reading in readings for p in reading.patterns)
     exceptions = dict.fromkeys(e for reading in readings for e in reading.exceptions)
@@ -203,6 +207,8 @@ def _read(entry: str) -> _Reading:
     if "/" in entry:
         network = _network(entry)
         if isinstance(network, IPv6Network):
+            if mapped := network.network_address.ipv4_mapped:
+                return _read(f"{mapped}/{network.prefixlen - 96}")
             return _network_v6(network)
         return _Reading(_network_v4(network, entry))
     try:
@@ -210,7 +216,7 @@ def _read(entry: str) -> _Reading:
     except ValueError:
         return _pattern_or_name(entry)
     if isinstance(address, IPv6Address) and (mapped := address.ipv4_mapped):
-        return _Reading((str(mapped), f"::ffff:{mapped}"))
+        return _Reading((str(mapped),))  # bricks see such a client as one of IPv4
     return (
         _Reading((str(address),), IPv6Network(address))
         if address.version == 6

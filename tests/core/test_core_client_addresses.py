@@ -137,7 +137,8 @@ def test_a_network_of_ipv6_lets_in_who_is_inside_or_is_refused(
     try:
         check(f"{address}/{bits}")
     except AddressRefused:
-        assert bits % 16, "networks of whole groups can be told"
+        unreadable = bits == 128 and str(address).endswith("::")
+        assert bits % 16 or unreadable, "networks of whole groups can be told"
         return
     for client in around(address, bits):
         if client.ipv4_mapped is None and int(client) >> 32:  # written in another form
@@ -152,6 +153,7 @@ def test_a_network_of_ipv6_lets_in_who_is_inside_or_is_refused(
         ("10.0.0.*,10.1.0.0/255.255.0.0", "10.0.0.9 10.1.2.3", "10.0.1.9 10.2.0.1"),
         ("10.0.0.9-11", "10.0.0.9 10.0.0.11", "10.0.0.8 10.0.0.12"),
         ("10.00.01.*,::ffff:10.0.0.3", "10.0.1.7 10.0.0.3", "10.0.0.7"),
+        ("::ffff:10.0.0.0/121", "10.0.0.127", "10.0.0.128"),
         ("FD00::0:5", "fd00::5", "fd00::6"),
         ("fd00:0:0:1:*", "fd00:0:0:1::5 fd00::1:2:3:4:5", "fd00::1 fd00::1:5"),
         ("fd00::/64,10.0.0.0/25", "fd00::5 10.0.0.127", "fd00::1:2:3:4:5 10.0.0.128"),
@@ -181,6 +183,10 @@ def test_a_directory_has_clients_of_its_own() -> None:
         ("010.0.0.1", "no address"),
         ("10.0.0", "no address"),
         ("10.300.*", "no address"),
+        ("fd00::", "ends in '::'"),
+        ("fd00::/120", "ends in '::'"),
+        ("fd000::*", "no address"),
+        ("fd00::1*:*", "no address"),
         ("fd00::/17", "multiple of 16"),
         ("fd00::/64,fd00:0:0:1::/64", "can't tell from"),
         ("10.0.0.1,/a(10.0.0.2)", "for the whole volume"),
@@ -213,6 +219,7 @@ def test_what_glusterfs_reads_rightly_stays_as_it_is(value: str) -> None:
     [
         *("10.0.0.4/32", "10.0.0.128/25", "10.0.0.0/255.255.254.0", "0.0.0.0/0", "10.0.0.0/24"),
         *("10.0.0.4,10.0.0.128", "10.0.*", "fd00::/64", "2001:db8::/32", "fd00:0:0:1::/64"),
+        *("::ffff:10.0.0.4", "::ffff:10.0.0.0/120", "fd00::*"),
         *("FD00::5", "*", "/a(10.0.0.0/29|fd00::5),/(10.0.0.4)"),
     ],
 )
