@@ -407,6 +407,7 @@ class Daemon:
             pool,
             peers,
             Reach(pool, connections, self.names),
+            machine,
             lambda volume: volume_clients(volume, pool.peer_id, self.processes, self.sunrpc),
         )
         api = DaemonApi(config, pool, peers, self.gluster, queries, facts, machine, tokens, network)

@@ -26,10 +26,12 @@ from gd2raft.commands.volume_set import VolumeSet
 from gd2raft.commands.volume_start import VolumeStart
 from gd2raft.core import model, reachability
 from gd2raft.core.client_addresses import ALLOW, REJECT, host_names
-from gd2raft.core.findings import Finding
+from gd2raft.core.findings import Finding, brick_name
 from gd2raft.core.own_bricks import rejected_peers
 from gd2raft.core.plan import Request
 from gd2raft.core.reachability import Check, VolumeClients
+from gd2raft.daemon.machine import Machine
+from gd2raft.gluster.machine_notices import READ_ONLY_BRICK
 from gd2raft.peers.peer_client import PeerClient
 from gd2raft.peers.pool_membership import PoolMembership
 from gd2raft.peers.reach import CHECK_S, Reach
@@ -59,11 +61,13 @@ class NetworkChecks:
         pool: PoolMembership,
         peers: PeerClient,
         reach: Reach,
+        machine: Machine,
         own_clients: Callable[[model.Volume], Awaitable[VolumeClients]],
     ) -> None:
         self._pool = pool
         self._peers = peers
         self._reach = reach
+        self._machine = machine
         self._own_clients = own_clients
         self._failed: dict[Check, str] = {}
         self._troubled: dict[str, list[str]] = {}  # volume -> the peers that told of its clients
@@ -81,14 +85,28 @@ class NetworkChecks:
         return await asyncio.shield(self._running)
 
     async def warnings(self, request: Request) -> list[str]:
-        """For a command that has succeeded: what it has added, and can't be reached."""
+        """For a command that has succeeded: what it has added, and can't be reached or written."""
         if isinstance(request, VolumeSet | VolumeCreate):
             return await self._of_client_lists(request)
         if not (checks := self._checks_after(request)):
             return []
-        failed = await self._run(checks)
+        failed, read_only = await asyncio.gather(self._run(checks), self._read_only(checks))
         self._failed |= {check: why for check, why in failed.items() if check.kind != "name"}
-        return [found.what for found in reachability.of_checks(self._pool.view(), failed)]
+        return [f.what for f in reachability.of_checks(self._pool.view(), failed)] + read_only
+
+    async def _read_only(self, checks: Sequence[Check]) -> list[str]:
+        """Of the checked bricks, those that `health` would report as read-only."""
+        view, me = self._pool.view(), self._pool.peer_id
+        found = (reachability.find_brick(view, c.volume, c.target) for c in checks if c.volume)
+        bricks = list(filter(None, found))
+        peers = list({brick.peer_id for brick in bricks})
+        asked = (self._machine.notices() if p == me else self._peers.notices(p) for p in peers)
+        told = dict(zip(peers, await asyncio.gather(*asked), strict=True))
+        return [
+            f"brick {brick_name(view, b)} is on a read-only disk: writes to it fail until that is mounted writable"
+            for b in bricks
+            if any(READ_ONLY_BRICK.format(b.path) in notice.what for notice in told[b.peer_id])
+        ]
 
     async def _of_client_lists(self, request: VolumeSet | VolumeCreate) -> list[str]:
         """Where auth.allow and auth.reject won't do what was meant."""

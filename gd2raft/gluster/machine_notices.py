@@ -23,6 +23,7 @@ OPTIONS_UNUSABLE = "OPTIONS_UNUSABLE"
 SOCKET_LOST = "SOCKET_LOST"
 FREE_BYTES_MIN = 16 * 1024
 READ_ONLY = {"ro", "emergency_ro"}
+READ_ONLY_BRICK = "the disk of its brick {} is read-only"
 REFUSALS = {errno.EROFS: "is read-only", errno.EDQUOT: "is over its quota", errno.EIO: "has failed"}
 
 
@@ -108,7 +109,7 @@ def _read_only_bricks(volumes: Sequence[model.Volume], peer_id: str) -> list[str
         mount[1].rstrip("/") + "/" for mount in mounts if READ_ONLY & set(mount[3].split(","))
     )
     return [
-        f"the disk of its brick {path} is read-only"
+        READ_ONLY_BRICK.format(path)
         for path in paths
         if f"{path}/".startswith(suspects) and unwritable(path) == REFUSALS[errno.EROFS]
     ]

@@ -55,10 +55,13 @@ class PoolMembership:
         identities.warn_if_open([*secrets, *([Path(joins)] if joins else [])])
 
     def change_secret(self, secret: str) -> None:
-        """The old one is taken until somebody ends that. Raises IdentityError."""
-        identities.save_secret(self._state, secret)
+        """The old one is taken until somebody ends that. `save_secret` writes the new one."""
         self.other_secrets = (*(s for s in self.other_secrets if s != secret), self.secret)
         self.secret = secret
+
+    def save_secret(self) -> None:
+        """Raises IdentityError."""
+        identities.save_secret(self._state, self.secret)
 
     async def open_tls(self) -> None:
         """Key and certificate of this peer in its pool, made when missing. Raises CannotIssue."""

@@ -19,6 +19,7 @@ from gd2raft.certificates.orders import Order
 from gd2raft.core import secret_changes, volume_authority
 from gd2raft.core.kv import ABSENT, Commit, Event, Expect, Put
 from gd2raft.core.model import dump, load
+from gd2raft.peers.identity import IdentityError
 from gd2raft.peers.pool_membership import PoolMembership
 from gd2raft.store.interface import StoreError
 
@@ -64,9 +65,25 @@ class SecretChange:
             return  # this peer has left, or the next change is here
         pool.change_secret(new)
         log.info("the pool's secret has changed")
+        try:
+            pool.save_secret()
+        except IdentityError as error:
+            log.error("the file has the old secret until its disk is mended", why=str(error))
+            self._spawn(self._save_later(new))
         self._changed()
         await asyncio.sleep(OLD_TAKEN_S)
         pool.other_secrets = tuple(s for s in pool.other_secrets if s not in (old, new))
+
+    async def _save_later(self, new: str) -> None:
+        """A daemon that is restarted meanwhile follows from the old secret again."""
+        while self._pool.secret == new:
+            try:
+                self._pool.save_secret()
+            except IdentityError:
+                await asyncio.sleep(RETRY_S)
+            else:
+                self._changed()  # certificates are on the same disk
+                return
 
     async def _change(self) -> None:
         """Whoever leads does it; the others wait until it is done."""

@@ -82,6 +82,7 @@ def test_a_lost_run_folder_and_a_state_disk_that_turns_read_only_are_told(
     peer.must("POST", "/v1/volumes/v/options", {"options": {"storage.health-check-interval": "0"}})
     run_well(machine, ["mount", "-o", "bind,ro", brick, brick])
     assert f"{brick} is read-only" in findings(peer)["FOLDER_UNWRITABLE"]
+    assert f"{brick} is on a read-only" in peer.gd2_done("volume", "start", "v", "force").err
     run_well(machine, ["umount", "-l", brick])
 
     # ext4 counts blocks as free that not even root gets
@@ -128,3 +129,18 @@ def test_a_machine_that_boots_with_a_read_only_state_disk_serves_its_volumes(
     healthy(peer)
     until(lambda: peer.must("POST", "/v1/volumes/v/options", CHANGE), "it takes changes again")
     assert peer.restart().ready().volumes()["v"]["options"]["user.a"] == "b"
+
+
+def test_a_new_secret_that_cannot_be_written_is_written_later(make_pool: MakePool) -> None:
+    pool = make_pool(1, "namespaces")
+    peer, machine = pool[0], pool[0].machine
+    peer.configure(logfile="gd2.log")
+    pool.start()
+    auth, log = peer.state / "auth", machine.seen(peer.folder / "log" / "gd2.log")
+    old = machine.seen(auth).read_text()
+    run_well(machine, ["mount", "-o", "bind,ro", auth, auth])
+    peer.gd2_done("-y", "cluster", "rekey")
+    until(lambda: "auth can't be written" in log.read_text(), "the write has failed")
+    run_well(machine, ["umount", auth])
+    until(lambda: machine.seen(auth).read_text() != old, "the new secret is written")
+    peer.gd2_done("volume", "list")
