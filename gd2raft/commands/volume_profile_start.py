@@ -13,7 +13,7 @@ class VolumeProfileStart(Request, frozen=True, kw_only=True):
 
 
 def plan_start(view: View, request: VolumeProfileStart, ids: Ids) -> Plan:
-    volume = lookup.started_volume(view, request.volume)
+    volume = lookup.volume(view, request.volume)
     if all(volume.options.get(name) == "on" for name in OPTIONS):
         raise Refused(
             f"profile on volume {volume.name} is already started",

@@ -278,8 +278,11 @@ def test_groups_that_make_no_sense_are_refused(fields: dict[str, Any], code: str
     assert refusal(replicated(), "option-group-delete", group="virt") == "builtin-group"
 
 
-def test_profile_sets_its_options_and_takes_them_back() -> None:
+@pytest.mark.parametrize("stopped", [False, True])
+def test_profile_sets_its_options_and_takes_them_back(stopped: bool) -> None:
     pool = replicated()
+    if stopped:
+        assert pool.do("volume-stop", None, volume="v").outcome == "done"
     before = now(pool).options
     assert refusal(pool, "volume-profile-stop", volume="v") == "profile-not-started"
     assert pool.do("volume-profile-start", None, volume="v").outcome == "done"
