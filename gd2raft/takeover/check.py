@@ -178,7 +178,8 @@ def _of_peers(facts: Facts) -> Iterator[Problem]:
             yield Problem(
                 "peer-away",
                 f"{peer.name} is disconnected",
-                f"start glusterd there, or let it go: gluster peer detach {peer.name}",
+                "start its daemon: gd2raft if it was taken over, else glusterd. "
+                f"If it is gone for good: gluster peer detach {peer.name}",
             )
 
 

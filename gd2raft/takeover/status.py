@@ -13,9 +13,9 @@ import msgspec
 
 from gd2raft.config import Config
 from gd2raft.peers import takeover_arrival
+from gd2raft.takeover import back, services, settings, stock
 from gd2raft.takeover import folder as glusterd
 from gd2raft.takeover import journal as journals
-from gd2raft.takeover import settings, stock
 from gd2raft.takeover.journal import TakeoverRefused
 
 ARCHIVE = "glusterd.tar.gz"
@@ -34,7 +34,9 @@ def owners(config: Config) -> list[PeerOwner]:
     """This peer first. Raises FolderError, JournalError."""
     journal = journals.load(config.state)
     known = glusterd.read(settings.workdir(settings.read()))
-    own: Owner = "gd2raft" if journal is not None and journal.is_gd2rafts() else "glusterd"
+    runs = any(back.daemons(config.state)) and not services.glusterd_runs()
+    is_gd2rafts = runs if journal is None else journal.is_gd2rafts()  # None: never taken over
+    own: Owner = "gd2raft" if is_gd2rafts else "glusterd"
     ids = [peer["uuid"] for peer in known.peers.values()]
     names = [peer["hostname1"] for peer in known.peers.values()]
     with ThreadPoolExecutor(stock.AT_ONCE) as threads:
