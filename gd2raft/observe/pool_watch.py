@@ -55,6 +55,7 @@ class PoolWatch:
         self.lost_since = 0.0  # epoch seconds, 0: there is a quorum
         self._gap: tuple[float, float] | None = None  # without a quorum, and not told yet
         self._seen: tuple[object, object] = (None, None)
+        self._stored: object = None
         self._wake = asyncio.Event()
         self._task: asyncio.Task[None] | None = None
 
@@ -119,15 +120,24 @@ class PoolWatch:
         self._gap = None
 
     def _note_offline(self, *, anew: bool) -> None:
-        """`online()` gives the same object while nobody comes or goes."""
+        """`online()` gives the same object while nobody comes or goes.
+
+        The stored record is watched too: what a former leader noted without a quorum is committed
+        after the election, when those peers may be back.
+        """
         pool = self._membership
         online, guard = pool.online(), pool.store.get("peers")
-        if not anew and (self._seen == (online, guard) or time.monotonic() < self._not_before):
+        stored = pool.store.get(conditions.key_of(conditions.POOL))
+        peers_changed = anew or self._seen != (online, guard)
+        if not peers_changed and stored == self._stored:
             return
-        self._seen = online, guard
+        if not anew and time.monotonic() < self._not_before:
+            return
+        self._seen, self._stored = (online, guard), stored
         ids = [key[len(model.PEERS) :] for key, _ in pool.store.list(model.PEERS)]
         offline = [peer_id for peer_id in ids if peer_id not in online][:OFFLINE_MAX]
-        self._not_before = time.monotonic() + PAUSE_EACH_S * len(offline) - LOOK_S
+        if peers_changed:
+            self._not_before = time.monotonic() + PAUSE_EACH_S * len(offline) - LOOK_S
         found = [Condition(code="PEER_OFFLINE", name=peer_id) for peer_id in offline]
         well = {c.key for c in self._notebook.found(conditions.POOL).found if c.name in online}
         self._notebook.conditions(conditions.POOL, found, well)

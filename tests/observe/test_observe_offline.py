@@ -1,0 +1,40 @@
+"""A former leader's note that a peer is offline is committed when that peer is back already."""
+
+from __future__ import annotations
+
+import asyncio
+
+import pytest
+from memberships import KnownPool
+from waiting import until
+
+from gd2raft.core import conditions, events
+from gd2raft.observe.notebook import Notebook
+from gd2raft.observe.pool_watch import PoolWatch
+from gd2raft.store.memory import MemoryStore
+
+pytestmark = pytest.mark.fast
+
+
+def test_the_new_leader_tells_that_the_peer_is_online() -> None:
+    async def play() -> None:
+        pool = KnownPool("new", MemoryStore(), peers=frozenset({"new", "back"}))
+        former, notebook = Notebook(pool), Notebook(pool)
+        watch = PoolWatch(pool, notebook, lambda: None)
+
+        def names() -> list[str]:
+            return [each.event.name for each in events.listed(pool.view())]
+
+        for part in (former, notebook, watch):
+            part.start()
+        await until(names)
+        offline = conditions.Condition(code="PEER_OFFLINE", name="back")
+        former.conditions(conditions.POOL, [offline], set())
+        await until(lambda: "PEER_DISCONNECT" in names())
+        watch.changed()
+        await until(lambda: names() == ["LEADER_CHANGED", "PEER_DISCONNECT", "PEER_CONNECT"])
+        assert not conditions.stored(pool.view(), conditions.POOL).found
+        for part in (former, notebook, watch):
+            await part.close()
+
+    asyncio.run(play())
