@@ -65,6 +65,10 @@ def change(session: Session, words: Parsed) -> None:
         session.show(answer, lambda _: f"health unmute: success: {code}")
         return
     body = {"seconds": parse_duration("for", time_given)} if time_given else {}
+    if body.get("seconds") == 0:  # to the daemon, 0 means without end
+        raise WordError(
+            f"for needs 1s or more, not {time_given!r}", f"to end a mute: gd2 health unmute {code}"
+        )
     answer = session.write("POST", "health", "mutes", code, body=body)
     until = f" for {time_given}" if time_given else " until it is unmuted"
     session.show(answer, lambda _: f"health mute: success: {code}{until}")

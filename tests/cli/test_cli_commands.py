@@ -591,7 +591,7 @@ def test_a_code_is_muted_for_a_while_and_unmuted(gd2, peer):
     assert "for 2h" in gd2("health", "mute", "peer_offline", "for", "2h", peers=peer).out
     assert peer.seen[-1].body == {"seconds": 7200}
     assert gd2("health", "unmute", "PEER_OFFLINE", peers=peer).code == 0
-    for wrong in ("mute", "mute X for 2", "silence X", "mute X for 2h 3h"):
+    for wrong in ("mute", "mute X for 2", "mute X for 0s", "silence X", "mute X for 2h 3h"):
         assert gd2("health", *wrong.split(), peers=peer).code == 2, wrong
 
 
