@@ -15,7 +15,7 @@ let wanted = "";
 let page = 1;
 
 const colour = (severity) => ({ error: "bad", warning: "warn" })[severity] ?? "busy";
-const prose = (text) => `${sentence(text)}.`.split("`").map((piece, i) => (i % 2 ? h("code", {}, piece) : piece));
+export const prose = (text) => `${sentence(text)}.`.split("`").map((piece, i) => (i % 2 ? h("code", {}, piece) : piece));
 const link = (code, ...text) => h("a", { href: `#/health/${code}` }, text);
 const badge = ({ code, severity }) => link(code, status(colour(severity), code));
 

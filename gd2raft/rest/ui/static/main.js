@@ -36,7 +36,7 @@ function route() {
 }
 
 const alarm = (error, ...more) =>
-  h("div", { class: "note bad", role: "alert", "data-key": "alarm" }, h("strong", {}, sentence(error.message)), h("div", {}, error.hint), more);
+  h("div", { class: "note bad", role: "alert", "data-key": "alarm" }, h("strong", {}, sentence(error.message)), error.hint && h("div", {}, health.prose(error.hint)), more);
 
 function content({ at, page }) {
   const problem = live.problem ?? live.page_problem;

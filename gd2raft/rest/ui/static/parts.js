@@ -82,6 +82,7 @@ export function dialog({ title, text, fields = [], confirm, verb, danger = false
           said.className = "said wrong";
           said.textContent = [error.message, error.hint].filter(Boolean).join(" — ");
           button.disabled = false;
+          if (!box.contains(document.activeElement)) button.focus(); // disabling it took the focus away
         }
       },
     },
