@@ -7,6 +7,7 @@ from __future__ import annotations
 import argparse
 import os
 from collections.abc import Callable, Collection, Iterable
+from pathlib import Path
 
 
 def output(
@@ -40,6 +41,13 @@ def count(text: str) -> int:
     if (number := int(text)) < 1:
         raise argparse.ArgumentTypeError("1 or more")
     return number
+
+
+def folder(text: str) -> Path:
+    """One that exists. Raises what argparse shows."""
+    if not Path(text).is_dir():
+        raise argparse.ArgumentTypeError(f"there is no folder {text}")
+    return Path(text)
 
 
 def some_of(names: Iterable[str]) -> Callable[[str], str]:

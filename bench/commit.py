@@ -85,10 +85,13 @@ def _options(words: list[str]) -> argparse.Namespace:
         prog="bench commit", description="Commits of three daemons with fsync, against etcd."
     )
     parser.add_argument(
-        "--rounds", type=int, default=3, help="alternating rounds (default %(default)s)"
+        "--rounds", type=arguments.count, default=3, help="alternating rounds (default %(default)s)"
     )
     parser.add_argument(
-        "--seconds", type=float, default=5.0, help="of each measurement (default %(default)s)"
+        "--seconds",
+        type=arguments.positive,
+        default=5.0,
+        help="of each measurement (default %(default)s)",
     )
     parser.add_argument(
         "--failovers",

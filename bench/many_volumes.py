@@ -11,7 +11,6 @@ import statistics
 import sys
 import time
 from collections.abc import Callable
-from pathlib import Path
 
 import psutil
 
@@ -83,7 +82,7 @@ def _measure(pools: dict[str, Gd2raft]) -> tuple[Samples, dict[str, float]]:
 def main(words: list[str]) -> int:
     parser = argparse.ArgumentParser(prog="bench volumes", description=__doc__)
     parser.add_argument("--volumes", type=arguments.count, default=5000, help="[%(default)s]")
-    parser.add_argument("--folder", type=Path, default=Path("/var/tmp"), help="[%(default)s]")
+    parser.add_argument("--folder", type=arguments.folder, default="/var/tmp", help="[%(default)s]")
     arguments.output(parser)
     options = parser.parse_args(words)
     with Gd2raft(PEERS, options.folder) as many, Gd2raft(PEERS, options.folder) as one:
