@@ -115,6 +115,8 @@ def _unauthorized(
         "the pool's secret is in the file `auth` of the daemon's state folder (/var/lib/gd2raft/auth, readable for root): "
         "name it with --secret-file, or give it in GD2_AUTH_SECRET; for --user, the secret that `gd2 user add` showed"
     )
+    if "clocks" in (told := _field(items, "hint")):  # another secret would not help
+        hint = told
     return Problem(f"401 {reason}", hint=hint, lines=[used], trail=trail)
 
 

@@ -87,7 +87,8 @@ def check_clients(session: Session, volume: str, users: set[str], wanted: str) -
         if time.monotonic() > end:
             raise Problem(
                 f"not all clients talk to the bricks that changed: {', '.join(sorted(missing))}",
-                hint=f"they go on with the other bricks. Give them a certificate and type the same again, or go back: "
+                hint="they have the other bricks only, and their writes may fail. Give them a certificate, or mount anew "
+                "where they have one or need none; then type the same again. Or go back: "
                 f"gd2 volume tls {volume} {'off' if wanted == 'on' else 'on'}",
             )
         time.sleep(LOOK_EVERY_S)

@@ -72,6 +72,12 @@ def test_a_late_read_has_changed_nothing_so_its_outcome_is_known(gd2, peer):
     assert gd2("volume", "list", peers=peer).code == 1
 
 
+def test_a_wrong_clock_is_not_blamed_on_the_secret(gd2, peer):
+    hint = "do the clocks of client and peer differ?"
+    peer.answers["GET /v1/volumes"] = (401, error("the token has expired", hint=hint))
+    assert f"what to do: {hint}" in gd2("volume", "list", peers=peer).err
+
+
 @pytest.mark.parametrize("secret", ["0" * 64, None])
 def test_a_wrong_or_missing_secret_says_401_and_where_to_find_the_right_one(
     gd2, peer, secret, monkeypatch, tmp_path
