@@ -420,9 +420,11 @@ class Reconciler:
             return GetspecReply("", op_errno=errno.ENOTSUP)
         trusted = request.connection.is_local
         spec = gd2volgen.client_volfile(describer.describe(volume), trusted)
-        return GetspecReply(
-            spec, {"cluster.brick-vol-servers": self._servers(volume)}, f"client/{volume.name}"
-        )
+        subject = f"client/{volume.name}"
+        if trusted and volume.tls:
+            # Only this daemon names the mount's certificate, so it must not move to another one.
+            return GetspecReply(spec, {}, subject)
+        return GetspecReply(spec, {"cluster.brick-vol-servers": self._servers(volume)}, subject)
 
     def description(self, volume: model.Volume) -> dict[str, Any]:
         """VOLUME.json for gd2volgen, as this peer has it.

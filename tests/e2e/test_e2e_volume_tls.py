@@ -13,6 +13,7 @@ from kit.machine import Machine, run_well, tmpfs
 from kit.peer import Peer
 from kit.pool import MakePool, Pool
 from kit.traffic import Writer
+from kit.volfile import volfile_answer
 from kit.waiting import until
 
 from bench import debian
@@ -88,8 +89,10 @@ def test_a_machine_mounts_with_a_certificate_of_the_pool_and_not_without(
         pool.made("v")
         refused = peer.gd2("volume", "tls", "v", "on")
         assert refused.code == 1 and "stop it first" in refused.err
+        assert b"vol-servers" in volfile_answer(peer, "v")
         for words in (("stop", "v"), ("tls", "v", "on"), ("start", "v")):
             peer.gd2_done("volume", *words)
+        assert b"vol-servers" not in volfile_answer(peer, "v"), "others give it no certificate"
         target = client.folder / "mount"
         target.mkdir()
         mount = ["mount", "-t", "glusterfs", f"{peer.address}:/v", target]

@@ -22,6 +22,12 @@ def volfile_ask(key: str, op_version: int = 100000) -> tuple[int, int, int, byte
 
 def volfile(peer: Peer, key: str) -> bytes:
     """What the peer gives a client for this key: a volume's name, for one that mounts it."""
+    answer = volfile_answer(peer, key)
+    return answer[: answer.rindex(b"end-volume")]
+
+
+def volfile_answer(peer: Peer, key: str) -> bytes:
+    """The whole answer, with the further servers that it names."""
 
     async def asked() -> bytes:
         streams = await asyncio.open_connection(sock=peer.machine.connect(REST_PORT))
@@ -29,4 +35,4 @@ def volfile(peer: Peer, key: str) -> bytes:
 
     answer = asyncio.run(asked())
     assert b"end-volume" in answer, f"{peer} gives no volfile for {key}: {answer!r}"
-    return answer[: answer.rindex(b"end-volume")]
+    return answer
