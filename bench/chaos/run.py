@@ -385,13 +385,16 @@ class Chaos:
         found += verdict.judge_refused(self._results) + verdict.judge_local_reads(
             self._results.local
         )
+        reached = (pool.daemons[0].status() or {})["revision"]
         pool.wait_healthy()
         voters = (pool.daemons[0].status() or {})["voters"]
         # who doesn't vote writes its log some seconds late, as the others have it; but before it
         # ends in order
         for daemon in pool.daemons:
             daemon.kill(signal.SIGKILL if daemon.id in voters else signal.SIGTERM)
-        states = [verdict.state_on_disk(daemon) for daemon in pool.daemons]
+        states = verdict.states_on_disk(pool.daemons)
+        if states[0].revision < reached:
+            found.append(f"all had revision {reached}, a disk has only {states[0].revision}")
         found += verdict.judge_states(states)
         for state in states:
             missing, lost = appends.judge(self._appenders, state.peer, state.values)

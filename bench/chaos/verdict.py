@@ -141,8 +141,16 @@ def _no_way_back(reads: list[LocalRead]) -> list[str]:
     return found
 
 
-def state_on_disk(daemon: Daemon) -> State:
-    """Its log snapshot and all of its log, applied. The daemon must not run."""
+def states_on_disk(daemons: list[Daemon]) -> list[State]:
+    """At the last entry that all of them have: daemons note events until their end, and those that
+    are killed last note the end of the others. None may run.
+    """
+    common = min(_state_on_disk(daemon).entry for daemon in daemons)
+    return [_state_on_disk(daemon, common) for daemon in daemons]
+
+
+def _state_on_disk(daemon: Daemon, last: int = 0) -> State:
+    """Its log snapshot and its log, up to entry `last` or else all of it, applied."""
     folder = next((Path(daemon.state) / "raft").glob("*/raft.wal")).parent
     disk = RealDisk(folder)
     try:
@@ -157,7 +165,7 @@ def state_on_disk(daemon: Daemon) -> State:
         else StateMachine(Settings())
     )
     replica.apply(
-        loaded.log.between(replica.applied[0], loaded.log.last_index),
+        loaded.log.between(replica.applied[0], last or loaded.log.last_index),
         lambda index, term, results: None,
     )
     frozen = replica.state.freeze()
