@@ -291,6 +291,7 @@ class Gd2raft:
         except (RestFailed, OSError, http.client.HTTPException):
             # it is joining: 401 until it has the pool's secret, 503 until it knows a leader
             return False
+        peer.id = status["peer-id"]  # a new one after a detach
         return (
             bool(status["quorum"])
             and len(status["voters"]) == VOTERS.get(size, 5)
