@@ -15,8 +15,9 @@ from gd2raft.core.plan import Failed, NotFound, View
 from gd2raft.core.quotas import Bound, QuotaLimit
 from gd2raft.rest import schemas
 from gd2raft.rest.call import Call
+from gd2raft.rest.pages import paged
 from gd2raft.rest.reply import Reply
-from gd2raft.rest.routes import READ, Endpoint, Parameter
+from gd2raft.rest.routes import PAGED, Endpoint, Parameter
 
 ASK_S, COUNTING_S = 25.0, 3.0
 SHOWN_MAX = 3
@@ -58,9 +59,10 @@ async def get_limits(call: Call) -> Reply:
     volume = quota.quota_volume(View(view.reader), call.fields["volume"])
     limits = {limit.id: limit for limit in quotas.limits(view, volume.name)}
     path = quota.check_path(call.query["path"]) if "path" in call.query else ""
-    if not limits and not path:
+    page, headers = paged(call, [] if path else sorted(limits), str)
+    if not page and not path:
         return Reply(body=[])
-    arguments = {"gfids": [] if path else list(limits), "path": path}
+    arguments = {"gfids": page, "path": path}
     me = call.api.peer_id
     answers, warnings = await asyncio.gather(
         call.api.ask(volume, "quota-used", arguments, peers=(me,), timeout_s=ASK_S),
@@ -77,7 +79,7 @@ async def get_limits(call: Call) -> Reply:
             code="no-directory",
         )
     infos = [info_of(volume, each, limits.get(each["gfid"])) for each in found]
-    return Reply(body=sorted(infos, key=lambda info: info.path), warnings=warnings)
+    return Reply(body=sorted(infos, key=lambda info: info.path), warnings=warnings, headers=headers)
 
 
 async def not_counted(call: Call, volume: model.Volume) -> list[str]:
@@ -140,7 +142,7 @@ def endpoints() -> list[Endpoint]:
             handler=get_limits,
             summary="Directories with limits, and how much of them is used.",
             reply=list[QuotaInfo],
-            parameters=(*READ, PATH),
+            parameters=(*PAGED, PATH),
             errors=(400, 404, 500),
         )
     ]

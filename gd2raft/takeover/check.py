@@ -147,7 +147,7 @@ def _of_daemon(facts: Facts) -> Iterator[Problem]:
         yield Problem(
             "state",
             f"{config.state} holds a peer of gd2raft already",
-            "move the folder away, or name another one as localstatedir",
+            "if that peer is in use (gd2 peer list), there is nothing to take over here; else move the folder away, or name another one as localstatedir",
         )
     if config.store != "raft":
         yield Problem(

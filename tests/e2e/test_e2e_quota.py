@@ -265,7 +265,14 @@ def listed(pool: Pool, path: str) -> dict[str, object]:
 
 
 def paths(pool: Pool) -> list[str]:
-    return [entry["path"] for entry in pool[1].get("/v1/quota/v1/limit") if entry.get("usage")]
+    """Of all limits of bytes; pages of one have the same."""
+    whole, paged, cursor = pool[1].get("/v1/quota/v1/limit"), [], ""
+    while cursor is not None:
+        page = pool[1].call("GET", "/v1/quota/v1/limit", limit="1", cursor=cursor)
+        paged += [[entry["gfid"] for entry in page.body]] * bool(page.body)
+        cursor = page.headers.get("X-Gluster-Next-Cursor")
+    assert paged == sorted([entry["gfid"]] for entry in whole)
+    return [entry["path"] for entry in whole if entry.get("usage")]
 
 
 def exceeded(path: Path, mib: int = 8) -> int:
