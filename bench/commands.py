@@ -83,6 +83,9 @@ class Round:
             "the volume is gone on every peer", lambda: all(seen is None for seen in self._seen())
         )
 
+    def change_pool(self) -> None:
+        """What a kind of round does to peers: after all rounds, whose pool stays as it was formed."""
+
     def _start(self) -> None:
         began = self._timed("start", lambda: self.side.start(self.volume))
         if (running := count(self.side.hosts, BRICK)) != PEERS:
@@ -152,6 +155,8 @@ def measure(
             time.sleep(TURN_S)
             kind(side, into, number, idle).run()
         progress(f"round {number} of {rounds}" if number else "warmed up")
+    for side, idle in rounds * pairs:
+        kind(side, samples, 0, idle).change_pool()
     return samples
 
 

@@ -68,11 +68,12 @@ class EveryCommand(Round):
             lambda: count(self.side.hosts, BRICK) + count(self.side.hosts, CLIENT) == 0,
         )
         self.side.delete(self.volume)
-        self._leave_and_return()
 
-    def _leave_and_return(self) -> None:
+    def change_pool(self) -> None:
         side = self.side
         assert isinstance(side, ours.Gd2raft | theirs.RealGlusterd)
+        if isinstance(side, ours.Gd2raft):
+            side.reconnect()
         address = side.hosts[-1].address
         self._timed("peer detach", lambda: side.connection.detach(address))
         side.until_whole(PEERS - 1)

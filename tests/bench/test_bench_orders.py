@@ -99,7 +99,9 @@ def test_a_round_of_every_command_is_done_by_ours(tmp_path: Path) -> None:
     samples = Samples()
     with ours.Gd2raft(commands.PEERS, tmp_path) as side:
         resting = [set(host.processes()) for host in side.hosts]
-        every_command.EveryCommand(side, samples, 0, resting).run()
+        one = every_command.EveryCommand(side, samples, 0, resting)
+        one.run()
+        one.change_pool()
     assert all(
         samples.of(side.label, name) for name in (*commands.OPERATIONS, *every_command.NAMES)
     )
