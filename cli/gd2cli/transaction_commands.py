@@ -74,7 +74,7 @@ def end(session: Session, identity: str) -> None:
 def still_stuck(answer: Answer) -> Problem:
     return Problem(
         f"transaction {answer.data['id']} is stuck again",
-        hint="bring the peers above back (it is then tried again by itself), or gd2 transaction abort",
+        hint="mend what failed on the peers above and resume again (when a peer returns, it is tried by itself), or gd2 transaction abort",
     )
 
 

@@ -37,7 +37,7 @@ def plan_add(view: View, request: DeviceAdd, ids: Ids) -> Plan:
     if request.size < 0 or (request.size and request.provisioner == "lvm"):
         raise Refused(
             "a disk has the size that it has",
-            hint="leave the size out; it is for folders",
+            hint="leave the size out; for a folder say provisioner loop",
             code="bad-size",
         )
     mine = devices.of_peer(view, peer.id)

@@ -48,7 +48,7 @@ def check_empty(device: devices.Device, held: list[devices.Space], force: bool) 
         volumes = sorted({space.volume for space in bricks})
         raise Refused(
             f"device {device.path} has {counted(len(bricks), 'brick')}, of {', '.join(volumes[:5])}{', ...' if len(volumes) > 5 else ''}",
-            hint="delete these volumes, or move the bricks away: gd2 device set DEVICE failed",
+            hint="delete these volumes, or move the bricks away: gd2 device set DEVICE failed; a distribute volume needs add-brick and remove-brick instead",
             code="has-bricks",
             http=403,
         )

@@ -164,7 +164,7 @@ def check_found(
     if found.refusal:
         raise Conflict(
             f"peer {found.hostname} does not join: {found.refusal}",
-            hint="only a peer without volumes and without another pool can join",
+            hint="only a peer without volumes and without another pool can join; one with joinneedstoken needs `gd2 peer invite`",
             code="peer-refuses",
         )
     wanted = set(map(canonical_address, (found.address, *found.other_addresses)))
@@ -173,7 +173,7 @@ def check_found(
         if same and peer.id != replaces:
             raise Conflict(
                 f"address {found.address} belongs to peer {peer.id} of this pool, but another daemon ({found.id}) answers there",
-                hint=f"was the machine reinstalled? Let it take the old one's place: gd2 peer replace {peer.id} {found.address}",
+                hint=f"was the machine reinstalled? Let it take the old one's place (with force, if its bricks are gone too): gd2 peer replace {peer.id} {found.address}",
                 code="address-taken",
             )
     if len(peers) >= PEERS_MAX:

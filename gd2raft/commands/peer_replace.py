@@ -152,7 +152,8 @@ def check_volume(view: View, volume: model.Volume, old: model.Peer, force: bool)
         if position.brick.device:
             raise Refused(
                 f"volume {volume.name} has bricks on devices of peer {old.hostname}, which can't be handed over",
-                hint="gd2 device set DEVICE failed moves them to devices of other peers; gd2 device list shows the devices",
+                hint="gd2 device set DEVICE failed moves them to devices of other peers; gd2 device list shows the devices. "
+                "A distribute volume has no other copy: bring the peer back, or delete the volume with force",
                 code="has-devices",
             )
         if force and is_refillable(volume):

@@ -211,7 +211,8 @@ CODES = (
         Severity.WARNING,
         "a device that is set `failed` still has bricks: which volumes have them, and why the "
         "last one could not be moved yet",
-        "its bricks are moved by themselves, where there is room: gd2 device info DEVICE says what is in the way; gd2 device add gives room",
+        "its bricks are moved by themselves, where there is room: gd2 device info DEVICE says what is in "
+        "the way; gd2 device add gives room; a distribute volume needs add-brick and remove-brick instead",
         "gd2 device info {name}",
     ),
     Code(

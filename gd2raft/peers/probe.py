@@ -77,7 +77,7 @@ class Prober:
             except LookupFailed as error:
                 problems.append(f"could not connect to host {text}: {error}")
             except (RpcError, OSError, TimeoutError) as error:
-                hint = f"is its gd2raft running, and is port {port} open? Only daemons of one protocol version can talk"
+                hint = f"is its gd2raft running, and is port {port} open? Only daemons of one protocol version, and with the same secret in joinsecretfile or none, can talk"
                 if port == CLIENT_PORT:
                     hint = f"leave out the port, which is that of clients: gd2 peer probe {host}"
                 problems.append(
