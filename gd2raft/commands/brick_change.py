@@ -50,7 +50,8 @@ def check_redundant(volume: model.Volume, what: str) -> None:
     if volume.kind == "distribute":
         raise Refused(
             f"{what} is not possible on a distribute volume: no other brick has its files",
-            hint=f"add-brick, then remove-brick start and commit: gd2 volume add-brick {volume.name} ...",
+            hint=f"add-brick, then remove-brick start and commit: gd2 volume add-brick {volume.name} ...; "
+            "if its disk is lost, remove-brick with force",
             code="not-redundant",
         )
 

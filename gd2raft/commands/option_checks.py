@@ -123,7 +123,7 @@ def check_reshaped(volume: Volume) -> None:
         except Refused as refusal:
             raise Refused(
                 f"afterwards no client could use the volume: {refusal.message}",
-                hint=f"change it first, or: gd2 volume reset {volume.name} {name}",
+                hint=f"reset it first: gd2 volume reset {volume.name} {name}",
                 code="bad-option",
             ) from None
 

@@ -36,7 +36,7 @@ def plan_remove(view: View, request: QuotaRemove, ids: Ids) -> Plan:
         what = "of objects " if request.objects else ""
         raise NotFound(
             f"{path} has no limit {what}in volume {volume.name}",
-            hint=f"gd2 volume quota {volume.name} list",
+            hint=f"gd2 volume quota {volume.name} list" + ("-objects" if request.objects else ""),
             code="no-limit",
         )
     step = SetLimit(

@@ -109,7 +109,7 @@ def _smaller_sets(volume: Volume, ids: set[str], replica: int) -> tuple[Subvolum
         if subvol.arbiter_count and any(b.type is BrickType.ARBITER for b in bricks):
             raise Refused(
                 f"the arbiter of set {number} would stay without a third brick",
-                hint="remove the arbiter brick first",
+                hint="name the arbiter instead; or name it too, with replica 1",
                 code="bad-layout",
             )
         kept.append(bricks)

@@ -28,13 +28,14 @@ def plan_start(view: View, request: VolumeResetBrickStart, ids: Ids) -> Plan:
     if brick.reset:
         raise Refused(
             f"brick {brick.path} is reset already",
-            hint=f"gd2 volume reset-brick {volume.name} ... commit ends it",
+            hint=f"gd2 volume reset-brick {volume.name} ... commit ends it; with force if it keeps its data",
             code="already-reset",
         )
     if len(brick_change.sources(position)) < position.subvol.data_count:
         raise Refused(
             f"brick {brick.path} can't be reset: too few other bricks of its set would serve",
-            hint="other bricks of the set are reset: commit those first",
+            hint="other bricks of the set are reset: commit those first, then "
+            f"wait until `gd2 volume heal {volume.name} info` lists nothing",
             code="not-redundant",
         )
     shrink.check_not_migrating(view, volume, brick)

@@ -114,7 +114,7 @@ def check_can_change_over(view: View, volume: model.Volume, bricks: list[model.B
     if volume.kind == "distribute":
         raise Refused(
             f"volume {volume.name} has no copies that would serve meanwhile",
-            hint=f"stop it first (gd2 volume stop {volume.name}), then start it again",
+            hint=f"stop it first (gd2 volume stop {volume.name}), repeat this command, then start it again",
             code="not-redundant",
         )
     for brick in bricks:

@@ -24,7 +24,11 @@ MOUNTED = "is its disk mounted?"
 
 def exchanged(volume: str) -> str:
     """What leads out when the disk is a new one."""
-    return f"One that was exchanged for an empty one: gd2 volume start {volume} force (it starts the others, and fails for this one), then gd2 volume reset-brick {volume} PEER:/path start, and commit"
+    return (
+        f"One that was exchanged for an empty one: gd2 volume start {volume} force (it starts the others, and fails for this one), "
+        f"then gd2 volume reset-brick {volume} PEER:/path start, and commit. "
+        "In a volume without copies its files are lost: add-brick another folder, and remove-brick this one with force"
+    )
 
 
 async def do(context: StepContext, arguments: CheckBrick) -> Facts:

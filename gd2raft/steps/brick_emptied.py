@@ -40,7 +40,7 @@ async def do(context: StepContext, arguments: BrickEmptied) -> Facts:
     if found is not None:
         raise StepFailed(
             f"brick {arguments.path} still holds files, for example {found}",
-            hint=f"a copy may wait to learn that they have moved: gd2 volume heal {arguments.volume}, and ask again; "
+            hint=f"if the volume has copies, one may wait to learn that they have moved: gd2 volume heal {arguments.volume}, and ask again; "
             "else stop the remove-brick and start it again to move them; force would lose them to the volume, unless a mount shows their data",
         )
     return {}

@@ -276,7 +276,8 @@ def check_empty(path: str) -> None:
     if found:
         raise StepFailed(
             f"brick path {path} is not empty (it has {found[0]!r}): self-heal would take what is in it for good",
-            hint="empty it, hidden files too, or name another folder",
+            hint="empty it, hidden files too, or name another folder; "
+            "a reset brick that still has its own data comes back with commit force",
         )
 
 
