@@ -88,7 +88,7 @@ def test_another_packages_command_is_refused_until_every_concerned_peer_has_its_
     second.kill()
     with_package(second, installed, monkeypatch).ready()
     until(
-        lambda: label(first, "one").code == 0,
+        lambda: second.answers() and first.gd2_done("volume", "label", "v1", "one"),
         "the pool has heard that the second peer has the step now",
     )
     assert [label_of(p, "v1") for p in pool.peers] == [b"one", b"one"]
