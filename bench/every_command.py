@@ -3,7 +3,8 @@ by the same rules as bench/commands.py.
 
 A round is the life of one volume: looked at, grown, balanced, shrunk, repaired, profiled, with
 quota and with bitrot. It is empty, so that a command is timed and not the moving of files. Not
-here: `rebalance stop` (an empty volume is balanced before it can be stopped).
+here: `rebalance stop` (an empty volume is balanced before it can be stopped), and rarer ones such
+as log rotate, clear-locks, get-state, pool list, limit-objects and the scrubber's settings.
 """
 
 from __future__ import annotations

@@ -7,7 +7,6 @@ What is still to do follows from the state (core/exposure.py), so the next leade
 from __future__ import annotations
 
 import asyncio
-import contextlib
 from collections.abc import Callable, Coroutine, Sequence
 from typing import Any
 
@@ -21,6 +20,7 @@ from gd2raft.core.features import enabled
 from gd2raft.core.kv import Event
 from gd2raft.core.plan import CommandError
 from gd2raft.peers.pool_membership import PoolMembership
+from gd2raft.tasks import wait_event
 
 REKEY_S = 120.0
 RETRY_S, RETRY_MAX_S = 10.0, 3600.0
@@ -68,8 +68,7 @@ class Passwords:
                 (waiting.discard if await self._rekey(name) else waiting.add)(name)
                 continue
             self._wake.clear()
-            with contextlib.suppress(TimeoutError):
-                await asyncio.wait_for(self._wake.wait(), pause_s)
+            await wait_event(self._wake, pause_s)
             if not self._due:
                 self._due, pause_s = set(waiting), min(RETRY_MAX_S, 2 * pause_s)
         self._running = False

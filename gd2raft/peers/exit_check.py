@@ -11,6 +11,7 @@ import asyncio
 from collections.abc import Callable
 
 from gd2raft.core.addresses import host_of, port_of
+from gd2raft.tasks import cancel_tasks
 
 PAUSES_S = (0.05, 0.3)
 """Before each attempt: a daemon that stops closes its port after its connections."""
@@ -34,9 +35,7 @@ class ExitCheck:
 
     async def close(self) -> None:
         self._closed = True
-        for task in self._checks.values():
-            task.cancel()
-        await asyncio.gather(*self._checks.values(), return_exceptions=True)
+        await cancel_tasks(*self._checks.values())
 
     async def _check(self, peer_id: str) -> None:
         for pause_s in PAUSES_S:
