@@ -20,9 +20,10 @@ from gd2raft.core.users import EVERYTHING, NOTHING, Access, Role, User
 from gd2raft.rest import auth
 from gd2raft.rest.backend import Api, Done
 from gd2raft.rest.call import Call
+from gd2raft.rest.pages import paged
 from gd2raft.rest.plain_http import may_be_overheard
 from gd2raft.rest.reply import Reply
-from gd2raft.rest.routes import READ, VOLUME, Endpoint
+from gd2raft.rest.routes import PAGED, VOLUME, Endpoint
 from gd2raft.rest.schemas import Shape
 
 
@@ -222,7 +223,8 @@ def with_secret(call: Call, view: model.View, done: Done) -> tuple[UserInfo, str
 
 async def list_users(call: Call) -> Reply:
     view = call.view()
-    return Reply(body=[user_info(view, user) for user in users.all_users(view)])
+    page, headers = paged(call, users.all_users(view), lambda user: user.name)
+    return Reply(body=[user_info(view, user) for user in page], headers=headers)
 
 
 def endpoints() -> list[Endpoint]:
@@ -235,7 +237,7 @@ def endpoints() -> list[Endpoint]:
             reply=list[UserInfo],
             summary="Users beside the pool's own, and their roles.",
             role="admin",
-            parameters=READ,
+            parameters=PAGED,
         )
     ]
 

@@ -13,8 +13,9 @@ from gd2raft.core import features, findings, jobs, model, mutes
 from gd2raft.core.findings import BY_NAME, FailingPart, Finding, Notice, Seen
 from gd2raft.rest.call import Call
 from gd2raft.rest.jobs import all_jobs
+from gd2raft.rest.pages import paged_in_groups
 from gd2raft.rest.reply import Reply
-from gd2raft.rest.routes import READ, Endpoint
+from gd2raft.rest.routes import PAGED, Endpoint
 from gd2raft.rest.schemas import Shape
 
 SAY_THEMSELVES = 2
@@ -101,10 +102,12 @@ class HealthRoutes:
         self._first_seen = {f.key: self._first_seen.get(f.key, now) for f in found}
         if call.access.volume:
             found = [f for f in found if f.volume in {volume.name for volume in volumes}]
-        told = [finding_info(f, self._first_seen[f.key]) for f in found]
+        page, headers = paged_in_groups(call, found, place_of)
+        told = [finding_info(f, self._first_seen[f.key]) for f in page]
         muted = mutes.holding(view, now)
         quiet = {mute.code for mute in muted}
         return Reply(
+            headers=headers,
             body=Health(
                 healthy=not any(counts(f.code, quiet) for f in found),
                 peers=len(status["peers"]),
@@ -115,7 +118,7 @@ class HealthRoutes:
                 mutes=[MuteInfo(code=m.code, until=moment(m.until)) for m in muted],
                 upgrade=status.get("upgrade", {}),
                 versions={p["name"]: p.get("version", "") for p in status["peers"]},
-            )
+            ),
         )
 
     def endpoints(self) -> list[Endpoint]:
@@ -127,7 +130,7 @@ class HealthRoutes:
                 handler=self.get,
                 reply=Health,
                 summary="What is wrong with the pool, since when, and what to do about it.",
-                parameters=READ,
+                parameters=PAGED,
                 scope="any",
             ),
             Endpoint(
@@ -155,6 +158,10 @@ async def list_codes(call: Call) -> Reply:
             for code in findings.CODES
         ]
     )
+
+
+def place_of(finding: Finding) -> tuple[int, str]:
+    return list(findings.Severity).index(BY_NAME[finding.code].severity), finding.key
 
 
 def counts(code: str, muted: Set[str]) -> bool:

@@ -1,14 +1,20 @@
-"""Lists in pages: ?limit= and ?cursor=. The cursor is the last item's name, so a page starts right
-whatever was added or removed before it.
+"""Lists in pages: ?limit= and ?cursor=. In lists that grow with the pool the cursor names the last
+item, so a page starts right whatever was added or removed before it. In the others it is a position.
 """
 
 from __future__ import annotations
 
+import hashlib
 import itertools
+import sys
 from collections.abc import Callable, Iterable, Iterator
-from typing import TypeVar
+from typing import TypeVar, get_origin
+
+from msgspec.structs import replace
 
 from gd2raft.rest.call import Call, link_next
+from gd2raft.rest.reply import Reply
+from gd2raft.rest.routes import CURSOR, LIMIT, Endpoint
 
 T = TypeVar("T")
 KEYS_AT_ONCE = 64
@@ -37,3 +43,46 @@ def from_cursor(call: Call, prefix: str, record: Callable[[str], T | None]) -> I
     while items := reader.list(prefix, after=after, limit=KEYS_AT_ONCE):
         yield from filter(None, (record(key[len(prefix) :]) for key, _ in items))
         after = items[-1][0]
+
+
+def wants_page(call: Call) -> bool:
+    return "limit" in call.query or "cursor" in call.query
+
+
+def paged_in_groups(
+    call: Call, items: list[T], place: Callable[[T], tuple[int, str]]
+) -> tuple[list[T], dict[str, str]]:
+    """As `paged`, for items whose names don't fit into a header, such as paths. `place`: the number
+    of an item's group, and its name. Pages keep the order of the groups.
+    """
+    if not wants_page(call):
+        return items, {}
+    by_cursor: dict[str, T] = {}
+    for item in items:
+        group, name = place(item)
+        cursor = f"{group:06}-{hashlib.sha256(ascii(name).encode()).hexdigest()[:24]}"
+        while cursor in by_cursor:  # names may repeat
+            cursor += "-"
+        by_cursor[cursor] = item
+    page, headers = paged(call, sorted(by_cursor), str)
+    return [by_cursor[cursor] for cursor in page], headers
+
+
+def with_pages(endpoint: Endpoint) -> Endpoint:
+    """A route that reads a list and has no pages of its own gets them by position."""
+    reads_list = endpoint.method == "GET" and get_origin(endpoint.reply) is list
+    if not reads_list or any(p.name == LIMIT.name for p in endpoint.parameters):
+        return endpoint
+
+    async def handler(call: Call) -> Reply:
+        if not wants_page(call):
+            return await endpoint.handler(call)
+        start = call.number("cursor", call.query.get("cursor") or "0", 0, sys.maxsize)
+        end = sys.maxsize
+        if (text := call.query.get("limit")) is not None:
+            end = start + call.number("limit", text, 1, call.limits.page_max)
+        whole = await endpoint.handler(call)
+        more = link_next(call, str(end)) if end < len(whole.body) else {}
+        return replace(whole, body=whole.body[start:end], headers={**whole.headers, **more})
+
+    return replace(endpoint, handler=handler, parameters=(*endpoint.parameters, LIMIT, CURSOR))

@@ -16,8 +16,9 @@ from gd2raft.core.plan import Failed, Refused, Request
 from gd2raft.rest import body, schemas
 from gd2raft.rest.backend import Answered
 from gd2raft.rest.call import Call
+from gd2raft.rest.pages import paged_in_groups
 from gd2raft.rest.reply import Reply
-from gd2raft.rest.routes import READ, TIMEOUT, Endpoint, Parameter
+from gd2raft.rest.routes import PAGED, READ, TIMEOUT, Endpoint, Parameter
 
 ASK_S = 20.0
 TOOL_S = 24.0
@@ -142,12 +143,24 @@ async def get_info(call: Call) -> Reply:
             code="bad-parameter",
         )
     found = await local(call, volume, "heal-info", {"of": INFO_OPS[wanted]})
-    owners = owners_of(call, volume)
     if not found.get("late"):
-        return Reply(body=[brick_info(b, owners) for b in found["bricks"]])
+        return page_of_entries(call, volume, found["bricks"])
     bricks, silent = await completed(call, volume, {b["brick"]: b for b in found["bricks"]})
     warning = f"not all bricks were looked through in time: {', '.join(silent)}; of these only what they have noted themselves is counted"
-    return Reply(body=[brick_info(b, owners) for b in bricks], warnings=(warning,))
+    return page_of_entries(call, volume, bricks, warning)
+
+
+def page_of_entries(
+    call: Call, volume: model.Volume, bricks: list[Mapping[str, Any]], *warnings: str
+) -> Reply:
+    """Every page has all bricks and their counts."""
+    entries = [(number, entry) for number, b in enumerate(bricks) for entry in b["entries"]]
+    page, headers = paged_in_groups(call, entries, lambda each: (each[0], each[1]["path"]))
+    shown = [{**brick, "entries": []} for brick in bricks]
+    for number, entry in page:
+        shown[number]["entries"].append(entry)
+    owners = owners_of(call, volume)
+    return Reply(body=[brick_info(b, owners) for b in shown], headers=headers, warnings=warnings)
 
 
 async def completed(
@@ -401,7 +414,7 @@ def endpoints() -> list[Endpoint]:
     infos: dict[str, Any] = {
         "handler": get_info,
         "reply": list[BrickHealInfo],
-        "parameters": READ,
+        "parameters": PAGED,
         "errors": (400, 404, 500),
     }
     summary = "Entries that wait to be healed, brick by brick."

@@ -46,6 +46,7 @@ from gd2raft.rest.heketi.tokens import Keys
 from gd2raft.rest.http_call import HttpCall
 from gd2raft.rest.local import LocalCall, LocalRequest
 from gd2raft.rest.metrics import Metrics, OfDaemon
+from gd2raft.rest.pages import with_pages
 from gd2raft.rest.protocol import HttpServer, Protocol
 from gd2raft.rest.read_routes import read_endpoints
 from gd2raft.rest.reply import Internal, Late, NotAllowed, Reply, error_reply
@@ -99,31 +100,30 @@ class RestServer:
         outlets = exports.Exports()
         self._heketi = HeketiServer(self.api, self.log, outlets, self._heketi_keys)
         system = System(lambda: self.endpoints, self._http.count, self.metrics, self._watches)
-        self._router = Router(
-            [
-                *read_endpoints(),
-                *command_endpoints(self._commands),
-                *self_heal.endpoints(),
-                *diagnostics.endpoints(),
-                *maintenance.endpoints(),
-                *upgrade.endpoints(),
-                *invitations.endpoints(),
-                *quota.endpoints(),
-                *bitrot.endpoints(),
-                *devices.endpoints(),
-                *outlets.endpoints(),
-                *Events(self._watches).endpoints(),
-                *self._health.endpoints(),
-                *webhooks.endpoints(),
-                *accounts.endpoints(),
-                *volume_tls.endpoints(),
-                *files.endpoints(),
-                *Sessions(self.auth_required).endpoints(),
-                *history.endpoints(),
-                *system.endpoints(),
-                self._heketi.described(),
-            ]
-        )
+        endpoints = [
+            *read_endpoints(),
+            *command_endpoints(self._commands),
+            *self_heal.endpoints(),
+            *diagnostics.endpoints(),
+            *maintenance.endpoints(),
+            *upgrade.endpoints(),
+            *invitations.endpoints(),
+            *quota.endpoints(),
+            *bitrot.endpoints(),
+            *devices.endpoints(),
+            *outlets.endpoints(),
+            *Events(self._watches).endpoints(),
+            *self._health.endpoints(),
+            *webhooks.endpoints(),
+            *accounts.endpoints(),
+            *volume_tls.endpoints(),
+            *files.endpoints(),
+            *Sessions(self.auth_required).endpoints(),
+            *history.endpoints(),
+            *system.endpoints(),
+            self._heketi.described(),
+        ]
+        self._router = Router(map(with_pages, endpoints))
         self._heketi.start()
 
     def on_events(self, events: Sequence[Event] | None) -> None:
