@@ -1,8 +1,9 @@
 """A pool is upgraded one peer at a time, from every release, while clients write and commands come
 to old and new peers.
 
-Here from one release and in one order, drawn anew each time; `pytest tests/e2e/test_e2e_upgrade.py --every-order` goes
-through all of three peers, and as many of five, from each.
+Every run takes one release and one order, drawn anew each time. `--every-order` goes through all
+orders of three and of five peers, from each release. Peers of the same role are interchangeable, so
+an order is one of roles: 3 of three peers, 30 of five.
 """
 
 from __future__ import annotations
@@ -12,7 +13,7 @@ import os
 import random
 import shutil
 import signal
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from pathlib import Path
 
 import pytest
@@ -24,12 +25,18 @@ from kit.waiting import until
 from releases import RELEASES, NoHistory, Release
 
 from gd2raft import __version__
+from gd2raft.core.features import FEATURE_LEVEL, FEATURES
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(900)]
 
 Program = list[Path | str]
-FIVE = 12
-"""Orders of five peers that are tried by hand; there are 120."""
+LEADER, VOTER, LEARNER = "L", "v", "o"
+THREE = LEADER + 2 * VOTER
+ORDERS = [
+    "".join(order)
+    for roles in (THREE, THREE + 2 * LEARNER)
+    for order in sorted(set(itertools.permutations(roles)))
+]
 JOB_S = 60.0
 
 
@@ -72,6 +79,14 @@ class Upgrade:
         pool.made("v", peers=(0, 1, 2), replica=3)
         pool.online("v")
 
+    def places(self, roles: str) -> list[int]:
+        """The numbers of the members in the order of these roles, as they have them now."""
+        status = self.pool[0].status
+        role_of = dict.fromkeys(status["voters"], VOTER) | {status["leader"]: LEADER}
+        left = {n: role_of.get(peer.id, LEARNER) for n, peer in enumerate(self.members)}
+        by_role = {role: [n for n in left if left[n] == role] for role in roles}
+        return [by_role[role].pop() for role in roles]
+
     def change(self, peer: Peer, program: Program) -> None:
         """Meanwhile the others take commands, and afterwards each of the pool does."""
         peer.kill(signal.SIGTERM)
@@ -106,7 +121,7 @@ class Upgrade:
         """An old daemon that leads knows nothing of it: the answer says whom to upgrade."""
         leader = self.pool.leader(self.members)
         asked = [p for p in self.members if p.program == self.new]
-        if leader.program == self.old and asked:
+        if leader.program == self.old and asked and self.level < FEATURES["live-keys"]:
             answer = asked[0].call("POST", "/v1/volumes/v/rekey", {})
             assert answer.code == "old-peer" and f"peer {leader}" in answer.message, answer
 
@@ -163,13 +178,19 @@ class Upgrade:
         self.guest.kill()
 
 
-def upgraded(pool: Pool, old: Program, order: Sequence[int], *, thorough: bool = False) -> None:
+def is_first_with_mix(roles: str, count: int) -> bool:
+    """Whether no earlier one of ORDERS has the same roles upgraded after `count` peers."""
+    return [*roles] == sorted(roles[:count]) + sorted(roles[count:])
+
+
+def upgraded(pool: Pool, old: Program, roles: str, *, thorough: bool = False) -> Upgrade:
     """All peers in this order; the first goes back once in between, or all but the last.
 
-    `thorough`: in each mix an old peer and a new one are asked for all that administrators want;
-    else it is one of them, in one mix.
+    `thorough`: in each mix that no earlier order had, an old peer and a new one are asked for all
+    that administrators want; else it is one of them, in one mix.
     """
     upgrade = Upgrade(pool, old)
+    order = upgrade.places(roles)
     pairs = [(upgrade.new, upgrade.old), (upgrade.old, upgrade.new)]
     random.shuffle(pairs)
     drawn = random.randrange(len(pairs))
@@ -185,7 +206,7 @@ def upgraded(pool: Pool, old: Program, order: Sequence[int], *, thorough: bool =
             if turn == 0:
                 for mode in ("auto", "hold"):
                     pool[place].gd2_done("cluster", "upgrade", mode)
-            if turn < len(order) - 1:
+            if turn < len(order) - 1 and (not thorough or is_first_with_mix(roles, turn + 1)):
                 for asked, guest in pairs if thorough else pairs[turn : turn + 1]:
                     upgrade.administer(asked, guest=guest, volume=thorough or turn == drawn)
         back = order[: len(order) - 1 if thorough else 1]
@@ -203,17 +224,19 @@ def upgraded(pool: Pool, old: Program, order: Sequence[int], *, thorough: bool =
     for writer in writers:
         writer.end()
     assert {peer["version"] for peer in pool[0].status["peers"]} == {__version__}
+    return upgrade
 
 
 def test_peers_are_upgraded_in_any_order_go_back_and_come_again(
     make_pool: MakePool, program_of: Callable[[Release], Program]
 ) -> None:
-    order = random.sample(range(3), 3)
+    order = "".join(random.sample(THREE, 3))
     release = Release(os.environ.get("GD2_RELEASE") or random.choice(RELEASES).name)
     print(f"GD2_RELEASE={release}, order: {order}")
     pool = make_pool(3 + 1)
-    upgraded(pool, program_of(release), order)
-    late = pool[order[0]]
+    if upgraded(pool, program_of(release), order).level == FEATURE_LEVEL:
+        return
+    late = random.choice(pool.peers[:3])
     late.kill(signal.SIGTERM)
     late.program = [*program_of(release), *late.program]
     log = late.log.stat().st_size
@@ -222,21 +245,14 @@ def test_peers_are_upgraded_in_any_order_go_back_and_come_again(
 
 
 @pytest.mark.parametrize("release", RELEASES, ids=str)
-@pytest.mark.parametrize(
-    "order",
-    [
-        *itertools.permutations(range(3)),
-        *random.Random(1).sample([*itertools.permutations(range(5))], FIVE),
-    ],
-    ids=lambda order: "".join(map(str, order)),
-)
+@pytest.mark.parametrize("order", ORDERS)
 def test_every_order(
     release: Release,
-    order: Sequence[int],
+    order: str,
     request: pytest.FixtureRequest,
     make_pool: MakePool,
     program_of: Callable[[Release], Program],
 ) -> None:
     if not request.config.getoption("--every-order"):
-        pytest.skip("takes an hour: --every-order")
+        pytest.skip("by hand: --every-order")
     upgraded(make_pool(len(order) + 1), program_of(release), order, thorough=True)

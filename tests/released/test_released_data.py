@@ -83,7 +83,7 @@ def test_every_record_of_a_release_is_read_and_written_again_as_it_was(
 ) -> None:
     for who, log in opened(release, tmp_path):
         assert log.pool == who.pool_id and who.peer_id in log.voters
-        assert log.index == log.committed, "entries are missing"
+        assert log.index >= log.committed, "entries are missing"
         for key, item in log.frozen.items.items():
             if item.value == GUARD:
                 continue

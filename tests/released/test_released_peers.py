@@ -21,6 +21,9 @@ from gd2raft.steps.registry import steps
 
 pytestmark = pytest.mark.fast
 
+ADDED_FROM_THE_START = {("VolumeRekey", "force")}
+"""Marked ADDED in the first release that had their request, so no release sends their default."""
+
 
 class Inner(msgspec.Struct, kw_only=True):
     old: str = ""
@@ -45,7 +48,8 @@ def structs_in(type_: Any) -> Iterator[type[msgspec.Struct]]:
 def request_fields(release: Release) -> dict[str, dict[int, str]]:
     known: dict[str, dict[int, str]] = {}
     for line in release.promises():
-        if found := re.fullmatch(r"peers: request (\w+)\[(\d+)\] (\S+)", line):
+        found = re.fullmatch(r"peers: request (\w+)\[(\d+)\] (\S+)", line)
+        if found and (found[1], found[3]) not in ADDED_FROM_THE_START:
             known.setdefault(found[1], {})[int(found[2])] = found[3]
     return known
 
