@@ -4,6 +4,7 @@ who is online, and whether the state is current.
 
 from __future__ import annotations
 
+from collections.abc import Set
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -18,14 +19,14 @@ class KnownPool:
     store: Any
     current: bool = True
     leader: bool = True
-    peers: frozenset[str] = frozenset()
+    peers: Set[str] = frozenset()
     cache: model.Cache = field(default_factory=dict)
 
     def view(self) -> model.View:
         return model.View(self.store, self.cache)
 
     def online(self) -> frozenset[str]:
-        return self.peers
+        return frozenset(self.peers)
 
     def leads(self) -> bool:
         return self.leader

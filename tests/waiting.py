@@ -1,13 +1,10 @@
-"""Waiting for what nothing announces, with a deadline: the only place where tests sleep."""
+"""`until` for tests that run in an event loop, which kit.waiting.until would block."""
 
 from __future__ import annotations
 
 import asyncio
-import time
+import inspect
 from collections.abc import Callable
-from typing import TypeVar
-
-T = TypeVar("T")
 
 DEADLINE_S = 30.0
 """Generous: machines of CI are slow and shared. No test measures time with it."""
@@ -20,15 +17,6 @@ async def until(
     """AssertionError that says `what` if it has not come true `within_s` seconds from now."""
     loop = asyncio.get_running_loop()
     deadline = loop.time() + within_s
-    while not condition():
+    while not (await seen if inspect.iscoroutine(seen := condition()) else seen):
         assert loop.time() < deadline, f"not within {within_s:g} s: {what}"
         await asyncio.sleep(POLL_S)
-
-
-def eventually(condition: Callable[[], T], what: str, within_s: float = DEADLINE_S) -> T:
-    """The same outside of an event loop; gives the first true value."""
-    deadline = time.monotonic() + within_s
-    while not (value := condition()):
-        assert time.monotonic() < deadline, f"not within {within_s:g} s: {what}"
-        time.sleep(2 * POLL_S)
-    return value

@@ -1,8 +1,7 @@
 """The daemon: makes its parts, hands each the others that it needs, starts and ends them.
 
-The only place that knows them all. A new part is made in `_make_parts`. If it has `handlers()`, that
-is a line where the peer RPC is told what it serves; if it follows the state, one in `_listeners`; if
-it has work of its own, one in `_workers`.
+The only place that knows them all. A new part is made in one of the `_make_` methods, and gets a line
+in `_connect_parts` if it has `handlers()`, follows the state or has work of its own.
 """
 
 from __future__ import annotations
@@ -250,37 +249,43 @@ class Daemon:
     # parts
 
     def _make_parts(self) -> None:
-        config, pool, state = self.config, self.pool, self.config.state
-        rundir, logdir = Path(config.rundir), Path(config.logdir)
-        client_host = config.client_host or "127.0.0.1"  # for GlusterFS's processes on this peer
-
+        config, pool = self.config, self.pool
         self.hooks = Hooks(
             folder=Path(config.hooksdir),
-            state=state,
+            state=config.state,
             membership=pool,
             on_change=lambda: pool.member.renew(),
         )
-        own_info = OwnInfo(config, pool, self.hooks)
+        self.own_info = OwnInfo(config, pool, self.hooks)
 
-        # the peer RPC
+        self._make_peer_rpc()
+        self._make_peer_changes()
+        self._make_gluster()
+        self._make_steps()
+        self._make_pool_switch()
+        self._make_servers()
+        self._connect_parts()
+
+    def _make_peer_rpc(self) -> None:
+        config, pool = self.config, self.pool
         self.duplicates = DuplicateIdentity(
-            own_info.hello,
+            self.own_info.hello,
             lambda peer_id: [(c.peer, c.remote) for c in self.rpc.connections_from(peer_id)],
         )
-        policy = HelloPolicy(
-            own_info=own_info.hello,
-            key_for=own_info.key_for,
+        self.policy = HelloPolicy(
+            own_info=self.own_info.hello,
+            key_for=self.own_info.key_for,
             fits=pool.fits,
             accept=self._accept_peer,
             accept_join=lambda hello: None,
-            join_secret=own_info.join_secret,
-            token=lambda key_id: tokens.secret_of(key_id),
+            join_secret=self.own_info.join_secret,
+            token=lambda key_id: self.tokens.secret_of(key_id),
             guest_key=pool.guest_key,
         )
         self.rpc = RpcServer(
             config.peer_host,
             config.peer_port,
-            policy,
+            self.policy,
             {},
             traffic=self.traffic,
             explain=explain,
@@ -288,8 +293,8 @@ class Daemon:
             standing=pool,
             tls=lambda: pool.tls.listener,
         )
-        connections = ConnectionPool(
-            policy,
+        self.connections = ConnectionPool(
+            self.policy,
             {},
             local_address=config.peer_host or None,
             traffic=self.traffic,
@@ -301,14 +306,20 @@ class Daemon:
             tls=lambda: pool.tls.dialer,
             clear_text=pool.clear_text,
         )
-        peers = PeerClient(pool, connections, self.rpc)
-        prober = Prober(connections, own_info.join_secret, config.store, self.names)
-        tokens = TokenJoin(config, pool, prober, lambda request, user: api.add_peer(request, user))
-        movers = Movers(pool, connections, config.store)
+        self.peers = PeerClient(pool, self.connections, self.rpc)
+
+    def _make_peer_changes(self) -> None:
+        """Joining, new addresses, and the notice of a recovery."""
+        config, pool = self.config, self.pool
+        self.prober = Prober(self.connections, self.own_info.join_secret, config.store, self.names)
+        self.tokens = TokenJoin(
+            config, pool, self.prober, lambda request, user: self.api.add_peer(request, user)
+        )
+        self.movers = Movers(pool, self.connections, config.store)
         self.mover = Mover(
             pool,
-            connections,
-            lambda address: movers.record(pool.peer_id, own_info.instance, address),
+            self.connections,
+            lambda address: self.movers.record(pool.peer_id, self.own_info.instance, address),
             self._refused,
             lambda: self.gluster.changed(None),
             host=config.peer_host,
@@ -316,9 +327,12 @@ class Daemon:
             client_port=config.client_port,
             chance=random.Random(),
         )
-        self.recovery_notifier = RecoveryNotifier(pool, policy, config.peer_host or None)
+        self.recovery_notifier = RecoveryNotifier(pool, self.policy, config.peer_host or None)
 
-        # GlusterFS
+    def _make_gluster(self) -> None:
+        config, pool = self.config, self.pool
+        rundir, logdir = Path(config.rundir), Path(config.logdir)
+        client_host = config.client_host or "127.0.0.1"  # for GlusterFS's processes on this peer
         self.processes = ProcessManager(
             rundir=config.rundir,
             logdir=config.logdir,
@@ -328,8 +342,10 @@ class Daemon:
             base_port=config.baseport,
             max_port=config.maxport,
         )
-        mounts = MountPlace(host=client_host, port=config.client_port, rundir=rundir, logdir=logdir)
-        quorum = ServerQuorum(
+        self.mounts = MountPlace(
+            host=client_host, port=config.client_port, rundir=rundir, logdir=logdir
+        )
+        self.quorum = ServerQuorum(
             membership=pool,
             running=lambda path: self.processes.status(path).online,
             on_change=lambda: self.gluster.changed(None),
@@ -340,49 +356,57 @@ class Daemon:
             port=config.client_port,
             bind_address=config.client_host,
             rundir=rundir,
-            workdir=state,
+            workdir=config.state,
             processes=self.processes,
-            mounts=mounts,
+            mounts=self.mounts,
             misplaced=self.mover.misplaced,
-            quorum=quorum,
-            certificates=VolumeTls(state, self._member),
+            quorum=self.quorum,
+            certificates=VolumeTls(config.state, self._member),
         )
         self.volfiles = VolfileWatch(pool, lambda v: self.gluster.client_volfile(v, trusted=False))
-        healing = HealTrigger(pool, self.processes)
-        queries = VolumeQueries(pool, peers, self.gluster, self.processes, mounts, rundir)
+        self.healing = HealTrigger(pool, self.processes)
+        self.queries = VolumeQueries(
+            pool, self.peers, self.gluster, self.processes, self.mounts, rundir
+        )
 
-        # devices and steps
+    def _make_steps(self) -> None:
+        """What runs the steps of transactions, and the devices that they work on."""
+        config, pool = self.config, self.pool
         self.storage = Storage(
             membership=pool,
-            folder=state / MOUNTS,
-            forbidden=(state, rundir),
+            folder=config.state / MOUNTS,
+            forbidden=(config.state, Path(config.rundir)),
             on_mounted=lambda: self.gluster.changed(None),
         )
-        evacuation = Evacuation(
-            membership=pool, run=pool.run, pending=queries.pending_heals, heal=queries.launch_heal
+        self.evacuation = Evacuation(
+            membership=pool,
+            run=pool.run,
+            pending=self.queries.pending_heals,
+            heal=self.queries.launch_heal,
         )
         world = StepWorld(
             config=config,
             pool=pool,
             gluster=self.gluster,
-            healing=healing,
+            healing=self.healing,
             hooks=self.hooks,
-            mounts=mounts,
+            mounts=self.mounts,
             storage=self.storage,
-            prober=prober,
+            prober=self.prober,
         )
         kinds, locks = {name: step.kind for name, step in steps().items()}, StepLocks()
-        undo_worker = UndoWorker(pool, world.do, kinds, locks, notes.NotesOnDisk(state))
-        step_runner = StepRunner(
-            pool, world.do, kinds, locks, undo_worker.make_way, lambda: pool.member.expedite()
+        self.undo_worker = UndoWorker(pool, world.do, kinds, locks, notes.NotesOnDisk(config.state))
+        self.step_runner = StepRunner(
+            pool, world.do, kinds, locks, self.undo_worker.make_way, lambda: pool.member.expedite()
         )
 
-        # the pool
+    def _make_pool_switch(self) -> None:
+        config, pool = self.config, self.pool
         surroundings = Surroundings(
-            connections=connections,
-            peers=peers,
-            steps=step_runner,
-            prober=prober,
+            connections=self.connections,
+            peers=self.peers,
+            steps=self.step_runner,
+            prober=self.prober,
             hooks=self.hooks,
             names=self.names,
             options=option_table(),
@@ -400,28 +424,42 @@ class Daemon:
             stop=self.stop,
         )
 
-        # REST, and ONC RPC of GlusterFS and its command
-        facts = RequestFacts(config, pool, prober, movers, queries, self.names, own_info.instance)
-        machine = Machine(config, pool, self.processes)
-        network = NetworkChecks(
+    def _make_servers(self) -> None:
+        """REST, ONC RPC of GlusterFS and its command, and the observer that they report from."""
+        config, pool = self.config, self.pool
+        facts = RequestFacts(
+            config, pool, self.prober, self.movers, self.queries, self.names, self.own_info.instance
+        )
+        self.machine = Machine(config, pool, self.processes)
+        self.network = NetworkChecks(
             pool,
-            peers,
-            Reach(pool, connections, self.names),
-            machine,
+            self.peers,
+            Reach(pool, self.connections, self.names),
+            self.machine,
             lambda volume: volume_clients(volume, pool.peer_id, self.processes, self.sunrpc),
         )
-        api = DaemonApi(config, pool, peers, self.gluster, queries, facts, machine, tokens, network)
+        self.api = DaemonApi(
+            config,
+            pool,
+            self.peers,
+            self.gluster,
+            self.queries,
+            facts,
+            self.machine,
+            self.tokens,
+            self.network,
+        )
         self.rest = RestServer(
-            api,
+            self.api,
             auth_required=config.restauth,
             heketi_keys=Keys(admin=config.heketi_admin_key, user=config.heketi_user_key),
             metrics=DaemonMetrics(pool, self.processes, self.traffic),
             quorum_lost_at=lambda: self.observer.quorum_lost_at(),
         )
         self.quota_list = glusterd_socket.quota_list(
-            config.glusterdsocket, mounts, self.gluster.serve_quota
+            config.glusterdsocket, self.mounts, self.gluster.serve_quota
         )
-        cli = GlusterCli(api, self.rest.ask, lambda: secrets.token_hex(16), self.quota_list)
+        cli = GlusterCli(self.api, self.rest.ask, lambda: secrets.token_hex(16), self.quota_list)
         self.sunrpc = SunRpcServer(self.gluster, log=structlog.get_logger("sunrpc"), programs=[cli])
         self.gluster.server = self.sunrpc
         self.observer = Observer(
@@ -430,22 +468,25 @@ class Daemon:
             sunrpc=self.sunrpc,
             host=config.client_host,
             certificate_ends=tls_files.certificate_ends,
-            notices=machine.notices,
-            ask=queries.answer,
+            notices=self.machine.notices,
+            ask=self.queries.answer,
         )
-        queries.asks[throughput.ASK] = self.observer.history.answer
+        self.queries.asks[throughput.ASK] = self.observer.history.answer
 
+    def _connect_parts(self) -> None:
+        """Which parts answer peers, follow the state, have work of their own, and are closed."""
+        config, pool = self.config, self.pool
         for part in (
-            PeerRpc(pool, step_runner, state, machine, self.stop),
-            Probed(config, pool, self.switch, own_info, tokens.is_of_token),
-            tokens,
-            movers,
-            network,
-            queries,
+            PeerRpc(pool, self.step_runner, config.state, self.machine, self.stop),
+            Probed(config, pool, self.switch, self.own_info, self.tokens.is_of_token),
+            self.tokens,
+            self.movers,
+            self.network,
+            self.queries,
             self.volfiles,
         ):
             self.rpc.serve(part.handlers())
-            connections.serve(part.handlers())
+            self.connections.serve(part.handlers())
         secret_change = SecretChange(pool, self.service_tls.wake, self._spawn)
         self.passwords = volume_keys.Passwords(pool, self._spawn)
         certificates = volume_keys.Certificates(pool, self.gluster.certificates, self._spawn)
@@ -453,20 +494,27 @@ class Daemon:
             Listener.of(self.passwords.on_events, *self.passwords.about),
             Listener.of(certificates.on_events, *certificates.about),
             Listener.of(secret_change.on_events, secret_changes.CHANGES, secret_changes.DUE),
-            Listener.of(undo_worker.on_events, model.LEFTOVERS, model.TRANSACTIONS),
+            Listener.of(self.undo_worker.on_events, model.LEFTOVERS, model.TRANSACTIONS),
             Listener.of(self.storage.on_events, model.DEVICES, model.SPACES),
-            Listener.of(evacuation.on_events, model.DEVICES, model.SPACES),
+            Listener.of(self.evacuation.on_events, model.DEVICES, model.SPACES),
             Listener.of(self.rest.on_events, heketi.OPERATIONS),
             Listener.of(self.hooks.on_events, model.RESULTS),
             Listener.of(self._peers_changed, model.PEERS),
             Listener.of(self.observer.on_events, *Observer.about),
         ]
         self._workers: list[Worker] = [
-            *(self.gluster, self.hooks, quorum, undo_worker, evacuation, self.observer)
+            *(
+                self.gluster,
+                self.hooks,
+                self.quorum,
+                self.undo_worker,
+                self.evacuation,
+                self.observer,
+            )
         ]
         self._to_close = [
-            *(self.names, self.rpc, connections, self.processes, self.switch, network),
-            *(self.storage, step_runner, *self._workers, healing, self.sunrpc, self.rest),
+            *(self.names, self.rpc, self.connections, self.processes, self.switch, self.network),
+            *(self.storage, self.step_runner, *self._workers, self.healing, self.sunrpc, self.rest),
         ]
 
     # what happens to several parts

@@ -132,10 +132,10 @@ class Member:
         self.liveness = self.online_peers.liveness
         self.member_list = MemberList(store)
         self._fed: Versioned | None = None  # the peers' guard when followers were last checked
-        self.standing = Standing(lambda: self.identity, self.view, self.member_list)
+        self.standing = Standing(self, self.member_list)
         self._seen_status: tuple[object, ...] = ()
         self._renewal = asyncio.Event()
-        self.feed = Feed(self.log, self.liveness, state=self.soft_state, online=self.online)
+        self.feed = Feed(self, self.log, self.liveness)
         self._fan_out = FanOut(self.feed, self)
         self._exit_check = ExitCheck(self._address_unless_following, self._exited)
         self.snapshots = SnapshotServer(self.log)
@@ -157,13 +157,11 @@ class Member:
         )
         self.upgrade = PoolUpgrade(self, self._now)
         self.engine = LeaderEngine(
-            store,
+            self,
             self._run_step,
-            peer_id=identity.peer_id,
             commands=commands(),
             step_kinds={name: step.kind for name, step in steps().items()},
             options=surroundings.options,
-            online=self.online,
         )
         self.commands = LeaderCommands(
             self, store, self.engine, self.autopilot, surroundings.peers, self.liveness

@@ -12,11 +12,12 @@ While a pool is upgraded, clear text goes on beside TLS for the older daemons (c
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Iterable
-from typing import Any
+from collections.abc import Iterable
+from typing import Any, Protocol
 
 from gd2raft.core import model, secret_changes
 from gd2raft.core.features import enabled
+from gd2raft.membership import Membership
 from gd2raft.peers.identity import Identity
 from gd2raft.peers.member_list import MemberList
 from gd2raft.rpc import methods
@@ -31,18 +32,19 @@ NAMED_S = 30.0
 ARRIVES_S = 2.0
 
 
+class Member(Membership, Protocol):
+    identity: Identity
+
+
 class Standing:
-    def __init__(
-        self, identity: Callable[[], Identity], view: Callable[[], model.View], members: MemberList
-    ) -> None:
-        self._identity = identity
-        self._view = view
+    def __init__(self, own: Member, members: MemberList) -> None:
+        self._own = own
         self._members = members
         self._named: dict[str, float] = {}
 
     def fits(self, peer: HelloInfo, link: Link) -> Verdict:
         """At the handshake: who says that it is a member has to prove it."""
-        record = self._view().peer(peer.peer_id)
+        record = self._own.view().peer(peer.peer_id)
         if record is None:
             return self._fits_invitation(link)
         if self._proves(record, link):
@@ -53,7 +55,7 @@ class Standing:
 
     def _fits_invitation(self, link: Link) -> Verdict:
         """Until it has the state, a newcomer talks to the peers that its invitation named."""
-        identity = self._identity()
+        identity = self._own.identity
         if identity.joined_index or not identity.seed_keys or link.key in identity.seed_keys:
             return None
         return Refusal(
@@ -62,7 +64,7 @@ class Standing:
 
     def admits_guest(self, connection: Connection, method: Method[Any, Any], key: bytes) -> bool:
         """`key`: the pool's secret. A detached peer may still ask whether it is a member."""
-        view = self._view()
+        view = self._own.view()
         if view.peer(connection.peer.peer_id) is not None:
             return False  # it came under this id before its owner joined
         if method in (methods.FOLLOW_OPEN, methods.JOIN_ASK) or connection.link.guest_key == key:
@@ -71,7 +73,7 @@ class Standing:
 
     def is_member(self, connection: Connection) -> bool:
         peer_id, link = connection.peer.peer_id, connection.link
-        record = self._view().peer(peer_id)
+        record = self._own.view().peer(peer_id)
         if record is None:
             return not link.guest_key and self._is_named(peer_id)
         return self._proves(record, link)
@@ -96,16 +98,16 @@ class Standing:
         """
         now = asyncio.get_running_loop().time()
         for peer_id in peer_ids:
-            if peer_id and self._view().peer(peer_id) is None:
+            if peer_id and self._own.view().peer(peer_id) is None:
                 self._named[peer_id] = now + NAMED_S
 
     def clear_text(self) -> bool:
         """Whether a peer of the pool may have a daemon that knows no TLS."""
-        return not enabled(self._view(), "peer-tls")
+        return not enabled(self._own.view(), "peer-tls")
 
     def _is_named(self, peer_id: str) -> bool:
         """One that was just invited knows nobody yet, but those whom it has from its invitation."""
-        if not self._identity().joined_index:
+        if not self._own.identity.joined_index:
             return True
         until = self._named.get(peer_id)
         return until is not None and asyncio.get_running_loop().time() < until

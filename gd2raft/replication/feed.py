@@ -11,7 +11,7 @@ from __future__ import annotations
 import asyncio
 import math
 from collections import deque
-from collections.abc import Callable, Coroutine, Iterable, Mapping, Sequence
+from collections.abc import Coroutine, Iterable, Mapping, Sequence
 from functools import cached_property
 from typing import Any, Protocol
 
@@ -19,6 +19,7 @@ import msgspec
 import structlog
 
 from gd2raft.core.liveness import Liveness
+from gd2raft.membership import Membership
 from gd2raft.rpc import methods
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.wire import Notice, encode_notify
@@ -102,24 +103,19 @@ class Subscriber(msgspec.Struct, kw_only=True, eq=False):
         self.heard_at = news.now
 
 
+class Member(Membership, Protocol):
+    def soft_state(self) -> State:
+        """What followers are told of the pool beside its log."""
+        ...
+
+
 class Feed:
-    """One per pool that the peer is in.
+    """One per pool that the peer is in."""
 
-    `state` is the pool's as this peer knows it, `online` who is online.
-    """
-
-    def __init__(
-        self,
-        source: Source,
-        liveness: Liveness,
-        *,
-        state: Callable[[], State],
-        online: Callable[[], frozenset[str]],
-    ) -> None:
+    def __init__(self, member: Member, source: Source, liveness: Liveness) -> None:
+        self._member = member
         self._source = source
         self._liveness = liveness
-        self._state = state
-        self._online = online
         self._subscribers: dict[Connection, Subscriber] = {}
         self._tasks: set[asyncio.Task[None]] = set()
         self._heart: asyncio.Task[None] | None = None
@@ -218,7 +214,7 @@ class Feed:
                 self._timer = asyncio.get_running_loop().call_later(HOLD_S, self._publish_gathered)
             return
         # by whoever feeds this peer: once is enough
-        gathered_before = len(entries) > 1 and self._state()[4] > 0
+        gathered_before = len(entries) > 1 and self._member.soft_state()[4] > 0
         # The rate is also of what is gathered: else ten would go out at once after each pause.
         if gathered_before or self._few(self._rate.note(self._now())):
             self._publish_gathered()
@@ -242,13 +238,15 @@ class Feed:
 
     def _few(self, rate: int) -> bool:
         """Whether so many publications in a second may each wake everybody up."""
-        return rate <= RATE_FREE and rate <= max(1.0, RATE_OF_POOL / len(self._online()))
+        return rate <= RATE_FREE and rate <= max(1.0, RATE_OF_POOL / len(self._member.online()))
 
     def _next_part(self) -> None:
         """When the next ones have their turn: each has one within the pause."""
         live = len(self._live())
         self._parts = max(1, min(PARTS, live))
-        pause_s = min(PAUSE_MAX_S, max(live * PAUSE_EACH_S, len(self._online()) * PAUSE_OF_POOL_S))
+        pause_s = min(
+            PAUSE_MAX_S, max(live * PAUSE_EACH_S, len(self._member.online()) * PAUSE_OF_POOL_S)
+        )
         self._timer = asyncio.get_running_loop().call_later(
             pause_s / self._parts, self._publish_to_part
         )
@@ -369,7 +367,9 @@ class Feed:
         if self._subscribers:
             at_rest_s = STATE_AT_REST_S - STATE_LATE_S
             news = self._news(
-                self._subscribers, at_rest_s, at_rest_s if len(self._online()) > LARGE_POOL else 0.0
+                self._subscribers,
+                at_rest_s,
+                at_rest_s if len(self._member.online()) > LARGE_POOL else 0.0,
             )
             for connection, message in news.messages.items():
                 if connection.notify_encoded(message):
@@ -381,7 +381,7 @@ class Feed:
         """What is to be said to whom of them: if there is news, or when nothing was said to it for
         `older_s`; `moved_s` if the news are only who came and went.
         """
-        now, online, state = self._now(), self._online(), self._state()
+        now, online, state = self._now(), self._member.online(), self._member.soft_state()
         news = News(now, state, online)
         # by what was told before: mostly one for all
         encoded: dict[frozenset[str] | None, Notice] = {}

@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 import time
 import uuid
-from collections.abc import Callable, Coroutine
+from collections.abc import Coroutine
 from typing import Any, NamedTuple
 
 import msgspec
@@ -43,7 +43,8 @@ from gd2raft.core.plan import (
     View,
 )
 from gd2raft.core.transaction import Finish, Instruction, Life, Propose, Run, describe
-from gd2raft.store.interface import NoLeader, NoQuorum, Store, StoreError
+from gd2raft.membership import Membership
+from gd2raft.store.interface import NoLeader, NoQuorum, StoreError
 from gd2raft.store.interface import OutcomeUnknown as StoreOutcomeUnknown
 from gd2raft.tasks import cancel_tasks
 from gd2raft.transaction.lock_queue import Busy, LockQueue
@@ -77,27 +78,25 @@ class _Planned(NamedTuple):
 class LeaderEngine:
     """See the module's docstring.
 
-    `online`: ids of the peers online; `step_kinds`: every step that a plan may name.
+    `step_kinds`: every step that a plan may name.
     """
 
     def __init__(
         self,
-        store: Store,
+        membership: Membership,
         run_step: RunStep,
         *,
-        peer_id: str,
         commands: dict[str, Command[Any]],
         step_kinds: dict[str, StepKind[Any]],
         options: object,
-        online: Callable[[], frozenset[str]],
     ) -> None:
-        self._store = store
+        self._membership = membership
+        self._store = membership.store
         self._run_step = run_step
-        self._peer_id = peer_id
+        self._peer_id = membership.peer_id
         self._commands = commands
         self._step_kinds = step_kinds
         self._options = options
-        self._online = online
         self._running: dict[str, asyncio.Task[Done]] = {}
         self._digests: dict[str, str] = {}  # of the requests that run
         self._queue = LockQueue()
@@ -300,7 +299,7 @@ class LeaderEngine:
         view = View(
             self._store,
             self._cache,
-            online=self._online(),
+            online=self._membership.online(),
             options=self._options,
             initiator=call.initiator,
             resolved=call.resolved,
@@ -458,7 +457,7 @@ class LeaderEngine:
         down = StepProblem(
             peer_id=step.peer_id, step=step.kind, error="the peer is down", unreachable=True
         )
-        if not step.must and step.peer_id not in self._online():
+        if not step.must and step.peer_id not in self._membership.online():
             return StepOutcome(problem=msgspec.structs.replace(down, begun=call.undo))
         task = asyncio.ensure_future(self._run_step(step.peer_id, call))
         seen = time.monotonic()
@@ -467,7 +466,7 @@ class LeaderEngine:
                 await asyncio.wait([task], timeout=LOOK_EVERY_S)
                 if task.done():
                     return task.result()
-                if step.peer_id in self._online():
+                if step.peer_id in self._membership.online():
                     seen = time.monotonic()
             return StepOutcome(problem=down)
         finally:

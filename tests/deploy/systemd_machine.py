@@ -8,7 +8,6 @@ outside.
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import os
 import shutil
@@ -18,7 +17,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from deploy_machines import PREPARE_S, make_root
-from waiting import until
+from kit.waiting import until
 
 from bench.namespaces import Host, Process, Rig
 
@@ -179,12 +178,12 @@ def systemd_machine(disk_bytes: int, system: Path = Path("/")) -> Iterator[Syste
             process = host.popen(["env", f"LOOP={loop}", *words], log="systemd.log")
             try:
                 machine = SystemdMachine(host, process)
-                asyncio.run(until(machine.booted, "systemd is process 1", BOOT_S))
+                until(machine.booted, "systemd is process 1", BOOT_S)
                 yield machine
             finally:
                 process.kill()
                 process.wait(BOOT_S)
-                asyncio.run(until(lambda: _emptied(group), "the control group is empty", BOOT_S))
+                until(lambda: _emptied(group), "the control group is empty", BOOT_S)
 
 
 @contextlib.contextmanager

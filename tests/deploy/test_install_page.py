@@ -4,18 +4,17 @@ says that systemd does.
 
 from __future__ import annotations
 
-import asyncio
 import re
 import subprocess
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 from deploy_machines import ROOT
+from kit.waiting import until
 from systemd_machine import SystemdMachine, systemd_machine, why_not
 from test_playbook import INSTALL_S, NEWER, STATE, newer
-from waiting import until
 
 from gd2raft import __version__
 
@@ -81,10 +80,6 @@ def typed(machine: SystemdMachine, after: str, before: str, release: str = NEWER
     ]
 
 
-def soon(condition: Callable[[], object], what: str) -> None:
-    asyncio.run(until(condition, what, WAIT_S))
-
-
 def bricks(machine: SystemdMachine) -> str:
     return machine.type("pgrep -x glusterfsd").out
 
@@ -102,7 +97,7 @@ def test_the_page_installs_upgrades_and_removes_word_for_word_and_systemd_does_w
     assert "/dev/sdb on /bricks type xfs" in machine.done("mount")
 
     machine.done("gd2 volume create v1 $(hostname):/bricks/v1 && gd2 volume start v1")
-    soon(lambda: bricks(machine), "the brick runs")
+    until(lambda: bricks(machine), "the brick runs", WAIT_S)
     brick = bricks(machine)
     what_systemd_does(machine, brick)
 
@@ -134,11 +129,12 @@ def what_systemd_does(machine: SystemdMachine, brick: str) -> None:
     def began_again(command: str) -> None:
         before = int(machine.done("systemctl show -p NRestarts --value gd2raft"))
         machine.done(command)
-        soon(
+        until(
             lambda: int(machine.done("systemctl show -p NRestarts --value gd2raft")) > before,
             "it is started again",
+            WAIT_S,
         )
-        soon(lambda: machine.type("systemctl is-active gd2raft").code == 0, "it is ready")
+        until(lambda: machine.type("systemctl is-active gd2raft").code == 0, "it is ready", WAIT_S)
         assert bricks(machine) == brick
 
     main = "$(systemctl show -p MainPID --value gd2raft)"

@@ -4,7 +4,6 @@ volume that is mounted all the while; then beside a glusterd that is in use.
 
 from __future__ import annotations
 
-import asyncio
 import shutil
 import subprocess
 from collections.abc import Iterator
@@ -12,9 +11,9 @@ from pathlib import Path
 
 import pytest
 from deploy_machines import ROOT
+from kit.waiting import until
 from systemd_machine import SystemdMachine, systemd_machine, why_not
 from test_playbook import INSTALL_S
-from waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
 
@@ -111,4 +110,4 @@ def beside_glusterd(machine: SystemdMachine) -> None:
     machine.done("gd2 --mode=script takeover run")
     brick = machine.done(BRICKS)
     assert brick in before.splitlines()
-    asyncio.run(until(lambda: brick in machine.done("gd2 volume status w"), "adopted", WAIT_S))
+    until(lambda: brick in machine.done("gd2 volume status w"), "adopted", WAIT_S)

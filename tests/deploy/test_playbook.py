@@ -7,7 +7,6 @@ logic: they run when the playbooks or the locked Ansible differ from TRIED, or w
 
 from __future__ import annotations
 
-import asyncio
 import hashlib
 import io
 import json
@@ -23,7 +22,7 @@ from pathlib import Path
 
 import pytest
 from deploy_machines import DEPLOY, ROOT, Machines, machines
-from waiting import until
+from kit.waiting import until
 
 from bench.namespaces import Host
 from gd2raft import __version__
@@ -199,8 +198,8 @@ def is_formed(there: Machines) -> None:
     assert sorted(peer["peer-addresses"][0] for peer in peers) == ["peer1:24008", "peer2:24008"]
     assert there.on(first, "gd2 volume get data network.ping-timeout").split()[-1] == "20"
     assert there.on(first, "gd2raft --version; gd2 --version").splitlines() == [
-        "gd2raft 0.3.0",
-        "gd2 0.3.0",
+        f"gd2raft {__version__}",
+        f"gd2 {__version__}",
     ]
     there.on(client, "echo hello > /mnt/data/hello")
     assert [there.on(peer, "cat /bricks/data/hello") for peer in (first, second)] == [
@@ -226,9 +225,7 @@ def is_left_alone_by_a_second_run_also_without_a_peer_that_is_down(
     assert changes(less) == {"peer1": (0, 0), "peer2": (0, 1), "peer3": (0, 0)}, less
     assert there.on(client, "cat /mnt/data/hello") == "hello"
 
-    asyncio.run(
-        until(lambda: "PEER_OFFLINE" in there.on(first, "gd2 health"), "the dead peer is missed")
-    )
+    until(lambda: "PEER_OFFLINE" in there.on(first, "gd2 health"), "the dead peer is missed")
     processes = daemon(first), gluster(first), gluster(client)
     refused = there.play("upgrade.yml", "-e", f"gd2raft_bundle={another}", code=2)
     assert (
@@ -237,7 +234,7 @@ def is_left_alone_by_a_second_run_also_without_a_peer_that_is_down(
     refused = there.play("remove.yml", code=2)
     assert "peer2 can't be reached, so nothing is removed" in refused, refused
     assert (daemon(first), gluster(first), gluster(client)) == processes
-    assert there.on(first, "gd2raft --version") == "gd2raft 0.3.0"
+    assert there.on(first, "gd2raft --version") == f"gd2raft {__version__}"
 
     there.listen(second)
     back = there.play("site.yml")
@@ -259,7 +256,7 @@ def is_upgraded_under_a_client_at_work(there: Machines, another: Path) -> None:
     if IN_FULL:
         there.play("upgrade.yml", "--check", "-e", bundle)
         assert [daemon(peer) for peer in (first, second)] == daemons
-        assert there.on(first, "gd2raft --version") == "gd2raft 0.3.0"
+        assert there.on(first, "gd2raft --version") == f"gd2raft {__version__}"
 
     with client_at_work(there, client):
         said = there.play("upgrade.yml", "-e", bundle).partition("PLAY RECAP")[0]

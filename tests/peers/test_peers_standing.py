@@ -8,6 +8,7 @@ from types import SimpleNamespace
 
 import msgspec
 import pytest
+from memberships import KnownPool
 
 from gd2raft.core import model
 from gd2raft.core.features import FEATURE_LEVEL
@@ -41,10 +42,11 @@ class Known:
         cluster = model.Cluster(id="c", feature_level=self.level)
         puts = (Put("cluster", model.dump(cluster)), Put("peers/p", model.dump(peer)))
         state.apply(Operation(commit=Commit(put=(*puts, Put("peers", b"1")))))
-        identity = msgspec.structs.replace(
+        own = KnownPool("own", state)
+        own.identity = msgspec.structs.replace(
             new_identity(), joined_index=self.joined_index, seed_keys=self.seed_keys
         )
-        return Standing(lambda: identity, lambda: model.View(state), MemberList(state))
+        return Standing(own, MemberList(state))
 
     def verdict(self, link: Link, peer_id: str = "p") -> tuple[str, bool]:
         """(code of the refusal at the handshake, heard as a member?)"""

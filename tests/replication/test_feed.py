@@ -7,6 +7,7 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
+from memberships import KnownPool
 
 from gd2raft.core.kv import Event
 from gd2raft.core.liveness import LOST_GRACE_S, Liveness
@@ -84,13 +85,16 @@ class Source:
         return self.entries[index:]
 
 
+class Leader(KnownPool):
+    def soft_state(self) -> Any:
+        return STATE
+
+
 def with_feed(test: Any) -> Any:
     def run() -> None:
         async def body() -> None:
             source, online = Source(), {"leader"}
-            feed = Feed(
-                source, Liveness("leader"), state=lambda: STATE, online=lambda: frozenset(online)
-            )
+            feed = Feed(Leader("leader", None, peers=online), source, Liveness("leader"))
             try:
                 await test(feed, source, online)
             finally:
@@ -145,13 +149,13 @@ async def test_what_was_gathered_on_its_way_is_not_gathered_again(
 ) -> None:
     """Else who is two hops away is twice as far behind."""
     (line,) = await live(feed, "a")
-    feed._state = lambda: (*STATE[:4], 1)
+    feed._member.soft_state = lambda: (*STATE[:4], 1)
     for _ in range(RATE_FREE + 1):
         feed.publish(source.add())
     assert len(line.entries) == RATE_FREE, "one by one they are gathered here, too"
     feed.publish([*source.add(), *source.add()])
     assert line.entries[-1] == [RATE_FREE + 1, RATE_FREE + 2, RATE_FREE + 3]
-    feed._state = lambda: STATE
+    feed._member.soft_state = lambda: STATE
     feed.publish([*source.add(), *source.add()])
     assert len(line.entries) == RATE_FREE + 1, "a voter's entries come as they are committed"
 
@@ -388,7 +392,7 @@ async def test_a_large_pool_is_not_woken_for_each_who_comes_but_a_new_leader_is_
     clock += STATE_AT_REST_S
     feed.tell_all()
     assert line.states[-1].went == ["newcomer"]
-    feed._state = lambda: ("another", *STATE[1:])
+    feed._member.soft_state = lambda: ("another", *STATE[1:])
     feed.tell_all()
     assert line.states[-1].leader == "another"
 

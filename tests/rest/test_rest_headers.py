@@ -12,8 +12,8 @@ from urllib.parse import quote
 
 import msgspec
 import pytest
+from kit.waiting import until
 from rest_kit import OTHER, PEER, Answer, Rest, answers_in, make_token
-from waiting import eventually
 
 from gd2raft.core import model
 from gd2raft.core.plan import Conflict, Failed, Moved, OutcomeUnknown, Unavailable
@@ -58,7 +58,7 @@ def test_the_clients_request_id_is_kept_in_reply_error_log_and_command(rest: Res
     assert answer.headers["x-request-id"] == "night-1.a:b"
     assert answer.error["fields"]["request-id"] == "night-1.a:b"
     assert rest.api.contexts[-1].request_id == "night-1.a:b"
-    eventually(
+    until(
         lambda: [line for line in rest.log.lines if line.get("request_id") == "night-1.a:b"],
         "a log line",
     )
@@ -73,7 +73,7 @@ def test_an_insane_request_id_is_replaced(rest: Rest, given: str) -> None:
 
 def test_the_log_has_one_line_for_a_request(rest: Rest) -> None:
     rest.get("/v1/volumes/nosuch", headers={"X-Request-Id": "once"})
-    (line,) = eventually(
+    (line,) = until(
         lambda: [found for found in rest.log.lines if found.get("request_id") == "once"],
         "a log line",
     )

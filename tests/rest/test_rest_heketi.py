@@ -8,9 +8,9 @@ from typing import Any
 import msgspec
 import pytest
 from heketi_kit import CLUSTER, NODE, OTHER_NODE, UNKNOWN, ask, equipped, get, make_volume, refusal
+from kit.waiting import until
 from rest_kit import OTHER, PEER, Rest, make_token
 from test_rest_openapi import complaints
-from waiting import eventually
 
 from gd2raft.core import devices, heketi, kv, model
 from gd2raft.core.devices import hex_of
@@ -310,9 +310,7 @@ def test_an_operation_without_a_result_is_204_and_a_failed_one_500_with_its_text
 
 def test_an_outcome_is_forgotten_after_an_hour(rest: Rest) -> None:
     put_operation(rest, outcome=Outcome.DONE, ended=time.time() - heketi.KEPT_S - 1)
-    eventually(
-        lambda: ask(rest, "GET", f"/queue/{UNKNOWN}").status == 404, "the outcome is forgotten"
-    )
+    until(lambda: ask(rest, "GET", f"/queue/{UNKNOWN}").status == 404, "the outcome is forgotten")
 
 
 def test_of_outcomes_the_oldest_are_forgotten_first() -> None:

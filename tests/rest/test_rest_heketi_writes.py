@@ -21,8 +21,8 @@ from heketi_kit import (
     make_volume,
     refusal,
 )
+from kit.waiting import until
 from rest_kit import OTHER, PEER, Answer, Rest, make_token
-from waiting import eventually
 
 from gd2raft.core import devices, heketi, model, plan
 from gd2raft.core.devices import hex_of
@@ -40,7 +40,7 @@ def waited(rest: Rest, accepted: Answer) -> Answer:
     assert accepted.status == 202, accepted
     path = accepted.headers["location"]
     assert path.startswith("/queue/")
-    ended: Answer = eventually(
+    ended: Answer = until(
         lambda: (lambda a: None if "x-pending" in a.headers else a)(ask(rest, "GET", path)),
         "the operation ends",
     )
@@ -333,7 +333,7 @@ def test_a_user_may_make_a_volume_and_wait_for_it(make_rest: Any) -> None:
     accepted = ask(rest, "POST", "/volumes", {"size": 1}, role="user", secret=secret)
     assert accepted.status == 202
     path = accepted.headers["location"]
-    eventually(
+    until(
         lambda: ask(rest, "GET", path, role="user", secret=secret).status == 303,
         "the volume is made",
     )
@@ -527,9 +527,7 @@ def interrupted(rest: Rest, driver: str) -> Operation:
 def test_an_operation_whose_driver_died_is_brought_to_its_end(rest: Rest, driver: str) -> None:
     equipped(rest)
     interrupted(rest, driver)
-    eventually(
-        lambda: ask(rest, "GET", f"/queue/{UNKNOWN}").status == 303, "another has taken it over"
-    )
+    until(lambda: ask(rest, "GET", f"/queue/{UNKNOWN}").status == 303, "another has taken it over")
     assert get(rest, "/volumes") == {"volumes": ["8f1274b3fe824b68abd1f5ce10f68c2b"]}
     keys = {context.idempotency_key for context in rest.api.contexts}
     assert keys == {f"heketi-{UNKNOWN}-volume-create", f"heketi-{UNKNOWN}-volume-start"}
@@ -545,7 +543,7 @@ def test_a_volume_that_was_made_before_the_driver_died_is_not_made_again_but_sta
     context = RequestContext(request_id="r", user="heketi", timeout_s=9.0, received=0.0)
     rest.wait(rest.api.run("volume-create", request, context))
     interrupted(rest, PEER)
-    eventually(lambda: ask(rest, "GET", f"/queue/{UNKNOWN}").status == 303, "it is gone on with")
+    until(lambda: ask(rest, "GET", f"/queue/{UNKNOWN}").status == 303, "it is gone on with")
     assert record(rest, hex_of(request.identity)).state is model.VolumeState.STARTED
     assert [c.idempotency_key for c in rest.api.contexts[1:]] == [f"heketi-{UNKNOWN}-volume-start"]
 
@@ -574,7 +572,7 @@ def test_a_pool_without_a_quorum_keeps_an_operation_until_it_has_one(
     equipped(rest)
     rest.api.fail = plan.Unavailable("no quorum", code="no-quorum")
     accepted = ask(rest, "POST", "/volumes", {"size": 1})
-    eventually(lambda: len(rest.api.contexts) > 2, "it is tried again")
+    until(lambda: len(rest.api.contexts) > 2, "it is tried again")
     rest.api.fail = None
     assert waited(rest, accepted).status == 200
 

@@ -9,8 +9,8 @@ import time
 from collections.abc import Callable, Iterator
 
 import pytest
+from kit.waiting import until
 from rest_kit import SECRET, Rest, answers_in, make_token, read_answer, read_answer_of
-from waiting import eventually
 
 from gd2raft.rest.backend import Limits
 
@@ -261,7 +261,7 @@ def test_headers_that_trickle_in_while_a_request_is_answered_get_the_connection_
     head = f"POST {CREATE} HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer {make_token('POST', CREATE)}\r\nContent-Length: {len(body)}\r\n\r\n"
     with rest.connect() as sock, sock.makefile("rb") as file:
         sock.sendall(head.encode() + body)
-        eventually(
+        until(
             lambda: any(c._current_request is not None for c in rest.server._http.connections),
             "it is being answered",
         )
@@ -281,7 +281,7 @@ def test_the_longest_idle_connection_makes_room_for_a_new_one(
 ) -> None:
     rest = make_rest(Limits(connections_max=3))
     idle = [rest.connect() for _ in range(3)]
-    eventually(lambda: len(rest.server._http.connections) == 3, "three connections")
+    until(lambda: len(rest.server._http.connections) == 3, "three connections")
     assert rest.get("/ping", token=None).status == 200
     assert idle[0].recv(1) == b""
     for sock in idle:
@@ -300,7 +300,7 @@ def test_when_all_connections_are_busy_a_new_one_gets_503(make_rest: Callable[..
     assert (answer.status, answer.error["fields"]["code"]) == (503, "too-many-connections")
     assert "retry-after" in answer.headers
     busy.close()
-    eventually(lambda: not rest.server._http.connections, "the watch ended")
+    until(lambda: not rest.server._http.connections, "the watch ended")
     assert rest.get("/ping", token=None).status == 200
 
 
@@ -313,9 +313,9 @@ def test_a_client_that_goes_away_does_not_stop_its_command(rest: Rest) -> None:
     head = f"POST {CREATE} HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer {make_token('POST', CREATE)}\r\nContent-Length: {len(body)}\r\n\r\n"
     with rest.connect() as sock:
         sock.sendall(head.encode() + body)
-        eventually(lambda: rest.api.contexts, "the command to begin")
+        until(lambda: rest.api.contexts, "the command to begin")
     rest.do(gate.set)
-    eventually(lambda: rest.get(CREATE).json, "the volume")
+    until(lambda: rest.get(CREATE).json, "the volume")
 
 
 # heads
@@ -376,7 +376,7 @@ def test_connections_that_are_reset_at_any_point_are_shrugged_off(rest: Rest) ->
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, b"\1\0\0\0\0\0\0\0")
         sock.sendall(whole[:length])
         sock.close()
-    eventually(lambda: not rest.server._http.connections, "all connections gone")
+    until(lambda: not rest.server._http.connections, "all connections gone")
 
 
 def test_pipelined_requests_are_answered_in_order(rest: Rest) -> None:
@@ -499,7 +499,7 @@ def test_a_server_that_closes_waits_for_what_is_being_answered_as_long_as_it_say
     head = f"POST {CREATE} HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer {make_token('POST', CREATE)}\r\nContent-Length: {len(body)}\r\n\r\n"
     with rest.connect() as sock:
         sock.sendall(head.encode() + body)
-        eventually(
+        until(
             lambda: any(c._current_request is not None for c in rest.server._http.connections),
             "it is being answered",
         )

@@ -11,8 +11,8 @@ from contextlib import contextmanager
 from typing import Any
 
 import pytest
+from kit.waiting import until
 from rest_kit import OTHER, PEER, Rest, make_token, read_head
-from waiting import eventually
 
 from gd2raft.core import kv, model
 from gd2raft.rest.backend import Compacted, Limits
@@ -173,7 +173,7 @@ def test_other_kinds_have_a_shape_too(rest: Rest) -> None:
 def test_a_quiet_watch_has_a_heartbeat(make_rest: Callable[..., Rest]) -> None:
     rest = make_rest(Limits(heartbeat_s=0.05))
     with watching(rest) as stream:
-        eventually(lambda: stream._line() == ": still here", "a heartbeat")
+        until(lambda: stream._line() == ": still here", "a heartbeat")
 
 
 def test_a_watch_from_a_forgotten_revision_is_410(rest: Rest) -> None:
@@ -192,7 +192,7 @@ def test_a_reader_that_is_too_slow_for_the_store_is_told_so(rest: Rest) -> None:
         raise Compacted("too slow")
 
     with watching(rest) as stream:
-        (watch,) = eventually(lambda: rest.api.watches, "the watch")
+        (watch,) = until(lambda: rest.api.watches, "the watch")
         watch.__class__ = type("Broken", (type(watch),), {"__anext__": lambda self: compacted()})
         rest.create("v1")
         event = stream.event()
@@ -201,7 +201,7 @@ def test_a_reader_that_is_too_slow_for_the_store_is_told_so(rest: Rest) -> None:
         assert event["data"]["errors"][0]["fields"]["code"] == "compacted"
         with pytest.raises(EOFError):
             stream.event()
-        eventually(lambda: watch.closed, "the watch to be closed")
+        until(lambda: watch.closed, "the watch to be closed")
 
 
 @pytest.mark.parametrize(
@@ -224,9 +224,7 @@ def test_too_many_watches_are_429(make_rest: Callable[..., Rest]) -> None:
     with watching(rest) as stream:
         assert stream.status == 200
         assert rest.get("/v1/watch").status == 429
-    eventually(
-        lambda: rest.server._watches.open == 0, "the watch of the client that is gone to end"
-    )
+    until(lambda: rest.server._watches.open == 0, "the watch of the client that is gone to end")
     with watching(rest) as stream:
         assert stream.status == 200
 

@@ -15,8 +15,8 @@ from pathlib import Path
 
 import msgspec
 import pytest
+from kit.waiting import until
 from memberships import KnownPool
-from waiting import eventually
 
 from gd2raft.commands.step_kinds import CloneStorage, FreezeStorage, MakeStorage, SetUpDevice
 from gd2raft.core.kv import KeyValueState
@@ -163,7 +163,7 @@ def test_a_copy_that_takes_longer_than_writes_may_wait_is_no_clone(
         await storage.freeze(still(folder))
         await storage.copy(clone_of(folder))
         await asyncio.to_thread(
-            eventually, lambda: not is_frozen(part(folder, SOURCE).mount), "it is let go by itself"
+            until, lambda: not is_frozen(part(folder, SOURCE).mount), "it is let go by itself"
         )
         with pytest.raises(ProvisionFailed, match="could be kept still for 1 s only"):
             await storage.thaw(clone_of(folder))
@@ -209,7 +209,7 @@ def test_a_daemon_that_is_killed_leaves_nothing_frozen(folder: Path) -> None:
         assert daemon.stdout is not None and daemon.stdout.readline() == "frozen\n"
         assert is_frozen(mount)
         daemon.send_signal(signal.SIGKILL)
-    eventually(lambda: not is_frozen(mount), "it is let go")
+    until(lambda: not is_frozen(mount), "it is let go")
 
 
 @pytest.mark.real

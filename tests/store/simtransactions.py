@@ -131,15 +131,14 @@ class Engine:
         self.things = things
         name = peer.name
         self._known = known = KnownPool(name, store, current=False)
+        known.online = lambda: world.liveness[name]
         locks = StepLocks()
         self.leader = leader.LeaderEngine(
-            store,
+            known,
             self._run_step,
-            peer_id=name,
             commands=COMMANDS,
             step_kinds=KINDS,
             options=None,
-            online=lambda: world.liveness[name],
         )
         self.initiator = initiator.Initiator(store, self.leader, self._forward, peer_id=name)
         self.undo_worker = undo_worker.UndoWorker(known, self._do, KINDS, locks, NoNotes())

@@ -10,7 +10,7 @@ import shutil
 
 import pytest
 from real_kit import VOLUME, Rig, client_volfile, rig, sh
-from sunrpc_kit import WAIT_S
+from waiting import until
 
 from gd2raft.sunrpc.brickop import BrickOp, BrickOpClient, BrickOpFailed, HealOp, StatusOf
 
@@ -20,14 +20,6 @@ pytestmark = [
         os.geteuid() != 0 or not shutil.which("glusterfsd"), reason="needs root and GlusterFS"
     ),
 ]
-
-
-async def eventually(check, what: str) -> None:  # type: ignore[no-untyped-def]
-    """Waits for an async condition, at most WAIT_S."""
-    deadline = asyncio.get_running_loop().time() + WAIT_S
-    while not await check():
-        assert asyncio.get_running_loop().time() < deadline, f"waited {WAIT_S} s for {what}"
-        await asyncio.sleep(0.05)
 
 
 async def mounted(r: Rig) -> None:
@@ -66,7 +58,7 @@ def test_a_changed_option_is_reconfigured_in_place_and_a_changed_graph_is_switch
             async def reconfigured() -> bool:
                 return "window_size = 2097152" in await r.meta(state)
 
-            await eventually(reconfigured, "the option in the client's graph")
+            await until(reconfigured, "the option in the client's graph")
             assert (await sh("ls", f"{r.mountpoint}/.meta/graphs")).split() == first, (
                 "no new graph for an option"
             )
@@ -85,7 +77,7 @@ def test_a_changed_option_is_reconfigured_in_place_and_a_changed_graph_is_switch
                 ):  # "Bad file descriptor": the client went over to the new graph while it was read
                     return False
 
-            await eventually(switched, "the new graph")
+            await until(switched, "the new graph")
             await sh("sh", "-c", f"echo after > {r.mountpoint}/after")
             assert (r.brick_path / "after").read_text() == "after\n"
 
@@ -118,7 +110,7 @@ def test_a_killed_brick_is_signed_out_by_its_lost_connection_and_found_on_its_ne
             async def signed_out() -> bool:
                 return r.manager.backend.ports == {}
 
-            await eventually(signed_out, "the sign-out by disconnect")
+            await until(signed_out, "the sign-out by disconnect")
             await r.start_brick()
 
             async def writable() -> bool:
@@ -128,7 +120,7 @@ def test_a_killed_brick_is_signed_out_by_its_lost_connection_and_found_on_its_ne
                     return False
                 return (r.brick_path / "again").read_text() == "again\n"
 
-            await eventually(writable, "the client to find the brick's new port")
+            await until(writable, "the client to find the brick's new port")
 
     asyncio.run(main())
 
@@ -152,7 +144,7 @@ def test_bricks_and_clients_work_on_without_the_server_and_come_back_to_it() -> 
                     f"{VOLUME}.host.b",
                 }
 
-            await eventually(back, "sign-in and GETSPEC after the restart")
+            await until(back, "sign-in and GETSPEC after the restart")
             assert r.manager.backend.pids[r.brick_name] == r.brick.pid
 
     asyncio.run(main())
@@ -200,7 +192,7 @@ def test_a_real_self_heal_daemon_takes_its_volfile_counts_and_says_why_it_can_no
                     and "not connected" in reply.output["0-1-status"]
                 )
 
-            await eventually(counted, "the self-heal daemon to reach its one live brick")
+            await until(counted, "the self-heal daemon to reach its one live brick")
             reply = await healer.heal(HealOp.INDEX, subvolumes)
             assert reply.op_ret == -1 and "< 2 bricks" in reply.output["0-0-status"]
 

@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import asyncio
 import sys
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from kit.waiting import until
 from systemd_machine import SystemdMachine, systemd_machine, why_not
-from waiting import until
 
 ROOT = Path(__file__).resolve().parents[2]
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
@@ -52,11 +51,11 @@ def test_bricks_outlive_both_services_on_the_way_there_and_back(machine: Systemd
     assert machine.type("pgrep -x glusterd").code != 0
     assert machine.done("systemctl is-active gd2raft") == "active"
     assert machine.done(BRICKS) == before
-    asyncio.run(until(lambda: " Y " in machine.done(f"{gd2} volume status v"), "adopted", WAIT_S))
+    until(lambda: " Y " in machine.done(f"{gd2} volume status v"), "adopted", WAIT_S)
 
     machine.done(f"{gd2} takeover undo")
     assert machine.done("systemctl is-active glusterd") == "active"
     assert machine.type("systemctl start gd2raft").code != 0, "it would end glusterd first"
     assert machine.done("systemctl is-active glusterd") == "active"
-    asyncio.run(until(lambda: " Y " in machine.done("gluster volume status v"), "found", WAIT_S))
+    until(lambda: " Y " in machine.done("gluster volume status v"), "found", WAIT_S)
     assert machine.done(BRICKS) == before

@@ -13,6 +13,7 @@ from collections.abc import Callable, Coroutine
 from functools import wraps
 from typing import Any
 
+from memberships import KnownPool
 from pool_kit import TABLE, Pool, World, peer_id
 
 from gd2raft.commands.registry import commands
@@ -136,13 +137,11 @@ class EnginePool:
             FOLLOW.name: FOLLOW,
         }
         return LeaderEngine(
-            store,
+            KnownPool(store._peer, store, peers=self.records.online),
             self._run_step,
-            peer_id=store._peer,
             commands=commands() | {"test": command},
             step_kinds=kinds,
             options=TABLE,
-            online=lambda: frozenset(self.records.online),
         )
 
     def _plan(self, view: View, request: Knobs, ids: Ids) -> Plan:
