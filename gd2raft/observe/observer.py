@@ -20,7 +20,14 @@ from gd2raft.sunrpc.server import SunRpcServer
 class Observer:
     """`host`: where GlusterFS's processes reach this daemon."""
 
-    about = (model.EVENTS, webhooks.WEBHOOKS, jobs.RESULTS, model.VOLUMES, model.PEERS)
+    about = (
+        model.EVENTS,
+        webhooks.WEBHOOKS,
+        jobs.RESULTS,
+        model.VOLUMES,
+        model.PEERS,
+        model.BRICKS,
+    )
     """Keys whose changes on_events() wants."""
 
     def __init__(
@@ -34,6 +41,8 @@ class Observer:
         notices: Notices,
         ask: AskHere,
     ) -> None:
+        self._membership = membership
+        self._has_bricks: bool | None = None
         notebook = Notebook(membership)
         self._local = LocalWatch(membership, processes, notebook, certificate_ends, notices)
         self.history = BrickHistory(membership, ask)
@@ -61,14 +70,23 @@ class Observer:
         return self._pool.lost_since
 
     def on_events(self, changes: Sequence[Change] | None) -> None:
-        """The state changed; None: anything may have."""
+        """The state changed; None: anything may have. Most of a thousand peers neither lead nor
+        have a brick: none of their tasks is woken.
+        """
         kinds = {change.key.partition("/")[0] + "/" for change in changes or ()}
-        if changes is None or model.VOLUMES in kinds:
+        pool, had_bricks = self._membership, self._has_bricks
+        if changes is None or had_bricks is None or model.BRICKS in kinds:
+            self._has_bricks = bool(pool.view().brick_claims(pool.peer_id))
+        if (
+            self._has_bricks != had_bricks
+            or changes is None
+            or (had_bricks and model.VOLUMES in kinds)
+        ):
             self._local.changed()
             self.history.changed()
-        if changes is None or kinds & {model.EVENTS, webhooks.WEBHOOKS}:
+        if changes is None or (self._pool.leads and kinds & {model.EVENTS, webhooks.WEBHOOKS}):
             self._delivery.wake()
-        if changes is None or model.PEERS in kinds:
+        if changes is None or (self._pool.leads and model.PEERS in kinds):
             self._pool.changed()
         if jobs.RESULTS in kinds:
             self._pool.on_results(changes or ())

@@ -82,6 +82,11 @@ class PoolWatch:
             return URGENT_LOOK_S if store.list(webhooks.WEBHOOKS, limit=1) else LOOK_S
         return None if store.status().role == "learner" else LOOK_S
 
+    @property
+    def leads(self) -> bool:
+        """As of the last call of `leads_now`."""
+        return self._led
+
     def changed(self) -> None:
         """Somebody joined, left or exited, or the role of this peer changed."""
         self._wake.set()
