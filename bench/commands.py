@@ -44,6 +44,7 @@ GOALS = {"create": 0.5, "start": 0.25, "set": 0.5, "stop": 0.1, "delete": 0.5}
 GOALS |= dict.fromkeys(("info", "quota limit", "quota list", "quota remove"), 1.0)
 SERVING, GONE = "start, until all bricks listen", "stop, until no brick runs"
 ROUNDS, ROUNDS_ALL = 20, 3
+REPEATS = 2
 SETS, INFOS = 5, 20  # of one volume: these are quick, and a percentile wants many
 OPTION, VALUES = "performance.cache-size", ("64MB", "96MB")
 CHECK_DEADLINE_S = 20.0
@@ -153,11 +154,27 @@ def measure(
         into = samples if number else Samples()
         for side, idle in pairs if number % 2 else reversed(pairs):
             time.sleep(TURN_S)
-            kind(side, into, number, idle).run()
+            _run_round(kind(side, into, number, idle), progress)
         progress(f"round {number} of {rounds}" if number else "warmed up")
     for side, idle in rounds * pairs:
         kind(side, samples, 0, idle).change_pool()
     return samples
+
+
+def _run_round(one: Round, progress: Callable[[str], None]) -> None:
+    """A glusterd of 10.3 dies or refuses now and then: its round is repeated in a new pool. Ours
+    has one try.
+    """
+    side, volume = one.side, one.volume
+    for _ in range(REPEATS if isinstance(side, theirs.RealGlusterd) else 0):
+        try:
+            return one.run()
+        except (RuntimeError, OSError) as error:
+            progress(f"{side.label} failed, and begins the round again: {error}")
+        side.__exit__()
+        side.__enter__()
+        one.volume, one.resting[:] = volume, [set(host.processes()) for host in side.hosts]
+    return one.run()
 
 
 def parser() -> argparse.ArgumentParser:
@@ -259,6 +276,7 @@ def losses(measured: Comparison) -> str:
 JOBS_FACT = (
     "rebalance start and remove-brick start: glusterd answers when its process runs, after 10 s asleep; ours when the pool has agreed on the job, "
     "whose processes begin 5 s after a change of bricks. Neither waits for its end. "
+    "Rows 'by gluster' are the whole time of the stock command on both sides. "
     "Our quota commands share a mount for 2 s: the rows 'after a pause' make a new one. For quota list glusterd only mounts, ours reads the limits too."
 )
 

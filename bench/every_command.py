@@ -2,18 +2,20 @@
 by the same rules as bench/commands.py.
 
 A round is the life of one volume: looked at, grown, balanced, shrunk, repaired, profiled, with
-quota and with bitrot. It is empty, so that a command is timed and not the moving of files. Not
-here: `rebalance stop` (an empty volume is balanced before it can be stopped), and rarer ones such
-as log rotate, clear-locks, get-state, pool list, limit-objects and the scrubber's settings.
+quota and with bitrot. It is empty, so that a command is timed and not the moving of files.
+`rebalance stop` therefore meets a rebalance that has ended.
 """
 
 from __future__ import annotations
 
 import contextlib
 import functools
+import os
 import time
+import uuid
 
 from bench import ours, theirs
+from bench import typed_commands as typed
 from bench.commands import INFOS, OPTION, PEERS, VALUES, Round
 from bench.glusterd_rpc import GlusterdRefused
 from bench.orders import Order, Orders
@@ -24,7 +26,8 @@ LOOKS = 5
 """Questions are quick: so many of each in a round."""
 LEFT_S = 3.0
 """A probe shall not pay for the new keys that follow a detach."""
-ENDED_WORD, ENDED_NUMBER = "completed", "3"
+ENDED = {"completed", "3", "7"}
+"""Our word, and glusterd's numbers for a rebalance and a fix-layout."""
 NAMES = (
     "info, both by gluster's RPC", "peer status", "status inode", "status fd", "status callpool",
     "volume list", "status", "status detail", "status clients", "status mem", "get", "reset", "add-brick", "rebalance start",
@@ -33,7 +36,7 @@ NAMES = (
     "profile stop", "top", "statedump", "barrier enable", "barrier disable", "quota enable", "quota limit", "quota list", "quota remove",
     "quota limit, after a pause", "quota list, after a pause", "quota remove, after a pause",
     "quota disable", "bitrot enable", "bitrot scrub status", "bitrot disable",
-    "heal info, both by gluster", "peer detach", "peer probe",
+    "peer detach", "peer probe", *map(typed.name_of, typed.ALL),
 )  # fmt: skip
 
 
@@ -59,6 +62,11 @@ class EveryCommand(Round):
         self.side.start(self.volume)
         self._serves(bricks)
         self._look()
+        self._type(*typed.PLAIN)
+        self._serves(bricks)
+        self._type(*typed.HEAL)
+        self._serves(bricks)
+        self._settle_split_brains(bricks)
         self._grow_and_shrink()
         self._repair(words_of(bricks))
         self._inspect()
@@ -87,6 +95,20 @@ class EveryCommand(Round):
         for turn in range(times):
             self._timed(name, lambda: answer.append(tell(self.side, order)), settle=turn == 0)
         return answer[-1]
+
+    def _type(self, *lines: str) -> None:
+        brick = words_of(fresh_bricks(self.side.hosts, self.volume))[-1]
+        for line in lines:
+            words = typed.words_of(line, self.volume, brick)
+            self._timed(typed.name_of(line), functools.partial(self.side.hosts[0].run, words))
+
+    def _settle_split_brains(self, bricks: list[Brick]) -> None:
+        gfid = uuid.uuid4()
+        copies = [f"{brick.path}/split" for brick in bricks]
+        for line in typed.SPLIT_BRAIN:
+            make_split_brain(self.volume, copies, gfid)
+            self._type(line)
+            self._check("the copies are alike", lambda: len(set(map(os.path.getsize, copies))) == 1)
 
     def _taken(self, order: Order) -> object:
         """The answer, untimed; None while it is refused, as glusterd does ("Brick ops failed") when
@@ -138,6 +160,8 @@ class EveryCommand(Round):
         self._give("rebalance start", orders.rebalance("start"))
         self._job_ends(orders.rebalance("status"))
         self._give("rebalance status", orders.rebalance("status"), LOOKS)
+        self._type(*typed.BALANCED)
+        self._job_ends(orders.rebalance("status"))
         self._give("remove-brick start", orders.remove_bricks(words, "start"))
         self._job_ends(orders.remove_bricks(words, "status"))
         self._give("remove-brick status", orders.remove_bricks(words, "status"), LOOKS)
@@ -172,8 +196,6 @@ class EveryCommand(Round):
                 functools.partial(self._taken, orders.heal(what)),
             )
         self._give("heal-count", orders.heal("heal-count"), LOOKS)
-        words = ["gluster", "volume", "heal", self.volume, "info"]
-        self._timed("heal info, both by gluster", lambda: self.side.hosts[0].run(words))
         self._give("heal", orders.heal("index"), LOOKS)
         self._give("heal full", orders.heal("full"), LOOKS)
 
@@ -181,6 +203,7 @@ class EveryCommand(Round):
         orders = self.orders
         self._give("profile start", orders.profile("start"))
         self._give("profile info", orders.profile("info"), LOOKS)
+        self._type(*typed.PROFILED)
         self._give("profile stop", orders.profile("stop"))
         self._give("top", orders.top(), LOOKS)
         self._give("statedump", orders.statedump())
@@ -196,10 +219,25 @@ class EveryCommand(Round):
                 self._give(f"quota {what}{when}", orders.quota(what))
                 if what == "list" and isinstance(self.side, theirs.RealGlusterd):
                     self.side.unmount_quota(self.volume)
+        self._type(*typed.QUOTA)
         self._give("quota disable", orders.quota("disable"))
         self._give("bitrot enable", orders.bitrot("enable"))
         self._give("bitrot scrub status", orders.bitrot("status"), LOOKS)
+        self._type(*typed.BITROT)
         self._give("bitrot disable", orders.bitrot("disable"))
+
+
+def make_split_brain(volume: str, copies: list[str], gfid: uuid.UUID) -> None:
+    """The copies differ in size and time, and each says that the others lack a write."""
+    for number, path in enumerate(copies):
+        with open(path, "wb") as file:
+            file.write(b"x" * (number + 1))
+        os.utime(path, (number, number))
+        with contextlib.suppress(OSError):  # the times that features.ctime keeps
+            os.removexattr(path, "trusted.glusterfs.mdata")
+        os.setxattr(path, "trusted.gfid", gfid.bytes)
+        for other in set(range(len(copies))) - {number}:
+            os.setxattr(path, f"trusted.afr.{volume}-client-{other}", (1).to_bytes(4) + bytes(8))
 
 
 def words_of(bricks: list[Brick]) -> list[str]:
@@ -219,4 +257,4 @@ def completed(answer: object) -> bool:
     }
     if found & {"failed", "4"}:
         raise NotDone(f"a job failed: {answer}")
-    return bool(found) and found <= {ENDED_WORD, ENDED_NUMBER}
+    return bool(found) and found <= ENDED

@@ -15,7 +15,6 @@ import argparse
 import contextlib
 import json
 import os
-import shutil
 import signal
 import statistics
 import sys
@@ -26,7 +25,7 @@ from pathlib import Path
 
 from bench import arguments, ours, theirs
 from bench.namespaces import Host, Process, Rig
-from bench.sides import BRICK, wait_for
+from bench.sides import BRICK, as_installed, wait_for
 
 FILES, FILE_BYTES = 50, 4096
 WAIT_S = 120.0
@@ -42,11 +41,7 @@ class Separate:
 
     def __init__(self, host: Host) -> None:
         self.host = host
-        for name in theirs.AS_INSTALLED:
-            if (theirs.INSTALLED_STATE / name).is_dir():
-                shutil.copytree(
-                    theirs.INSTALLED_STATE / name, host.folder / "lib" / name, symlinks=True
-                )
+        as_installed(host, *theirs.AS_INSTALLED)
         self._process: Process | None = None
 
     def begin(self) -> None:

@@ -22,6 +22,7 @@ from __future__ import annotations
 import contextlib
 import ctypes
 import os
+import select
 import shutil
 import signal
 import socket
@@ -271,7 +272,12 @@ class Host(_Space):
         with tempfile.TemporaryFile() as out, tempfile.TemporaryFile() as err:
             process = self.popen(command, stdout=out, stderr=err)
             try:
-                code = process.wait(timeout_s)
+                # wait() with a timeout polls, which would add up to 50 ms to a command's time
+                with open(os.pidfd_open(process.pid), "rb", buffering=0) as ended:
+                    waiting = select.poll()
+                    waiting.register(ended, select.POLLIN)
+                    waiting.poll(timeout_s * 1000)
+                code = process.wait(0)
             except subprocess.TimeoutExpired:
                 process.kill()
                 raise RigError(

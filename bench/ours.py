@@ -23,7 +23,7 @@ import jwt
 
 from bench.glusterd_rpc import Glusterd
 from bench.namespaces import Host, Process, Rig, RigError
-from bench.sides import Brick, NotDone, wait_for
+from bench.sides import Brick, NotDone, as_installed, wait_for
 from bench.theirs import SOCKET
 
 CLIENT_PORT, PEER_PORT = 24007, 24008
@@ -247,6 +247,7 @@ class Gd2raft:
             self.peers = [Peer(host) for host in self.hosts]
             for peer in self.peers:
                 stack.callback(peer.close)
+                as_installed(peer.host, "groups")
                 peer.start()
             for peer in self.peers:
                 wait_for(f"{PROGRAM} on {peer.host.name} answers /ping", peer.ping, every=0.1)

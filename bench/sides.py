@@ -7,6 +7,7 @@ protocol.
 
 from __future__ import annotations
 
+import shutil
 import time
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
@@ -104,3 +105,10 @@ def serving_ports(host: Host) -> set[int]:
 
 def fresh_bricks(hosts: Iterable[Host], name: str) -> list[Brick]:
     return [Brick(host, host.folder / "bricks" / name) for host in hosts]
+
+
+def as_installed(host: Host, *names: str) -> None:
+    """Give the host these folders of /var/lib/glusterd, as GlusterFS's package brings them."""
+    for name in names:
+        if (folder := Path("/var/lib/glusterd", name)).is_dir():
+            shutil.copytree(folder, host.folder / "lib" / name, symlinks=True)

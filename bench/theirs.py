@@ -13,10 +13,9 @@ from pathlib import Path
 
 from bench.glusterd_rpc import Glusterd, GlusterdBroken, GlusterdRefused
 from bench.namespaces import Host, Process, Rig
-from bench.sides import READY_DEADLINE_S, Brick, NotDone, wait_for
+from bench.sides import READY_DEADLINE_S, Brick, NotDone, as_installed, wait_for
 
 SOCKET = "/run/glusterd.socket"
-INSTALLED_STATE = Path("/var/lib/glusterd")
 # what the package puts there; never this machine's own volumes or identity
 AS_INSTALLED = ("groups", "hooks")
 STATES = {"0": "Created", "1": "Started", "2": "Stopped"}
@@ -66,11 +65,7 @@ class RealGlusterd:
         with contextlib.ExitStack() as stack:
             self.hosts = stack.enter_context(Rig(self._size, folder=self._folder)).hosts[:]
             for host in self.hosts:
-                for name in self._installed:
-                    if (INSTALLED_STATE / name).is_dir():
-                        shutil.copytree(
-                            INSTALLED_STATE / name, host.folder / "lib" / name, symlinks=True
-                        )
+                as_installed(host, *self._installed)
             self._processes = [host.popen(["glusterd", "--no-daemon"]) for host in self.hosts]
             stack.callback(self._disconnect)
             self._connect()

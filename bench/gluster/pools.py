@@ -4,15 +4,13 @@ from __future__ import annotations
 
 import contextlib
 import functools
-import shutil
 from collections.abc import Iterator
 from pathlib import Path
 
 from bench import ours
 from bench.gluster.output import Output
 from bench.namespaces import Host, Process, Rig
-from bench.sides import wait_for
-from bench.theirs import INSTALLED_STATE
+from bench.sides import as_installed, wait_for
 
 GLUSTERD, GD2RAFT = "glusterd", "gd2raft"
 MACHINES, MEMBERS = 4, 3
@@ -77,7 +75,7 @@ def machines(daemon: str, *, georep: bool = False) -> Iterator[Machines]:
     installed, each `gluster` starts Python to ask for its version."""
     with Rig(MACHINES) as rig:
         for host in rig.hosts:
-            shutil.copytree(INSTALLED_STATE / "groups", host.folder / "lib" / "groups")
+            as_installed(host, "groups")
             host.run(["mkdir", "/run/b", "/run/m"])
             for gsyncd in () if georep else Path("/usr/lib").glob("*/glusterfs/gsyncd"):
                 host.run(["sh", "-ec", HIDE, "hide", gsyncd.parent, gsyncd.name])
