@@ -153,6 +153,8 @@ class DaemonApi:
 
     async def settled(self) -> None:
         member = self._pool.member
+        if member.current:
+            return
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout_at(member.began_at + SETTLE_S):
                 await member.became_current.wait()

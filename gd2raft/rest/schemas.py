@@ -6,7 +6,7 @@ GlusterD2's shapes, made from our records. Secrets of a volume never get in here
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any, Literal
+from typing import Any, Literal, cast
 
 import msgspec
 
@@ -319,7 +319,7 @@ def volume_info(volume: model.Volume, hosts: Mapping[str, str]) -> VolumeInfo:
     return VolumeInfo(
         id=volume.id,
         name=volume.name,
-        type=msgspec.convert(volume.type_name, VolumeTypeName),
+        type=cast("VolumeTypeName", volume.type_name),
         transport=volume.transport,
         distribute_count=len(first.bricks) if distribute else len(subvols),
         replica_count=first.replica_count,

@@ -6,6 +6,7 @@ arguments.
 
 from __future__ import annotations
 
+import struct
 from enum import IntEnum
 
 import msgspec
@@ -96,12 +97,12 @@ def encode_call(
 
 
 def encode_success(xid: int, results: bytes) -> bytes:
-    return bytes(_accepted(xid, AcceptStat.SUCCESS).raw(results))
+    return _accepted(xid, AcceptStat.SUCCESS) + results
 
 
 def encode_error(xid: int, stat: AcceptStat, versions: tuple[int, int] = (0, 0)) -> bytes:
     """`versions` (lowest, highest) is sent with PROG_MISMATCH only."""
-    writer = _accepted(xid, stat)
+    writer = Writer().raw(_accepted(xid, stat))
     if stat is AcceptStat.PROG_MISMATCH:
         writer.u32(versions[0]).u32(versions[1])
     return bytes(writer)
@@ -126,5 +127,6 @@ def decode_reply(record: bytes) -> Reply:
     return Reply(xid, stat, reader.rest() if stat == AcceptStat.SUCCESS else b"")
 
 
-def _accepted(xid: int, stat: AcceptStat) -> Writer:
-    return Writer().u32(xid).u32(REPLY).u32(0).u32(AUTH_NONE).opaque(b"").u32(stat)
+def _accepted(xid: int, stat: AcceptStat) -> bytes:
+    """MSG_ACCEPTED, with an empty verifier."""
+    return struct.pack(">6I", xid, REPLY, 0, AUTH_NONE, 0, stat)

@@ -36,17 +36,25 @@ class Reader:
         return len(self._data) - self._offset
 
     def take(self, size: int) -> bytes:
-        if size > self.remaining:
-            raise XdrError(f"{size} bytes wanted at offset {self._offset}, {self.remaining} left")
         start = self._offset
+        if start + size > len(self._data):
+            raise self._too_short(size)
         self._offset += size
         return self._data[start : self._offset]
+
+    def _too_short(self, size: int) -> XdrError:
+        return XdrError(f"{size} bytes wanted at offset {self._offset}, {self.remaining} left")
 
     def rest(self) -> bytes:
         return self.take(self.remaining)
 
     def u32(self) -> int:
-        return int(_U32.unpack(self.take(4))[0])
+        try:
+            value: int = _U32.unpack_from(self._data, self._offset)[0]
+        except struct.error:
+            raise self._too_short(4) from None
+        self._offset += 4
+        return value
 
     def i32(self) -> int:
         return int(_I32.unpack(self.take(4))[0])
