@@ -1,0 +1,40 @@
+"""The benchmarks that take minutes come to their end, with figures that can be true."""
+
+import json
+import subprocess
+import sys
+
+import pytest
+from searches import LONG
+
+from bench import report
+
+pytestmark = [
+    pytest.mark.real,
+    pytest.mark.timeout(900),
+    pytest.mark.skipif(not LONG, reason="takes minutes: GD2_LONG=1"),
+]
+
+
+def figures(*words):
+    command = [sys.executable, "-m", "bench", *words, "--json"]
+    done = subprocess.run(command, cwd=report.DOCS.parent, capture_output=True, text=True)
+    assert done.returncode == 0, done.stderr
+    return json.loads(done.stdout.splitlines()[-1])
+
+
+def test_a_join_sends_the_newcomer_more_in_a_larger_pool_and_the_others_as_much():
+    small, large = figures("growth", "--sizes", "10,1000")["by_peers"].values()
+    assert large["join_kib"] > 2 * small["join_kib"]
+    assert large["join_learner_kib"] < 2 * small["join_learner_kib"]
+
+
+def test_the_parts_of_a_commit_take_longer_than_its_floor():
+    found = figures("commit-path")
+    assert len(found["parts_us"]) > 3 and found["over_floor"] > 1
+
+
+def test_the_footprint_is_that_of_three_programs():
+    found = figures("footprint")
+    assert [name.split()[0] for name in found["sides"]] == ["gd2raft", "glusterd", "etcd"]
+    assert min(*found["memory at rest (RSS), MiB"], *found["installed, MiB"]) > 1
