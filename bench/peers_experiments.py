@@ -125,8 +125,14 @@ class Experiments(Pool):
 
     def join_last(self) -> None:
         """The last peer joins alone, and every message of all peers is counted."""
-        time.sleep(SETTLED_S)
         everybody = self.alive()
+
+        def quiet() -> bool:
+            said = self.said(everybody, JOIN)
+            time.sleep(SETTLED_S)
+            return self.said(everybody, JOIN) == said
+
+        self.crowd.until("every peer has found its upstream", quiet, 240)
         before, fed_before = self.said_each(everybody, JOIN), self.said(everybody, FEED)
         began = time.monotonic()
         self.crowd.ask(0, "POST", "/v1/peers", {"addresses": [self.crowd.address(self.size - 1)]})

@@ -130,7 +130,7 @@ class Probe:
     def __init__(self, board: Board) -> None:
         self._board = board
         self._zygote = os.getpid()
-        self._daemons: dict[Path, Daemon] = {}
+        self._daemons: dict[int, Daemon] = {}
 
     def attach(self) -> None:
         """To the classes, before they are used: a child then has nothing to change."""
@@ -165,7 +165,7 @@ class Probe:
         def make_parts_and_listen(daemon: daemon.Daemon) -> None:
             make_parts(daemon)
             if os.getpid() != self._zygote:
-                self._daemons[daemon.config.state.parent] = daemon
+                self._daemons[int(daemon.config.state.parent.name)] = daemon
             asyncio.get_running_loop().add_signal_handler(signal.SIGUSR2, self._tell)
 
         pool_switch.PoolSwitch._committed = committed  # type: ignore[method-assign,assignment]
@@ -174,13 +174,14 @@ class Probe:
         daemon.Daemon._make_parts = make_parts_and_listen  # type: ignore[method-assign,assignment]
 
     def _reached(self, store: Store) -> None:
-        for place, daemon in self._daemons.items():
+        for number, daemon in self._daemons.items():
             pool = daemon.switch.pool
             if pool.is_open and pool.member.store is store:
-                self._board.reached(int(place.name), store.revision, time.monotonic())
+                self._board.reached(number, store.revision, time.monotonic())
 
     def _tell(self) -> None:
-        for place, daemon in self._daemons.items():
+        for daemon in self._daemons.values():
+            place = daemon.config.state.parent
             said = {method: tally.as_dict() for method, tally in daemon.traffic.by_method.items()}
             new = place / "traffic.new"
             new.write_text(json.dumps(said))
