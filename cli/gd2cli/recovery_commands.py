@@ -102,7 +102,8 @@ def verify(session: Session, words: Parsed) -> None:
 
 
 def restore(session: Session, words: Parsed) -> None:
-    hand_over(session, "restore", words, words.name(0))
+    revoke = ["--revoke"] if words.flag("revoke") else []
+    become_daemon(session, words, ["offline", "restore", words.name(0), *revoke])
 
 
 def recover(session: Session, words: Parsed) -> None:
@@ -148,9 +149,13 @@ COMMANDS = {
         verify,
     ),
     "restore": Spec(
-        Grammar("FILE as PEER [config FILE]", names=("FILE",), words=(AS, CONFIG)),
+        Grammar(
+            "FILE as PEER [revoke] [config FILE]",
+            names=("FILE",),
+            words=(AS, Word("revoke"), CONFIG),
+        ),
         "Make a pool of one of an exported file, as PEER (id, name or address) of the exported pool, in an empty state folder. The daemon is "
-        "stopped. config: the daemon's configuration file.",
+        "stopped. revoke: without the export's users and certificates of client machines. config: the daemon's configuration file.",
         restore,
     ),
     "recover": Spec(

@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from gd2cli.session import Session
 
 HEALED_S = 3600.0
+STARTS_S = 60.0
 CLIENTS_S = 60.0
 LOOK_EVERY_S = 1.0
 SERVICES = ("glustershd", "quotad", "bitd", "scrubber", "rebalance", "glfsheal")
@@ -28,11 +29,11 @@ SERVICES = ("glustershd", "quotad", "bitd", "scrubber", "rebalance", "glfsheal")
 def tls(session: Session, words: Parsed) -> None:
     volume, wanted = words.name(0), one_of(words.name(1), ("on", "off", "status"), "word")
     if wanted != "status":
-        change(session, volume, wanted)
+        change(session, volume, wanted, force=words.flag("force"))
     session.show(session.get("volumes", volume, "tls"), lambda found: shown(volume, found, session))
 
 
-def change(session: Session, volume: str, wanted: str) -> None:
+def change(session: Session, volume: str, wanted: str, *, force: bool) -> None:
     """Brick after brick, until all speak it. Begun again, it goes on from where it was."""
     info = session.get("volumes", volume).data
     serves = info["state"] == "Started" and info["type"] != "Distribute"
@@ -44,19 +45,23 @@ def change(session: Session, volume: str, wanted: str) -> None:
         )
     dispersed = "Disperse" in info["type"]
     if serves:
-        wait_healed(session, volume, dispersed=dispersed)
+        wait_healed(session, volume, dispersed=dispersed, down_s=LOOK_EVERY_S)
+    body = {"tls": wanted, **({"force": True} if force else {})}
     while True:
-        session.write("POST", "volumes", volume, "tls", body={"tls": wanted})
+        session.write("POST", "volumes", volume, "tls", body=body)
         if session.get("volumes", volume, "tls").data["tls"] == wanted:
             return
         # first: what a client writes without the new bricks would never be healed
-        check_clients(session, volume, users, wanted)
+        check_clients(session, volume, set() if force else users, wanted)
         wait_healed(session, volume, dispersed=dispersed)
 
 
-def wait_healed(session: Session, volume: str, *, dispersed: bool) -> None:
-    """Raises Problem."""
-    end = time.monotonic() + HEALED_S
+def wait_healed(
+    session: Session, volume: str, *, dispersed: bool, down_s: float = STARTS_S
+) -> None:
+    """Or until a brick has been down for `down_s`: the next request says why. Raises Problem."""
+    whole_at = time.monotonic()
+    end = whole_at + HEALED_S
     while time.monotonic() < end:
         bricks = session.get("volumes", volume, "bricks").data
         if all(b["online"] for b in bricks):
@@ -64,9 +69,12 @@ def wait_healed(session: Session, volume: str, *, dispersed: bool) -> None:
                 return
             with contextlib.suppress(Problem):  # by itself it looks every ten minutes
                 session.client.write("POST", "volumes", volume, "heal")
+            whole_at = time.monotonic()
+        elif time.monotonic() > whole_at + down_s:
+            return
         time.sleep(LOOK_EVERY_S)
     raise Problem(
-        f"bricks of {volume} are down or not healed: it stays as far as it is",
+        f"bricks of {volume} are not healed: it stays as far as it is",
         hint="gd2 health; then type the same command again",
     )
 
@@ -185,9 +193,13 @@ COMMANDS = {
         rekey_pool,
     ),
     "tls": Spec(
-        Grammar("VOLUME on|off|status", names=("VOLUME", "on|off|status")),
+        Grammar(
+            "VOLUME on|off|status [force]",
+            names=("VOLUME", "on|off|status"),
+            words=(Word("force"),),
+        ),
         "Let bricks and clients talk TLS, with certificates that the pool makes. Clients go on writing while a volume with copies changes over, "
-        "brick after brick; others are stopped first. Interrupted, the same command goes on.",
+        "brick after brick; others are stopped first. Interrupted, the same command goes on. force: without regard for mounts that don't follow.",
         tls,
     ),
     "certificate": Spec(

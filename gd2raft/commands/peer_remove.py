@@ -9,7 +9,7 @@ from typing import Annotated
 
 from gd2raft.commands import lookup
 from gd2raft.commands.step_kinds import DISMISS_PEER, DismissPeer
-from gd2raft.core import conditions, devices, model, plan, secret_changes
+from gd2raft.core import conditions, devices, former_peers, model, plan, secret_changes
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.requests import ADDED
 from gd2raft.core.wording import counted
@@ -40,6 +40,7 @@ def plan_remove(view: View, request: PeerRemove, ids: Ids) -> Plan:
             *(plan.delete(key) for key, _ in left),
             *devices.gone_with(view, peer.id),
             plan.delete(conditions.key_of(peer.id)),
+            *former_peers.recorded(view, peer),
             *(() if request.keep_secret else secret_changes.due(view, peer.id)),
         ),
         after=((dismiss,),),

@@ -31,7 +31,7 @@ from gd2raft.commands.step_kinds import (
     PrepareBrick,
 )
 from gd2raft.commands.volume_change import follow_on_peers
-from gd2raft.core import conditions, devices, invitations, model, plan
+from gd2raft.core import conditions, devices, former_peers, invitations, model, plan
 from gd2raft.core.addresses import canonical, hosts_of
 from gd2raft.core.heketi import STORAGE
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
@@ -97,6 +97,7 @@ def plan_replace(view: View, request: PeerReplace, ids: Ids) -> Plan:
             plan.delete(model.peer_key(old.id)),
             *devices.gone_with(view, old.id),
             plan.delete(conditions.key_of(old.id)),
+            *former_peers.recorded(view, old),
             *invitations.used(view, request.invitation, found.hostname, ids.now),
         ),
         after=(

@@ -9,7 +9,7 @@ stopped first: a client either talks TLS to a brick or doesn't.
 
 from __future__ import annotations
 
-from typing import Literal
+from typing import Annotated
 
 import msgspec
 
@@ -19,20 +19,17 @@ from gd2raft.commands.volume_change import follow_on_peers
 from gd2raft.core import features, model, plan, volume_authority
 from gd2raft.core.option_values import truth
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.requests import ADDED
 from gd2raft.core.volume_authority import KEY, Authority
-from gd2raft.core.volume_tls import OPTIONS, running
-
-Spoken = Literal["on", "off"]
+from gd2raft.core.volume_tls import OPTIONS, Spoken, spoken
 
 
 class VolumeTls(Request, frozen=True, kw_only=True):
+    """`force`: also when a mount has lost its daemon, and won't hear of the change."""
+
     volume: str
     tls: Spoken
-
-
-def spoken(volume: model.Volume, brick: model.Brick) -> Spoken:
-    """What the brick speaks now."""
-    return brick.tls or ("on" if truth(running(volume).get("server.ssl", "")) else "off")
+    force: Annotated[bool, ADDED] = False
 
 
 def has_own_certificates(volume: model.Volume) -> bool:

@@ -8,7 +8,7 @@ import functools
 from collections.abc import Callable, Iterable, Sequence
 from typing import NamedTuple
 
-from gd2raft.core import jobs, model
+from gd2raft.core import jobs, model, secret_changes, volume_authority
 from gd2raft.core.kv import Event
 
 
@@ -69,7 +69,9 @@ def tell(listeners: Iterable[Listener], changes: Changes | None) -> None:
 
 def volumes_in(changes: Changes, view: Callable[[], model.View]) -> set[str] | None:
     """The volumes that these changes are about; None: it may be any."""
-    if changes.under(model.GLOBAL_OPTIONS, model.PEERS):
+    if changes.under(
+        model.GLOBAL_OPTIONS, model.PEERS, secret_changes.CHANGES, volume_authority.KEY
+    ):
         return None
     names = {e.key[len(model.VOLUMES) :] for e in changes.under(model.VOLUMES)}
     if changed := changes.under(jobs.JOBS):

@@ -103,6 +103,19 @@ def with_loopback(options: Mapping[str, str], hosts: Collection[str]) -> str:
     return extended(value, ",")
 
 
+def with_addresses(value: str, addresses: Collection[str]) -> str:
+    """A list with these addresses too; where it has directories, for each of them and the root.
+
+    >>> with_addresses("", ["::1"]), with_addresses("/a(web)", ["10.0.0.1", "fd00::"])
+    ('::1', '/a(web),/(10.0.0.1),/a(10.0.0.1)')
+    """
+    more = [address for address in addresses if not address.endswith("::")]  # no brick takes it
+    if more and "(" in value:
+        directories = dict.fromkeys(["/", *(m[1] for m in _OF_DIRECTORY.finditer(value))])
+        more = [f"{directory}({'|'.join(more)})" for directory in directories]
+    return ",".join(filter(None, [value, *more]))
+
+
 def rejected(options: Mapping[str, str], hosts: Collection[str]) -> bool:
     """Whether auth.reject keeps the machine with these names and addresses from the volume's root.
 

@@ -1,4 +1,4 @@
-"""What a machine that has left the pool still knows of its volumes. PURE."""
+"""What others may know of the pool's keys: a former peer, or who reads the network. PURE."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ from gd2raft.core import (
     client_addresses,
     model,
     own_bricks,
+    restored_access,
     secret_changes,
     users,
     volume_authority,
@@ -15,12 +16,9 @@ from gd2raft.core import (
 )
 from gd2raft.core.features import enabled
 from gd2raft.core.option_values import truth
+from gd2raft.core.peer_access import is_squashed, password_use
 
 NAMES_SHOWN = 10
-
-
-def is_squashed(volume: model.Volume) -> bool:
-    return any(truth(volume.options.get(f"server.{who}-squash", "")) for who in ("root", "all"))
 
 
 def is_guarded(volume: model.Volume) -> bool:
@@ -51,14 +49,38 @@ def known_passwords(view: model.View, among: Sequence[str] | None = None) -> lis
     ]
 
 
-def known_authority(view: model.View) -> str:
-    """What is open about the certificates of client machines; "" for nothing."""
+def overheard(view: model.View, volume: model.Volume) -> str:
+    """What the password of a started volume is worth to who reads the network; "" for nothing."""
+    clear = is_guarded(volume) and any(
+        volume_tls.spoken(volume, b) == "off" for b in volume.bricks()
+    )
+    if clear and (use := password_use(view, volume)):
+        return f"GlusterFS sends the password of volume {volume.name} in clear, and {use}"
+    return ""
+
+
+def restored(view: model.View) -> str:
+    """Whom a restore may have let in again; "" for nobody."""
+    named = zip(("users", "client machines"), restored_access.unconfirmed(view), strict=True)
+    who = "; ".join(f"{kind} {some(names)}" for kind, names in named if names)
+    return who and f"the keys of the restored export count, even if revoked since, for {who}"
+
+
+def is_signer_known(view: model.View) -> bool:
+    """Whether a former peer can make certificates that bricks accept."""
     item, authority = view.reader.get(volume_authority.KEY), volume_authority.find(view)
     if item is None or authority is None:
-        return ""
+        return False
     of_before = not authority.root and item.created < secret_changes.changed_at(view)
+    return of_before or authority.signer_known
+
+
+def known_authority(view: model.View) -> str:
+    """What is open about the certificates of client machines; "" for nothing."""
+    if (authority := volume_authority.find(view)) is None:
+        return ""
     found = []
-    if of_before or authority.signer_known:
+    if is_signer_known(view):
         found.append("a former peer can make certificates that bricks accept")
     waiting = some(volume_authority.not_renewed(view, authority))
     if authority.renewing:
@@ -92,8 +114,23 @@ def warnings(view: model.View, *, kept: bool) -> Iterator[str]:
         by_itself = authority.root and not authority.renewing
         yield (
             f"{'client machines' if by_itself else 'bricks and client machines'} trust certificates of former peers "
-            "until `gd2 client rekey`, which needs no unmount. TLS connections that are open stay: auth.reject ends them"
+            "until `gd2 client rekey`, which needs no unmount"
         )
+    started = [volume for volume in view.volumes() if volume.state is model.VolumeState.STARTED]
+    if lasting := [volume.name for volume in started if _keeps_connections(volume)]:
+        yield f"with server.dynamic-auth off, former peers stay connected until these volumes are stopped: {some(lasting)}"
+    if own := [v.name for v in started if not v.tls and truth(v.options.get("server.ssl", ""))]:
+        yield f"a former peer's certificate of your own CA counts until auth.ssl-allow leaves it out: {some(own)}"
+    if started:
+        yield (
+            "running mounts keep former peers among their volfile servers: "
+            "if you don't trust those machines, mount anew on the clients"
+        )
+
+
+def _keeps_connections(volume: model.Volume) -> bool:
+    checks_again = truth(volume.options.get("server.dynamic-auth", "on"))
+    return not checks_again and (bool(volume.tls) or is_guarded(volume))
 
 
 def some(names: Sequence[str]) -> str:

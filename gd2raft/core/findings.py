@@ -137,6 +137,15 @@ CODES = (
         "gd2 volume status {volume} clients",
     ),
     Code(
+        "CLIENT_NO_DAEMON",
+        Severity.WARNING,
+        "a mount uses the bricks, but no daemon of the pool: it has stayed with the last of its volfile "
+        "servers, which is down or was detached. It misses new bricks, options and TLS. Looked for in "
+        "pools of up to 50 peers",
+        "start the daemons that are down; if it stays, mount anew on that machine before you change the volume",
+        "gd2 volume status {volume} clients",
+    ),
+    Code(
         "LOG_LOST",
         Severity.WARNING,
         "a voter did not have any more what it had acknowledged: an old copy of its state folder "
@@ -288,6 +297,22 @@ CODES = (
         "gd2 client rekey start",
     ),
     Code(
+        "KEYS_RESTORED",
+        Severity.INFO,
+        "users or client machines have the keys of an export that was restored: any that were revoked "
+        "after it was made count again",
+        "`gd2 user remove` or `gd2 user renew` for each user; `gd2 client rekey` for the machines",
+        "gd2 user list",
+    ),
+    Code(
+        "PASSWORD_IN_CLEAR",
+        Severity.INFO,
+        "a volume without TLS has squashing, or an `auth.allow` that peers pass by its password. Who "
+        "reads the network can do the same",
+        "let the volume talk TLS; or add the addresses that are named to auth.allow, and bricks ignore the password",
+        "gd2 volume tls {volume} status",
+    ),
+    Code(
         "TLS_PENDING",
         Severity.WARNING,
         "`client.ssl` or `server.ssl` was changed on a started volume, which still runs as before",
@@ -307,7 +332,7 @@ BY_NAME: Mapping[str, Code] = {code.name: code for code in CODES}
 ASKED_MAX = 50
 """In a pool with more peers online, only the voters are asked for their notices."""
 ON_REQUEST = frozenset(
-    {"DISK_FULL", "PEER_STRANGER", "LOG_LOST", "JOB_FAILING"}
+    {"DISK_FULL", "PEER_STRANGER", "LOG_LOST", "CLIENT_NO_DAEMON", "JOB_FAILING"}
     | {"PEER_UNREACHABLE", "BRICK_UNREACHABLE", "CLIENT_CUT_OFF", "MOUNT_FAILED"}
 )
 """Found by asking other peers, which a scrape never does: metrics leave them out."""
@@ -418,6 +443,8 @@ def findings(view: model.View, seen: Seen, unreachable: Iterable[Finding] = ()) 
         found.append(Finding("VOLUME_KEYS_KNOWN", what, About.VOLUME, name, volume=name))
     if what := exposure.known_authority(view):
         found.append(Finding("CLIENT_KEYS_OLD", what, About.POOL))
+    if what := exposure.restored(view):
+        found.append(Finding("KEYS_RESTORED", what, About.POOL))
     if plain_http(view) == "on":
         found.append(
             Finding("PLAIN_HTTP", "REST is open without TLS to the whole network", About.POOL)
@@ -425,6 +452,12 @@ def findings(view: model.View, seen: Seen, unreachable: Iterable[Finding] = ()) 
     for volume in view.volumes():
         if volume.state is model.VolumeState.STARTED:
             found += _of_volume(view, volume, down)
+            if what := exposure.overheard(view, volume):
+                found.append(
+                    Finding(
+                        "PASSWORD_IN_CLEAR", what, About.VOLUME, volume.name, volume=volume.name
+                    )
+                )
             if what := volume_tls.pending(volume):
                 found.append(
                     Finding("TLS_PENDING", what, About.VOLUME, volume.name, volume=volume.name)

@@ -21,7 +21,7 @@ def allowing(view: model.View, volume: model.Volume, peer_id: str = "") -> Mappi
     options = dict(volume.options)
     for brick in volume.bricks():
         peer = view.peer(brick.peer_id) if peer_id in ("", brick.peer_id) else None
-        if peer is not None and _is_host_name(peer, view.brick_host(brick)):
+        if peer is not None and is_host_name(peer, view.brick_host(brick)):
             hosts = {canonical(host) for host in hosts_of(peer) if identifies(host)}
             options[ALLOW] = with_loopback(options, hosts)
     return {ALLOW: options[ALLOW]}
@@ -48,6 +48,6 @@ def rejected_peers(volume: model.Volume, peers: Iterable[model.Peer]) -> str:
     )
 
 
-def _is_host_name(peer: model.Peer, host: str) -> bool:
+def is_host_name(peer: model.Peer, host: str) -> bool:
     own = {short(name) or canonical(name) for name in peer.own_names}
     return ip_address(host) is None and (short(host) or canonical(host)) in own

@@ -37,22 +37,25 @@ class Check(NamedTuple):
 
 class BrickClients(msgspec.Struct, frozen=True):
     """Addresses of the clients that are `connected` to a brick, and of those that have lately
-    `asked` for its port.
+    `asked` for its port. `mounts`: the connected ones that are FUSE mounts.
     """
 
     port: int
     connected: frozenset[str]
     asked: frozenset[str]
+    mounts: frozenset[str] = frozenset()
 
 
 class VolumeClients(msgspec.Struct, frozen=True):
     """What one peer knows of a volume's clients. `bricks`: its running ones, by id. `mounted`: who
     has the volfile from it. `gave_up`: who fetched the volfile, and left without asking for a brick.
+    `served`: `mounted`, and those that have just come; None when the daemon can't say.
     """
 
     bricks: dict[str, BrickClients] = {}
     mounted: frozenset[str] = frozenset()
     gave_up: frozenset[str] = frozenset()
+    served: frozenset[str] | None = None
 
 
 def peer_checks(peers: Iterable[str]) -> list[Check]:
@@ -153,6 +156,34 @@ def of_clients(
             f"finding the bricks: it has to reach {hosts}"
         )
         yield Finding("MOUNT_FAILED", what, About.VOLUME, volume.name, volume=volume.name)
+
+
+def without_daemon(
+    view: model.View, volume: model.Volume, reports: Mapping[str, VolumeClients]
+) -> list[Finding]:
+    """Mounts that bricks see and the daemons of these peers (ids) don't. By number, as above."""
+
+    def machine(host: str, seen_by: str) -> str:
+        if not host or is_loopback(host):
+            return view.host(seen_by)
+        return next((peer.hostname for peer in view.find_peers(host)), host)
+
+    if any(report.served is None for report in reports.values()):
+        return []
+    served = {machine(host, by) for by, report in reports.items() for host in report.served or ()}
+    at_bricks = (
+        {machine(host, by) for host in seen.mounts if not is_loopback(host)}
+        for by, report in reports.items()
+        for seen in report.bricks.values()
+    )
+    most = max([set(), *at_bricks], key=len)
+    if len(most) <= len(served):
+        return []
+    what = (
+        f"volume {volume.name}: the mount on {_listed(most - served)} is connected to no daemon "
+        "of this pool, and hears of no change"
+    )
+    return [Finding("CLIENT_NO_DAEMON", what, About.VOLUME, volume.name, volume=volume.name)]
 
 
 def _why_missing(host: str, seen: BrickClients, missing: set[str]) -> str:

@@ -54,6 +54,13 @@ class Authority(model.Record, frozen=True, kw_only=True, omit_defaults=True):
             return replace(self, signer_known=True)
         return replace(self, signer=secret) if self.root else self
 
+    def revoked(self, secret: str) -> Authority:
+        """Bricks take no certificate of before, and none of a renewal that was under way."""
+        generation = self.for_clients[1] + 1
+        return Authority(
+            name=self.name, pool=self.pool, root=secret, signer=secret, generation=generation
+        )
+
     def renewed(self, secret: str) -> Authority:
         return Authority(
             name=self.name,

@@ -7,6 +7,7 @@ talk to the others. So a started volume keeps the values that it runs with until
 from __future__ import annotations
 
 from collections.abc import Mapping
+from typing import Literal
 
 import msgspec
 
@@ -15,6 +16,7 @@ from gd2raft.core.features import enabled
 from gd2raft.core.option_values import truth
 from gd2raft.core.plan import Refused
 
+Spoken = Literal["on", "off"]
 OPTIONS = ("client.ssl", "server.ssl")
 PEER_NAMES = "????????-????-????-????-????????????"
 """Matches the names in the certificates of peers, their ids. No client machine gets such a one."""
@@ -28,6 +30,11 @@ def fixed_options(volume: model.Volume) -> tuple[str, ...]:
 def running(volume: model.Volume) -> Mapping[str, str]:
     """Its options as its processes have them."""
     return volume.options | volume.running_tls if volume.running_tls else volume.options
+
+
+def spoken(volume: model.Volume, brick: model.Brick) -> Spoken:
+    """What the brick speaks now."""
+    return brick.tls or ("on" if truth(running(volume).get("server.ssl", "")) else "off")
 
 
 def with_options(view: model.View, volume: model.Volume, wanted: dict[str, str]) -> model.Volume:

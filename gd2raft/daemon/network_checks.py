@@ -24,11 +24,12 @@ from gd2raft.commands.volume_replace_brick import VolumeReplaceBrick
 from gd2raft.commands.volume_reset_brick_commit import VolumeResetBrickCommit
 from gd2raft.commands.volume_set import VolumeSet
 from gd2raft.commands.volume_start import VolumeStart
+from gd2raft.commands.volume_tls import VolumeTls, next_bricks
 from gd2raft.core import model, reachability
 from gd2raft.core.client_addresses import ALLOW, REJECT, host_names
-from gd2raft.core.findings import Finding, brick_name
+from gd2raft.core.findings import ASKED_MAX, Finding, brick_name
 from gd2raft.core.own_bricks import rejected_peers
-from gd2raft.core.plan import Request
+from gd2raft.core.plan import Refused, Request
 from gd2raft.core.reachability import Check, VolumeClients
 from gd2raft.daemon.machine import Machine
 from gd2raft.gluster.machine_notices import READ_ONLY_BRICK
@@ -83,6 +84,25 @@ class NetworkChecks:
         if self._running is None or self._running.done():
             self._running = asyncio.create_task(self._find())
         return await asyncio.shield(self._running)
+
+    async def check(self, request: Request) -> None:
+        """Before a command: no change of TLS begins that a mount would not follow. Raises Refused."""
+        if not isinstance(request, VolumeTls) or request.force:
+            return
+        volume = self._pool.view().volume(request.volume)
+        if (
+            volume is None
+            or any(b.tls for b in volume.bricks())
+            or not next_bricks(volume, request.tls)
+        ):
+            return
+        peers = reachability.sample_volumes([volume], self._online()).get(volume.name, [])
+        if lost := await self._without_daemon(volume, await self._reports(peers, volume)):
+            raise Refused(
+                f"{lost[0].what}: it would lose the volume",
+                hint=f"mount anew there; or go on without it: gd2 volume tls {volume.name} {request.tls} force",
+                code="not-possible",
+            )
 
     async def warnings(self, request: Request) -> list[str]:
         """For a command that has succeeded: what it has added, and can't be reached or written."""
@@ -223,11 +243,28 @@ class NetworkChecks:
         view, online = self._pool.view(), self._pool.online()
 
         async def of_volume(volume: model.Volume) -> Iterable[Finding]:
-            asked = (self._report(p, volume) for p in volumes[volume.name] if p in online)
-            return reachability.of_clients(view, volume, await asyncio.gather(*asked))
+            reports = await self._reports([p for p in volumes[volume.name] if p in online], volume)
+            cut_off = list(reachability.of_clients(view, volume, list(reports.values())))
+            return cut_off + await self._without_daemon(volume, reports)
 
         there = filter(None, map(view.volume, sorted(volumes)))
         return [one for found in await asyncio.gather(*map(of_volume, there)) for one in found]
+
+    async def _without_daemon(
+        self, volume: model.Volume, reports: dict[str, VolumeClients]
+    ) -> list[Finding]:
+        """Any peer may serve a mount, so the others are asked too, if these don't account for all."""
+        view, online = self._pool.view(), self._pool.online()
+        if len(online) > ASKED_MAX or not reachability.without_daemon(view, volume, reports):
+            return []
+        others = await self._reports([peer for peer in online if peer not in reports], volume)
+        return reachability.without_daemon(view, volume, reports | others)
+
+    async def _reports(
+        self, peers: Sequence[str], volume: model.Volume
+    ) -> dict[str, VolumeClients]:
+        told = await asyncio.gather(*(self._report(peer, volume) for peer in peers))
+        return dict(zip(peers, told, strict=True))
 
     async def _report(self, peer_id: str, volume: model.Volume) -> VolumeClients:
         if peer_id == self._pool.peer_id:

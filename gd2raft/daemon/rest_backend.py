@@ -237,6 +237,7 @@ class DaemonApi:
     async def run(self, command: str, request: Request, context: RequestContext) -> Done:
         request.check_body()
         request = await self._facts.complete(request)
+        await self._network.check(request)
         left = context.timeout_s - (asyncio.get_running_loop().time() - context.received)
         done = await self._pool.member.initiator.run(
             command,

@@ -27,6 +27,7 @@ DECIDE_S = 10.0
 HELLO_BYTES_MAX = 1 << 14
 OTHER_NAME = "the certificate is for another name"
 NOT_VALID_YET = "for the client the certificate is not valid yet"
+ADDRESS_OR_CLOCK = "the client refuses the certificate's addresses or its date"
 LOG_EVERY_S = 10.0
 """For each cause: others decide how often they fail, not how much is logged."""
 
@@ -78,8 +79,12 @@ class TlsPort:
         cause = getattr(error, "verify_message", "") or alert_of(error)
         asked = ""
         if "bad certificate" in cause and not glusterfs:  # OpenSSL has one alert for both
-            asked = canonical(server_name(hello) or here)
-            cause = NOT_VALID_YET if asked in map(canonical, self._tls.hosts()) else OTHER_NAME
+            name = server_name(hello)
+            asked = canonical(name or here)
+            cause = OTHER_NAME
+            if asked in map(canonical, self._tls.hosts()):
+                # a hello tells no address, and NAT may have changed the one that was dialled
+                cause = NOT_VALID_YET if name else ADDRESS_OR_CLOCK
         now = asyncio.get_running_loop().time()
         if cause in self._logged_at and now < self._logged_at[cause] + LOG_EVERY_S:
             return
@@ -94,11 +99,16 @@ class TlsPort:
             return f"with secure-access each machine needs a valid glusterfs.pem that the other's glusterfs.ca knows; {clock}"
         if "expired" in cause:
             return f"for the client the certificate has expired: compare the clocks, {clock}"
+        hosts = ", ".join(self._tls.hosts())
+        if cause == ADDRESS_OR_CLOCK:
+            return (
+                f"if it uses a translated address (NAT), let it use one of {hosts}. If it uses {asked}, "
+                f"its clock is behind or this one is ahead; {clock}. The client's own message says which"
+            )
         if cause == OTHER_NAME:
-            hosts = ", ".join(self._tls.hosts())
             return f"the client asks for {asked!r}: let it use one of {hosts}"
         if cause == NOT_VALID_YET:
-            return f"the certificate fits {asked}, where the client arrived, so its clock is behind or this one is ahead: set it; {clock}"
+            return f"the certificate fits {asked}, so the client's clock is behind or this one is ahead: set it; {clock}"
         if "unknown" in cause:
             return "the client doesn't trust the pool's authority: give it tls/services/ca.pem. GlusterFS with secure-access needs that on this peer too"
         return "the client has to speak TLS 1.3, and trust tls/services/ca.pem"

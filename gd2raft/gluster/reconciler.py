@@ -22,11 +22,12 @@ import structlog
 import gd2volgen
 from gd2raft.certificates import volume_tls
 from gd2raft.certificates.issuing import CannotIssue
-from gd2raft.core import model
+from gd2raft.core import model, peer_access
 from gd2raft.core.addresses import port_of
 from gd2raft.core.changes import Changes
 from gd2raft.gluster import caller_version, node_services, volume_clients
 from gd2raft.gluster.desired_processes import DesiredProcesses
+from gd2raft.gluster.former_connections import FormerConnections
 from gd2raft.gluster.mount_readiness import MountReadiness
 from gd2raft.gluster.quota_crawl import FOLDER as CRAWL_NOTES
 from gd2raft.gluster.quota_crawl import Crawls
@@ -120,6 +121,7 @@ class Reconciler:
             misplaced=misplaced,
             quorum=quorum,
         )
+        self._former = FormerConnections(workdir, self._bricks_listen, self._reconfigure)
         self.crawls = Crawls(workdir / CRAWL_NOTES, mounts, self._crawl_key)
         self._volume_of: dict[str, str] = {}  # key of a process that was wanted -> its volume
         self._task: asyncio.Task[None] | None = None
@@ -177,6 +179,9 @@ class Reconciler:
             try:
                 await self.follow()
                 await self._refresh(names, everything)
+                await self._former.end(self._membership.view(), self._desired.started())
+                if self.server is not None and self._never_had_volumes():
+                    self.server.hang_up(is_of_mount)
                 self._was_idle = self._nothing_here() and not self._claims()
             except Exception:
                 log.exception(
@@ -193,6 +198,11 @@ class Reconciler:
         return not (self._was_idle and self._nothing_here()) or (
             bool(changes.under(model.BRICKS)) and bool(self._claims())
         )
+
+    def _never_had_volumes(self) -> bool:
+        """As after a detach. A mount tries its next volfile server only when it is hung up on."""
+        guard = self._membership.view().reader.get(model.VOLUMES_GUARD)
+        return guard is None and self._membership.current
 
     def _nothing_here(self) -> bool:
         return not self._processes.keys() and not (self.server and self.server.connected)
@@ -262,6 +272,18 @@ class Reconciler:
         if problems := await self._processes.settled([node_services.QUOTAD], timeout_s):
             raise OSError(str(problems[0]))
         return True
+
+    def _bricks_listen(self, volume: model.Volume) -> bool:
+        """Whether all that run here are connected to this daemon, and have their latest volfile."""
+        group, here = f"brick/{volume.name}", self._membership.peer_id
+        if self.server is None or self.server.is_fetching(group):
+            return False
+        pids = [self._processes.status(b.path).pid for b in volume.bricks() if b.peer_id == here]
+        return sum(c.group == group for c in self.server.clients()) >= sum(map(bool, pids))
+
+    async def _reconfigure(self, volume: str) -> None:
+        await self._refresh({volume}, False)
+        await self._bricks_fetch(volume)
 
     async def _bricks_fetch(self, volume: str) -> None:
         """What is started next may need their new volfile, such as its password."""
@@ -368,6 +390,9 @@ class Reconciler:
         rebalance and the other services, whose volfiles have passwords, are processes of this one.
         """
         reply = await self._volfile(request)
+        stray = reply is None and is_of_mount(request.key) and self._never_had_volumes()
+        if stray or self._former.waits:
+            self._wake.set()
         if reply is not None and (found := CERTIFICATES.search(reply.spec)):
             try:
                 await self.certificates.ready(self._membership.view, found[1])
@@ -457,7 +482,9 @@ class Reconciler:
                 volume.name, brick.path
             ):
                 version = caller_version.of_brick(request, self._processes.status(brick.path).pid)
-                spec = gd2volgen.brick_volfile(describer.describe(volume, version), brick.index)
+                seen = peer_access.for_brick(view, volume, brick)
+                seen = self._former.for_brick(seen)
+                spec = gd2volgen.brick_volfile(describer.describe(seen, version), brick.index)
                 return GetspecReply(spec, {}, f"brick/{volume.name}")
         return None
 
@@ -535,6 +562,14 @@ class Reconciler:
             "event notification from a GlusterFS process", op=op, volume=info.get("volname", "")
         )
         self.rebalances.event(op, info)
+
+
+def is_of_mount(key: str) -> bool:
+    """
+    >>> [is_of_mount(key) for key in ("/v1", "v1.tcp", "shd/v1", "v1.node1.bricks-a")]
+    [True, True, False, False]
+    """
+    return not {"/", "."} & set(key.lstrip("/").removesuffix(".tcp"))
 
 
 def is_about(group: str, names: set[str]) -> bool:

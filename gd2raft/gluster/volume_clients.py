@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import time
+from collections.abc import Mapping
 
 from gd2raft.core import model
 from gd2raft.core.addresses import canonical
@@ -14,6 +15,8 @@ from gd2raft.sunrpc.server import SunRpcServer
 
 ASK_S, PATIENT_S = 1.0, 10.0
 SERVICES = ("glustershd", "quotad", "bitd", "scrub", "scrubber")
+RETURNING_S = 12.0
+"""So long after a daemon's start its mounts may still be on their way back."""
 CONNECTING_S = 3.0
 """A client that has had the volfile for less than this may still be on its way to the bricks."""
 
@@ -25,18 +28,23 @@ async def volume_clients(
     now, group = time.time(), f"client/{volume.name}"
     own = [b for b in volume.bricks() if b.peer_id == peer_id and processes.status(b.path).online]
     connected = await asyncio.gather(*(_connected(volume, brick, processes) for brick in own))
+    served = [client for client in server.clients() if client.group == group]
     return VolumeClients(
         bricks={
-            b.id: BrickClients(processes.port_of(b.path), hosts, server.recent.asked(b.path, now))
-            for b, hosts in zip(own, connected, strict=True)
-            if hosts is not None
+            brick.id: BrickClients(
+                processes.port_of(brick.path),
+                frozenset(host for host, _ in clients),
+                server.recent.asked(brick.path, now),
+                frozenset(host for host, name in clients if name.startswith("fuse")),
+            )
+            for brick, clients in zip(own, connected, strict=True)
+            if clients is not None
         },
-        mounted=frozenset(
-            client.peer_host
-            for client in server.clients()
-            if client.group == group and now - client.connected_at > CONNECTING_S
-        ),
+        mounted=frozenset(c.peer_host for c in served if now - c.connected_at > CONNECTING_S),
         gave_up=server.recent.gave_up(group, [b.path for b in own], now) if own else frozenset(),
+        served=frozenset(c.peer_host for c in served)
+        if now - server.started_at > RETURNING_S
+        else None,
     )
 
 
@@ -46,21 +54,24 @@ async def mounted_from(volume: str, path: str, processes: ProcessManager) -> set
         return set()
     client = BrickOpClient(processes.socket_of(path), timeout_s=PATIENT_S)
     said = (await client.status(volume, path, StatusOf.CLIENTS)).output
-    return {
-        canonical(end.rpartition(":")[0])
-        for key, end in said.items()
-        if key.endswith(".hostname") and said.get(key.replace(".hostname", ".name")) not in SERVICES
-    }
+    return {host for host, name in _clients(said) if name not in SERVICES}
 
 
 async def _connected(
     volume: model.Volume, brick: model.Brick, processes: ProcessManager
-) -> frozenset[str] | None:
+) -> list[tuple[str, str]] | None:
     client = BrickOpClient(processes.socket_of(brick.path), timeout_s=ASK_S)
     try:
         reply = await client.status(volume.name, brick.path, StatusOf.CLIENTS)
     except BrickOpFailed:
         return None
-    # ADDRESS:PORT, without brackets around IPv6
-    ends = [value for key, value in reply.output.items() if key.endswith(".hostname")]
-    return None if reply.op_ret else frozenset(canonical(end.rpartition(":")[0]) for end in ends)
+    return None if reply.op_ret else _clients(reply.output)
+
+
+def _clients(said: Mapping[str, str]) -> list[tuple[str, str]]:
+    """Address and process name. A brick says ADDRESS:PORT, without brackets around IPv6."""
+    return [
+        (canonical(end.rpartition(":")[0]), said.get(key.replace(".hostname", ".name"), ""))
+        for key, end in said.items()
+        if key.endswith(".hostname")
+    ]

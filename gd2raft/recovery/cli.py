@@ -13,7 +13,7 @@ import time
 from pathlib import Path
 
 from gd2raft import config as configuration
-from gd2raft.core import export_secrets
+from gd2raft.core import export_secrets, volume_authority
 from gd2raft.core.wording import counted
 from gd2raft.peers import identity as identities
 from gd2raft.peers.identity import IdentityError
@@ -72,6 +72,7 @@ def parser() -> argparse.ArgumentParser:
     made.add_argument("--config", default="")
     made.add_argument("--json", action="store_true")
     made.add_argument("--yes", action="store_true")
+    made.add_argument("--revoke", action="store_true")
     return made
 
 
@@ -161,9 +162,18 @@ def restore(state: Path, options: argparse.Namespace) -> Outcome:
         )
     state.mkdir(parents=True, exist_ok=True, mode=0o700)
     with recover.stopped(state):
-        invitation = asyncio.run(recover.restore(state, needed(options), options.peer))
+        restoring = recover.restore(state, needed(options), options.peer, revoke=options.revoke)
+        invitation, revived = asyncio.run(restoring)
     lines, data = went_on(state, invitation)
-    return [*lines, *caveats(offline_log.read_file(needed(options)))], data
+    found = offline_log.read_file(needed(options))
+    if revived:
+        lines.append(
+            f"Warning: {revived}. To begin without them, move {state} away and repeat this with `revoke`."
+        )
+    if volume_authority.KEY in found.frozen.items:
+        which = "" if options.revoke else " that got their certificate after the export"
+        lines.append(f"Client machines{which} need new files: `gd2 client certificate NAME`.")
+    return [*lines, *caveats(found)], data
 
 
 def caveats(found: Salvaged) -> list[str]:

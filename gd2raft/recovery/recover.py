@@ -22,7 +22,7 @@ from pathlib import Path
 
 import msgspec
 
-from gd2raft.core import model
+from gd2raft.core import exposure, model, restored_access
 from gd2raft.core.addresses import PeerIndex, hosts_of
 from gd2raft.core.kv import Commit, Frozen, Items, KeyValueState, Operation, Put
 from gd2raft.durable_files import write_durably
@@ -142,9 +142,13 @@ def check_not_recovered(state: Path, pool_id: str) -> None:
         )
 
 
-async def restore(state: Path, file: Path, text: str) -> PoolInvitation:
+async def restore(
+    state: Path, file: Path, text: str, *, revoke: bool
+) -> tuple[PoolInvitation, str]:
     """Make a pool of one of an exported log snapshot, in an empty folder, as the peer that `text`
-    names (id, name or address).
+    names (id, name or address). `revoke`: without its users and certificates of client machines.
+
+    Also says who has access again, "" for nobody.
     """
     if not (state / identities.FILE).exists():
         _sweep(state)
@@ -154,7 +158,12 @@ async def restore(state: Path, file: Path, text: str) -> PoolInvitation:
         )
     found = offline_log.read_file(file)
     peer = _named(peers_of(found.frozen), text)
-    return await _go_on(state, found, peer.id, peer.address, "", ())
+    view = model.View(Items(found.frozen.items))
+    commit = restored_access.changes(view, uuid.uuid4().hex, secrets.token_hex(32), revoke=revoke)
+    frozen = offline_log.changed(found.frozen, lambda _: Operation(commit=commit))
+    found = found._replace(frozen=frozen)
+    invitation = await _go_on(state, found, peer.id, peer.address, "", ())
+    return invitation, exposure.restored(model.View(Items(frozen.items)))
 
 
 def _sweep(state: Path) -> None:

@@ -10,10 +10,9 @@ from typing import Literal
 import msgspec
 
 from gd2raft.commands import lookup
-from gd2raft.commands.volume_tls import spoken
 from gd2raft.core import volume_authority
 from gd2raft.core.plan import Refused
-from gd2raft.core.volume_tls import PEER_NAMES
+from gd2raft.core.volume_tls import PEER_NAMES, spoken
 from gd2raft.rest import accounts, plain_http
 from gd2raft.rest.body import decode_object, to_request
 from gd2raft.rest.call import Call

@@ -9,6 +9,7 @@ from __future__ import annotations
 from gd2raft.commands.step_kinds import BRICK_PASSWORD, BrickPassword
 from gd2raft.core import exposure
 from gd2raft.core.addresses import canonical, hosts_of, is_loopback
+from gd2raft.core.peer_access import is_squashed
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, nothing_to_undo
 
 
@@ -25,7 +26,7 @@ async def do(context: StepContext, arguments: BrickPassword) -> Facts:
         raise StepFailed(
             f"mounts of {volume.name} on peers depend on its present password: {exposure.some(held)}",
             hint=f"unless they are mounted with no-root-squash, or auth.allow lacks them: gd2 volume rekey {volume.name} force"
-            if exposure.is_squashed(volume)
+            if is_squashed(volume)
             else "add these addresses to auth.allow, and they go on; or unmount them",
         )
     return {}

@@ -45,6 +45,7 @@ class SunRpcServer:
         self._log = log
         self._is_local = is_local
         self._clock = clock
+        self.started_at = clock()
         self._ids = itertools.count(1)
         self._connections: dict[int, Connection] = {}
         self._tasks: set[asyncio.Task[None]] = set()
@@ -226,6 +227,12 @@ class SunRpcServer:
             )
             return False
         return True
+
+    def hang_up(self, concerned: Callable[[str], bool]) -> None:
+        """On those that have their answer to a GETSPEC of such a key."""
+        for connection in self._connections.values():
+            if (watch := connection.watch) and watch.answered and concerned(watch.request.key):
+                connection.abort()
 
     def is_fetching(self, group: str) -> bool:
         """Whether a connection of this group was told of another volfile, and hasn't asked yet."""

@@ -11,9 +11,9 @@ from msgspec.structs import replace
 
 from gd2raft.certificates.orders import Issued, Order, fill
 from gd2raft.certificates.volume_tls import Member, VolumeTls, folder
-from gd2raft.core import model
-from gd2raft.core.kv import Items, Versioned
-from gd2raft.core.volume_authority import KEY, Authority
+from gd2raft.core import model, restored_access
+from gd2raft.core.kv import Commit, Items, KeyValueState, Operation, Put, Versioned
+from gd2raft.core.volume_authority import CLIENTS, KEY, Authority, Client
 
 MEMBER = Member("pool", "key", "peer")
 
@@ -73,3 +73,23 @@ def test_the_authority_outlasts_a_recovery_of_the_pool(tmp_path: Path) -> None:
     authority = Authority(name="ab", pool="pool", root="1", signer="1")
     later = of_peer(tmp_path / "later", authority, Member("recovered", "another key", "peer"))
     assert accepts(of_peer(tmp_path, authority), later)
+
+
+def test_a_restore_shuts_out_peers_of_the_export_and_on_request_its_clients(tmp_path: Path) -> None:
+    authority = Authority(name="ab", pool="pool", root="1", signer="1")
+    leaver, tls = of_peer(tmp_path / "leaver", authority), VolumeTls(tmp_path, lambda: MEMBER)
+    files, issuer = asyncio.run(tls.for_client("app", authority))
+    client, brick, state = saved(tmp_path / "app", files), folder(tmp_path, "ab"), KeyValueState()
+    for key, record in (
+        (model.CLUSTER, model.Cluster(id="pool", feature_level=3)),
+        (KEY, authority),
+        (CLIENTS + "1", Client(name="app", issuer=issuer, authority="ab")),
+    ):
+        state.apply(Operation(commit=Commit(put=(Put(key, model.dump(record)),))))
+    view = model.View(state)
+    for secret, revoke in (("2", False), ("3", True)):
+        state.apply(Operation(commit=restored_access.changes(view, secret, secret, revoke=revoke)))
+        asyncio.run(tls.ready(lambda: view, "ab"))
+        assert not accepts(brick, leaver)
+        assert accepts(brick, client) != revoke
+        assert restored_access.unconfirmed(view) == ([], [] if revoke else ["app"])

@@ -5,11 +5,10 @@ from __future__ import annotations
 import pytest
 from pool_kit import Pool
 
-from gd2raft.commands.volume_tls import spoken
 from gd2raft.core import model, volume_authority
 from gd2raft.core.features import FEATURE_LEVEL
 from gd2raft.core.plan import Refused
-from gd2raft.core.volume_tls import running
+from gd2raft.core.volume_tls import running, spoken
 
 pytestmark = pytest.mark.fast
 

@@ -2,30 +2,46 @@
 
 from __future__ import annotations
 
+import re
 import shutil
+import uuid
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
 from kit.machine import Machine, run_well
+from kit.network import health_says
 from kit.peer import Peer
-from kit.pool import MakePool
+from kit.pool import MakePool, Mount, Pool
 from kit.traffic import Writer
 from kit.volfile import volfile
 from kit.waiting import until
 from test_e2e_volume_tls import LOOKED_FOR, certify, client_machine
 
+from gd2raft.core.peer_access import NO_LOGIN
+
 pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
+
+
+@contextmanager
+def mounted(machine: Machine, text: bytes) -> Iterator[Path]:
+    file, target = machine.folder / "kept.vol", machine.folder / "tried"
+    file.write_bytes(text[text.index(b"volume ") :] + b"end-volume\n")
+    target.mkdir(exist_ok=True)
+    machine.run(
+        ["glusterfs", "--process-name", "fuse", "-f", str(file), "-l", f"{file}.log", str(target)]
+    )
+    try:
+        yield target
+    finally:
+        machine.run(["umount", "-l", str(target)])
 
 
 def mounts(machine: Machine, text: bytes) -> bool:
     """Whether a new client with this volfile is served."""
-    file, target = machine.folder / "kept.vol", machine.folder / "tried"
-    file.write_bytes(text[text.index(b"volume ") :] + b"end-volume\n")
-    target.mkdir(exist_ok=True)
-    machine.run(["glusterfs", "-f", str(file), "-l", f"{file}.log", str(target)])
-    served = machine.run(["cat", str(target / "mark")]).returncode == 0
-    machine.run(["umount", "-l", str(target)])
-    return served
+    with mounted(machine, text) as target:
+        return machine.run(["cat", str(target / "mark")]).returncode == 0
 
 
 def health(peer: Peer) -> str:
@@ -46,9 +62,10 @@ def test_a_leaver_is_shut_out_while_clients_write(make_pool: MakePool) -> None:
         pool.made("tls", peers=(0,), started=False)
         peer.must("POST", "/v1/volumes/tls/tls", {"tls": "on"})
         peer.must("POST", "/v1/volumes/tls/start")
+        pool.made("squashed", peers=(0,))
         certify(client, peer)
         (target := client.folder / "mount").mkdir()
-        run_well(client, ["mount", "-t", "glusterfs", f"{peer.address}:/tls", target])
+        run_well(client, ["mount", "-t", "glusterfs", f"{leaver.address}:/tls", target])
         writers = [Writer(at, 0.3) for at in (client.seen(target), pool.mount("plain").path)]
         for writer in writers:
             writer.write("mark")
@@ -56,6 +73,7 @@ def test_a_leaver_is_shut_out_while_clients_write(make_pool: MakePool) -> None:
         pool.settled()
         kept = [volfile(leaver, name) for name in ("plain", "tls")]
         assert all(mounts(leaver.machine, text) for text in kept)
+        left_open = mounts_of_a_peer(pool)
         pids = pool.online("plain"), pool.online("tls")
         (trusted,) = peer.state.glob("tls/volumes/*/glusterfs.ca")
         before = trusted.read_text()
@@ -63,7 +81,9 @@ def test_a_leaver_is_shut_out_while_clients_write(make_pool: MakePool) -> None:
         said = peer.gd2_done("peer", "detach", leaver.address).err
         assert "new passwords" in said and "gd2 client rekey" in said
         changes(trusted, before)
+        open_mounts_lose_their_rights(peer, *left_open)
         assert "VOLUME_KEYS_KNOWN" in health(peer), "the mount on the peer needs the password"
+        assert f"auth.allow lacks {peer.address}" in health(peer)
         assert peer.address in peer.gd2("volume", "rekey", "plain").err
         allowed = {"auth.allow": f"{client.address},{peer.address}"}
         peer.must("POST", "/v1/volumes/plain/options", {"options": allowed})
@@ -71,15 +91,61 @@ def test_a_leaver_is_shut_out_while_clients_write(make_pool: MakePool) -> None:
         pool.settled([peer])
         assert not any(mounts(leaver.machine, text) for text in kept)
         assert mounts(peer.machine, volfile(peer, "tls"))
+        assert not mounts(leaver.machine, volfile(peer, "plain")), "with the present password"
+        for name in (NO_LOGIN, NO_LOGIN[1]):
+            text = re.sub(rb"username \S+", f"username {name}".encode(), volfile(peer, "plain"))
+            assert not mounts(leaver.machine, text)
+        assert "auth.allow lacks" not in health(peer)
         clients_get_new_files(peer, client, trusted)
+        a_mount_without_a_daemon_is_told(peer, client)
+        peer.must("POST", "/v1/volumes/tls/options", {"options": {"auth.allow": client.address}})
+        assert mounts(peer.machine, volfile(peer, "tls")), "peers need no place in the list"
 
         for writer in writers:
             writer.end()
             writer.check()
         assert (pool.online("plain"), pool.online("tls")) == pids
         run_well(client, ["umount", target])
-    pool.mounts.pop().detach()
+    while pool.mounts:
+        pool.mounts.pop().detach()
     self_heal_gets_the_new_password(peer, client.address)
+
+
+def writes(folder: Path) -> bool:
+    try:
+        (folder / uuid.uuid4().hex).mkdir()
+    except OSError:
+        return False
+    return True
+
+
+def mounts_of_a_peer(pool: Pool) -> tuple[Path, Path]:
+    """One by its certificate, and one that its password exempts from squashing."""
+    peer, leaver = pool.peers
+    peer.must("POST", "/v1/volumes/squashed/options", {"options": {"server.root-squash": "on"}})
+    (target := leaver.folder / "as-root").mkdir()
+    pool.mounts.append(as_root := Mount(leaver, "squashed", target))
+    words = "-s", leaver.address, "--volfile-id", "squashed", "-l", f"{target}.log"
+    run_well(leaver.machine, ["glusterfs", *words, "--no-root-squash=yes", target])
+    opened = pool.mount("tls", peer=1).path, as_root.path
+    until(lambda: all(map(writes, opened)), "the peer's mounts write")
+    return opened
+
+
+def open_mounts_lose_their_rights(peer: Peer, tls: Path, squashed: Path) -> None:
+    until(lambda: not writes(tls) and not writes(squashed), "they are disconnected", every=0.3)
+    peer.brick_folder("squashed").chmod(0o777)
+    until(lambda: writes(squashed), "the former peer is back as an ordinary client", every=0.3)
+    (squashed / "later").mkdir()
+    assert (peer.brick_folder("squashed") / "later").stat().st_uid != 0
+    assert not writes(tls)
+
+
+def a_mount_without_a_daemon_is_told(peer: Peer, client: Machine) -> None:
+    with mounted(client, volfile(peer, "plain")):
+        health_says(peer, "CLIENT_NO_DAEMON", "volume plain", client.address)
+        assert client.address in peer.call("POST", "/v1/volumes/plain/tls", {"tls": "on"}).message
+    until(lambda: "CLIENT_NO_DAEMON" not in health(peer), "the leaver's clients move on", every=1)
 
 
 def clients_get_new_files(peer: Peer, client: Machine, trusted: Path) -> None:
@@ -122,3 +188,20 @@ def self_heal_gets_the_new_password(peer: Peer, allowed: str) -> None:
     before = processes()
     peer.must("POST", "/v1/volumes/plain/rekey", {})
     until(lambda: processes() - before and connections() == healing, "self-heal is back")
+
+
+def test_a_daemon_that_was_down_disconnects_the_leaver_when_it_is_back(make_pool: MakePool) -> None:
+    pool = make_pool(4, "namespaces").start().form()
+    asked, _, away, leaver = pool.peers
+    pool.made("v", peers=(2,), started=False)
+    asked.must("POST", "/v1/volumes/v/tls", {"tls": "on"})
+    asked.must("POST", "/v1/volumes/v/start")
+    pool.settled()
+    mount = pool.mount("v", peer=3).path
+    asked.gd2_done("peer", "detach", leaver.address, "keep-secret")
+    pool.whole(pool.peers[:3])
+    away.kill()
+    until(lambda: asked.must("POST", "/v1/cluster/rekey", {}) or True, "the keys change")
+    assert writes(mount)
+    away.start()
+    until(lambda: not writes(mount), "its brick disconnects the mount", every=0.3)

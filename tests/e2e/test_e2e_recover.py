@@ -123,6 +123,7 @@ def test_an_exported_pool_is_checked_and_restored_elsewhere_with_its_peers_and_v
     pool.online("kept")
     bricks = all_bricks(pool)
     file = tmp_path / "pool.export"
+    first.gd2_done("user", "add", "ann", "role", "viewer")
     first.gd2_done("cluster", "export", file)
     assert first.gd2("cluster", "export", file).code == 1, "nothing is overwritten"
     assert file.stat().st_mode & 0o077 == 0
@@ -146,7 +147,9 @@ def test_an_exported_pool_is_checked_and_restored_elsewhere_with_its_peers_and_v
     other.kill(signal.SIGTERM)
     for peer in pool.peers:
         peer.state.rename(peer.folder / "lost-state")
-    done(offline(first, *restore))
+    assert "users ann" not in done(offline(first, *restore, "revoke")).out
+    first.state.rename(first.folder / "revoked-state")
+    assert "users ann" in done(offline(first, *restore)).out
     first.start().ready()
     until(lambda: first.status["quorum"], "it leads")
     assert first.volumes()["kept"]["state"] == "Started"
@@ -155,6 +158,9 @@ def test_an_exported_pool_is_checked_and_restored_elsewhere_with_its_peers_and_v
     pool.whole()
     pool.online("kept")
     assert all_bricks(pool) == bricks
+    assert "KEYS_RESTORED" in str(first.get("/v1/health"))
+    first.gd2_done("user", "renew", "ann")
+    assert "KEYS_RESTORED" not in str(first.get("/v1/health"))
     pool.remove("kept")
     first.kill(signal.SIGTERM)
     assert "begun already" not in done(recover(first, "begin")).out, (

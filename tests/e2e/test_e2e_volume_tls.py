@@ -142,6 +142,9 @@ def test_bricks_and_clients_with_secure_access_and_certificates_of_ones_own(
         until(lambda: peer.gd2(*https, "volume", "heal", "v").code == 0, "self-heal runs", every=1)
         assert "not connected" not in peer.gd2_done(*https, "volume", "heal", "v", "info").out
         assert "'TLS_" not in str(peer.get("/v1/health"))
+        brick = pool.brick_status("v")[0]["info"]
+        peer.gd2_done("volume", "reset-brick", "v", f"{peer.address}:{brick['path']}", "start")
+        assert "is reset" in peer.gd2("volume", "tls", "v", "off").err
 
 
 def test_files_that_are_being_written_do_not_hold_a_dispersed_volume_back(
