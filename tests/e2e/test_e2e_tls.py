@@ -49,7 +49,11 @@ def test_nothing_secret_is_said_in_clear_when_a_peer_joins_and_is_given_work(
     pool = make_pool(2, "namespaces")
     first, second = pool.peers
     with recorded(second.machine, tmp_path) as record:
-        pool.start().form()
+        pool.start()
+        probed = first.gd2_done("peer", "probe", second)
+        pool.whole()
+        key = first.get(f"/v1/peers/{second.id}")["fingerprint"]
+        assert key and key[:16] in probed.out + probed.err
         pool.made("v", replica=2)
         afar = "--endpoints", first, "--cacert", first.state / "tls/services/ca.pem", "--json"
         ann = second.gd2_done(*afar, "user", "add", "ann", "role", "admin").json["secret"]

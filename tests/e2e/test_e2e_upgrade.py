@@ -17,11 +17,12 @@ from collections.abc import Callable
 from pathlib import Path
 
 import pytest
-from kit.peer import Peer
+from kit.peer import PEER_PORT, Peer
 from kit.pool import MakePool, Pool
 from kit.traffic import Writer
 from kit.volfile import volfile
 from kit.waiting import until
+from kit.wire import recorded, streams
 from releases import RELEASES, NoHistory, Release
 
 from gd2raft import __version__
@@ -225,6 +226,35 @@ def upgraded(pool: Pool, old: Program, roles: str, *, thorough: bool = False) ->
         writer.end()
     assert {peer["version"] for peer in pool[0].status["peers"]} == {__version__}
     return upgrade
+
+
+def test_a_pool_of_before_tls_changes_over_by_itself(
+    make_pool: MakePool, program_of: Callable[[Release], Program], tmp_path: Path
+) -> None:
+    pool = make_pool(2, "namespaces")
+    new = pool[0].program
+
+    def is_readable(name: str) -> bool:
+        (tmp_path / name).mkdir()
+        with recorded(pool[1].machine, tmp_path / name) as record:
+            pool.made(name, started=False)
+            pool.settled()
+            pool[1].call("GET", "/end-of-record")
+            until(lambda: b"/end-of-record" in record.read_bytes(), "all is recorded")
+        between = [data for flow, data in streams(record).items() if PEER_PORT in flow]
+        assert any(between)
+        return any(name.encode() in data for data in between)
+
+    for peer in pool:
+        peer.program = [*program_of(Release("5cbd5c9")), *new]
+    pool.start().form()
+    for number, peer in enumerate(pool.peers):
+        assert is_readable(f"while-{number}-are-new")
+        peer.kill(signal.SIGTERM)
+        peer.program = new
+        peer.start().ready()
+        pool.whole()
+    assert not is_readable("when-all-are-new")
 
 
 def test_peers_are_upgraded_in_any_order_go_back_and_come_again(

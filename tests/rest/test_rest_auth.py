@@ -104,6 +104,12 @@ def test_an_expired_token_is_refused_but_a_few_seconds_are_forgiven(rest: Rest) 
     )
 
 
+def test_a_token_lives_a_day_at_most(rest: Rest) -> None:
+    day = int(time.time()) + 24 * 3600
+    assert with_token(rest, make_token("GET", PATH, exp=day)).status == 200
+    assert "24 hours" in refused(with_token(rest, make_token("GET", PATH, exp=day + 600)))
+
+
 def test_a_token_that_was_good_before_is_refused_when_it_has_expired(rest: Rest) -> None:
     token = make_token("GET", PATH, exp=int(time.time()) + 1 - LEEWAY_S)
     assert with_token(rest, token).status == 200
