@@ -31,6 +31,8 @@ from gd2raft.transaction.step_runner import StepRunner
 
 log = structlog.get_logger("remote")
 
+JOINING_S = 0.5
+
 
 class PeerRpc:
     """`state`: the daemon's folder; `stop` ends it, with the reason."""
@@ -180,6 +182,9 @@ class PeerRpc:
         return methods.StepReply(msgspec.json.encode(outcome.facts), cut(error), cut(hint), away)
 
     async def on_state(self, connection: Connection, request: methods.Empty) -> methods.PeerState:
+        """A newcomer answers as soon as it has the state, so that who waits for it need not poll."""
+        if self._pool.identity.role == "invited":
+            await self._pool.member.member_list.arrives(self._pool.peer_id, JOINING_S)
         own = await self._machine.notices()
         store = self._pool.member.store
         index, term = store.last_applied

@@ -51,7 +51,7 @@ from gd2raft.transaction.messages import Done
 from gd2raft.transaction.wait_for_revision import ON_ITS_WAY_S, expected
 from gd2volgen.tables import option_table_of
 
-ONLINE_S, ONLINE_EVERY_S = 2.0, 0.05
+ONLINE_S, ONLINE_EVERY_S = 2.0, 0.01
 CATCH_UP_S = 10.0
 SETTLE_S = 3.0
 """After its start a peer's answers wait so long, at most, for what was decided while it was away.
@@ -253,6 +253,8 @@ class DaemonApi:
             await self._come_online({request.found.id})
         if isinstance(request, PeersAdd):
             await self._come_online({found.id for found in request.found})
+        if not context.shows_warnings:
+            return done
         if unreachable := await self._network.warnings(request):
             done = msgspec.structs.replace(done, warnings=(*done.warnings, *unreachable))
         if isinstance(request, VolumeSet | VolumeReset):

@@ -277,7 +277,7 @@ class PeerClient:
             try:
                 await connection.call(methods.PEER_STATE, methods.Empty(), timeout_s=ALIVE_S)
             finally:
-                await connection.close("asked")
+                connection.drop("asked")
         except (RpcError, OSError, TimeoutError):
             return False
         return True

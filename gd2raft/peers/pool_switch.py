@@ -67,6 +67,7 @@ class PoolSwitch:
         self._spawn = spawn
         self._stop = stop
         self._switching = asyncio.Lock()
+        self._leaving: asyncio.Task[None] | None = None  # the loop holds tasks only weakly
         self._hint: CommitHint | None = None
         self._hint_waits = False
 
@@ -265,7 +266,22 @@ class PoolSwitch:
         """
         await self.switch(identities.new_identity(), None)
 
-    async def _switch(self, identity: Identity, secret: str | None) -> None:
+    async def begin_leaving(self) -> None:
+        """As `leave`, but returns once the new identity is on the disk: there is no way back then."""
+        saved: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        self._leaving = asyncio.create_task(self._switch(identities.new_identity(), None, saved))
+        await asyncio.wait([saved, self._leaving], return_when=asyncio.FIRST_COMPLETED)
+        if not saved.done():
+            self._leaving.result()
+
+    async def idle(self) -> None:
+        """Wait for the end of a switch that is under way."""
+        async with self._switching:
+            pass
+
+    async def _switch(
+        self, identity: Identity, secret: str | None, saved: asyncio.Future[None] | None = None
+    ) -> None:
         """The identity file decides: before it is written, nothing has changed."""
         async with self._switching:
             self.pool.other_secrets = ()
@@ -275,6 +291,8 @@ class PoolSwitch:
                 identities.save_secret(self._state, secret)
                 self.pool.secret = secret
             left, self.pool.identity = self.pool.identity, identities.save(self._state, identity)
+            if saved is not None:
+                saved.set_result(None)
             await self._close_member(self.pool.member)
             if self.pool.member.members() == {left.peer_id}:
                 await store_backend.forget(
@@ -315,6 +333,7 @@ class PoolSwitch:
         member = self.pool.member
 
         async def leave() -> None:
+            await self.idle()  # it may have been told so, too
             if self.pool.member is member:
                 await self.leave()
 

@@ -30,6 +30,8 @@ ASK_TIMEOUT_S = 5.0
 LOOKUP_S = 12.0
 """A resolver waits 5 s for each name server that is down."""
 WELCOME_EVERY_S = (0.05, 1.0)
+NEW_KEY = "new-key"
+"""A daemon has changed its identity since the connection was made: dial again."""
 
 log = structlog.get_logger("joining")
 
@@ -93,12 +95,22 @@ class Prober:
         self, host: str, port: int, timeout_s: float
     ) -> tuple[methods.AskReply, Connection]:
         """The same, with the connection by which it was asked: closed, but it knows who that was."""
+        try:
+            return await self._ask_once(host, port, timeout_s)
+        except RemoteError as error:
+            if error.code != NEW_KEY:
+                raise
+            return await self._ask_once(host, port, timeout_s)
+
+    async def _ask_once(
+        self, host: str, port: int, timeout_s: float
+    ) -> tuple[methods.AskReply, Connection]:
         connection = await self._dial(join_address(host, port), timeout_s)
         try:
             reply = await connection.call(methods.JOIN_ASK, methods.Empty(), timeout_s=timeout_s)
             return reply, connection
         finally:
-            await connection.close("asked")
+            connection.drop("asked")
 
     @contextlib.contextmanager
     def knowing(self, address: str, secret: bytes) -> Iterator[None]:
@@ -154,7 +166,7 @@ class Prober:
                     )
                 await connection.call(methods.JOIN_INVITE, invitation, timeout_s=15.0)
             finally:
-                await connection.close("invited")
+                connection.drop("invited")
         except RemoteError as error:
             raise StepFailed(
                 f"peer {address} does not join: {error.message}", hint=error.fields.get("hint", "")

@@ -7,6 +7,7 @@ prober, or only one that knows its join secret.
 from __future__ import annotations
 
 import asyncio
+import hashlib
 from collections.abc import Callable
 
 import msgspec
@@ -20,6 +21,7 @@ from gd2raft.peers.identity import Identity
 from gd2raft.peers.own_info import OwnInfo
 from gd2raft.peers.pool_membership import PoolMembership
 from gd2raft.peers.pool_switch import PoolSwitch
+from gd2raft.peers.probe import NEW_KEY
 from gd2raft.peers.reach import why_no_seed
 from gd2raft.rpc import methods
 from gd2raft.rpc.connection import Connection
@@ -63,6 +65,11 @@ class Probed:
         return why_not(self._pool, pool_id)
 
     async def on_ask(self, connection: Connection, request: object) -> methods.AskReply:
+        """A probe may follow a detach at once, while this peer still makes its new key."""
+        await self._switch.idle()
+        shown = hashlib.sha256(self._pool.tls.listener.certificate).digest()
+        if connection.join_mode and connection.link.tls and connection.link.binding != shown:
+            raise RpcRefusal(NEW_KEY, "it has left or joined a pool just now: try again")
         return self._own_info.about(self.refusal() or self._needs_token(connection))
 
     async def on_invite(
@@ -147,7 +154,7 @@ class Probed:
             identity = self._pool.identity
             if identity.pool_id == revocation.pool_id and identity.peer_id == revocation.peer_id:
                 log.info("detached from the pool", pool=identity.pool_id)
-                await self._switch.leave()
+                await self._switch.begin_leaving()
         return methods.Empty()
 
 

@@ -69,7 +69,7 @@ class Reach:
             try:
                 async with asyncio.timeout(ANSWER_S):
                     connection = await self._connections.dial(addresses[0], expect_peer_id=peer_id)
-                    await connection.close("asked")
+                    connection.drop("asked")
                 return ""
             except HelloRefused as error:
                 return error.message if error.code in SOMEBODY_ELSE else ""

@@ -34,7 +34,8 @@ class RequestContext(msgspec.Struct, frozen=True, kw_only=True):
 
     `received`: event loop time. `timeout_s`: how long the client's answer may take, from `received`
     on. `expect` (If-Match): keys that must still be at these revisions when the plan is made, every
-    time it is made; else the engine raises plan.Moved.
+    time it is made; else the engine raises plan.Moved. `shows_warnings` False: the answer does not
+    wait for checks that can only add a warning.
     """
 
     request_id: str
@@ -43,6 +44,7 @@ class RequestContext(msgspec.Struct, frozen=True, kw_only=True):
     received: float
     idempotency_key: str = ""
     expect: tuple[Expect, ...] = ()
+    shows_warnings: bool = True
 
 
 class Done(Protocol):

@@ -29,6 +29,8 @@ class Call:
     """`target`: path and query, percent-encoded. Where it came from, and how its body is read, is
     for the subclasses: http_call.py and local.py."""
 
+    shows_warnings = True
+
     def __init__(
         self,
         api: Api,

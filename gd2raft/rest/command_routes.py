@@ -101,6 +101,7 @@ async def run(
         received=call.received,
         idempotency_key=call.idempotency_key() if call.method in ("POST", "DELETE") else "",
         expect=await expected(call),
+        shows_warnings=call.shows_warnings,
     )
     done = await call.api.run(command.name, request, context)
     await call.reach(done.revision)

@@ -29,6 +29,8 @@ class LocalRequest(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class LocalCall(Call):
+    shows_warnings = False  # `gluster` has no place for them
+
     def __init__(self, request: LocalRequest, api: Api, limits: Limits) -> None:
         values = {name: quote(value, safe="") for name, value in request.fields.items()}
         path = request.path.format(**values)

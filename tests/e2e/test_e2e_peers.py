@@ -229,6 +229,8 @@ def test_a_detached_peer_founds_a_volume_of_its_own_or_joins_again(make_pool: Ma
     pool.remove("own", by=2)
 
     assert probe(stays, leaves.address)[0] == 201
+    stays.must("DELETE", f"/v1/peers/{leaves.address}", {"keep-secret": True})
+    assert probe(stays, leaves.address)[0] == 201, "at once, while it still makes its new key"
     pool.whole()
     pool.settled()
     secrets = [peer.state / "auth" for peer in (leaves, stays)]
