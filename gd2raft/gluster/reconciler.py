@@ -54,6 +54,7 @@ CLIENTS_GO_S = 4.0
 within a second; an idle one keeps its old graph until its next operation, and switches before that
 (seen)."""
 FETCH_S = 2.0
+SIGN_IN_S = 2.0
 CLIENTS_POLL_S = 0.2
 HIDDEN = "hidden"
 """In place of credentials."""
@@ -538,6 +539,11 @@ class Reconciler:
             host = view.told_host(peer.id, chosen.get(peer.id) or model.host_of(own))
             listed += f"{host}:{port_of(own)} "
         return listed
+
+    async def await_port(self, brick: str) -> None:
+        """Self-heal daemons start together with the bricks, and are quicker."""
+        if self._processes.status(brick).state == "starting":
+            await self._processes.settled([brick], SIGN_IN_S)
 
     def port_of_brick(self, brick: str, local_address: str) -> int:
         return self._processes.port_of(brick)

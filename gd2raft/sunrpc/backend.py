@@ -93,6 +93,9 @@ class Backend(Protocol):
     async def await_bricks(self, key: str) -> None:
         """Before a connection's first volfile. It has a deadline of its own, beyond `backend_s`."""
 
+    async def await_port(self, brick: str) -> None:
+        """Before `port_of_brick`: a client that is told no port asks again only after 3 s."""
+
     async def getspec(self, request: GetspecRequest) -> GetspecReply | None:
         """None: no such key (the client is told ENOENT)."""
 

@@ -159,6 +159,7 @@ class Procedures:
 
     async def port_by_brick(self, connection: Connection, args: m.PortByBrickArgs) -> bytes:
         self.recent.note_asked(connection.info.peer_host, args.brick, time.time())
+        await self.backend.await_port(args.brick)
         return m.port_result(self.backend.port_of_brick(args.brick, connection.info.local_address))
 
     async def sign_in(self, connection: Connection, args: m.SigninArgs) -> bytes:

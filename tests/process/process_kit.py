@@ -100,6 +100,9 @@ class Rig:
 
     # what sunrpc asks
 
+    async def await_port(self, brick: str) -> None:
+        pass
+
     async def await_bricks(self, key: str) -> None:
         pass
 

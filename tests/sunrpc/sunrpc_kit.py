@@ -42,6 +42,9 @@ class Backend:
         if self.broken:
             raise RuntimeError("backend is broken on purpose")
 
+    async def await_port(self, brick: str) -> None:
+        pass
+
     async def await_bricks(self, key: str) -> None:
         pass
 

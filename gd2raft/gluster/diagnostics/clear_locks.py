@@ -28,6 +28,7 @@ async def clear(here: Here, volume: model.Volume, arguments: Mapping[str, Any]) 
         volume,
         CLIENT_PID,
         lambda root: _clear(root, str(arguments["path"]), str(arguments["key"])),
+        shared=False,
     )
 
 

@@ -14,14 +14,25 @@ MOUNT_S = 12.0
 
 
 async def through_mount(
-    here: Here, volume: model.Volume, client_pid: int, look: Callable[[Path], Answer]
+    here: Here,
+    volume: model.Volume,
+    client_pid: int,
+    look: Callable[[Path], Answer],
+    *,
+    shared: bool = True,
 ) -> Answer:
     """What `look` finds below the volume's root; it may block.
 
-    Raises AskFailed. `client_pid`: tells GlusterFS's xlators what it may do.
+    Raises AskFailed. `client_pid`: tells GlusterFS's xlators what it may do. `shared`: the
+    mount stays a moment for the next ask, and bricks list it as a client so long.
     """
+    mount = (
+        here.mounts.shared(volume, client_pid=client_pid, timeout_s=MOUNT_S)
+        if shared
+        else here.mounts.mounted(volume.name, client_pid=client_pid, timeout_s=MOUNT_S)
+    )
     try:
-        async with here.mounts.shared(volume, client_pid=client_pid, timeout_s=MOUNT_S) as root:
+        async with mount as root:
             return await asyncio.to_thread(look, root)
     except MountFailed as error:
         raise AskFailed(str(error), error.hint) from error
