@@ -58,7 +58,7 @@ def main(arguments: list[str]) -> int:
 
 def parsed(arguments: list[str]) -> argparse.Namespace:
     known = sorted(path.stem for path in SCENES.glob("*.txt"))
-    usual = [name for name in known if name != "consumers"]
+    usual = [name for name in known if name not in ("consumers", "exporters")]
     parser = argparse.ArgumentParser(prog="bench gluster", description=__doc__)
     add = parser.add_argument
     add("scenes", nargs="*", metavar="SCENE", default=usual, help=f"of {', '.join(known)}")

@@ -52,6 +52,7 @@ from gd2raft.gluster.reconciler import Reconciler
 from gd2raft.gluster.server_quorum import ServerQuorum
 from gd2raft.gluster.volfile_watch import VolfileWatch
 from gd2raft.gluster.volume_clients import volume_clients
+from gd2raft.gluster_cli.glusterd_info import GlusterdInfo
 from gd2raft.gluster_cli.server import GlusterCli
 from gd2raft.observe.observer import Observer
 from gd2raft.peers.address_change import Mover, Movers
@@ -183,10 +184,11 @@ class Daemon:
         self._spawn(self.service_tls.run())
         self._spawn(
             glusterd_socket.serve(
-                self.config.glusterdsocket,
+                self.config,
                 http=self.rest.adopt,
                 sunrpc=self.sunrpc.adopt,
                 quota=self.quota_list,
+                info=self.glusterd_info,
             )
         )
         await self.mover.where()
@@ -459,6 +461,7 @@ class Daemon:
         self.quota_list = glusterd_socket.quota_list(
             config.glusterdsocket, self.mounts, self.gluster.serve_quota
         )
+        self.glusterd_info = GlusterdInfo(pool)
         cli = GlusterCli(self.api, self.rest.ask, lambda: secrets.token_hex(16), self.quota_list)
         self.sunrpc = SunRpcServer(self.gluster, log=structlog.get_logger("sunrpc"), programs=[cli])
         self.gluster.server = self.sunrpc
@@ -498,6 +501,7 @@ class Daemon:
             Listener.of(self.storage.on_events, model.DEVICES, model.SPACES),
             Listener.of(self.evacuation.on_events, model.DEVICES, model.SPACES),
             Listener.of(self.rest.on_events, heketi.OPERATIONS),
+            Listener.of(self.glusterd_info.on_events, model.CLUSTER),
             Listener.of(self.hooks.on_events, model.RESULTS),
             Listener.of(self._peers_changed, model.PEERS),
             Listener.of(self.observer.on_events, *Observer.about),

@@ -11,7 +11,9 @@ from pathlib import Path
 import structlog
 
 from gd2raft.config import Config
-from gd2raft.gluster_cli.quota_list import QuotaList, Serve
+from gd2raft.core.addresses import is_loopback
+from gd2raft.gluster_cli.glusterd_info import GlusterdInfo
+from gd2raft.gluster_cli.quota_list import WORKDIR, QuotaList, Serve
 from gd2raft.port_mux import Handoff, PortMux
 from gd2raft.process.mount import MountPlace
 
@@ -33,13 +35,17 @@ def quota_list(path: str, mounts: MountPlace, serve_quota: Serve) -> QuotaList |
 
 
 async def serve(
-    path: str, *, http: Handoff, sunrpc: Handoff, quota: QuotaList | None = None
+    config: Config, *, http: Handoff, sunrpc: Handoff, quota: QuotaList | None, info: GlusterdInfo
 ) -> None:
     """Until cancelled. Somebody else's socket is left alone: the daemon goes on without it."""
+    path = config.glusterdsocket
     if not path or (listener := listen(Path(path))) is None:
         return
     if quota is not None:
         quota.link()
+    # a daemon on a loopback address is one of several on its machine
+    if path == Config().glusterdsocket and not is_loopback(config.peer_host):
+        info.keep_in(Path(WORKDIR))
 
     def for_root(handoff: Handoff) -> Handoff:
         async def checked(sock: socket.socket) -> None:

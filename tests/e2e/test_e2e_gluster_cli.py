@@ -152,6 +152,8 @@ def test_healing_and_quota_are_listed_by_the_socket_of_glusterd(make_pool: MakeP
     peer.socket = Path("/run/glusterd.socket")
     peer.configure()
     peer.start().ready()
+    info = until(lambda: peer.machine.run(["cat", "/var/lib/glusterd/glusterd.info"]).stdout, "id")
+    assert info == f"UUID={peer.id}\noperating-version=110000\n"
     bricks = [peer.brick(name) for name in ("a", "b", "c")]
     done(peer, "volume", "create", "v1", "replica", 3, *bricks, "force")
     done(peer, "volume", "start", "v1")

@@ -1,0 +1,44 @@
+"""/var/lib/glusterd/glusterd.info, where exporters and scripts read this peer's id and op-version."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from pathlib import Path
+
+import structlog
+
+from gd2raft.core.kv import Event
+from gd2raft.durable_files import write_durably
+from gd2raft.membership import Membership
+
+log = structlog.get_logger("gluster-cli")
+
+
+class GlusterdInfo:
+    """Follows the cluster's record, and the new id that a peer has after a detach."""
+
+    def __init__(self, membership: Membership) -> None:
+        self._membership = membership
+        self._workdir: Path | None = None
+
+    def keep_in(self, workdir: Path) -> None:
+        """For the one daemon that stands in for glusterd on this machine."""
+        self._workdir = workdir
+        self.on_events(None)
+
+    def on_events(self, events: Sequence[Event] | None) -> None:
+        if self._workdir is None or (cluster := self._membership.view().cluster()) is None:
+            return
+        try:
+            write(self._workdir, self._membership.peer_id, cluster.op_version)
+        except OSError as error:
+            log.warning("glusterd.info, which exporters read, can't be written", cause=str(error))
+
+
+def write(workdir: Path, peer_id: str, op_version: int) -> None:
+    """A glusterd with peers or volumes keeps its own: it needs it to run again. Raises OSError."""
+    path, text = workdir / "glusterd.info", f"UUID={peer_id}\noperating-version={op_version}\n"
+    if any(workdir.glob("peers/*")) or any(workdir.glob("vols/*/info")):
+        return
+    if not path.exists() or path.read_text(errors="replace") != text:
+        write_durably(path, text.encode())
