@@ -99,9 +99,9 @@ def make(cluster: Cluster, more: int) -> list[str]:
 
 
 def elsewhere(cluster: Cluster) -> None:
-    """The volume `far`: with limits that the first peer can't see, and other names of its peers."""
+    """The volume `far`: with limits, without a brick on the first peer, by other names of peers."""
     places = [f"{alias(cluster.peers[1])}:{BRICKS}/far", f"{cluster.peers[2].address}:{BRICKS}/far"]
-    cluster.gluster("volume", "create", "far", *places, "force")
+    cluster.gluster("volume", "create", "far", "replica", "2", *places, "force")
     cluster.gluster("volume", "start", "far")
     cluster.gluster("volume", "quota", "far", "enable")
     cluster.gluster("volume", "quota", "far", "limit-objects", "/", "7000")
@@ -227,11 +227,6 @@ def printed(
         lines = cluster.gluster("volume", "status", volume).splitlines()
         if _is_11():  # it is replaced: without its pid
             lines = [re.sub(r"^(Quota Daemon .*?)\d+ *$", r"\1", line) for line in lines]
-        bricks = cluster.gluster("volume", "info", volume)
-        for peer in cluster.peers:  # gd2raft runs a volume's services only where it has bricks
-            if not any(f" {name}:" in bricks for name in (peer.name, peer.address, alias(peer))):
-                name = "localhost" if peer is cluster.peers[0] else peer.name
-                lines = [line for line in lines if f"Daemon on {name} " not in line]
         found[f"volume status {volume}"] = sorted(
             lines, key=lambda line: line if "Daemon on" in line else ""
         )
@@ -257,12 +252,10 @@ def _keys(cluster: Cluster, peer: Host) -> list[str]:
 
 
 def _working(cluster: Cluster) -> dict[tuple[str, str], int]:
-    """glusterd runs a quota daemon for all volumes everywhere; peers 2 and 3 have bricks of all."""
     found = cluster.processes("glusterfsd", "glusterfs")
     if _is_11():  # it is replaced by one with another graph
         return {key: pid for key, pid in found.items() if key[1] != "gluster/quotad"}
-    spare = {(peer.name, "gluster/quotad") for peer in cluster.peers if peer.number not in (2, 3)}
-    return {key: pid for key, pid in found.items() if key not in spare or len(cluster.peers) < 3}
+    return found
 
 
 def _is_11() -> bool:

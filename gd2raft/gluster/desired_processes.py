@@ -102,7 +102,9 @@ class DesiredProcesses:
         self._listed[volume.name] = volume
 
     def listed(self) -> list[model.Volume]:
-        """Those of `add_listed`, until they stop, lose quota, get a brick here or other certificates."""
+        """Those of `add_listed`, until they stop, lose quota, get a brick here or other certificates;
+        and those that glusterd's quotad served here.
+        """
         view = self._membership.view()
         self._listed = {
             name: now
@@ -112,7 +114,23 @@ class DesiredProcesses:
             and truth(now.options.get(quotas.ON, "off"))
             and name not in view.bricks_of(self._membership.peer_id).volumes
         }
-        return list(self._listed.values())
+        left = {v.name: v for v in self._elsewhere(view) if truth(v.options.get(quotas.ON, "off"))}
+        return list((left | self._listed).values())
+
+    def _elsewhere(self, view: model.View) -> list[model.Volume]:
+        """Started volumes without a brick here, whose services glusterd has left running."""
+        return [
+            volume
+            for volume in filter(None, map(view.volume, self._processes.inherited.elsewhere))
+            if volume.state is model.VolumeState.STARTED
+            and not volume.tls
+            and volume.name not in view.bricks_of(self._membership.peer_id).volumes
+        ]
+
+    def _inherited_heals(self, view: model.View) -> list[ServiceSpec]:
+        """glusterd's self-heal daemon stays for these volumes while it lasts: it has no work."""
+        left = (v for v in self._elsewhere(view) if self._processes.is_inherited(f"shd/{v.name}"))
+        return [heal for volume in left if (heal := self._part(view, volume).heal)]
 
     def look(self) -> tuple[list[BrickSpec], list[ServiceSpec]]:
         """The bricks and services that the state wants here now."""
@@ -142,7 +160,7 @@ class DesiredProcesses:
                 bricks=len(bricks),
             )
             bricks = []
-        return bricks, services + self._of_all(view, started)
+        return bricks, services + self._inherited_heals(view) + self._of_all(view, started)
 
     def _update(self, view: model.View) -> None:
         """Look at the volumes that have changed.

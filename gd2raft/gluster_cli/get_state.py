@@ -17,6 +17,7 @@ from gd2raft.gluster_cli.call import Call, Refusal
 from gd2raft.gluster_cli.options import all_options, numbered
 from gd2raft.gluster_cli.peers import by_age, names_of
 from gd2raft.gluster_cli.rebalance import is_task, status_of
+from gd2raft.gluster_cli.services import volume_services
 from gd2raft.gluster_cli.wire import Values
 from gd2raft.rest.diagnostics import BrickAnswer, ServiceStatus
 from gd2raft.rest.jobs import JobInfo
@@ -108,7 +109,7 @@ async def ask(call: Call, volume: model.Volume, *, detail: bool) -> VolumeState:
     return VolumeState(
         info=await call.get(path, volume=volume.name),
         bricks=await call.get(f"{path}/bricks", volume=volume.name),
-        services=await call.get(f"{path}/services", volume=volume.name),
+        services=await volume_services(call, volume),
         clients=clients,
         job=job if job and is_task(job) else None,
         quorum=quorum_status(call, volume),

@@ -13,6 +13,7 @@ from gd2raft.gluster_cli.brick_words import place
 from gd2raft.gluster_cli.call import NOT_SUPPORTED, Call, Refusal
 from gd2raft.gluster_cli.peers import by_age
 from gd2raft.gluster_cli.rebalance import is_task, status_of
+from gd2raft.gluster_cli.services import volume_services
 from gd2raft.gluster_cli.wire import Values
 from gd2raft.rest.diagnostics import BrickAnswer, ServiceStatus
 from gd2raft.rest.jobs import JobInfo
@@ -174,8 +175,7 @@ def flat(details: Mapping[str, Any], above: str = "") -> dict[str, str]:
 
 async def service_rows(call: Call, volume: model.Volume, only: str) -> list[dict[str, str]]:
     """This peer's first, then those that joined last."""
-    path = "/v1/volumes/{volume}/services"
-    found: list[ServiceStatus] = await call.get(path, volume=volume.name)
+    found = await volume_services(call, volume)
     me = call.api.peer_id
     order = [me, *(peer.id for peer in reversed(by_age(call.view())) if peer.id != me)]
     found = [one for one in found if one.name and not one.error and only in ("", one.name)]

@@ -44,21 +44,22 @@ class Inherited:
     def __init__(self, places: Places) -> None:
         self._places = places
         self._notes = Path(places.rundir) / FOLDER
+        note = self._notes / ELSEWHERE
+        self.taken_over = note.exists()
+        """Since this machine was started."""
+        self.elsewhere = tuple(note.read_text().split()) if self.taken_over else ()
+        """Volumes that glusterd ran services for on this peer, which had no brick of them."""
 
     def processes(self) -> Iterator[tuple[int, CommandLine]]:
         """Each with the pid file that it was found by.
 
-        One self-heal daemon may serve several volumes; each has a pid file that names it. Those
-        without a brick here are left out: nobody wants them, and their end would be the others' too.
+        One self-heal daemon may serve several volumes; each has a pid file that names it.
         """
         if not self._notes.is_dir():
             return
         shared: dict[int, list[Path]] = {}
-        note = self._notes / ELSEWHERE
-        elsewhere = set(note.read_text().split()) if note.exists() else set()
         for path in Path(self._places.glusterd_run).glob("shd/*/*-shd.pid"):
-            if path.parent.name not in elsewhere:
-                shared.setdefault(procfs.read_pid_file(str(path)), []).append(path)
+            shared.setdefault(procfs.read_pid_file(str(path)), []).append(path)
         for pid, line in procfs.running():
             if not self._places.inherits(line.pid_file):
                 continue

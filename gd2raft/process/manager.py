@@ -63,6 +63,7 @@ class ProcessManager:
             self._changed,
             self._done,
         )
+        self.inherited = self._shared.inherited
         self._log = log
         self._on_change = on_change
         self._supervisors: dict[str, Supervisor] = {}
@@ -271,6 +272,10 @@ class ProcessManager:
         A self-heal daemon must be told, with its volfile.
         """
         return self._known(key, lambda launch: launch.pid_file, lambda line: line.pid_file)
+
+    def is_inherited(self, key: str) -> bool:
+        """Whether it runs, and glusterd has started it."""
+        return bool(pid_file := self.pid_file_of(key)) and self._places.inherits(pid_file)
 
     def socket_of(self, key: str) -> str:
         """Its socket for brick operations; empty when it isn't known."""

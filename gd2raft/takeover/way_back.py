@@ -106,13 +106,18 @@ def files(view: model.View, known: GlusterdFolder, left: Mapping[str, bytes]) ->
 def whole_folder(view: model.View, peer_id: str) -> Files:
     """For a peer that never had a glusterd. It lacks the keys that only the others have kept: with
     version 0 of everything it takes their copies when they meet, and is not rejected.
+
+    Volumes without a brick here are left out, and fetched as after a probe: a glusterd that replaces
+    a volume while it starts may lose track of its self-heal daemon.
     """
     nothing = GlusterdFolder(own={"UUID": peer_id}, peers={}, options={}, volumes=())
     found = files(view, nothing, {})
     for volume in view.volumes():
         name = f"vols/{volume.name}/info"
         found[name] = text_of({**parse((found[name] or b"").decode()), "version": "0"}).encode()
-    return found
+    foreign = [f"vols/{v.name}" for v in view.volumes() if peer_id not in v.peer_ids()]
+    below = tuple(f"{folder}/" for folder in foreign)
+    return {name: data for name, data in found.items() if not name.startswith(below)}
 
 
 def _peers(view: model.View, known: GlusterdFolder) -> Files:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import random
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import msgspec
@@ -28,6 +29,8 @@ ME = 1
 
 class Processes:
     """All bricks are online."""
+
+    inherited = SimpleNamespace(elsewhere=())
 
     def status(self, key: str) -> ProcessStatus:
         return ProcessStatus(key=key, online=True)

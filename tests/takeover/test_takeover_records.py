@@ -169,3 +169,10 @@ def test_glusterd_gets_addresses_as_bricks_read_them_if_its_files_can_hold_them(
     assert b"auth.allow=10.9.0.*,10.8.0.4\n" in (made["vols/arb/info"] or b"")
     (told,) = takeover.against_going_back(allowing(",".join(f"10.9.{n}.0/25" for n in range(9))))
     assert "too long" in told
+
+
+def test_a_newcomer_gets_only_the_volumes_that_it_has_bricks_of(view: model.View) -> None:
+    for peer in view.peers():
+        files = way_back.whole_folder(view, peer.id)
+        for volume in view.volumes():
+            assert (f"vols/{volume.name}/info" in files) == (peer.id in volume.peer_ids())

@@ -8,11 +8,18 @@ from typing import Any
 from gd2raft.core import model
 from gd2raft.core.volume_services import VOLUME_SERVICES
 from gd2raft.gluster.diagnostics.query import Answer, Here
+from gd2raft.gluster.node_services import BITD, SCRUB
 
 
 async def status(here: Here, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
-    """{"services": [{name, online, pid}]}: those that should run here, or still do."""
+    """{"services": [{name, online, pid}]}: those that should run here, or still do.
+
+    "inherited": this peer was taken over from glusterd, which runs services on all peers.
+    """
+    inherited = here.processes.inherited
     keys = set(here.processes.keys())
+    if here.peer_id not in volume.peer_ids():  # glusterd lists bitrot's also where none runs
+        keys = keys | {BITD, SCRUB} if volume.name in inherited.elsewhere else set()
     found = []
     for service in VOLUME_SERVICES:
         key = service.key.format(volume=volume.name)
@@ -25,4 +32,4 @@ async def status(here: Here, volume: model.Volume, arguments: Mapping[str, Any])
                     "pid": process.pid if process.online else 0,
                 }
             )
-    return {"services": found}
+    return {"services": found, "inherited": inherited.taken_over}

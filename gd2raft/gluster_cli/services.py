@@ -1,0 +1,35 @@
+"""The self-heal, quota and bitrot daemons that `gluster` lists for a volume.
+
+gd2raft runs them on the peers of the volume's bricks. glusterd runs them on all peers, and those
+that it has left behind at a takeover are listed too.
+"""
+
+from __future__ import annotations
+
+from gd2raft.core import model
+from gd2raft.core.volume_services import expected
+from gd2raft.gluster_cli.call import Call
+from gd2raft.rest.diagnostics import SERVICES_S, ServiceStatus, services_of
+
+BRICKLESS_MAX = 100
+
+
+async def volume_services(call: Call, volume: model.Volume) -> list[ServiceStatus]:
+    found = await call.get("/v1/volumes/{volume}/services", volume=volume.name)
+    return [*found, *await left_by_glusterd(call, volume)]
+
+
+async def left_by_glusterd(call: Call, volume: model.Volume) -> list[ServiceStatus]:
+    """Peers without a brick are asked only if this one was taken over since its machine started."""
+    api = call.api
+    own = await api.ask(volume, "services", {}, peers=[api.peer_id], timeout_s=SERVICES_S)
+    if not (expected(volume) and own[api.peer_id].value.get("inherited")):
+        return []
+    others = sorted(api.online().keys() - set(volume.peer_ids()))[:BRICKLESS_MAX]
+    found = await api.ask(volume, "services", {}, peers=others, timeout_s=SERVICES_S)
+    view = call.view()
+    return [
+        service
+        for peer, answered in found.items()
+        for service in services_of(peer, view.host(peer), answered, [])
+    ]
