@@ -82,6 +82,20 @@ def of_peers(view: model.View) -> dict[str, Conditions]:
     }
 
 
+def lost_bricks(view: model.View, bricks: Iterable[model.Brick]) -> set[str]:
+    """Ids of those that are noted to be offline, or whose peer is."""
+    offline = {found.name for found in stored(view, POOL).found}
+    return {
+        brick.id
+        for brick in bricks
+        if brick.peer_id in offline
+        or any(
+            found.code == "BRICK_OFFLINE" and found.brick == brick.id
+            for found in stored(view, brick.peer_id).found
+        )
+    }
+
+
 class Update(NamedTuple):
     """`events`: (what it is about, name of its event)."""
 

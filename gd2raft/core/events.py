@@ -69,6 +69,12 @@ KINDS: Mapping[str, Kind] = {
     ),
     "VOLUME_REBALANCE_COMPLETE": Kind(_I, "the {kind} of volume {volume} is complete"),
     "VOLUME_REBALANCE_FAILED": Kind(_W, "the {kind} of volume {volume} failed"),
+    "AFR_QUORUM_FAIL": Kind(_E, "a client reaches too few bricks of {subvol}"),
+    "AFR_QUORUM_MET": Kind(_I, "a client reaches enough bricks of {subvol} again"),
+    "AFR_SUBVOLS_DOWN": Kind(_E, "a client reaches no brick of {subvol}"),
+    "AFR_SUBVOL_UP": Kind(_I, "a client reaches a brick of {subvol} again"),
+    "EC_MIN_BRICKS_NOT_UP": Kind(_E, "a client reaches too few bricks of {subvol}"),
+    "EC_MIN_BRICKS_UP": Kind(_I, "a client reaches enough bricks of {subvol} again"),
     "AFR_SPLIT_BRAIN": Kind(_E, "split-brain in {subvol}: {file}"),
 }
 OF_MANY_PEERS = {

@@ -51,7 +51,7 @@ CODES = (
         "NO_QUORUM",
         Severity.ERROR,
         "most voters can't be reached: reads go on, changes are refused",
-        "start the daemons of more voters: writes are refused until most of them are up",
+        "start the daemons of more voters: changes of the pool are refused until most of them are up",
         "gd2 cluster status",
     ),
     Code(
@@ -266,8 +266,7 @@ CODES = (
     Code(
         "HEAL_PENDING",
         Severity.INFO,
-        "files wait to be healed: a copy or fragment missed changes while its brick was away. Looked "
-        "at every 20 s",
+        "files wait to be healed: a copy or fragment missed changes while its brick was away",
         "the self-heal daemon does it by itself: gd2 volume heal VOLUME info shows what is left",
         "gd2 volume heal {volume} info summary",
     ),
@@ -524,9 +523,7 @@ def _of_pool(view: model.View, seen: Seen) -> Iterator[Finding]:
 
 def _of_peers(view: model.View, seen: Seen) -> Iterator[Finding]:
     perhaps = (
-        ""
-        if seen.quorum
-        else ", perhaps: without quorum the asked peer doesn't see everybody that is there"
+        "" if seen.quorum else " is not seen; without a quorum that doesn't prove that it is down"
     )
     going = takeover.of(view.reader) or takeover.Takeover()
     for peer in view.peers():

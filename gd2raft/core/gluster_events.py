@@ -13,10 +13,9 @@ from __future__ import annotations
 import re
 import zlib
 from collections import deque
-from collections.abc import Container
 from typing import NamedTuple
 
-from gd2raft.core import conditions, events, model
+from gd2raft.core import availability, conditions, events, model
 from gd2raft.core.events import Event, Severity
 
 PORT = 55555
@@ -24,6 +23,10 @@ PORT = 55555
 DATAGRAM_BYTES_MAX = 8192
 PAIRS_MAX = 40
 WINDOW_S = 60
+GRACE_S = 0.3
+"""For the connection of a client that exits to end."""
+START_S = 5.0
+"""A process that starts before its bricks says "down", and tries again after 3 s."""
 SWITCH_S = 60
 SWITCHES_MAX = 1000
 DOWN_KEPT_S = 7 * 86400
@@ -94,11 +97,10 @@ def subject_of(event: Event, host: str) -> Subject | None:
 
 
 class Settling:
-    """Of one subject, lets out what is still so after a while: that it is down, and that it is up
-    again if it was told to be down.
+    """Of one subject, lets out that it is down, and that it is up again if it was told to be down.
 
     A client also says "down" of a graph that it has done with: when it exits, and after the "up" of
-    the graph of a new volfile. Each of these explains one "down", provided that the volume is intact.
+    the graph of a new volfile. Each of these explains one "down", unless the bricks are lost.
     """
 
     def __init__(self) -> None:
@@ -109,11 +111,20 @@ class Settling:
         self._down = False
         self._told: list[str] = []  # keys, since the current window began
         self._told_window = 0
+        self._starting = False
+        self._first_at = 0.0
         self.heard_at = 0.0
         self.pending_since = 0.0  # of the first "down" that isn't explained yet
 
-    def put(self, taken: Taken, *, switching: bool) -> None:
-        """`switching`: an "up" may be that of a new graph."""
+    @property
+    def pending(self) -> bool:
+        return self._latest is not None
+
+    def put(self, taken: Taken, *, switching: bool, starting: bool = False) -> None:
+        """`switching`: an "up" may be that of a new graph. `starting`: the sender may be new."""
+        if not self.pending:
+            self._first_at = taken.event.at
+        self._starting = starting or switching
         self._latest = taken
         self.heard_at = taken.event.at
         if taken.event.name in ENDS:
@@ -125,6 +136,12 @@ class Settling:
             if not self._unexplained:
                 self.pending_since = self.heard_at
             self._unexplained += 1
+
+    def is_due(self, now: float, *, intact: bool) -> bool:
+        """At once, but for a "down" of bricks that seem to run."""
+        if not intact or self._latest is self._up or not 0 <= now - self._first_at < START_S:
+            return True
+        return not self._starting and now - self.heard_at >= GRACE_S
 
     def settled(self, *, exited: int, intact: bool) -> Taken | None:
         """What is to be told. `exited`: so many clients of the machine have just done so."""
@@ -142,20 +159,20 @@ class Settling:
 
     def is_over(self, now: float) -> bool:
         """Whether there is nothing left to remember."""
-        return now - self.heard_at > (DOWN_KEPT_S if self._down else SWITCH_S)
+        return not self.pending and now - self.heard_at > (DOWN_KEPT_S if self._down else SWITCH_S)
 
 
-def is_intact(view: model.View, name: str, online: Container[str]) -> bool:
-    """The volume is started, and none of its bricks has failed. `online`: ids of peers."""
-    volume = view.volume(name)
+def is_intact(view: model.View, subject: Subject) -> bool:
+    """False when the state of the bricks confirms a "down" of this subject."""
+    volume = view.volume(subject.volume)
     if volume is None or volume.state is not model.VolumeState.STARTED:
-        return False
-    peers, wanted = volume.peer_ids(), {brick.id for brick in volume.bricks() if not brick.reset}
-    return all(peer in online for peer in peers) and not any(
-        found.code == "BRICK_OFFLINE" and found.brick in wanted
-        for peer in peers
-        for found in conditions.stored(view, peer).found
-    )
+        return subject.service  # which is stopped with the volume
+    named = [s for n, s in enumerate(volume.subvols) if subject.subvolume.endswith(f"-{n}")]
+    bricks = [brick for subvol in named for brick in subvol.bricks]
+    lost = conditions.lost_bricks(view, bricks)
+    if subject.down == "AFR_SUBVOLS_DOWN":
+        return not lost or len(lost) < len(bricks)
+    return availability.usable(volume, lost)
 
 
 def parse(datagram: bytes, peer_id: str, now: float) -> Taken | None:

@@ -8,21 +8,29 @@ brick, self-heal daemon and client does. Whoever sends too many isn't heard for 
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import time
 from typing import Any
 
 import structlog
 
-from gd2raft.core.gluster_events import PORT, Settling, Subject, is_intact, parse, subject_of
+from gd2raft.core.gluster_events import (
+    PORT,
+    START_S,
+    Settling,
+    Subject,
+    is_intact,
+    parse,
+    subject_of,
+)
 from gd2raft.membership import Membership
 from gd2raft.observe.notebook import Notebook
 from gd2raft.sunrpc.addresses import normalised
 from gd2raft.sunrpc.server import SunRpcServer
+from gd2raft.tasks import cancel_tasks
 
 PER_SECOND_MAX = 200
 SENDERS_S = 0.05
-SETTLE_S = 5.0
+LOOK_S = 0.1
 EXIT_S = 2.0
 """Between the "down" of a client that exits and the end of its connection, in either order."""
 REFRESH_S = 15.0
@@ -44,7 +52,8 @@ class GlusterEvents(asyncio.DatagramProtocol):
         self._notebook = notebook
         self._sunrpc = sunrpc
         self._place = (host or "0.0.0.0", port)
-        self._known: dict[str, set[str]] = {}  # machine -> groups of its processes' volfiles
+        self._known: dict[str, dict[str, float]] = {}  # machine -> group of volfile -> last connect
+        self._timer: asyncio.TimerHandle | None = None
         self._known_at = self._second = 0.0
         self._taken = 0
         self._settling: dict[Subject, Settling] = {}
@@ -69,10 +78,9 @@ class GlusterEvents(asyncio.DatagramProtocol):
             )
 
     async def close(self) -> None:
-        if self._task is not None:
-            self._task.cancel()
-            with contextlib.suppress(asyncio.CancelledError):
-                await self._task
+        await cancel_tasks(self._task)
+        if self._timer is not None:
+            self._timer.cancel()
         if self._transport is not None:
             self._transport.close()
 
@@ -91,8 +99,9 @@ class GlusterEvents(asyncio.DatagramProtocol):
             self._notebook.note_once(taken.key, taken.event)
             return
         settling = self._settling.setdefault(subject, Settling())
-        settling.put(taken, switching=self._may_switch(subject))
-        asyncio.get_running_loop().call_later(SETTLE_S, self._settled, subject, taken.event.at)
+        starting = time.time() - self._known[host].get(f"client/{subject.volume}", 0.0) < START_S
+        settling.put(taken, switching=self._may_switch(subject), starting=starting)
+        self._timer = self._timer or asyncio.get_running_loop().call_later(LOOK_S, self._look)
 
     def _may_switch(self, subject: Subject) -> bool:
         """Only of mounts is it known when they get a new graph."""
@@ -101,25 +110,29 @@ class GlusterEvents(asyncio.DatagramProtocol):
             return True
         return self._sunrpc.recent.refreshed.count(subject.host, group, since) > 0
 
-    def _settled(self, subject: Subject, since: float) -> None:
-        pool, now, settling = self._membership, time.time(), self._settling.get(subject)
-        if settling is None or (settling.heard_at != since and now - settling.heard_at < EXIT_S):
-            return  # the later datagram has a timer of its own
-        closed, group = self._sunrpc.recent.closed, f"client/{subject.volume}"
-        taken = settling.settled(
-            exited=closed.count(subject.host, group, settling.pending_since - EXIT_S),
-            intact=is_intact(pool.view(), subject.volume, pool.online()),
-        )
-        if taken is not None:
-            self._notebook.note_once(taken.key, taken.event)
+    def _look(self) -> None:
+        self._timer, now = None, time.time()
         self._settling = {s: each for s, each in self._settling.items() if not each.is_over(now)}
+        for subject, settling in self._settling.items():
+            if settling.pending:
+                self._settle(subject, settling, now)
+        if any(each.pending for each in self._settling.values()):
+            self._timer = asyncio.get_running_loop().call_later(LOOK_S, self._look)
+
+    def _settle(self, subject: Subject, settling: Settling, now: float) -> None:
+        intact = is_intact(self._membership.view(), subject)
+        if settling.is_due(now, intact=intact):
+            closed, group = self._sunrpc.recent.closed, f"client/{subject.volume}"
+            exited = closed.count(subject.host, group, settling.pending_since - EXIT_S)
+            if taken := settling.settled(exited=exited, intact=intact):
+                self._notebook.note_once(taken.key, taken.event)
 
     def _believed(self, host: str, now: float) -> bool:
         if now - self._known_at >= SENDERS_S:
             self._known = {}
             self._known_at = now
             for client in self._sunrpc.clients():
-                self._known.setdefault(client.peer_host, set()).add(client.group)
+                self._known.setdefault(client.peer_host, {})[client.group] = client.connected_at
         return host in self._known
 
     def error_received(self, exc: Exception) -> None:

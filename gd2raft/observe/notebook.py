@@ -1,7 +1,7 @@
 """Writes events, and the conditions that they are about, into the pool's state.
 
 What is noted waits here until it is committed: a lost quorum or a leader that dies delays it. At
-once, and after a burst once a second at most, so that a peer in trouble doesn't fill the log;
+once, and after a burst twice a second at most, so that a peer in trouble doesn't fill the log;
 what is alike is folded. It must not know where events come from.
 """
 
@@ -24,8 +24,8 @@ from gd2raft.membership import Membership
 from gd2raft.store.interface import StoreError
 from gd2raft.tasks import cancel_tasks
 
-EVERY_S = 1.0
-BURST = 5
+EVERY_S = 0.5
+BURST = 10
 RETRY_S = 0.5
 COMMIT_S = 5.0
 WAITING_MAX = 1000
@@ -79,7 +79,7 @@ class Notebook:
         self.note(*(conditions.event_of(view, me, told, now) for told in changed.events))
 
     async def _run(self) -> None:
-        due = 0.0  # when the commits so far would have ended at one a second
+        due = 0.0  # when the commits so far would have ended at that rate
         while True:
             await self._wake.wait()
             self._wake.clear()

@@ -9,8 +9,9 @@ from gd2raft.core.kv import Event as Change
 from gd2raft.membership import Membership
 from gd2raft.observe.brick_history import AskHere, BrickHistory
 from gd2raft.observe.delivery import Delivery
+from gd2raft.observe.disk_watch import CertificateEnds, Notices
 from gd2raft.observe.gluster_events import GlusterEvents
-from gd2raft.observe.local_watch import CertificateEnds, LocalWatch, Notices
+from gd2raft.observe.local_watch import LocalWatch
 from gd2raft.observe.notebook import Notebook
 from gd2raft.observe.pool_watch import PoolWatch
 from gd2raft.process import ProcessManager
@@ -88,5 +89,7 @@ class Observer:
             self._delivery.wake()
         if changes is None or (self._pool.leads and model.PEERS in kinds):
             self._pool.changed()
+        if had_bricks and model.EVENTS in kinds:  # a condition begins and ends with one
+            self._local.conditions_changed()
         if jobs.RESULTS in kinds:
             self._pool.on_results(changes or ())

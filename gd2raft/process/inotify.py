@@ -16,6 +16,8 @@ from collections.abc import Callable, Iterable
 
 _CREATE, _DELETE, _MOVED, _GONE, _ONLY_FOLDERS = 0x100, 0x200, 0xC0, 0x400 | 0x800, 0x01000000
 _MASK = _CREATE | _DELETE | _MOVED | _GONE | _ONLY_FOLDERS
+_ATTRIBUTES, _WRITTEN, _ONCE = 0x4, 0x8, 0x80000000
+_ONCE_MASK = _CREATE | _DELETE | _MOVED | _GONE | _ATTRIBUTES | _WRITTEN | _ONCE
 _READ_BYTES = 65536
 
 
@@ -46,6 +48,12 @@ class FolderWatch:
             )
             >= 0
         )
+
+    def watch_once(self, path: str) -> None:
+        """Only the next change of a folder or file, so that a busy one costs one wake-up. May be
+        called in a thread.
+        """
+        self._libc.inotify_add_watch(self._fd, os.fsencode(path), ctypes.c_uint32(_ONCE_MASK))
 
     def close(self) -> None:
         if self._fd >= 0:

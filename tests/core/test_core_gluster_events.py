@@ -74,6 +74,18 @@ def test_an_outage_is_told_but_not_the_end_of_a_clients_graph(happens: str, told
     assert " ".join(stored.values()) == told
 
 
+@pytest.mark.parametrize(
+    ("number", "intact", "starting", "due_s"),
+    [(108, True, True, 0), (109, False, True, 0), (109, True, False, 0.4), (109, True, True, 5)],
+)
+def test_only_a_process_that_may_be_starting_is_waited_for(
+    number: int, intact: bool, starting: bool, due_s: float
+) -> None:
+    settling = Settling()
+    settling.put(taken(f"1 {number} subvol=v-replicate-0", 0), switching=False, starting=starting)
+    assert next(s for s in (0, 0.4, 4, 5) if settling.is_due(s, intact=intact)) == due_s
+
+
 def test_the_up_of_one_machine_says_nothing_of_another() -> None:
     up, down, other = (taken(f"1 {n} subvol=v1-replicate-0").event for n in (108, 109, 110))
     assert subject_of(up, "a") == subject_of(down, "a") != subject_of(down, "b")

@@ -10,6 +10,7 @@ import socket
 import threading
 import time
 from collections.abc import Iterator
+from datetime import datetime
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
 
@@ -21,6 +22,8 @@ from kit.pool import MakePool, Pool
 from kit.waiting import until
 
 from gd2raft.certificates.orders import Order, fill
+from gd2raft.gluster.tls_files import certificate_ends
+from gd2raft.observe.disk_watch import INDEX, SOON_S
 from gd2raft.observe.pool_watch import ELECTION_S
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
@@ -70,6 +73,13 @@ class Receiver:
         """Without those of GlusterFS itself, which come when they like."""
         return [e["event"] for e in self.taken if not e["event"].startswith(("AFR_", "CLIENT_"))]
 
+    def in_time(self, name: str, caused_at: float) -> None:
+        """The first of this name comes within a second. `pytest -s` shows the delays."""
+        found = until(lambda: [b for b in self.taken if b["event"] == name], f"{name} is told")
+        delay_s = self.at[found[0]["id"]] - caused_at
+        print(f"{name}: {delay_s:.2f} s")
+        assert delay_s < a_second(), name
+
     def close(self) -> None:
         self._server.shutdown()
         self._server.server_close()
@@ -116,7 +126,7 @@ def test_a_killed_brick_is_told_within_a_second_and_nothing_is_lost_with_the_lea
     until(lambda: "BRICK_CONNECTED" in receiver.names(), "the brick is back, and that is told")
     down = next(body for body in receiver.taken if body["event"] == "BRICK_DISCONNECTED")
     assert down["message"]["volume"] == "v1" and "SIGKILL" in down["message"]["error"]
-    assert receiver.at[down["id"]] - killed_at < a_second()
+    receiver.in_time("BRICK_DISCONNECTED", killed_at)
 
     receiver.away = True
     leader = three.leader()
@@ -195,34 +205,85 @@ def test_events_of_glusterfs_are_taken_in_from_its_processes_only_and_folded(
     assert told() == ["<gfid:a>", "<gfid:b>"]
 
 
+@pytest.mark.parametrize(
+    ("kind", "down", "up"),
+    [
+        ("replica", "AFR_QUORUM_FAIL", "AFR_QUORUM_MET"),
+        ("disperse", "EC_MIN_BRICKS_NOT_UP", "EC_MIN_BRICKS_UP"),
+    ],
+)
+def test_heals_and_what_clients_notice_are_told_within_a_second(
+    make_pool: MakePool, receiver: Receiver, kind: str, down: str, up: str
+) -> None:
+    pool = make_pool(1).start()
+    peer = pool[0]
+    peer.must("POST", "/v1/events/webhook", {"url": receiver.url, "secret": SECRET})
+    pool.made("v", peers=(0, 0, 0), **{kind: 3})
+    receiver.in_time("VOLUME_START", time.time())
+    pids, mount = pool.online("v"), pool.mount("v")
+
+    def lose(name: str) -> float:
+        peer.brick_folder(name).rename(peer.brick_folder(f"{name}.away"))  # or it is restarted
+        peer.kill_process(pids[peer.brick(name)])
+        return time.time()
+
+    receiver.in_time("BRICK_DISCONNECTED", lose("v-1"))
+    (mount.path / "file").write_text("missed by a brick")
+    receiver.in_time("HEAL_PENDING", time.time())
+    receiver.in_time(down, lose("v-2"))
+    for name in ("v-1", "v-2"):
+        peer.brick_folder(f"{name}.away").rename(peer.brick_folder(name))
+    peer.must("POST", "/v1/volumes/v/start", {"force-start-bricks": True})
+    said = until(lambda: [e for e in peer.get("/v1/events") if e["name"] == up], "it reconnects")
+    receiver.in_time(up, datetime.fromisoformat(said[0]["timestamp"]).timestamp())
+    index = peer.machine.seen(peer.brick_folder("v") / INDEX)
+
+    def healed() -> bool:
+        peer.call("POST", "/v1/volumes/v/heal")
+        return all(entry.name.startswith("xattrop-") for entry in index.iterdir())
+
+    until(healed, "the file is healed")
+    receiver.in_time("HEAL_DONE", index.stat().st_mtime)
+
+
 def test_a_full_disk_and_a_certificate_that_ends_are_told_and_so_is_their_repair(
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(1, "namespaces")
     peer = pool[0]
-    peer.altered("import gd2raft.observe.local_watch as w; w.DISKS_S = 0.2")
     files = {f"ssl.{name}": peer.folder / name for name in ("private-key", "own-cert", "ca-list")}
 
-    def certify(days: int) -> None:
-        order = Order("a company", "services", ("s",), "n", valid_s=days * 86400, now=time.time())
+    def certify(valid_s: float) -> float:
+        order = Order("a company", "services", ("s",), "n", valid_s=int(valid_s), now=time.time())
         for path, text in zip(files.values(), fill(order), strict=True):
             path.with_suffix(".new").write_text(text)
             path.with_suffix(".new").replace(path)
+        return time.time()
 
-    def told(*names: str) -> None:
-        until(lambda: {e["name"] for e in peer.get("/v1/events")} >= {*names}, f"{names}")
+    def told(name: str, caused_at: float) -> None:
+        found = until(lambda: [e for e in peer.get("/v1/events") if e["name"] == name], name)
+        delay_s = datetime.fromisoformat(found[0]["timestamp"]).timestamp() - caused_at
+        print(f"{name} is noted after {delay_s:.2f} s")
+        assert delay_s < a_second(), name
 
-    certify(days=3)
+    certify(2 * SOON_S)
     with tmpfs(peer.machine, peer.brick_folder("v").parent, "size=20m") as disk:
         pool.start().made("v", started=False)
         options = {"server.ssl": "on", "client.ssl": "on"} | {k: str(v) for k, v in files.items()}
         peer.must("POST", "/v1/volumes/v/options", {"options": options})
         peer.must("POST", "/v1/volumes/v/start")
+        certify(SOON_S + 3)
+        told("CERTIFICATE_ENDS", max(time.time(), certificate_ends(options) - SOON_S))
+        assert "CERTIFICATE_ENDS" in codes(peer)
+        told("CERTIFICATE_RENEWED", certify(2 * SOON_S))
+
+        peer.kill()
+        peer.altered("import gd2raft.observe.disk_watch as w; w.POLL_S = 0.2")
+        peer.restart()
         filler = peer.machine.seen(disk) / "filler"
         filler.write_bytes(bytes(19 << 20))
-        told("BRICK_NEARLY_FULL", "CERTIFICATE_ENDS")
-        assert codes(peer).keys() >= {"BRICK_FULL", "CERTIFICATE_ENDS"}
+        until(lambda: "BRICK_FULL" in codes(peer), "the disk is found full")
+        assert "BRICK_NEARLY_FULL" in {e["name"] for e in peer.get("/v1/events")}
         filler.unlink()
-        certify(days=300)
-        told("BRICK_HAS_SPACE", "CERTIFICATE_RENEWED")
+        told("BRICK_HAS_SPACE", time.time())
         assert not codes(peer).keys() & {"BRICK_FULL", "CERTIFICATE_ENDS"}
