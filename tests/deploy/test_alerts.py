@@ -55,6 +55,23 @@ def test_the_expressions_of_the_dashboard_are_valid(tmp_path: Path) -> None:
     promtool("check", "rules", tmp_path / "rules.yml")
 
 
+@needs_promtool
+def test_without_a_leader_the_dashboard_does_not_say_that_all_is_well(tmp_path: Path) -> None:
+    told = {"leader": "0", "peers": "3", "peers_online": "3"}
+    panels = {p["title"]: p["targets"][0] for p in json.loads(DASHBOARD.read_text())["panels"]}
+    targets = [panels[title] for title in ("Errors", "Warnings", "Peers offline")]
+    assert all(target["instant"] for target in targets), "or the last value stays for hours"
+    case = {
+        "interval": "1m",
+        "input_series": [
+            {"series": f'gd2raft_{name}{{job="$job"}}', "values": n} for name, n in told.items()
+        ],
+        "promql_expr_test": [{"expr": target["expr"], "exp_samples": []} for target in targets],
+    }
+    (tmp_path / "cases.yml").write_text(json.dumps({"tests": [case]}))
+    promtool("test", "rules", tmp_path / "cases.yml")
+
+
 @pytest.mark.real
 def test_rules_and_dashboard_name_what_a_daemon_tells_with_a_help_text_each(
     tmp_path_factory: pytest.TempPathFactory,

@@ -59,7 +59,7 @@ groups:
           description: "gd2 volume status and their logs on that peer say which, and why."
 
       - alert: GlusterPeerLagsBehind
-        expr: scalar(max(gd2raft_applied_index)) - gd2raft_applied_index > 1000
+        expr: max by (job) (gd2raft_applied_index) - on (job) group_right () gd2raft_applied_index > 1000
         for: 5m
         labels: {severity: warning}
         annotations:
