@@ -6,7 +6,7 @@ import json
 import time
 from typing import TYPE_CHECKING, Any
 
-from gd2cli.problems import clean
+from gd2cli.problems import Problem, clean
 from gd2cli.spec import Spec
 from gd2cli.tables import Paint
 from gd2cli.times import parse_duration
@@ -27,6 +27,11 @@ def events(session: Session, words: Parsed) -> None:
     if since := words.text("since"):
         query["since"] = str(time.time() - parse_duration("since", since))
     answer = session.get("events", query=query)
+    if words.name(0) and not answer.data:
+        try:
+            session.get("volumes", words.name(0))
+        except Problem as problem:  # no error: it may have been deleted, or be about to be made
+            session.warn((problem.message,))
     if not words.flag("follow"):
         session.show(answer, lambda found: "\n".join(line(e, session.paint) for e in found))
         return

@@ -74,6 +74,9 @@ def create(page: Page, pool: Pool) -> None:
     page.click("nav a", "Volumes")
     page.click("button", "Create a volume")
     page.type("name", NAME)
+    page.type("bricks", "\n".join(pool[0].brick(name) for name in "abc"))
+    page.click("dialog button.primary")
+    page.find(".said.wrong", "tick “Force”")
     page.type("bricks", "\n".join(peer.brick("b") for peer in pool.peers))
     page.click("[name=force]")
     scene(page, "create")
@@ -155,6 +158,14 @@ def delete(page: Page, pool: Pool) -> None:
         assert not page.find("dialog button.danger").is_enabled(), "its name has to be typed"
         page.type("confirm", NAME + "\n")
     page.find(".empty", "no volumes")
+    page.click("button", "Create a volume")
+    page.type("name", "again")
+    page.type("bricks", "\n".join(peer.brick("b") for peer in pool.peers))
+    page.click("dialog button.primary")
+    hint = page.find(".said .advice", "tick “Force”").text
+    assert "--" not in hint and "REST" not in hint
+    scene(page, "refused")
+    page.click("dialog button", "Cancel")
 
 
 def lose_the_quorum(page: Page, pool: Pool) -> None:

@@ -156,6 +156,7 @@ def test_a_killed_brick_is_told_within_a_second_and_nothing_is_lost_with_the_lea
     assert (
         "volume set v1: options user.a=1, by gd2" in by.gd2_done("events", "v1", "since", "2h").out
     )
+    assert "nosuch" in by.gd2_done("events", "nosuch").err
     by.gd2_done("health", "mute", "PEER_OFFLINE", "for", "2h")
     by.gd2_done("health", "unmute", "PEER_OFFLINE")
     for _ in range(2):

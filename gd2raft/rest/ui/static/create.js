@@ -13,7 +13,7 @@ const KINDS = {
 };
 
 export const forced = () =>
-  h("label", { class: "check" }, h("input", { type: "checkbox", name: "force" }), "Also on the root file system, or two copies on one peer");
+  h("label", { class: "check" }, h("input", { type: "checkbox", name: "force" }), "Force: also on the root file system, a mount point or a former brick, or with two copies on one peer");
 
 // Bricks as they are typed, one a line; their folders are made.
 export const named = (text, force) =>
@@ -22,6 +22,7 @@ export const named = (text, force) =>
 export async function create() {
   const devices = await get("/v1/devices").then((r) => r.data, () => []);
   const bySize = devices.length > 0;
+  let created = null; // when its start fails, the next try only starts it
   dialog({
     title: "Create a volume",
     verb: "Create and start",
@@ -39,7 +40,8 @@ export async function create() {
         body.size = bytesOf(size);
         if (!body.size) throw new Error(`${size} is no size: write 100 GiB`);
       } else Object.assign(body, named(bricks, force));
-      await act("/v1/volumes", body);
+      if (created !== JSON.stringify(body)) await act("/v1/volumes", body);
+      created = JSON.stringify(body);
       await act(`/v1/volumes/${encodeURIComponent(name)}/start`);
       location.hash = `#/volumes/${encodeURIComponent(name)}`;
     },

@@ -5,7 +5,7 @@ import { h } from "./dom.js";
 import { clock, count, duration, sentence } from "./format.js";
 import { all_findings, live } from "./live.js";
 import { may } from "./me.js";
-import { act, command, dialog, loading, pager, status, table } from "./parts.js";
+import { act, command, dialog, loading, pager, prose, status, table } from "./parts.js";
 
 const IN_A_GROUP = 3;
 const ON_A_PAGE = 30;
@@ -15,7 +15,6 @@ let wanted = "";
 let page = 1;
 
 const colour = (severity) => ({ error: "bad", warning: "warn" })[severity] ?? "busy";
-export const prose = (text) => `${sentence(text)}.`.split("`").map((piece, i) => (i % 2 ? h("code", {}, piece) : piece));
 const link = (code, ...text) => h("a", { href: `#/health/${code}` }, text);
 const badge = ({ code, severity }) => link(code, status(colour(severity), code));
 

@@ -46,11 +46,11 @@ export const job_table = (list) =>
     key: job.id,
     cells: [
       h("a", { href: `#/volumes/${part(job.volume)}` }, job.volume),
-      `${job.kind} ${job.option}`,
+      h("span", { class: "whole" }, `${job.kind} ${job.option}`),
       [status(COLOURS[job.status] ?? "busy", job.status), job.failures > 0 && status("warn", count(job.failures, "failure")),
         (job.failures > 0 || job.status === "failed") && command(status_command(job))],
       h("div", { class: "row" }, progress(job), runs(job) && may("operator") && stop_button(job)),
-      `${count(job.files, "file")}, ${size(job.size)}`,
+      h("span", { class: "whole" }, `${count(job.files, "file")}, ${size(job.size)}`),
       when(new Date(job.started * 1000).toISOString()),
     ],
   })), "No jobs yet. Rebalances and removals of bricks are shown here.");

@@ -10,7 +10,7 @@ import { begin, follow, live } from "./live.js";
 import { login } from "./login.js";
 import { here, log_in_as, may } from "./me.js";
 import * as overview from "./overview.js";
-import { loading } from "./parts.js";
+import { loading, prose } from "./parts.js";
 import * as peers from "./peers.js";
 import * as volume from "./volume.js";
 import * as volumes from "./volumes.js";
@@ -36,7 +36,7 @@ function route() {
 }
 
 const alarm = (error, ...more) =>
-  h("div", { class: "note bad", role: "alert", "data-key": "alarm" }, h("strong", {}, sentence(error.message)), error.hint && h("div", {}, health.prose(error.hint)), more);
+  h("div", { class: "note bad", role: "alert", "data-key": "alarm" }, h("strong", {}, sentence(error.message)), error.hint && h("div", {}, prose(error.hint)), more);
 
 function content({ at, page }) {
   const problem = live.problem ?? live.page_problem;

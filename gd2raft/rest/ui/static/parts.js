@@ -2,7 +2,7 @@
 
 import { ask } from "./api.js";
 import { h } from "./dom.js";
-import { ago, clock, percent, size } from "./format.js";
+import { ago, clock, percent, sentence, size } from "./format.js";
 import { look } from "./live.js";
 
 export const status = (kind, text) => h("span", { class: `status ${kind}` }, text);
@@ -21,6 +21,8 @@ export const space = (s) =>
 export const when = (moment) => (moment ? h("time", { datetime: moment, title: clock(moment) }, ago(moment)) : "");
 
 export const loading = () => h("p", { class: "empty" }, "Loading …");
+
+export const prose = (text) => `${sentence(text)}.`.split("`").map((piece, i) => (i % 2 ? h("code", {}, piece) : piece));
 
 // What to type.
 export const command = (text) => h("div", { class: "command" }, h("code", {}, text), copy(text));
@@ -60,9 +62,15 @@ export function events(list, empty = "No recent events.") {
 export const newest_first = (list) => [...list].reverse().sort((a, b) => Date.parse(b.timestamp) - Date.parse(a.timestamp));
 export const events_of = (list, volume) => newest_first(list.filter((e) => e.volume === volume)).slice(0, 10);
 
+// Hints name the flags of gd2 and of REST. A form has one box for them all.
+function hint_for(form, hint) {
+  const plain = hint.replace(/ \(over REST[^)]*\)|,? or --[a-z-]+|: (gd2 )?volume create NAME.*|\.$/g, "");
+  return form.elements.force ? plain.replace(/\b(say|add|use) force\b|(?<=: )force\b/g, "tick “Force”") : plain;
+}
+
 // A dialog that asks, does it and says what came of it. `confirm`: a name that has to be typed.
 export function dialog({ title, text, fields = [], confirm, verb, danger = false, run }) {
-  const said = h("p", { class: "said", role: "alert" });
+  const said = h("div", { class: "said", role: "alert" });
   const button = h("button", { class: danger ? "danger" : "primary", disabled: Boolean(confirm) }, verb);
   const typed = confirm && h("label", {}, `Type ${confirm} to go on`,
     h("input", { name: "confirm", autocomplete: "off", spellcheck: "false", oninput: (e) => { button.disabled = e.target.value !== confirm; } }));
@@ -80,7 +88,8 @@ export function dialog({ title, text, fields = [], confirm, verb, danger = false
           look();
         } catch (error) {
           said.className = "said wrong";
-          said.textContent = [error.message, error.hint].filter(Boolean).join(" — ");
+          said.replaceChildren(h("p", {}, sentence(error.message)));
+          if (error.hint) said.append(h("p", { class: "advice" }, prose(hint_for(event.target, error.hint))));
           button.disabled = false;
           if (!box.contains(document.activeElement)) button.focus(); // disabling it took the focus away
         }
