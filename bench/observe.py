@@ -1,10 +1,10 @@
 """`bench observe --peers N`: what it costs a pool at rest to be watched.
 
 Processor time of all daemons in windows of 2 s, one heartbeat. A round is four of them: without,
-with, with and without scrapes, so that a machine whose speed drifts favours neither. Scrapes come
-at the rate of one for each peer in 15 s, and go round the pool from window to window. A few bare
-servers are scraped among the peers: they show what waking up, reading and writing cost by themselves.
-(A peer's turn comes every 30 s, so what it reads once a minute weighs more than under Prometheus.)
+with, with and without scrapes, so that a machine whose speed drifts favours neither. Each peer is
+scraped once in 15 s, as by Prometheus; all scrapes fall into half of the windows, so the cost is
+half of what those windows use more. A few bare servers are scraped among the peers: they show what
+waking up, reading and writing cost by themselves.
 
 A dashboard is open in Chromium all the time. What its peer uses more than the median peer is counted
 as its cost, and so is opening it, spread over the 15 minutes after which it asks for health again.
@@ -105,7 +105,7 @@ class Watched(Experiments):
         """Given as without, with, with, without. Every other one is run the other way round, since
         the daemons' own timers may keep step with the rounds.
         """
-        a, b, c, d = (self.window(rate ^ first_rate) for rate in (0, 1, 1, 0))
+        a, b, c, d = (self.window(2 * (rate ^ first_rate)) for rate in (0, 1, 1, 0))
         return [b, a, d, c] if first_rate else [a, b, c, d]
 
     def window(self, rate: int) -> Window:
@@ -149,7 +149,7 @@ class Watched(Experiments):
         without = middle_mean(self.cores(a, d) for a, _, _, d in rounds) - pings
         dashboard = pings + max(0.0, self.cores(opening) - without) * opening.seconds / RELOAD_S
         more = [
-            100 * ((self.cores(b, c) - pings + dashboard) / (self.cores(a, d) - pings) - 1)
+            100 * ((self.cores(a, b, c, d) - pings + dashboard) / (self.cores(a, d) - pings) - 1)
             for a, b, c, d in rounds
         ]
         scrapes = [(n, w) for w in windows for n in w.scraped]

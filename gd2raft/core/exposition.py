@@ -36,6 +36,21 @@ def gauge(name: str, text: str, value: float, **labels: str) -> str:
     return head(name, "gauge", text) + sample(name, value, **labels)
 
 
+class Validity:
+    """Spares a scrape reading the gauges: they are as they were while `changes` is, up to the
+    monotonic time `until`.
+    """
+
+    __slots__ = ("changes", "until")
+
+    def __init__(self) -> None:
+        self.changes = 0
+        self.until = 0.0
+
+    def invalidate(self) -> None:
+        self.changes += 1
+
+
 class Piece:
     """Text that is rendered again when the key differs from the last one."""
 

@@ -7,27 +7,20 @@ never of volumes or peers: a pool of a thousand peers must not make a thousand t
 
 from __future__ import annotations
 
-import os
-import resource
-import sys
 import time
-import weakref
 from collections import Counter
+from collections.abc import Callable
 from typing import NamedTuple
 
 from gd2raft.core import model, mutes
-from gd2raft.core.exposition import gauge, head, sample, series
+from gd2raft.core.exposition import Validity, gauge, head, sample
 from gd2raft.core.findings import ALWAYS_TOLD, CODES, ON_REQUEST, Seen, findings
 from gd2raft.core.phases import Phase, Transaction
+from gd2raft.daemon.usage_metrics import Usage
 from gd2raft.peers.pool_membership import PoolMembership
 from gd2raft.process import ProcessManager
-from gd2raft.rpc.traffic import Tally, Traffic
+from gd2raft.rpc.traffic import Traffic
 
-MEMORY_S = 60.0
-"""Memory and descriptors are read so often at most: /proc costs as much as the rest of a scrape."""
-PAGE_BYTES = resource.getpagesize()
-STARTED = time.time()
-CPU = "gd2raft_process_cpu_seconds_total"
 HEALTH = "gd2raft_health_findings"
 
 
@@ -43,23 +36,22 @@ class DaemonMetrics:
     def __init__(self, pool: PoolMembership, processes: ProcessManager, traffic: Traffic) -> None:
         self._pool = pool
         self._processes = processes
-        self._traffic = traffic
-        self._proc: ProcFiles | None = None
-        self._memory = b""
-        self._memory_due = 0.0
-        self._template = b""
-        self._methods = -1  # that the template has lines for
-        self._tallies: list[Tally] = []
-        self._fields: list[str] = []  # which of each tally
+        self.counters: Callable[[float], bytes] = Usage(traffic).text
 
     def state(self) -> object:
         member, keys = self._pool.member, self._processes.keys()
         status = member.store.status()
         leads = status.role == "leader"
         running = keys and self._running(keys)
-        # as member.online(), which would ask for the status again
-        online = member.online_peers.online(time.monotonic(), leads=leads, members=member.members)
-        return member, member.current, status, online, running, leads and self._muted()
+        return member, member.current, status, member.online(), running, leads and self._muted()
+
+    def validity(self) -> Validity:
+        """Only a learner is told of every change: a voter's quorum ends with time alone."""
+        member = self._pool.member
+        if not member.current or member.store.status().role != "learner":
+            return Validity()
+        self._processes.on_status = member.online_peers.validity.invalidate
+        return member.online_peers.validity
 
     def _running(self, keys: list[str]) -> object:
         return [(s.key, s.online, s.restarts) for s in map(self._processes.status, keys)]
@@ -160,68 +152,3 @@ class DaemonMetrics:
                 sum(s.restarts for s in statuses),
             ),
         ]
-
-    def counters(self) -> bytes:
-        if (now := time.monotonic()) >= self._memory_due:
-            self._proc = self._proc or ProcFiles()
-            self._memory = self._proc.text()
-            self._memory_due = now + MEMORY_S
-        if (methods := len(self._traffic.by_method)) != self._methods:
-            self._template = self._counters_template().encode() + b"%b"
-            self._methods = methods
-        cpu_ms = time.process_time_ns() // 1_000_000
-        traffic = map(getattr, self._tallies, self._fields)
-        return self._template % (*traffic, cpu_ms // 1000, cpu_ms % 1000, self._memory)
-
-    def _counters_template(self) -> str:
-        lines, self._tallies, self._fields = [], [], []
-        for unit, text in (
-            ("frames", "Messages between daemons."),
-            ("bytes", "Bytes of messages between daemons."),
-        ):
-            name = f"gd2raft_rpc_{unit}_total"
-            lines.append(head(name, "counter", text))
-            for method, tally in sorted(self._traffic.by_method.items()):
-                for direction in ("in", "out"):
-                    lines.append(f"{series(name, method=method, direction=direction)} %d.0\n")
-                    self._tallies.append(tally)
-                    self._fields.append(sys.intern(f"{unit}_{direction}"))
-        return "".join([*lines, head(CPU, "counter", "User and system time."), f"{CPU} %d.%03d\n"])
-
-
-def _memory_template() -> bytes:
-    lines = [gauge("gd2raft_process_start_time_seconds", "Start, since the epoch.", STARTED)]
-    for name, text in (
-        ("gd2raft_process_virtual_memory_bytes", "Virtual memory."),
-        ("gd2raft_process_resident_memory_bytes", "Resident memory."),
-        ("gd2raft_process_open_fds", "Open file descriptors."),
-        ("gd2raft_process_max_fds", "Limit of open file descriptors."),
-    ):
-        lines += head(name, "gauge", text), f"{name} %d.0\n"
-    return "".join(lines).encode()
-
-
-class ProcFiles:
-    """Kept open: finding them in /proc costs more than reading them."""
-
-    def __init__(self) -> None:
-        self._template = _memory_template()
-        self._statm = self._open("/proc/self/statm")
-        self._fds = self._open("/proc/self/fd")
-
-    def _open(self, path: str) -> int:
-        descriptor = os.open(path, os.O_RDONLY)
-        weakref.finalize(self, os.close, descriptor)
-        return descriptor
-
-    def text(self) -> bytes:
-        virtual, resident, _ = os.pread(self._statm, 200, 0).split(None, 2)
-        # since Linux 6.2 the size of the folder is their number
-        fds = os.fstat(self._fds).st_size or len(os.listdir(self._fds))
-        fds_max, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
-        return self._template % (
-            int(virtual) * PAGE_BYTES,
-            int(resident) * PAGE_BYTES,
-            fds,
-            fds_max,
-        )

@@ -196,6 +196,7 @@ class Member:
         ]
 
     async def close(self) -> None:
+        self.online_peers.validity.invalidate()
         self._watch.close()
         self._fan_out.close()
         await cancel_tasks(*self._tasks)
@@ -225,6 +226,7 @@ class Member:
         """Tell the daemon what changed (None: anything may have), and notice when this peer is in
         the pool, or isn't any more.
         """
+        self.online_peers.validity.invalidate()
         self._around.changed(changes)
         if changes is None or changes.under(model.CLUSTER) or changes.under(model.PEERS):
             self.upgrade.wake()
@@ -348,6 +350,7 @@ class Member:
         status = self.store.status()
         seen = (status.role, status.leader, status.term, status.voters)
         if seen != self._seen_status:
+            self.online_peers.validity.invalidate()
             before = self._seen_status
             # not at each change of the voters: one of them is gone
             begins = status.role == "leader" and seen[:3] != before[:3]

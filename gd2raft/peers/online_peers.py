@@ -11,6 +11,7 @@ from collections.abc import Callable, Sequence
 
 import structlog
 
+from gd2raft.core.exposition import Validity
 from gd2raft.core.liveness import Liveness, Told
 from gd2raft.rpc import methods
 
@@ -24,31 +25,38 @@ log = structlog.get_logger("member")
 
 
 class OnlinePeers:
-    """`liveness`: the peers below this one."""
+    """`liveness`: the peers below this one. `validity`: of what the upstream said."""
 
     def __init__(self, me: str) -> None:
         self.liveness = Liveness(me)
         self._me = me
         self._told = Told()
         self._state: methods.PoolState | None = None
-        self._heard_at = 0.0
+        self.validity = Validity()
         self._last: frozenset[str] = frozenset({me})
         self._from: tuple[object, ...] = ()  # what it was made of
 
     def hear(self, state: methods.PoolState, now: float) -> None:
         """What the upstream says."""
-        self._state = state
-        self._heard_at = now
+        last, self._state = self._state, state
+        if (
+            (last is None or state.online is not None or state.came or state.went)
+            or (state.term != last.term or state.leader != last.leader)
+            or state.quorum is not last.quorum
+        ):
+            self.validity.invalidate()
+        self.validity.until = now + STATE_VALID_S
         self._told.hear(state.online, state.came, state.went)
 
     def hear_again(self, now: float) -> None:
-        """The upstream has nothing to add."""
+        """The upstream sent entries, and has nothing to add."""
+        self.validity.invalidate()
         if self._state is not None:
-            self._heard_at = now
+            self.validity.until = now + STATE_VALID_S
 
     def is_old(self, now: float) -> bool:
         """Whether what the upstream said counts no more."""
-        return now - self._heard_at > STATE_VALID_S
+        return now > self.validity.until
 
     def take_over(self, voters: Sequence[str], now: float) -> None:
         """This peer leads now: it begins with who was online when the last leader was heard,

@@ -66,6 +66,8 @@ class ProcessManager:
         self.inherited = self._shared.inherited
         self._log = log
         self._on_change = on_change
+        self.on_status: Callable[[], None] = lambda: None
+        """Called whenever keys() or a status() may have changed."""
         self._supervisors: dict[str, Supervisor] = {}
         self._unknown: set[str] = set()
         self._waiting: set[asyncio.Event] = set()
@@ -295,6 +297,7 @@ class ProcessManager:
     def _supervisor(self, key: str) -> Supervisor:
         if key not in self._supervisors:
             self._supervisors[key] = Supervisor(key, self._shared, told=self._told)
+            self.on_status()
         return self._supervisors[key]
 
     def _by_name(self, name: str) -> Supervisor | None:
@@ -322,6 +325,7 @@ class ProcessManager:
         }
 
     def _changed(self, key: str, visibly: bool) -> None:
+        self.on_status()
         for event in self._waiting:
             event.set()
         if visibly:
@@ -332,6 +336,7 @@ class ProcessManager:
 
     def _done(self, key: str) -> None:
         self._supervisors.pop(key, None)
+        self.on_status()
         for event in self._waiting:
             event.set()
 

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator
 from itertools import accumulate
 from typing import Protocol
 
-from gd2raft.core.exposition import Piece, gauge, head, sample
+from gd2raft.core.exposition import Piece, Validity, gauge, head, sample
 from gd2raft.rest.backend import Api
 from gd2raft.rest.heketi.metrics import figures
 
@@ -22,13 +22,16 @@ BUCKETS_S = (0.001, 0.005, 0.02, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 30.0
 class OfDaemon(Protocol):
     """The metrics of the daemon's other parts."""
 
+    counters: Callable[[float], bytes]
+    """What changes at rest too. Takes the monotonic time."""
+
     def state(self) -> object:
         """Equal while the gauges are, and the pool, its revision and whether that is stale."""
 
     def gauges(self) -> str: ...
 
-    def counters(self) -> bytes:
-        """What changes at rest too."""
+    def validity(self) -> Validity:
+        """Of what state() says now."""
 
 
 class Metrics:
@@ -37,31 +40,26 @@ class Metrics:
     def __init__(self, api: Api, connections: Callable[[], int], daemon: OfDaemon | None) -> None:
         self.refused = 0
         self._api = api
-        self._connections = connections
+        self.connections = connections
+        self.validity: Callable[[], Validity] = daemon.validity if daemon else Validity
         self.state: Callable[[], object] = daemon.state if daemon else lambda: api.revision()
         self._gauges: Callable[[], str] = daemon.gauges if daemon else str
-        self._counters: Callable[[], bytes] = daemon.counters if daemon else bytes
-        self._answered = 0
+        self.counters: Callable[[float], bytes] = daemon.counters if daemon else lambda _: b""
+        self.requests = 0
         self._requests: Counter[tuple[str, str, int]] = Counter()
         self._buckets: dict[str, list[int]] = defaultdict(lambda: [0] * (len(BUCKETS_S) + 1))
         self._seconds: dict[str, float] = defaultdict(float)
-        self._steady = b""
-        self._steady_key: object = None
         self._state = Piece(self._of_state)
 
     def answered(self, method: str, route: str, status: int, seconds: float) -> None:
-        self._answered += 1
+        self.requests += 1
         self._requests[method, route, status] += 1
         self._buckets[route][bisect_left(BUCKETS_S, seconds)] += 1
         self._seconds[route] += seconds
 
-    def text(self, state: object) -> tuple[bytes, bytes]:
-        """In two parts, so that the long one isn't copied twice. `state`: what state() says now."""
-        key = (self._answered, self.refused, self._connections(), state)
-        if key != self._steady_key:
-            self._steady = "".join(self._of_server()).encode() + self._state.text(state)
-            self._steady_key = key
-        return self._steady, self._counters()
+    def steady(self) -> bytes:
+        """What comes before counters(): it changes with the state, requests and connections."""
+        return "".join(self._of_server()).encode() + self._state.text(self.state())
 
     def _of_state(self) -> str:
         api = self._api
@@ -80,7 +78,7 @@ class Metrics:
                 yield sample(f"{name}_bucket", count, le=str(limit), route=route)
             yield sample(f"{name}_count", sum(buckets), route=route)
             yield sample(f"{name}_sum", self._seconds[route], route=route)
-        yield gauge("gd2raft_rest_connections", "Open connections.", self._connections())
+        yield gauge("gd2raft_rest_connections", "Open connections.", self.connections())
         name = "gd2raft_rest_connections_refused_total"
         yield head(name, "counter", "Connections refused because there were too many.")
         yield sample(name, self.refused)

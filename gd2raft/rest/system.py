@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import time
 from collections import Counter
 from collections.abc import Callable
 from typing import Any
@@ -89,7 +90,8 @@ class System:
 
     async def metrics(self, call: Call) -> Reply:
         return Reply(
-            body=b"".join(self._metrics.text(self._metrics.state())), content_type=TEXT_TYPE
+            body=self._metrics.steady() + self._metrics.counters(time.monotonic()),
+            content_type=TEXT_TYPE,
         )
 
     async def openapi(self, call: Call) -> Reply:

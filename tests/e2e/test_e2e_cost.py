@@ -4,6 +4,7 @@ through the log. Counted by real daemons.
 
 from __future__ import annotations
 
+import contextlib
 import re
 from collections import Counter
 
@@ -42,6 +43,32 @@ def spoken(pool: Pool, before: list[Counter[str]]) -> dict[int, Counter[str]]:
 @pytest.fixture
 def large(make_pool: MakePool) -> Pool:
     return make_pool(SIZE).start().form()
+
+
+def test_a_learner_at_rest_shows_every_change_to_a_repeated_scrape(make_pool: MakePool) -> None:
+    pool = make_pool(2).start().form()
+    leader, learner = pool.peers
+    with contextlib.closing(learner.connection()) as kept:
+
+        def value(name: str) -> float:
+            for _ in range(5):  # from the fourth on the gauges aren't read
+                kept.request("GET", "/metrics")
+                text = kept.getresponse().read().decode()
+            return float(text.partition(f"\ngd2raft_{name} ")[2].partition("\n")[0])
+
+        assert value("voter") == value("volumes") == 0
+        pool.made("v", peers=(1,))
+        until(lambda: value("volumes") == value("bricks_online") == 1, "the brick is counted")
+        leases = 'rpc_frames_total{direction="out",method="follow.lease"}'
+        before = value(leases)
+        until(lambda: before < value(leases) == sent(learner)["follow.lease"], "counters go on")
+        (pid,) = learner.brick_pids()
+        leader.kill()
+        learner.kill_process(pid)
+        until(lambda: value("restarts") == 1, "the brick's end is counted")
+        until(lambda: (value("quorum"), value("peers_online")) == (0, 1), "the leader is missed")
+        leader.restart()
+        until(lambda: (value("quorum"), value("peers_online")) == (1, 2), "the leader is back")
 
 
 def test_a_command_sends_messages_only_to_the_peers_of_its_bricks(large: Pool) -> None:

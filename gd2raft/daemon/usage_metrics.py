@@ -1,0 +1,114 @@
+"""The metrics that change at rest too: messages between daemons, processor time, memory.
+
+They are read at every scrape, but at rest only the heartbeat's methods count on. So the text is a
+template with the numbers of all other methods written into it, made again when one of those moves.
+"""
+
+from __future__ import annotations
+
+import os
+import resource
+import time
+import weakref
+from time import process_time_ns
+
+from gd2raft.core.exposition import gauge, head, series
+from gd2raft.rpc.traffic import Tally, Traffic
+
+MEMORY_S = 60.0
+"""Memory and descriptors are read so often at most: /proc costs as much as the rest of a scrape."""
+PAGE_BYTES = resource.getpagesize()
+STARTED = time.time()
+CPU = "gd2raft_process_cpu_seconds_total"
+FAMILIES = (
+    ("gd2raft_rpc_frames_total", "Messages between daemons.", "frames_in", "frames_out"),
+    ("gd2raft_rpc_bytes_total", "Bytes of messages between daemons.", "bytes_in", "bytes_out"),
+)
+
+
+class Usage:
+    def __init__(self, traffic: Traffic) -> None:
+        self._by_method = traffic.by_method
+        self._proc: ProcFiles | None = None
+        self._memory = b""
+        self._memory_due = 0.0
+        self._template = b""
+        self._frames: dict[str, tuple[int, int]] = {}  # by method, when the template was made
+        self._methods = -1
+        self._quiet: tuple[tuple[Tally, int, int], ...] = ()
+        self._busy: tuple[Tally, ...] = ()
+
+    def text(self, now: float) -> bytes:
+        if now >= self._memory_due:
+            self._proc = self._proc or ProcFiles()
+            self._memory = self._proc.text()
+            self._memory_due = now + MEMORY_S
+        if len(self._by_method) != self._methods:
+            self._make_template()
+        for tally, frames_in, frames_out in self._quiet:
+            if tally.frames_in != frames_in or tally.frames_out != frames_out:
+                self._make_template()
+                break
+        cpu_ms = process_time_ns() // 1_000_000
+        frames: tuple[int, ...] = ()
+        sizes: tuple[int, ...] = ()
+        for tally in self._busy:
+            frames += tally.frames_in, tally.frames_out
+            sizes += tally.bytes_in, tally.bytes_out
+        return self._template % (frames + sizes + (cpu_ms // 1000, cpu_ms % 1000, self._memory))
+
+    def _make_template(self) -> None:
+        """With placeholders for the methods that were used since the last one."""
+        methods = sorted(self._by_method.items())
+        before = self._frames
+        self._frames = {name: (tally.frames_in, tally.frames_out) for name, tally in methods}
+        busy = {name for name, frames in before.items() if frames != self._frames[name]}
+        lines = []
+        for family, text, *of_directions in FAMILIES:
+            lines.append(head(family, "counter", text))
+            for name, tally in methods:
+                for direction, field in zip(("in", "out"), of_directions, strict=True):
+                    value = "%d" if name in busy else getattr(tally, field)
+                    lines.append(f"{series(family, method=name, direction=direction)} {value}.0\n")
+        lines += head(CPU, "counter", "User and system time."), f"{CPU} %d.%03d\n%b"
+        self._template, self._methods = "".join(lines).encode(), len(methods)
+        self._busy = tuple(tally for name, tally in methods if name in busy)
+        self._quiet = tuple((t, *self._frames[name]) for name, t in methods if name not in busy)
+
+
+def _memory_template() -> bytes:
+    lines = [gauge("gd2raft_process_start_time_seconds", "Start, since the epoch.", STARTED)]
+    for name, text in (
+        ("gd2raft_process_virtual_memory_bytes", "Virtual memory."),
+        ("gd2raft_process_resident_memory_bytes", "Resident memory."),
+        ("gd2raft_process_open_fds", "Open file descriptors."),
+        ("gd2raft_process_max_fds", "Limit of open file descriptors."),
+    ):
+        lines += head(name, "gauge", text), f"{name} %d.0\n"
+    return "".join(lines).encode()
+
+
+class ProcFiles:
+    """Kept open: finding them in /proc costs more than reading them."""
+
+    def __init__(self) -> None:
+        self._template = _memory_template()
+        self._statm = self._open("/proc/self/statm")
+        self._fds = self._open("/proc/self/fd")
+
+    def _open(self, path: str) -> int:
+        descriptor = os.open(path, os.O_RDONLY)
+        weakref.finalize(self, os.close, descriptor)
+        return descriptor
+
+    def text(self) -> bytes:
+        virtual, resident, _ = os.pread(self._statm, 200, 0).split(None, 2)
+        # since Linux 6.2 the size of the folder is their number
+        fds = os.fstat(self._fds).st_size or len(os.listdir(self._fds))
+        fds_max, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
+        return self._template % (
+            int(virtual) * PAGE_BYTES,
+            int(resident) * PAGE_BYTES,
+            fds,
+            fds_max,
+        )
