@@ -22,6 +22,7 @@ COMMANDS = (
     "test",
     "setup",
     "check",
+    "python",
     "bench",
     "docs",
     "release",
