@@ -85,7 +85,7 @@ def size_bytes(value: str) -> float:
     """Bytes in a size such as 64MB or 4096; a part of a byte is dropped. Raises ValueRefused."""
     match = _SIZE.fullmatch(value.strip()) if len(value) <= INTEGER_CHARS_MAX else None
     unit = SIZE_UNITS.get(match[2].lower()) if match else None
-    if match is None or unit is None or not 0 <= (number := _real(match[1])) <= SIZE_MAX / unit:
+    if match is None or unit is None or not 0 <= (number := _real(match[1])) < SIZE_MAX / unit:
         raise ValueRefused("is not a valid size: a number, and KB, MB, GB, TB or PB")
     return float(int(number * unit))
 
@@ -163,9 +163,7 @@ def _percent_or_size(value: str, allowed: Range) -> None:
 
 
 def _size(value: str, allowed: Range) -> None:
-    _in_range(size := size_bytes(value), allowed)
-    if size >= 2**63:
-        raise ValueRefused("is out of range, allowed is less than 8192PB")
+    _in_range(size_bytes(value), allowed)
 
 
 def seconds(value: str) -> int:

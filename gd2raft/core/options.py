@@ -47,7 +47,7 @@ class Option(msgspec.Struct, frozen=True, rename="kebab", forbid_unknown_fields=
     type: str = "any"
     values: tuple[str, ...] = ()
     min: float | None = None
-    max: float | None = None
+    max: int | float | None = None
     default: str = ""
     default_11: str | None = None
     stored: Literal["", "seconds", "listed"] = ""

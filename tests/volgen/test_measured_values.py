@@ -23,6 +23,8 @@ REFUSED_HERE = {
     "transport.address-family": ["inet-sdp"],
     "performance.cache-priority": ["nonsense", "-1"],
     "transport.keepalive": ["1000", "137"],
+    "client.keepalive-count": ["1000", "137"],
+    "server.keepalive-count": ["1000", "137"],
     "ssl.certificate-depth": ["on", "off"],
     "network.compression.window-size": ["0", "1000", "137"],
     "network.compression.mem-level": ["0", "1000", "137"],
@@ -53,3 +55,18 @@ def test_an_option_takes_and_refuses_what_glusterd_does(name: str) -> None:
     assert refused == REFUSED_HERE.get(name, [])
     assert [value for value in VALUES[name]["refused"] if taken(name, value)] == []
     assert isinstance(default_of(TABLE.options[name]), str)
+
+
+@pytest.mark.parametrize(
+    ("name", "read", "misread"),
+    [
+        ("client.keepalive-interval", "-1", "-2"),  # -1: as the kernel is set
+        ("server.keepalive-time", "32767", "32768"),
+        ("client.tcp-user-timeout", "-2", "2147484"),  # milliseconds in 32 bits
+        ("delay-gen.delay-duration", str(2**32 - 1), str(2**32)),
+        ("performance.qr-cache-timeout", str(2**63 - 1), str(2**63)),
+        ("performance.rda-cache-limit", "9000PB", "16384PB"),
+    ],
+)
+def test_a_range_ends_where_glusterfs_misreads(name: str, read: str, misread: str) -> None:
+    assert taken(name, read) and not taken(name, misread)
