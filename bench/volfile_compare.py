@@ -166,9 +166,8 @@ def _unchecked(text: str, xlators: frozenset[str]) -> bool:
     )
 
 
-COPIES_FIRST = '"copies-first"'
 NOT_COMPLETE = "committed, but its effect isn't complete yet"
-REFUSED_ALIKE = (COPIES_FIRST, NOT_COMPLETE)
+REFUSED_ALIKE = (NOT_COMPLETE,)
 """In refusals of ours after which the volume may differ although glusterd refused the command too.
 """
 
@@ -203,7 +202,7 @@ def _set_to(words: Words, option: str) -> str | None:
 
 UNUSABLE = re.compile(
     r"no client c|keep it off|clients hang|as 100 bytes|takes at most|'-\d+' is out of range, allowed is (0|-1) "
-    r"|cache-priority: |certificate-depth: |network.compression.[a-z-]+: "
+    r"|keepalive-[a-z]+: |client.tcp-user-timeout: |cache-priority: |certificate-depth: |network.compression.[a-z-]+: "
 )
 IMPLIED = "an option that works only with another sets that one too; glusterd leaves it to the administrator"
 
@@ -266,12 +265,19 @@ INTENDED: tuple[Deviation, ...] = (
         ),
     ),
     Deviation(
-        "a distribute volume that runs gets its second copies before its third ones; glusterd adds both to a single brick, and fails half-way otherwise",
-        lambda words, theirs, ours, before: words[0] == "add-brick" and COPIES_FIRST in ours.text,
+        "a distribute volume of several bricks goes to three copies in one step; glusterd fails half-way",
+        lambda words, theirs, ours, before: (
+            words[0] == "add-brick"
+            and "replica" in words
+            and ours.accepted
+            and not theirs.accepted
+            and "cluster/replicate" not in before.xlators
+            and "Commit failed" in theirs.text
+        ),
         parts=True,
     ),
     Deviation(
-        "a stopped volume gets no further copies, a distribute volume neither: nothing would mark the new ones as empty; glusterd refuses only replicated ones",
+        "a stopped volume gets no further copies, a distribute volume neither: glusterd refuses only replicated ones, and the files of the others are missing from mounts afterwards",
         lambda words, theirs, ours, before: (
             words[0] == "add-brick" and theirs.accepted and '"stopped"' in ours.text
         ),

@@ -177,12 +177,6 @@ def raise_of(volume: Volume, request: VolumeExpand, count: int) -> Shape:
             hint=f"gd2 volume start {volume.name}",
             code="stopped",
         )
-    if now == 1 and wanted > 2 and volume.state is VolumeState.STARTED:
-        raise Refused(
-            f"volume {volume.name} runs with one copy: it gets a second one first",
-            hint="replica 2, wait until `heal info` is empty, then raise it again: a file with one copy of three can't be read until it is healed",
-            code="copies-first",
-        )
     if shrink.pending(volume):
         raise Conflict(
             "bricks of it are being removed",

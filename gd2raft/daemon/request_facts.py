@@ -22,6 +22,7 @@ from gd2raft.commands.peers_add import Newcomer, PeersAdd, all_of
 from gd2raft.commands.quota_limit import QuotaSetLimit
 from gd2raft.commands.quota_remove import QuotaRemove
 from gd2raft.commands.volume_create import VolumeCreate
+from gd2raft.commands.volume_expand import VolumeExpand
 from gd2raft.commands.volume_set import VolumeSet, group_options
 from gd2raft.config import Config, join_address
 from gd2raft.core import model
@@ -30,7 +31,7 @@ from gd2raft.core.features import enabled
 from gd2raft.core.kv import ABSENT, Commit, Expect, Put
 from gd2raft.core.options import user_xlators
 from gd2raft.core.plan import CommandError, Failed, NotFound, Refused, Request, Unavailable, View
-from gd2raft.daemon import old_clients
+from gd2raft.daemon import mounted_clients
 from gd2raft.daemon.volume_queries import VolumeQueries
 from gd2raft.gluster import option_groups
 from gd2raft.peers.address_change import Movers, local_addresses_towards
@@ -75,6 +76,7 @@ class RequestFacts:
             PeerEdit: self.placed,
             QuotaSetLimit: self.looked_up,
             QuotaRemove: self.looked_up,
+            VolumeExpand: self.safe_for_mounts,
             VolumeSet: self.fit_for_clients,
         }
 
@@ -176,8 +178,12 @@ class RequestFacts:
         names = list(request.options)
         with contextlib.suppress(NotFound):  # the leader may know the group already
             names += group_options(view, request.group)
-        await old_clients.check(view, self._queries, request.volume, names)
+        await mounted_clients.check_options(view, self._queries, request.volume, names)
         await self._check_xlators(view, request.volume, list(user_xlators(names)))
+        return request
+
+    async def safe_for_mounts(self, request: VolumeExpand) -> Request:
+        await mounted_clients.check_copies(View(self._pool.view().reader), self._queries, request)
         return request
 
     async def _check_xlators(self, view: View, name: str, options: Sequence[str]) -> None:
@@ -190,7 +196,7 @@ class RequestFacts:
             "missing-xlators",
             {"options": options},
             peers=list(volume.peer_ids()),
-            timeout_s=old_clients.ASK_S,
+            timeout_s=mounted_clients.ASK_S,
         )
         for peer_id, answered in answers.items():
             if not answered.error and (trouble := answered.value["trouble"]):

@@ -181,16 +181,6 @@ def test_volfiles_may_differ_only_with_two_debug_xlators_or_after_glusterd_faile
     )
 
 
-@pytest.mark.fast
-def test_that_second_copies_come_first_is_meant_for_add_brick_only() -> None:
-    no = Outcome(False, '{"code":"copies-first"}')
-    assert (
-        intended(("add-brick", "v", "replica", "3", "h:/b"), Outcome(True, ""), no, Before())
-        is not None
-    )
-    assert intended(("set", "v", "x.y", "1"), Outcome(True, ""), no, Before()) is None
-
-
 @pytest.mark.real
 @pytest.mark.timeout(300)
 @pytest.mark.skipif(

@@ -179,12 +179,15 @@ def test_an_arbiter_is_added_to_sets_of_two(pool: Pool) -> None:
 
 
 @pytest.mark.parametrize("arbiter", [0, 1])
-def test_a_distribute_volume_that_runs_gets_its_second_copy_first(pool: Pool, arbiter: int) -> None:
+def test_a_distribute_volume_that_runs_gets_marked_copies(pool: Pool, arbiter: int) -> None:
     started(pool, *bricks(1, 2))
-    with pytest.raises(Refused, match="a second one first"):
-        pool.plan(
-            "volume-expand", volume="v", bricks=bricks(3, 4, 5, 6), replica=3, arbiter=arbiter
-        )
+    plan = pool.plan(
+        "volume-expand", volume="v", bricks=bricks(3, 4, 5, 6), replica=3, arbiter=arbiter
+    )
+    assert [tuple(s.arguments["clients"]) for s in plan.before[2]] == [
+        ("v-client-2", "v-client-3"),
+        ("v-client-4", "v-client-5"),
+    ]
     plan = pool.plan("volume-expand", volume="v", bricks=bricks(3, 4), replica=2)
     assert kinds(plan) == [
         "brick.online",

@@ -1,7 +1,7 @@
-"""An option is not set while a client that is too old for it has the volume mounted.
+"""Changes that would break a client that has the volume mounted are refused.
 
-Such a client would be refused its next volfile, and exit. The bricks know every client, whichever
-peer gave it its volfile, so only the volume's own peers are asked.
+The bricks know every client, whichever peer gave it its volfile, so only the volume's own peers are
+asked.
 """
 
 from __future__ import annotations
@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from gd2raft.commands import lookup
+from gd2raft.commands.volume_expand import VolumeExpand
 from gd2raft.core import model, options
 from gd2raft.core.gluster_versions import needed_of_clients, release
 from gd2raft.core.plan import Refused, View
@@ -22,8 +23,11 @@ SERVICES = frozenset({"glustershd", "rebalance", "quotad", "bitd", "scrub"})
 """Clients of bricks that have volfiles of their own."""
 
 
-async def check(view: View, queries: VolumeQueries, volume_name: str, names: Iterable[str]) -> None:
-    """Raises Refused with the clients that can't read one of these options.
+async def check_options(
+    view: View, queries: VolumeQueries, volume_name: str, names: Iterable[str]
+) -> None:
+    """Raises Refused with the clients that can't read one of these options: they would be refused
+    their next volfile, and exit.
 
     All else that is wrong with the request is left for its plan to say.
     """
@@ -48,6 +52,27 @@ async def check(view: View, queries: VolumeQueries, volume_name: str, names: Ite
             f"option {newest.name} needs {release(newest.op_version)} on all clients of volume {volume.name}: {', '.join(old[:NAMES_SHOWN])}{more}",
             hint=f"unmount the volume there, or upgrade GlusterFS and mount it again; `gd2 volume status {volume.name} clients` lists all",
             code="old-client",
+        )
+
+
+async def check_copies(view: View, queries: VolumeQueries, request: VolumeExpand) -> None:
+    """Raises Refused if a mounted volume is to go from one copy to three or more, without force.
+
+    A client takes its open files to the new graph by their gfid, which needs a quorum of copies that
+    have them. A lookup by name makes the missing ones first.
+    """
+    volume = view.volume(request.volume)
+    if request.force or request.replica < 3 or volume is None or volume.kind != "distribute":
+        return
+    if volume.state is not model.VolumeState.STARTED:
+        return
+    if hosts := sorted({host for host, _ in await _clients(queries, volume)}):
+        more = f" and {len(hosts) - NAMES_SHOWN} more" if hosts[NAMES_SHOWN:] else ""
+        raise Refused(
+            f"volume {volume.name} is mounted on {', '.join(hosts[:NAMES_SHOWN])}{more}: from one copy to "
+            f"{request.replica} in one step, files that are open there fail until they are opened again",
+            hint="unmount it, or add force; or keep them open: replica 2, wait until `heal info` is empty, then raise it again",
+            code="copies-first",
         )
 
 
