@@ -19,7 +19,9 @@ def usable(volume: model.Volume, lost: AbstractSet[str]) -> bool:
 
 
 def mountable(volume: model.Volume, lost: AbstractSet[str]) -> bool:
-    """Whether a client can mount it without these: one subvolume that can be used is enough."""
+    """Whether a client can mount it without these: one set of copies or fragments that can be used
+    is enough. A distribute volume needs all bricks, or a mount would lack files.
+    """
     return any(_usable(volume, subvol, lost) for subvol in volume.subvols)
 
 

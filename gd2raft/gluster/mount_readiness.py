@@ -23,6 +23,8 @@ STARTING_S = 300.0
 """So long after this daemon's start others may still be starting."""
 WAIT_S = 75.0
 """Less than the 90 s that systemd gives a mount: then its client says itself what is missing."""
+BRICKS_S = 10.0
+"""For the bricks of peers that have come online. Clients may reach a peer that this one can't ask."""
 
 log = structlog.get_logger("gluster")
 
@@ -42,14 +44,21 @@ class MountReadiness:
             return
         if volume.name not in self._waits:
             log.info("a client waits for bricks that are still starting", volume=volume.name)
-            task = self._waits[volume.name] = asyncio.create_task(self._poll(volume, now + WAIT_S))
+            task = self._waits[volume.name] = asyncio.create_task(self._poll(volume.name))
             task.add_done_callback(lambda _: self._waits.pop(volume.name))
         await asyncio.shield(self._waits[volume.name])
 
-    async def _poll(self, volume: model.Volume, until: float) -> None:
+    async def _poll(self, name: str) -> None:
+        until = time.monotonic() + WAIT_S
         while time.monotonic() < until:
-            if mountable(volume, await self._silent(volume)):
+            volume = self._membership.view().volume(name)
+            if volume is None or volume.state is not model.VolumeState.STARTED:
                 return
+            silent = await self._silent(volume)
+            if mountable(volume, silent):
+                return
+            if mountable(volume, silent & self._away(volume)):
+                until = min(until, time.monotonic() + BRICKS_S)
             await asyncio.sleep(AGAIN_S)
 
     def _away(self, volume: model.Volume) -> set[str]:

@@ -227,6 +227,7 @@ def test_clones_that_do_not_know_each_others_names_join_and_go_on_without_the_fi
 def test_a_mount_at_boot_waits_until_enough_machines_are_up(make_pool: MakePool) -> None:
     pool = make_pool(3, "namespaces").start().form()
     pool.made("v", replica=3)
+    pool.made("local", peers=[0])
     pool.online("v")
     first, *others = pool.peers
     for peer in pool.peers:  # a power cut
@@ -234,6 +235,8 @@ def test_a_mount_at_boot_waits_until_enough_machines_are_up(make_pool: MakePool)
         for pid in peer.machine.gluster_processes():
             peer.kill_process(pid)
     first.start().ready()
+    (pool.mount("local").path / "f").write_text("x")
+    assert "a client waits for bricks" not in first.log_tail(), "it lacked none"
     with ThreadPoolExecutor(1) as at_boot:
         mounting = at_boot.submit(pool.mount, "v")
         until(lambda: "a client waits for bricks" in first.log_tail(), "the client waits")
