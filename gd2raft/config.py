@@ -230,11 +230,12 @@ def checked(values: dict[str, Any], path: str) -> Config:
     config = msgspec.convert(values, Config)
     if not 0 < config.baseport <= config.maxport < 65536:
         raise ConfigError(
-            f"baseport is {config.baseport} and maxport {config.maxport}: bricks need a range of ports from 1 to 65535"
+            f"baseport is {config.baseport} and maxport {config.maxport}: bricks need a range of ports from 1 to 65535, with maxport not below baseport"
         )
-    if config.peeraddress == config.clientaddress:
+    hosts = {config.peer_host, config.client_host} - {""}
+    if config.peer_port == config.client_port and len(hosts) < 2:
         raise ConfigError(
-            f"peeraddress and clientaddress are both {config.peeraddress}: they need different ports"
+            f"peeraddress and clientaddress are both at port {config.peer_port}: they need different ports"
         )
     if config.loglevel not in LEVELS:
         raise ConfigError(f"loglevel is {config.loglevel!r}, possible are {', '.join(LEVELS)}")

@@ -63,6 +63,8 @@ EVENTS: Mapping[str, Names] = {
     "CERTIFICATE_ENDS": Names("CERTIFICATE_ENDS", "CERTIFICATE_RENEWED"),
     "HEAL_PENDING": Names("HEAL_PENDING", "HEAL_DONE"),
 }
+FOLLOWED = frozenset({"BRICK_FULL", "BRICK_OFFLINE", "SERVICE_OFFLINE"})
+"""Their `why` is kept up to date: what keeps a process from starting may not be what ended it."""
 
 
 def key_of(whose: str) -> str:
@@ -114,7 +116,7 @@ def update(
     for condition in found:
         if condition.key in old:
             known = old[condition.key]
-            why = condition.why if condition.code == "BRICK_FULL" else known.why
+            why = condition.why if condition.code in FOLLOWED and condition.why else known.why
             now[condition.key] = msgspec.structs.replace(known, why=why)
             continue
         now[condition.key] = begun = msgspec.structs.replace(condition, since=at)

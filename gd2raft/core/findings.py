@@ -51,7 +51,7 @@ CODES = (
         "NO_QUORUM",
         Severity.ERROR,
         "most voters can't be reached: reads go on, changes are refused",
-        "start the daemons of more voters: changes of the pool are refused until most of them are up",
+        "start the daemons of more voters: changes of the pool are refused until most of them are up. If they are lost for good: docs/operate/recovery.md",
         "gd2 cluster status",
     ),
     Code(
@@ -133,7 +133,7 @@ CODES = (
         Severity.WARNING,
         "a client has mounted a volume, and is not connected to a brick that runs: it writes fewer "
         "copies, or misses files",
-        "on the client, make the name resolve; open or forward port 24007 and the brick's port; see that auth.allow and TLS let it in. It connects by itself",
+        "on the client, make the name resolve; open or forward port 24007 and the brick's port; see that auth.allow and TLS let it in. It connects by itself, unless auth.allow has ended its mount",
         "gd2 volume status {volume} clients",
     ),
     Code(
@@ -188,7 +188,8 @@ CODES = (
         "a brick of a started volume does not run. The finding says how it ended, with the first "
         "errors of its log",
         "if its disk is not mounted, mount it: the brick starts by itself. If the disk was exchanged "
-        "for an empty one: `gd2 volume reset-brick VOLUME PEER:/path start`, then `commit`. Otherwise "
+        "for an empty one: `gd2 volume reset-brick VOLUME PEER:/path start`, then `commit` (in a "
+        "distribute volume: remove-brick with force). Otherwise "
         "read the brick's log on its peer; `gd2 volume start VOLUME force` tries at once, unless "
         "server quorum is lost",
         "gd2 volume start {volume} force",
@@ -605,7 +606,11 @@ def _of_volume(
             )
             cause = f": {why}" if why else ""
             what = f"volume {volume.name}: brick {name}{cause}"
-            yield Finding("BRICK_OFFLINE", what, About.BRICK, name, brick.peer_id, volume.name)
+            commit = shlex.join(("gd2", "volume", "reset-brick", volume.name, name, "commit"))
+            do = f"when its disk is ready: {commit}" if brick.reset else ""
+            yield Finding(
+                "BRICK_OFFLINE", what, About.BRICK, name, brick.peer_id, volume.name, do=do
+            )
     if not usable(volume, down.keys()):
         what = f"volume {volume.name}: a part of its files can't be reached"
         yield Finding("VOLUME_OFFLINE", what, About.VOLUME, volume.name, volume=volume.name)

@@ -190,7 +190,10 @@ def _why_missing(host: str, seen: BrickClients, missing: set[str]) -> str:
     unknown = "" if ip_address(host) else f"can't look up {host}, or "
     causes = (
         (missing - seen.asked, f"it {unknown}doesn't reach port 24007 of {host}"),
-        (missing & seen.asked, f"it finds {host}, but doesn't get in at port {seen.port}"),
+        (
+            missing & seen.asked,
+            f"it found {host} lately, but doesn't get in at port {seen.port}, or no longer reaches port 24007 there",
+        ),
     )
     return "; ".join(f"client {_listed(who)} is not connected: {why}" for who, why in causes if who)
 

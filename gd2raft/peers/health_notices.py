@@ -146,7 +146,10 @@ class HealthNotices:
         if not text or not name or peer_id not in self._missing():
             self._other_services.pop(peer_id, None)
             return
-        told = f"{address}, where peer {name} ({peer_id}) should be, answers as {text}{'' if text.endswith('?') else '.'} To give it that peer's place: gd2 peer replace {name} {address}"
+        told = (
+            f"{address}, where peer {name} ({peer_id}) should be, answers as {text}{'' if text.endswith('?') else '.'} "
+            f"To give it that peer's place (with force, if its bricks are gone too): gd2 peer replace {name} {address}"
+        )
         if self._other_services.get(peer_id) != told:
             log.warning(
                 "another service answers at the address of an offline peer", peer=peer_id, what=told

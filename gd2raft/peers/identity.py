@@ -143,7 +143,8 @@ def load_secret(folder: Path, *, first_start: bool) -> str:
         raise IdentityError(f"{path} can't be read: {error.strerror}") from error
     if len(text) != SECRET_DIGITS or not all(c in "0123456789abcdef" for c in text):
         raise IdentityError(
-            f"{path} is damaged: it should hold a secret of {SECRET_DIGITS} hexadecimal digits. Copy the file from another peer of the pool"
+            f"{path} is damaged: it should hold a secret of {SECRET_DIGITS} hexadecimal digits. Copy the file from another peer of the pool; "
+            "a peer that is alone in its pool may take any (openssl rand -hex 32)"
         )
     return text
 

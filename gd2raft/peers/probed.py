@@ -174,6 +174,7 @@ def why_not(pool: PoolMembership, pool_id: str = "") -> str:
         return f"it has {counted(len(found), 'device')} ({', '.join(d.path for d in found[:3])}): gd2 device remove"
     if (peers := len(view.peers())) > 1:
         return f"it is in another pool, of {peers} peers ({identity.pool_id})"
-    if identity.role != "founder":
+    last_member = identity.role == "member" and view.peer(identity.peer_id) is not None
+    if identity.role != "founder" and not last_member:
         return f"it has been invited into another pool ({identity.pool_id}) already"
     return ""

@@ -44,7 +44,7 @@ async def who_answers(host: str, port: int) -> str:
         )
     if said := heard or reply:
         return f"something that is no gd2raft and says {said[:SHOWN_BYTES_MAX]!r}"
-    return "something that is no gd2raft and says nothing"
+    return "something that is no gd2raft and says nothing, or a gd2raft 0.1.0, which has to be upgraded first"
 
 
 async def _ask(host: str, port: int, question: bytes) -> bytes | None:

@@ -20,6 +20,10 @@ from gd2raft.steps.threads import in_thread
 
 FORCED_S = 2.0
 MOUNTED = "is its disk mounted?"
+LOST_WITH_PEER = (
+    "If it is lost too, add force: bricks with copies are made anew and healed. A brick of a distribute "
+    "volume has none: first gd2 volume remove-brick VOLUME PEER:/path force, or stop and delete that volume with force"
+)
 
 
 def exchanged(volume: str) -> str:
@@ -33,8 +37,10 @@ def exchanged(volume: str) -> str:
 
 async def do(context: StepContext, arguments: CheckBrick) -> Facts:
     if not arguments.forced:
-        await in_thread(_check, arguments)
         volume = context.view().volume(arguments.volume)
+        replacing = volume is not None and context.peer_id not in volume.peer_ids()
+        advice = LOST_WITH_PEER if replacing else exchanged(arguments.volume)
+        await in_thread(_check, arguments, advice)
         if volume is not None and not volume.tls:  # else the daemon has the files made
             await in_thread(_check_tls, volume.options)
         if volume is not None and (xlators := options.user_xlators(volume.options)):
@@ -58,19 +64,19 @@ def _check_mark(arguments: CheckBrick) -> bytes | None:
     return found
 
 
-def _check(arguments: CheckBrick) -> None:
+def _check(arguments: CheckBrick, advice: str) -> None:
     path = arguments.path
     found = _check_mark(arguments)
     if not os.path.isdir(path):
         what = "is not a directory" if os.path.lexists(path) else "does not exist"
         raise StepFailed(
             f"brick {path} of volume {arguments.volume} {what}",
-            hint=f"{MOUNTED} {exchanged(arguments.volume)}",
+            hint=f"{MOUNTED} {advice}",
         )
     if found is None:
         raise StepFailed(
             f"brick {path} has no mark of volume {arguments.volume} ({brick_paths.VOLUME_ID})",
-            hint=f"{MOUNTED} {exchanged(arguments.volume)}",
+            hint=f"{MOUNTED} {advice}",
         )
     try:
         os.makedirs(os.path.join(path, INDICES), mode=0o700, exist_ok=True)

@@ -55,3 +55,36 @@ def test_advice_leads_out(make_pool: MakePool) -> None:
     follow(peer, f"volume reset-brick v {bricks[1]} {bricks[1]} commit force")
     until((peer.brick_folder("b") / "file").exists, "the new disk is filled")
     follow(peer, "volume delete v")
+
+
+def test_one_copy_becomes_three_in_one_step_once_it_is_unmounted(make_pool: MakePool) -> None:
+    pool = make_pool(3, "namespaces").start().form()
+    pool.made("v", peers=[0])
+    mount = pool.mount("v")
+    (mount.path / "d").mkdir()
+    (mount.path / "d/f").write_text("x")
+    bricks = [peer.brick("v") for peer in pool.peers[1:]]
+    flags = {"allow-root-dir": True, "create-brick-dir": True}
+    body = {"bricks": bricks, "replica": 3, "flags": flags}
+    refused = pool[0].call("POST", "/v1/volumes/v/expand", body)
+    assert refused.code == "copies-first" and pool[0].address in refused.message
+    mount.detach()
+    until(lambda: pool[0].must("POST", "/v1/volumes/v/expand", body), "the client is gone")
+    copies = [peer.brick_folder("v") / "d/f" for peer in pool.peers]
+    until(lambda: all(copy.read_text() == "x" for copy in copies), "the new bricks are filled")
+    assert (pool.mount("v").path / "d/f").read_text() == "x"
+
+    last = pool[2]  # what ends a brick is not what keeps it from starting
+    pid = pool.online("v")[last.brick("v")]
+    last.brick_folder("v").rename(last.brick_folder("unmounted"))
+    last.machine.run(["kill", "-9", str(pid)])
+    health_says(pool[0], "BRICK_OFFLINE", "its disk is not mounted")
+
+
+def test_the_last_peer_of_a_pool_that_another_founded_can_join_again(make_pool: MakePool) -> None:
+    pool = make_pool(2).start().form()
+    founder, last = pool.peers
+    last.gd2_done("peer", "detach", founder.address)
+    until(lambda: len(founder.peers()) == 1, "the founder is a pool of one")
+    until(lambda: founder.must("POST", "/v1/peers", {"addresses": [last.address]}), "it joins")
+    pool.whole()

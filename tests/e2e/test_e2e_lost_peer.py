@@ -80,6 +80,7 @@ def test_a_peer_with_a_damaged_log_gets_its_place_back_by_what_the_message_says(
     command = way_out(told, lost, lost)
     refused = pool[1].gd2(*command)
     assert refused.code == 1 and "does not exist" in refused.err, refused.err
+    assert "add force" in refused.err and "reset-brick" not in refused.err
     assert len(pool[1].peers()) == 3, "a peer that was refused stayed in the pool"
     until(lambda: len(lost.peers()) == 1, "the refused daemon is a pool of one again")
     pool[1].gd2_done(*command, "force")
