@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from gd2cli.problems import Problem
 from gd2cli.sizes import parse_size
+from gd2cli.repair_commands import ACCEPT_LOSS, accepted_loss
 from gd2cli.spec import Spec
 from gd2cli.tables import Cell, Paint, size, table
 from gd2cli.volume_words import FLAGS, brick_problem
@@ -91,7 +92,7 @@ def remove_brick(session: Session, words: Parsed) -> None:
         session.confirm(
             "Files that are only on these bricks will be lost to the volume (they stay in the bricks' folders)."
         )
-        body["force"] = True
+        body |= {"force": True, **accepted_loss(words)}
     elif action == "commit":
         session.confirm(f"The bricks will leave volume {name}.")
     answer = session.write(
@@ -234,7 +235,7 @@ def clock(seconds: Any) -> str:
     return f"{whole // 3600}:{whole // 60 % 60:02}:{whole % 60:02}"
 
 
-REMOVE_USAGE = "VOLUME [replica N] BRICK... start|stop|status|commit|force"
+REMOVE_USAGE = "VOLUME [replica N] BRICK... start|stop|status|commit|force [accept-loss]"
 REBALANCE_USAGE = "VOLUME [fix-layout] start [force] | stop | status"
 COMMANDS = {
     "add-brick": Spec(
@@ -260,12 +261,17 @@ COMMANDS = {
         Grammar(
             REMOVE_USAGE,
             names=("VOLUME",),
-            words=(Word("replica", "count"), *(Word(a) for a in REMOVE_ACTIONS)),
+            words=(
+                Word("replica", "count"),
+                *(Word(a) for a in REMOVE_ACTIONS),
+                Word("accept-loss"),
+            ),
             rest="BRICK",
             rest_check=brick_problem,
         ),
         "Take bricks out of a volume: start moves their files to the others, commit removes them when all have moved. "
-        "force removes them at once: files that are only there are lost to the volume. A lower replica count needs force, and moves nothing.",
+        "force removes them at once: files that are only there are lost to the volume. A lower replica count needs force, and moves nothing. "
+        + ACCEPT_LOSS,
         remove_brick,
     ),
     "rebalance": Spec(

@@ -11,6 +11,8 @@ from gd2cli.words import Grammar, Parsed, Word, WordError
 if TYPE_CHECKING:
     from gd2cli.session import Session
 
+ACCEPT_LOSS = "accept-loss: also when the brick has data that self-heal has yet to copy."
+
 
 def brick_of(text: str) -> tuple[str, str]:
     """Peer and path of PEER:/path; raises WordError.
@@ -22,6 +24,11 @@ def brick_of(text: str) -> tuple[str, str]:
         raise WordError(wrong)
     peer, _, path = text.partition(":/")
     return peer.strip("[]"), "/" + path
+
+
+def accepted_loss(words: Parsed) -> dict[str, bool]:
+    """Sent only when it is given: an older daemon refuses the field."""
+    return {"accept-loss": True} if words.flag("accept-loss") else {}
 
 
 def replace_brick(session: Session, words: Parsed) -> None:
@@ -38,6 +45,7 @@ def replace_brick(session: Session, words: Parsed) -> None:
         "dst-brickpath": path,
         "force": words.flag("force"),
         "flags": {"create-brick-dir": True},
+        **accepted_loss(words),
     }
     answer = session.write("POST", "volumes", name, "replacebrick", body=body)
     session.show(
@@ -64,7 +72,12 @@ def reset_brick(session: Session, words: Parsed) -> None:
         )
     if words.flag("start"):
         answer = session.write(
-            "POST", "volumes", name, "resetbrick", "start", body={"peerid": peer, "path": path}
+            "POST",
+            "volumes",
+            name,
+            "resetbrick",
+            "start",
+            body={"peerid": peer, "path": path, **accepted_loss(words)},
         )
         session.show(
             answer,
@@ -81,21 +94,23 @@ def reset_brick(session: Session, words: Parsed) -> None:
 COMMANDS = {
     "replace-brick": Spec(
         Grammar(
-            "VOLUME SOURCE-BRICK NEW-BRICK commit [force]",
+            "VOLUME SOURCE-BRICK NEW-BRICK commit [force] [accept-loss]",
             names=("VOLUME", "SOURCE-BRICK", "NEW-BRICK"),
-            words=(Word("commit"), Word("force")),
+            words=(Word("commit"), Word("force"), Word("accept-loss")),
         ),
-        "Put an empty brick in the place of another, also when that one's peer is dead; self-heal fills it.",
+        "Put an empty brick in the place of another, also when that one's peer is dead; self-heal fills it. "
+        + ACCEPT_LOSS,
         replace_brick,
     ),
     "reset-brick": Spec(
         Grammar(
-            "VOLUME BRICK start | VOLUME BRICK BRICK commit [force]",
+            "VOLUME BRICK start [accept-loss] | VOLUME BRICK BRICK commit [force]",
             names=("VOLUME", "BRICK"),
             optional=("BRICK",),
-            words=(Word("start"), Word("commit"), Word("force")),
+            words=(Word("start"), Word("commit"), Word("force"), Word("accept-loss")),
         ),
-        "Take a brick's process away so that its disk can be worked on (start), and bring it back (commit; force: with the data that it had).",
+        "Take a brick's process away so that its disk can be worked on (start), and bring it back (commit; force: with the data that it had). "
+        + ACCEPT_LOSS,
         reset_brick,
     ),
 }

@@ -7,8 +7,10 @@ from __future__ import annotations
 import msgspec
 
 from gd2raft.commands.step_kinds import (
+    BRICK_REDUNDANT,
     KEEP_HEALING,
     MARK_PENDING_HEAL,
+    BrickRedundant,
     KeepHealing,
     MarkPendingHeal,
 )
@@ -71,6 +73,27 @@ def check_sources(view: View, volume: model.Volume, position: Position) -> None:
             hint="start their daemons first; `gd2 peer status` shows who is online",
             code="peer-offline",
         )
+
+
+def nothing_lost(
+    view: View, volume: model.Volume, leaving: list[model.Brick]
+) -> tuple[plan.Barrier, ...]:
+    """Steps that fail while one of these bricks is the only source of something in its set.
+
+    None while the pool has a daemon without the step: it may have to answer, or to lead.
+    """
+    if any(p.steps and BRICK_REDUNDANT.name not in p.steps for p in view.glance.peers()):
+        return ()
+    steps = []
+    for number, subvol in enumerate(volume.subvols):
+        ids = [b.id for b in subvol.bricks if b in leaving and b.type is model.BrickType.BRICK]
+        # the peer of a brick that leaves may have died a moment ago
+        bricks = sorted(subvol.bricks, key=lambda b: b in leaving)
+        online = [b.peer_id for b in bricks if b.peer_id in view.online]
+        if ids and online:
+            check = BrickRedundant(volume=volume.name, subvolume=number, leaving=ids)
+            steps.append(BRICK_REDUNDANT.at(online[0], check))
+    return (tuple(steps),) if steps else ()
 
 
 def mark_pending(volume: model.Volume, position: Position, peer_id: str, path: str) -> plan.Step:

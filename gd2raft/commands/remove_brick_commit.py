@@ -2,14 +2,16 @@
 
 After a start, it is refused until every file has moved. With force nothing is moved: what is only
 on these bricks is lost to the volume (it stays in their folders). A reduced replica count needs
-force, and loses nothing as long as the remaining copies are whole.
+force, and a whole copy among those that remain.
 """
 
 from __future__ import annotations
 
+from typing import Annotated
+
 import msgspec
 
-from gd2raft.commands import lookup, option_checks, shrink, sizing
+from gd2raft.commands import brick_change, lookup, option_checks, shrink, sizing
 from gd2raft.commands.hooked import around
 from gd2raft.commands.job_start import moved_to
 from gd2raft.commands.step_kinds import BRICK_EMPTIED, LEAVE_BRICK, BrickEmptied, LeaveBrick
@@ -17,16 +19,21 @@ from gd2raft.commands.volume_change import follow_on_peers
 from gd2raft.core import devices, jobs, model, plan
 from gd2raft.core.model import Brick, Volume
 from gd2raft.core.plan import Change, Command, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.requests import ADDED
 from gd2raft.core.wording import counted
 
 
 class RemoveBrickCommit(Request, frozen=True, kw_only=True):
-    """`bricks`: PEER:/path each. `replica`: reduce the sets to so many bricks (with force)."""
+    """`bricks`: PEER:/path each. `replica`: reduce the sets to so many bricks (with force).
+
+    `accept_loss`: also when self-heal has yet to copy something from those that leave them.
+    """
 
     volume: str
     bricks: list[str]
     replica: int = 0
     force: bool = False
+    accept_loss: Annotated[bool, ADDED] = False
 
 
 def plan_commit(view: View, request: RemoveBrickCommit, ids: Ids) -> Plan:
@@ -56,7 +63,7 @@ def plan_commit(view: View, request: RemoveBrickCommit, ids: Ids) -> Plan:
     ends = job is not None and bool(shrink.pending(volume))
     return Plan(
         locks=(f"volume/{volume.name}",),
-        before=() if request.force else (tuple(look_into(volume, b) for b in leaving),),
+        before=checks(view, request, volume, leaving),
         changes=(
             plan.put(view, model.volume_key(volume.name), smaller),
             *((moved_to(view, job, jobs.Phase.COMMITTED),) if job is not None and ends else ()),
@@ -112,6 +119,16 @@ def check_moved(view: View, job: jobs.Job | None) -> None:
             hint="the rebalance log there names them; stop it and start it again (force would lose them)",
             code="files-left",
         )
+
+
+def checks(
+    view: View, request: RemoveBrickCommit, volume: Volume, leaving: list[Brick]
+) -> tuple[plan.Barrier, ...]:
+    if not request.force:
+        return (tuple(look_into(volume, b) for b in leaving),)
+    if shrink.reduces(volume, request.replica) and not request.accept_loss:
+        return brick_change.nothing_lost(view, volume, leaving)
+    return ()
 
 
 def look_into(volume: Volume, brick: Brick) -> plan.Step:

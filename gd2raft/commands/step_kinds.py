@@ -119,6 +119,14 @@ class BrickOnline(Arguments, frozen=True, kw_only=True):
     healed: bool = False
 
 
+class BrickRedundant(Arguments, frozen=True, kw_only=True):
+    """Check that set number `subvolume` loses nothing with the bricks `leaving` (ids)."""
+
+    volume: str
+    subvolume: int
+    leaving: list[str]
+
+
 class BrickEmptied(Arguments, frozen=True, kw_only=True):
     """Check that no file is left on a brick that was emptied."""
 
@@ -340,6 +348,9 @@ DISMISS_PEER = StepKind(
 BRICK_ONLINE = StepKind("brick.online", BrickOnline, undoable=True, timeout_s=15, traceless=True)
 BRICK_PASSWORD = StepKind(
     "brick.password", BrickPassword, undoable=True, timeout_s=15, traceless=True
+)
+BRICK_REDUNDANT = StepKind(
+    "brick.redundant", BrickRedundant, undoable=True, timeout_s=60, traceless=True
 )
 BRICK_EMPTIED = StepKind("brick.emptied", BrickEmptied, undoable=True, timeout_s=60, traceless=True)
 MARK_REPLICA = StepKind(

@@ -9,6 +9,8 @@ then does the state, and with it every volfile, name the new brick.
 
 from __future__ import annotations
 
+from typing import Annotated
+
 import msgspec
 
 from gd2raft.commands import brick_change, layout, lookup, shrink, sizing
@@ -28,6 +30,7 @@ from gd2raft.commands.volume_create import (
 from gd2raft.core import devices, model, plan
 from gd2raft.core.placement import Spot
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.requests import ADDED
 
 
 class VolumeReplaceBrick(Request, frozen=True, kw_only=True):
@@ -36,6 +39,8 @@ class VolumeReplaceBrick(Request, frozen=True, kw_only=True):
 
     `force`: the new folder may be made, be on the root partition or be a mount point, and may share
     a peer with another copy.
+
+    `accept_loss`: also when self-heal has yet to copy something from the old brick.
     """
 
     volume: str
@@ -45,6 +50,7 @@ class VolumeReplaceBrick(Request, frozen=True, kw_only=True):
     dst_brickpath: str = ""
     force: bool = False
     flags: dict[str, bool] = {}
+    accept_loss: Annotated[bool, ADDED] = False
 
 
 def plan_replace(view: View, request: VolumeReplaceBrick, ids: Ids) -> Plan:
@@ -69,12 +75,14 @@ def plan_replace(view: View, request: VolumeReplaceBrick, ids: Ids) -> Plan:
         size=spots[0].size if spots else 0,
         host=place.host,
     )
+    checks = () if request.accept_loss else brick_change.nothing_lost(view, volume, [old])
     make = sizing.make(spots)
     changed = brick_change.with_brick(volume, old, new)
     return Plan(
         locks=(f"volume/{volume.name}",),
         claims=(claim(volume.name, new), *sizing.claims(volume.name, spots, filling=True)),
         before=(
+            *checks,
             *((make,) if make else ()),
             (prepare_step(volume, new, request.force, request.flags, empty=True),),
             (HOLD_BRICK.at(old.peer_id, HoldBrick(volume=volume.name, path=old.path), must=False),),
@@ -82,7 +90,7 @@ def plan_replace(view: View, request: VolumeReplaceBrick, ids: Ids) -> Plan:
         ),
         changes=(
             plan.put(view, model.volume_key(volume.name), changed),
-            *claims_with_facts(view, volume, [new], len(make)),
+            *claims_with_facts(view, volume, [new], sum(map(len, checks)) + len(make)),
             plan.delete(model.brick_key(old.peer_id, old.path)),
             *devices.given_back(view, [old]),
         ),

@@ -4,20 +4,27 @@ worked on; the brick stays in the volume.
 
 from __future__ import annotations
 
+from typing import Annotated
+
 import msgspec
 
 from gd2raft.commands import brick_change, lookup, shrink
 from gd2raft.commands.volume_change import follow_on_peers
 from gd2raft.core import model, plan
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.requests import ADDED
 
 
 class VolumeResetBrickStart(Request, frozen=True, kw_only=True):
-    """`peerid`: id, name or address."""
+    """`peerid`: id, name or address.
+
+    `accept_loss`: also when self-heal has yet to copy something from the brick.
+    """
 
     volume: str
     peerid: str
     path: str
+    accept_loss: Annotated[bool, ADDED] = False
 
 
 def plan_start(view: View, request: VolumeResetBrickStart, ids: Ids) -> Plan:
@@ -42,6 +49,7 @@ def plan_start(view: View, request: VolumeResetBrickStart, ids: Ids) -> Plan:
     changed = brick_change.with_brick(volume, brick, msgspec.structs.replace(brick, reset=True))
     return Plan(
         locks=(f"volume/{volume.name}",),
+        before=() if request.accept_loss else brick_change.nothing_lost(view, volume, [brick]),
         changes=(plan.put(view, model.volume_key(volume.name), changed),),
         after=(follow_on_peers(volume, peers=(brick.peer_id,)),),
         result={"volume": volume.name},

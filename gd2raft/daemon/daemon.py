@@ -395,6 +395,7 @@ class Daemon:
             mounts=self.mounts,
             storage=self.storage,
             prober=self.prober,
+            queries=self.queries,
         )
         kinds, locks = {name: step.kind for name, step in steps().items()}, StepLocks()
         self.undo_worker = UndoWorker(pool, world.do, kinds, locks, notes.NotesOnDisk(config.state))

@@ -14,6 +14,7 @@ from gd2raft.core import model
 from gd2raft.core.features import enabled
 from gd2raft.core.hooks import Hook
 from gd2raft.core.membership import first_upstreams
+from gd2raft.daemon.volume_queries import HEAL_S, VolumeQueries
 from gd2raft.devices.manager import Storage
 from gd2raft.gluster.diagnostics import glfsheal
 from gd2raft.gluster.diagnostics.query import AskFailed
@@ -47,6 +48,7 @@ class StepWorld:
     mounts: MountPlace
     storage: Storage
     prober: Prober
+    queries: VolumeQueries
 
     async def do(self, name: str, transaction: str, arguments: Any, undo: bool) -> dict[str, Any]:
         """Run the code of a step. Raises StepError."""
@@ -134,6 +136,12 @@ class Context:
             return await glfsheal.pending(self._world.gluster.client_volfile(volume), volume)
         except AskFailed as error:
             raise StepFailed(str(error), hint=f"gd2 volume heal {volume.name} info") from error
+
+    async def ask(
+        self, volume: model.Volume, ask: str, arguments: dict[str, Any], peers: list[str]
+    ) -> dict[str, Any]:
+        found = await self._world.queries.ask(volume, ask, arguments, peers=peers, timeout_s=HEAL_S)
+        return {k: v for one in found.values() if not one.error for k, v in one.value.items()}
 
     async def run_hooks(self, hook: Hook) -> None:
         await self._world.hooks.before(hook)

@@ -115,6 +115,12 @@ class StepContext(Protocol):
         """Entries to heal, as `heal info` finds them. Raises StepFailed."""
         ...
 
+    async def ask(
+        self, volume: model.Volume, ask: str, arguments: dict[str, Any], peers: list[str]
+    ) -> dict[str, Any]:
+        """The answers of those of the peers that give one (gluster/diagnostics), merged."""
+        ...
+
     async def run_hooks(self, hook: Hook) -> None:
         """Run the scripts before it; returns when they have ended, or have had their time."""
         ...

@@ -338,6 +338,7 @@ def test_a_brick_on_a_device_goes_to_another_device_by_itself() -> None:
     fields = {"volume": "v", "src_peerid": old.peer_id, "src_brickpath": old.path}
     plan: Plan = pool.plan("volume-replace-brick", **fields)
     assert [barrier[0].kind for barrier in plan.before] == [
+        "brick.redundant",
         "storage.make",
         "brick.prepare",
         "brick.hold",

@@ -73,17 +73,18 @@ def test_the_old_brick_is_stopped_and_marked_pending_before_any_client_hears_of_
 ):
     plan = replicated().plan("volume-replace-brick", **change(2, 4))
     assert names(plan) == [
+        [("brick.redundant", peer_id(1))],
         [("brick.prepare", peer_id(4))],
         [("brick.hold", peer_id(2))],
         [("brick.blame", peer_id(4))],
     ]
-    [mark] = plan.before[2]
+    [mark] = plan.before[3]
     assert (mark.arguments["index"], mark.arguments["others"], mark.arguments["others_min"]) == (
         1,
         [0, 2],
         1,
     )
-    [prepare] = plan.before[0]
+    [prepare] = plan.before[1]
     assert prepare.arguments["empty"], "self-heal would trust what it finds on the new brick"
 
 
@@ -100,7 +101,7 @@ def test_a_dead_peers_brick_is_replaced_without_asking_it() -> None:
 def test_an_arbiter_is_replaced_by_an_arbiter_and_is_no_source() -> None:
     pool = replicated(replica=2, arbiter=1)
     plan = pool.plan("volume-replace-brick", **change(1, 4))
-    assert plan.before[2][0].arguments["others"] == [1], (
+    assert plan.before[3][0].arguments["others"] == [1], (
         "an arbiter has no data to fill a brick from"
     )
     assert pool.do("volume-replace-brick", None, **change(3, 4)).outcome == "done"
@@ -115,7 +116,7 @@ def test_an_erasure_coded_brick_needs_as_many_others_as_make_the_data() -> None:
     pool = Pool(4)
     started(pool, *(f"{host(n)}:/b/{n}" for n in (1, 2, 3)), disperse=3, disperse_redundancy=1)
     assert (
-        pool.plan("volume-replace-brick", **change(3, 4)).before[2][0].arguments["others_min"] == 2
+        pool.plan("volume-replace-brick", **change(3, 4)).before[3][0].arguments["others_min"] == 2
     )
     pool.online.discard(peer_id(2))
     assert refusal(pool, "volume-replace-brick", **change(3, 4)) == "peer-offline"

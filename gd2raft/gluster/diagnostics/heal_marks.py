@@ -1,0 +1,114 @@
+"""What self-heal goes by, read from the disks of bricks: their processes may be down."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import errno
+import itertools
+import os
+import struct
+import time
+import uuid
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Any
+
+import msgspec
+
+from gd2raft.commands.quota import ROOT_GFID
+from gd2raft.core import model
+from gd2raft.core.heal_sources import Marks, Version
+from gd2raft.gluster.diagnostics.query import Answer, Here
+from gd2raft.gluster.diagnostics.self_heal import INDEX
+
+SEARCH_S, DISK_S = 4.0, 8.0
+INDEX_PASSES = 4
+FRAGMENTS_MAX = 200
+BEING_HEALED = 1 << 62
+"""Set in the data version of a fragment while it is rebuilt."""
+
+
+async def read(here: Here, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
+    """Marks for each brick of set number `set` whose disk answers.
+
+    `gfids`: the fragments to look at; without them the root and the first ones in the index.
+    """
+    subvol = volume.subvols[arguments["set"]]
+    gfids = [str(uuid.UUID(gfid)) for gfid in arguments.get("gfids", ())]
+    found: Answer = {}
+
+    async def one(brick: model.Brick) -> None:
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(DISK_S):
+                marks = await asyncio.to_thread(_marks, volume, subvol, brick.path, gfids)
+            found[brick.id] = msgspec.to_builtins(marks)
+
+    await asyncio.gather(*(one(b) for b in subvol.bricks if b.peer_id == here.peer_id))
+    return found
+
+
+def _marks(volume: model.Volume, subvol: model.Subvolume, path: str, gfids: list[str]) -> Marks:
+    try:
+        if os.getxattr(path, "trusted.glusterfs.volume-id") != uuid.UUID(volume.id).bytes:
+            return Marks(lost=True)
+        if subvol.type is model.SubvolumeType.REPLICATE:
+            names = {b.id: f"trusted.afr.{volume.pending_name(b)}" for b in subvol.bricks}
+            return Marks(pending=_pending(path, names))
+        return Marks(
+            versions=_versions(path, gfids or itertools.islice(_indexed(path), FRAGMENTS_MAX))
+        )
+    except OSError:
+        return Marks(lost=True)
+
+
+def _pending(brick: str, attributes: Mapping[str, str]) -> list[str]:
+    found: set[str] = set()
+    deadline = time.monotonic() + SEARCH_S
+    for gfid in _indexed(brick):
+        for other in attributes.keys() - found:
+            if any(_attribute(brick, gfid, attributes[other]) or b""):
+                found.add(other)
+        if len(found) >= len(attributes) - 1 or time.monotonic() > deadline:
+            break
+    return sorted(found)
+
+
+def _versions(brick: str, gfids: Iterable[str]) -> dict[str, Version]:
+    found = {}
+    for gfid in gfids:
+        if (value := _attribute(brick, gfid, "trusted.ec.version")) is not None:
+            data, metadata = struct.unpack_from(">QQ", value.ljust(16, b"\0"))
+            if not data & BEING_HEALED:
+                found[gfid] = (data, metadata)
+    return found
+
+
+def _indexed(brick: str) -> Iterator[str]:
+    """The root, and the gfids in the index. It is read several times: healing a directory takes the
+    mark from it and puts its children on the index.
+    """
+    yield ROOT_GFID
+    seen = {ROOT_GFID}
+    for _ in range(INDEX_PASSES):
+        with contextlib.suppress(FileNotFoundError), os.scandir(f"{brick}/{INDEX}") as entries:
+            for entry in entries:
+                if entry.name not in seen and not entry.name.startswith("xattrop-"):
+                    seen.add(entry.name)
+                    yield entry.name
+
+
+def _attribute(brick: str, gfid: str, name: str) -> bytes | None:
+    """Empty if the file doesn't have it, None if there is no such file."""
+    handle = f"{brick}/.glusterfs/{gfid[:2]}/{gfid[2:4]}/{gfid}"
+    try:
+        # A directory's handle is a symbolic link by way of its parent's, in a chain that may be
+        # longer than the kernel follows. All other handles are hard links.
+        if os.lstat(handle).st_nlink == 1:
+            handle = os.path.realpath(handle)
+        return os.getxattr(handle, name, follow_symlinks=False)
+    except (FileNotFoundError, NotADirectoryError):
+        return None
+    except OSError as error:
+        if error.errno != errno.ENODATA:
+            raise
+        return b""

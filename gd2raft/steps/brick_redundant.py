@@ -1,0 +1,114 @@
+"""brick.redundant: the bricks that stay in a set have everything that those have which leave it."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from typing import Any
+
+import msgspec
+
+from gd2raft.commands.step_kinds import BRICK_REDUNDANT, BrickRedundant
+from gd2raft.core import heal_sources, model
+from gd2raft.core.heal_sources import Found, Marks, is_lost
+from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, nothing_to_undo
+
+HEAL_S, POLL_S = 10.0, 0.5
+"""Self-heal gets so long: a script that resets one brick after the other leaves it little to do."""
+IN_FLIGHT_S = 0.2
+
+
+async def do(context: StepContext, arguments: BrickRedundant) -> Facts:
+    volume = context.view().volume(arguments.volume)
+    assert volume is not None, "the volume is locked"
+    number = arguments.subvolume
+    deadline = time.monotonic() + HEAL_S
+    while True:
+        last = volume.state is not model.VolumeState.STARTED or time.monotonic() > deadline
+        behind, found = await _behind(context, volume, number, arguments.leaving, confirm=last)
+        if not behind:
+            return {}
+        if last:
+            raise _refusal(context.view(), volume, arguments, behind, found)
+        sets = {b.peer_id: [number] for b in volume.subvols[number].bricks}
+        await context.ask(volume, "heal-launch", {"type": "index", "sets": sets}, list(sets))
+        await asyncio.sleep(POLL_S)
+
+
+async def _behind(
+    context: StepContext, volume: model.Volume, number: int, leaving: list[str], *, confirm: bool
+) -> tuple[list[model.Brick], Found]:
+    """The bricks of set `number` that still need the `leaving` ones, and the marks that say so.
+
+    `confirm`: let changes of fragments that are in flight arrive, and compare again. Not at each
+    look: self-heal may finish the sampled files meanwhile, and have others left.
+    """
+    subvol = volume.subvols[number]
+    peers = list({b.peer_id for b in subvol.bricks})
+
+    async def marks(**more: Any) -> Found:
+        answer = await context.ask(volume, "heal-marks", {"set": number, **more}, peers)
+        return msgspec.convert(answer, dict[str, Marks])
+
+    found = await marks()
+    if subvol.type is model.SubvolumeType.REPLICATE:
+        return heal_sources.replicas_behind(subvol, leaving, found), found
+    gfids = list({gfid for one in found.values() for gfid in one.versions})
+    now = await marks(gfids=gfids)
+    if confirm and heal_sources.fragments_behind(subvol, leaving, found, now):
+        await asyncio.sleep(IN_FLIGHT_S)
+        now = await marks(gfids=gfids)
+    return heal_sources.fragments_behind(subvol, leaving, found, now), now
+
+
+def _refusal(
+    view: model.View,
+    volume: model.Volume,
+    arguments: BrickRedundant,
+    behind: list[model.Brick],
+    found: Found,
+) -> StepFailed:
+    def named(brick: model.Brick) -> str:
+        host = view.host(brick.peer_id)
+        return f"{f'[{host}]' if ':' in host else host}:{brick.path}"
+
+    name, subvol = volume.name, volume.subvols[arguments.subvolume]
+    leaving = [b for b in subvol.bricks if b.id in arguments.leaving]
+    first = []
+    if volume.state is not model.VolumeState.STARTED:
+        first.append(f"gd2 volume start {name} force")
+    for brick in (*leaving, *behind):
+        where = named(brick)
+        if brick.id not in found:
+            first.append(f"bring back the peer or disk of {where}, which does not answer")
+        elif is_lost(brick, found) and brick in leaving:
+            first.append(f"mount the disk of {where}")
+        elif brick.reset:
+            first.append(f"gd2 volume reset-brick {name} {where} {where} commit force")
+        elif is_lost(brick, found):
+            first.append(f"mount the disk of {where}, or replace that brick first")
+    first.append(
+        f"with all bricks online, run `gd2 volume heal {name}` and repeat this when "
+        f"`gd2 volume heal {name} info` lists nothing"
+    )
+    return StepFailed(
+        f"volume {name} still needs {', '.join(map(named, leaving))}: "
+        f"not all of that data is known to be on {', '.join(map(named, behind))}",
+        hint=f"{'; '.join(first)}. If the disk is dead for good, what only it had is lost: "
+        + _without_it(name, subvol),
+    )
+
+
+def _without_it(volume: str, subvol: model.Subvolume) -> str:
+    if subvol.arbiter_count:  # its marks keep clients from the copy that is left, for ever
+        return (
+            f"`gd2 volume remove-brick {volume} replica 1 BRICK... force accept-loss` with that "
+            "brick and its arbiter (of other sets: the arbiter and one copy), then add bricks again"
+        )
+    accept = "repeat the command with `gd2` and the word accept-loss"
+    if subvol.type is model.SubvolumeType.DISPERSE:
+        return f"{accept}; if the volume can't be mounted any more, create it anew from a backup"
+    return accept
+
+
+STEP = StepCode(BRICK_REDUNDANT, do, nothing_to_undo)

@@ -1,0 +1,70 @@
+"""The only source of a pending heal doesn't leave its set, and the refusal's advice leads out."""
+
+from __future__ import annotations
+
+import shutil
+
+import pytest
+from kit.peer import Peer
+from kit.pool import NO_SPINNING, MakePool, Pool
+from kit.waiting import until
+
+pytestmark = pytest.mark.real
+
+
+def volume(peer: Peer, line: str) -> None:
+    peer.gd2_done("volume", *line.split())
+
+
+def refused(peer: Peer, line: str) -> str:
+    ran = peer.gd2("volume", *line.split())
+    assert ran.code == 1 and "still needs" in ran.err, ran
+    return ran.err
+
+
+def second_is_behind(pool: Pool, name: str, count: int, **layout: int) -> list[str]:
+    """The bricks of a new volume whose file is "old" on the second one, and "new" on the others."""
+    peer = pool[0]
+    made = pool.made(name, peers=[0] * count, options=NO_SPINNING, **layout)
+    bricks = [f"{b['host']}:{b['path']}" for b in made["subvols"][0]["bricks"]]
+    volume(peer, f"heal {name} disable")
+    mount = pool.mount(name)
+    until(lambda: (mount.path / "file").write_text("old"), "the volume is writable")
+    until(lambda: (peer.brick_folder(f"{name}-1") / "file").stat().st_size, "the second has it")
+    volume(peer, f"reset-brick {name} {bricks[1]} start accept-loss")
+    (mount.path / "file").write_text("new")
+    mount.detach()
+    volume(peer, f"reset-brick {name} {bricks[1]} {bricks[1]} commit force")
+    return bricks
+
+
+def test_the_last_whole_copy_stays_until_it_is_copied_or_given_up(make_pool: MakePool) -> None:
+    pool = make_pool(1)
+    peer = pool[0]
+    peer.altered("import gd2raft.steps.brick_redundant as step; step.HEAL_S = 0")
+    pool.start()
+
+    good, _ = second_is_behind(pool, "rep", 2, replica=2)
+    remove = f"remove-brick rep replica 1 {good} force"
+    refused(peer, remove)
+    refused(peer, f"reset-brick rep {good} start")
+    refused(peer, f"replace-brick rep {good} {good}-new commit force")
+    volume(peer, "heal rep enable")
+
+    def removed_after_heal() -> bool:
+        volume(peer, "heal rep")
+        volume(peer, remove)
+        return True
+
+    until(removed_after_heal, "the brick may go", every=0.5)
+    assert (peer.brick_folder("rep-1") / "file").read_text() == "new"
+
+    good, _, arbiter = second_is_behind(pool, "arb", 3, replica=2, arbiter=1)
+    shutil.move(peer.brick_folder("arb"), peer.brick_folder("dead"))
+    assert "remove-brick arb replica 1" in refused(peer, f"reset-brick arb {good} start")
+    volume(peer, f"remove-brick arb replica 1 {good} {arbiter} force accept-loss")
+    assert (pool.mount("arb").path / "file").read_text() == "old"
+
+    good, behind, _ = second_is_behind(pool, "ec", 3, disperse=3, disperse_redundancy=1)
+    refused(peer, f"reset-brick ec {good} start")
+    volume(peer, f"reset-brick ec {behind} start")
