@@ -7,8 +7,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from gd2cli.problems import Problem
-from gd2cli.sizes import parse_size
 from gd2cli.repair_commands import ACCEPT_LOSS, accepted_loss
+from gd2cli.sizes import parse_size
 from gd2cli.spec import Spec
 from gd2cli.tables import Cell, Paint, size, table
 from gd2cli.volume_words import FLAGS, brick_problem

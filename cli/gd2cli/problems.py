@@ -63,7 +63,7 @@ class OutcomeUnknown(Problem):
     """It was sent, and may or may not have been done."""
 
     def __init__(self, message: str, *, lines: Lines = (), trail: Lines = ()) -> None:
-        hint = "look at the state before you try again (gd2 volume info, gd2 peer list, gd2 cluster status)"
+        hint = "look at the state before you try again (`gd2 transaction list` shows what is still running; gd2 volume info, gd2 peer list, gd2 cluster status)"
         super().__init__(message, exit_code=OUTCOME_UNKNOWN, hint=hint, lines=lines, trail=trail)
 
 

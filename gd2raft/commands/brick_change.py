@@ -69,7 +69,7 @@ def check_sources(view: View, volume: model.Volume, position: Position) -> None:
     if len(online) < position.subvol.data_count:
         raise Refused(
             f"brick {position.brick.path} of volume {volume.name} can't be filled: online are {counted(len(online), 'peer')} with other bricks of its set, "
-            f"{position.subvol.data_count} are needed",
+            f"it takes {position.subvol.data_count}",
             hint="start their daemons first; `gd2 peer status` shows who is online",
             code="peer-offline",
         )

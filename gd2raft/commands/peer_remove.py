@@ -65,7 +65,7 @@ def check_removable(view: View, peer: model.Peer, force: bool) -> None:
         )
     if not force and (found := devices.of_peer(view, peer.id)):
         raise Refused(
-            f"peer {peer.hostname} has {len(found)} devices, such as {found[0].path}",
+            f"peer {peer.hostname} has {counted(len(found), 'device')}, such as {found[0].path}",
             hint="remove them first: gd2 device remove; or force: the pool forgets them with the peer",
             code="has-devices",
             http=403,

@@ -92,7 +92,7 @@ def check_forced(view: View, volume: Volume, leaving: list[Brick]) -> None:
     elif (job := jobs.under_way(view, volume)) is not None:
         raise Refused(
             f"a {job.kind.value} of volume {volume.name} is in progress",
-            hint="stop it first, or wait for its end",
+            hint=shrink.wait_or_stop(volume),
             code="job-under-way",
         )
 

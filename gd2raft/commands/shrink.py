@@ -179,9 +179,16 @@ def _check_no_job(view: View, volume: Volume) -> None:
     if (job := jobs.under_way(view, volume)) is not None:
         raise Conflict(
             f"a {job.kind.value} of volume {volume.name} is in progress",
-            hint=f"wait for its end, or stop it: gd2 volume rebalance {volume.name} status|stop",
+            hint=wait_or_stop(volume),
             code="job-under-way",
         )
+
+
+def wait_or_stop(volume: Volume) -> str:
+    """The hint of a command that the volume's job stands in the way of."""
+    if pending(volume):
+        return f"wait for its end, or stop it: gd2 volume remove-brick {volume.name} BRICK... status|stop"
+    return f"wait for its end, or stop it: gd2 volume rebalance {volume.name} status|stop"
 
 
 def check_pending(volume: Volume, leaving: list[Brick]) -> None:

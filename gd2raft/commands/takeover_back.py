@@ -21,7 +21,7 @@ def plan_back(view: View, request: TakeoverBack, ids: Ids) -> Plan:
     if found is None:
         raise Refused(
             "this pool did not come from glusterd, or the way back was given up",
-            hint="gd2 takeover finish gives it up",
+            hint="there is nothing to undo",
             code="no-way-back",
         )
     if (peer := view.find_peer(request.peer or view.initiator)) is None:

@@ -24,6 +24,7 @@ from gd2raft.commands.step_kinds import (
     PrepareBrick,
 )
 from gd2raft.core import devices, model, placement, plan
+from gd2raft.core.findings import brick_name
 from gd2raft.core.placement import NoSpace, Spot
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 
@@ -59,6 +60,9 @@ def plan_clone(view: View, request: VolumeClone, ids: Ids) -> Plan:
     check_space(view, copies)
     places = [create.resolve(view, sizing.place_of(copy.spot)) for copy in copies]
     create.check_bricks(view, request.name, places)
+    # last: nobody is to stop a job or give up limits for a clone that is refused anyway
+    shrink.check_nothing_pending(view, source)
+    check_no_quota(source)
     volume = clone_of(source, request, copies, ids)
     fresh = tuple(volume.bricks())
     copied = tuple(storage_of(copy) for copy in copies)
@@ -81,16 +85,19 @@ def plan_clone(view: View, request: VolumeClone, ids: Ids) -> Plan:
     )
 
 
-def check_source(view: View, source: model.Volume) -> None:
-    shrink.check_nothing_pending(view, source)
+def check_no_quota(source: model.Volume) -> None:
     if any(source.options.get(name, "off") not in ("off", "disable") for name in QUOTA):
         raise Refused(
             f"volume {source.name} has quota: its limits and counts can't be cloned",
             hint=f"gd2 volume quota {source.name} disable, if they aren't needed",
             code="quota",
         )
+
+
+def check_source(view: View, source: model.Volume) -> None:
     for brick in source.bricks():
-        where = f"brick {view.host(brick.peer_id)}:{brick.path} of volume {source.name}"
+        name = brick_name(view, brick)
+        where = f"brick {name} of volume {source.name}"
         if not brick.device:
             raise Refused(
                 f"{where} is not on a device: a clone needs a volume whose bricks were all placed by size",
@@ -100,7 +107,7 @@ def check_source(view: View, source: model.Volume) -> None:
         if brick.reset:
             raise Refused(
                 f"{where} is being reset",
-                hint="finish that first: gd2 volume reset-brick",
+                hint=f"finish that first: gd2 volume reset-brick {source.name} {name} {name} commit force",
                 code="brick-reset",
             )
         if devices.is_filling(view, brick):
@@ -154,7 +161,7 @@ def check_space(view: View, copies: tuple[Copy, ...]) -> None:
         told = "; ".join(f"{where}: {why}" for where, why in list(short.items())[:10])
         raise NoSpace(
             f"No space: the copy of a brick has to be on the same device. {told}",
-            hint="move bricks to other devices (replace-brick), or delete volumes",
+            hint="delete volumes that are on it; or add a larger device, and `gd2 device set DEVICE failed` moves the bricks with redundancy off the full one",
             fields={"devices": short},
         )
 

@@ -31,6 +31,7 @@ from gd2raft.core import devices, model, plan
 from gd2raft.core.placement import Spot
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.requests import ADDED
+from gd2raft.core.wording import counted
 
 
 class VolumeReplaceBrick(Request, frozen=True, kw_only=True):
@@ -137,8 +138,8 @@ def check_filled(view: View, volume: model.Volume, position: brick_change.Positi
     ]
     if len(whole) < position.subvol.data_count:
         raise Refused(
-            f"brick {position.brick.path} of volume {volume.name} can't be moved: {len(whole)} other bricks of its set are whole and online, "
-            f"{position.subvol.data_count} are needed",
+            f"brick {position.brick.path} of volume {volume.name} can't be moved: its set has {counted(len(whole), 'other brick')} whole and online, "
+            f"it takes {position.subvol.data_count}",
             hint=f"wait until those that were moved before are filled: gd2 volume heal {volume.name} info",
             code="not-filled",
         )

@@ -14,6 +14,7 @@ from gd2raft.commands.step_kinds import PREPARE_BRICK, PrepareBrick
 from gd2raft.commands.volume_change import follow_on_peers
 from gd2raft.commands.volume_create import claims_with_facts, resolve
 from gd2raft.core import model, plan
+from gd2raft.core.findings import brick_name
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.requests import ADDED
 
@@ -50,10 +51,9 @@ def plan_commit(view: View, request: VolumeResetBrickCommit, ids: Ids) -> Plan:
     position = brick_change.find(view, volume, request.peerid, request.path)
     brick = position.brick
     if not brick.reset:
-        host = view.host(brick.peer_id)
         raise Refused(
             f"brick {brick.path} is not reset",
-            hint=f"start first: gd2 volume reset-brick {volume.name} {f'[{host}]' if ':' in host else host}:{brick.path} start",
+            hint=f"start first: gd2 volume reset-brick {volume.name} {brick_name(view, brick)} start",
             code="not-reset",
         )
     if brick.peer_id not in view.online:
@@ -89,7 +89,9 @@ def prepare(request: VolumeResetBrickCommit, volume: model.Volume, brick: model.
             volume=volume.name,
             volume_id=volume.id,
             path=brick.path,
-            create_folder=True,
+            # on a device, a missing folder means that its file system is not mounted
+            create_folder=not brick.device,
+            provisioned=bool(brick.device),
             allow_root=force,
             allow_mount=force,
             reuse=not force,

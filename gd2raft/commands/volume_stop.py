@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from gd2raft.commands import lookup
+from gd2raft.commands import lookup, shrink
 from gd2raft.commands.hooked import around
 from gd2raft.commands.volume_change import change_volume
 from gd2raft.core import jobs, model
@@ -28,7 +28,7 @@ def plan_stop(view: View, request: VolumeStop, ids: Ids) -> Plan:
     if not request.force and (job := jobs.under_way(view, volume)) is not None:
         raise Refused(
             f"a {job.kind.value} of volume {volume.name} is in progress",
-            hint="wait for its end, or stop it first",
+            hint=shrink.wait_or_stop(volume),
             code="job-under-way",
         )
     return change_volume(

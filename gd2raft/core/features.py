@@ -31,6 +31,7 @@ from collections.abc import Iterable, Mapping, Sequence, Set
 from typing import Any, Literal, get_args
 
 from gd2raft.core import model
+from gd2raft.core.wording import counted
 
 LEVELS: Mapping[int, str] = {1: "0.1.0", 2: "0.2.0", 3: "0.3.0"}
 """The first release of each level."""
@@ -156,4 +157,4 @@ def upgrade_status(view: model.View, online: Set[str]) -> dict[str, Any]:
 
 def _some(texts: list[str]) -> list[str]:
     more = len(texts) - NAMES_SHOWN
-    return texts[:NAMES_SHOWN] + ([f"{more} more peers"] if more > 0 else [])
+    return texts[:NAMES_SHOWN] + ([counted(more, "more peer")] if more > 0 else [])

@@ -43,14 +43,15 @@ def is_lost(brick: Brick, found: Found) -> bool:
 
 
 def replicas_behind(subvol: Subvolume, leaving: Sequence[str], found: Found) -> list[Brick]:
-    """The replicas that stay if none of them is whole, else none.
+    """The replicas that stay if none of them is seen to be whole, else none.
 
     Not file by file: a mark on a directory stands for anything below it.
     """
     kept = staying(subvol, leaving)
     witnesses = [found[b.id] for b in subvol.bricks if b not in kept and b.id in found]
     pending = {brick for marks in witnesses for brick in marks.pending}
-    return kept if all(b.reset or is_lost(b, found) or b.id in pending for b in kept) else []
+    whole = {brick for brick, marks in found.items() if not marks.lost} - pending
+    return [] if any(b.id in whole and not b.reset for b in kept) else kept
 
 
 def fragments_behind(

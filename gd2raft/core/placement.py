@@ -19,6 +19,7 @@ import msgspec
 
 from gd2raft.core.devices import LOOP_EXTENT, Device, State
 from gd2raft.core.plan import Refused
+from gd2raft.core.wording import counted
 
 KIB, MIB, GIB, TIB = 1 << 10, 1 << 20, 1 << 30, 1 << 40
 BRICK_BYTES_MIN = GIB
@@ -141,10 +142,11 @@ def sizes(wanted: Wanted) -> Iterator[tuple[int, int]]:
     """
     sets = wanted.sets or 1
     found = 0
+    least = BRICK_BYTES_MIN * sets * wanted.data
     if wanted.size < BRICK_BYTES_MIN:
         raise Refused(
             f"a volume of {shown(wanted.size)} is too small",
-            hint=f"at least {shown(BRICK_BYTES_MIN)}",
+            hint=f"at least {shown(least)}",
             code="too-small",
         )
     while True:
@@ -161,7 +163,9 @@ def sizes(wanted: Wanted) -> Iterator[tuple[int, int]]:
         raise Refused(
             f"a volume of {shown(wanted.size)} can't be cut into at most {wanted.bricks_max} bricks of {shown(BRICK_BYTES_MIN)} to "
             f"{shown(wanted.brick_bytes_max)} ({wanted.set_size} in a set{f', {wanted.data} share its size' if wanted.data > 1 else ''})",
-            hint="ask for another size, another number of bricks, or larger bricks",
+            hint=f"at least {shown(least)}"
+            if wanted.size < least
+            else "ask for another size, another number of bricks, or larger bricks",
             code="bad-size",
         )
 
@@ -383,12 +387,14 @@ def _refusal(
     reasons = {c.name: attempt.reasons[c.device.id] for c in attempt.candidates[:REASONS_MAX]}
     told = [f"{name} rejected because {why}" for name, why in list(reasons.items())[:NAMED_MAX]]
     count = len(attempt.candidates)
-    more = [f"and {count - NAMED_MAX} more devices"] if count > NAMED_MAX else []
+    more = [f"and {counted(count - NAMED_MAX, 'more device')}"] if count > NAMED_MAX else []
     bricks = (
         what
-        or f"{sets * wanted.set_size} bricks of {shown(brick_bytes)} ({sets} x {wanted.set_size})"
+        or f"{counted(sets * wanted.set_size, 'brick')} of {shown(brick_bytes)} ({sets} x {wanted.set_size})"
     )
-    before = f", nor larger bricks in {len(tried) - 1} other ways" if len(tried) > 1 else ""
+    before = (
+        f", nor larger bricks in {counted(len(tried) - 1, 'other way')}" if len(tried) > 1 else ""
+    )
     message = f"No space: {bricks} can't be placed, {attempt.placed} of them can{before}"
     if what:
         message = f"No space: {what} can't be placed"
@@ -405,9 +411,9 @@ def _hint(wanted: Wanted, attempt: _Attempt, any_device: bool) -> str:
     usable = [c for c in attempt.candidates if not c.rejected]
     peers, zones = {c.device.peer_id for c in usable}, {c.zone for c in usable}
     if len(peers) < wanted.set_size:
-        return f"a set needs devices on {wanted.set_size} peers, {len(peers)} have a usable one: gd2 device list"
+        return f"a set needs devices on {counted(wanted.set_size, 'peer')}, usable ones are on {len(peers)}: gd2 device list"
     if wanted.strict_zones and len(zones) < wanted.set_size:
-        return f"a set needs devices in {wanted.set_size} zones, {len(zones)} have a usable one: gd2 device list, or leave the zones out"
+        return f"a set needs devices in {wanted.set_size} zones, usable ones are in {len(zones)}: gd2 device list, or leave the zones out"
     return "add a device, or ask for less: gd2 device list shows what is free"
 
 

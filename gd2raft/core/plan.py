@@ -23,6 +23,7 @@ from gd2raft.core.users import Role, Scope
 
 LOCK_WAIT_S = 5.0
 """How long a command waits for a held lock before it is refused (409), as GlusterD2 does."""
+REGAIN_QUORUM = "bring the other voters back, or etcd if the pool is kept there: `gd2 cluster status` shows which"
 
 
 class CommandError(Exception):

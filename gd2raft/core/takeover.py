@@ -58,7 +58,7 @@ def check(view: View, command: str) -> None:
     raise Refused(
         f"the cluster goes {'back to glusterd' if found.back else 'from glusterd to gd2raft'}: nothing is changed meanwhile"
         f" ({counted(len(found.glusterds), 'peer')} of glusterd{named(view, found)})",
-        hint="go on there with gd2 takeover undo"
+        hint="go on with `gd2 takeover undo` on each peer that is not named here"
         if found.back
         else "take them over too (gd2 takeover run there), or go back with gd2 takeover undo",
         code="takeover",

@@ -26,7 +26,15 @@ from gd2raft.core import export_secrets, exposure, jobs, model, volume_tls
 from gd2raft.core.findings import ASKED_MAX, Finding
 from gd2raft.core.kv import ABSENT, Commit, Event, Expect, Put
 from gd2raft.core.options import OptionTable
-from gd2raft.core.plan import Failed, Moved, OutcomeUnknown, Refused, Request, Unavailable
+from gd2raft.core.plan import (
+    REGAIN_QUORUM,
+    Failed,
+    Moved,
+    OutcomeUnknown,
+    Refused,
+    Request,
+    Unavailable,
+)
 from gd2raft.core.volume_authority import Authority
 from gd2raft.daemon.machine import Machine
 from gd2raft.daemon.network_checks import NetworkChecks
@@ -207,7 +215,9 @@ class DaemonApi:
         log = self._pool.member.log
         if isinstance(log, NoLog):
             raise Refused(
-                "this pool keeps its state in etcd", hint="etcdctl snapshot save", code="in-etcd"
+                "this pool keeps its state in etcd",
+                hint="etcdctl snapshot save FILE",
+                code="in-etcd",
             )
         try:
             return log.export() if with_secrets else _without_secrets(log.export())
@@ -290,7 +300,7 @@ class DaemonApi:
         except StoreOutcomeUnknown as error:
             raise OutcomeUnknown(str(error), hint="look before you try again") from error
         except StoreError as error:
-            raise Unavailable(str(error), hint="bring the other voters back") from error
+            raise Unavailable(str(error), hint=REGAIN_QUORUM) from error
         if result.outcome != "done":
             raise Moved("it was changed by another request meanwhile", hint="try again", http=409)
 

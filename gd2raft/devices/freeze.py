@@ -95,7 +95,7 @@ async def freeze(mount: str) -> Hold:
         raise
     raise ProvisionFailed(
         f"{mount} can't be frozen: {said or 'fsfreeze said nothing'}",
-        hint="was it frozen by somebody? fsfreeze -u thaws it",
+        hint=f"was it frozen by somebody? `fsfreeze -u {mount}` thaws it",
     )
 
 

@@ -240,7 +240,7 @@ def check_mark(folder: str, device: str) -> None:
     if mark is None or mark.device != device:
         raise DeviceAway(
             f"folder {folder} is not that of device {device}: {f'it is that of {mark.device}' if mark else 'it has no mark'}",
-            hint="is the device's disk mounted there? When it is lost: gd2 device remove DEVICE force",
+            hint="is the device's disk mounted there? When it is lost: `gd2 device set DEVICE failed` moves its bricks; then gd2 device remove DEVICE force",
         )
 
 

@@ -282,7 +282,7 @@ def found_peer(
 ) -> FoundPeer:
     """`connection`: by which it was asked."""
     by = canonical(host_of(connection.remote))
-    refusal = f"it keeps its state in {reply.store}, this pool in {store}: `store` must be the same in their configurations"
+    refusal = f"it keeps its state in {reply.store}, this pool in {store}: `store` must be the same in their configurations; change it there, with an empty localstatedir"
     return FoundPeer(
         id=reply.peer_id,
         pool=reply.pool_id,

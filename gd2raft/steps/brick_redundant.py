@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import asyncio
 import time
+from functools import partial
 from typing import Any
 
 import msgspec
 
 from gd2raft.commands.step_kinds import BRICK_REDUNDANT, BrickRedundant
 from gd2raft.core import heal_sources, model
+from gd2raft.core.findings import brick_name
 from gd2raft.core.heal_sources import Found, Marks, is_lost
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, nothing_to_undo
 
@@ -68,10 +70,7 @@ def _refusal(
     behind: list[model.Brick],
     found: Found,
 ) -> StepFailed:
-    def named(brick: model.Brick) -> str:
-        host = view.host(brick.peer_id)
-        return f"{f'[{host}]' if ':' in host else host}:{brick.path}"
-
+    named = partial(brick_name, view)
     name, subvol = volume.name, volume.subvols[arguments.subvolume]
     leaving = [b for b in subvol.bricks if b.id in arguments.leaving]
     first = []

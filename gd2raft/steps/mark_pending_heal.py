@@ -62,7 +62,7 @@ async def _others_serve(root: Path, arguments: MarkPendingHeal) -> None:
                 await asyncio.sleep(POLL_S)
     except TimeoutError:
         raise StepFailed(
-            f"{found} of the other bricks of {arguments.subvolume} serve, {arguments.others_min} are needed to fill the new one",
+            f"{found} of the other bricks of {arguments.subvolume} serve, it takes {arguments.others_min} to fill the new one",
             hint=f"bring them back first: gd2 volume status {arguments.volume}",
         ) from None
 

@@ -179,7 +179,7 @@ def _of_peers(facts: Facts) -> Iterator[Problem]:
                 "peer-away",
                 f"{peer.name} is disconnected",
                 "start its daemon: gd2raft if it was taken over, else glusterd. "
-                f"If it is gone for good: gluster peer detach {peer.name}",
+                f"If it is gone for good, replace or remove its bricks, then: gluster peer detach {peer.name}",
             )
 
 

@@ -16,7 +16,15 @@ import structlog
 from gd2raft.commands.old_daemons import told_by_old_leader
 from gd2raft.core import model
 from gd2raft.core.kv import Expect
-from gd2raft.core.plan import CommandError, Failed, OutcomeUnknown, Refused, Request, Unavailable
+from gd2raft.core.plan import (
+    REGAIN_QUORUM,
+    CommandError,
+    Failed,
+    OutcomeUnknown,
+    Refused,
+    Request,
+    Unavailable,
+)
 from gd2raft.core.requests import digest, encoded
 from gd2raft.store.interface import Store, StoreStatus
 from gd2raft.transaction.messages import CommandCall, Done, NotLeader
@@ -227,7 +235,7 @@ def no_leader(status: StoreStatus) -> CommandError:
         )
     return Unavailable(
         "no quorum: this peer doesn't see a majority of the voters, nothing was changed",
-        hint="bring the other voters back (`gd2 cluster status` shows them); reads and mounted volumes go on",
+        hint=f"{REGAIN_QUORUM}; reads and mounted volumes go on",
         code="no-quorum",
     )
 

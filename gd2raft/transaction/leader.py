@@ -29,6 +29,7 @@ from gd2raft.core.phases import (
 )
 from gd2raft.core.plan import (
     LOCK_WAIT_S,
+    REGAIN_QUORUM,
     Command,
     CommandError,
     Conflict,
@@ -196,7 +197,7 @@ class LeaderEngine:
         if command is None:
             raise Refused(
                 f"command {call.command!r} is not known to the leader",
-                hint="are all peers of one version, and have all the package that brings it?",
+                hint="are all peers of one version, and have all the package that brings it? A daemon finds a new package when it is restarted",
                 code="unknown-command",
             )
         request = self._decode(command, call)
@@ -638,7 +639,7 @@ def _unavailable(error: StoreError) -> Unavailable:
     few = isinstance(error, NoQuorum | NoLeader)
     return Unavailable(
         str(error),
-        hint="bring the other voters back; `gd2 cluster status` shows them"
+        hint=REGAIN_QUORUM
         if few
-        else "ask another peer",
+        else "ask another peer if the fault is this peer's; one of etcd has to be mended there",
     )

@@ -115,7 +115,11 @@ class StepRunner:
         except StepError as error:
             return self._problem(call, str(error), hint=error.hint, away=error.away and call.undo)
         except TimeoutError:
-            return self._problem(call, f"{call.kind} did not end within {call.timeout_s:.0f} s")
+            return self._problem(
+                call,
+                f"{call.kind} did not end within {call.timeout_s:.0f} s",
+                hint="does a disk of that peer hang? See its log and dmesg, then try again",
+            )
         except Exception as error:
             log.exception(
                 "a step raised an unexpected error",

@@ -12,7 +12,7 @@ from test_commands_peers import found
 
 from gd2raft.core import devices, model
 from gd2raft.core.devices import State
-from gd2raft.core.plan import Plan
+from gd2raft.core.plan import Plan, Refused
 from gd2raft.core.transaction import Life, Propose
 
 pytestmark = pytest.mark.fast
@@ -292,3 +292,20 @@ def test_a_source_that_changes_meanwhile_is_planned_anew() -> None:
     begin = life.start()
     changed(pool, source, metadata={"a": "b"})
     assert pool.commit(begin.commit).outcome == "conflict"  # type: ignore[union-attr]
+
+
+def test_giving_up_quota_is_not_advised_for_a_volume_that_cannot_be_cloned_anyway() -> None:
+    pool = Pool(1)
+    pool.volume("v", "node1:/b", force=True)
+    changed(pool, volume_of(pool, "v"), options={"features.quota": "on"})
+    with pytest.raises(Refused, match="is not on a device"):
+        pool.plan("volume-clone", volume="v", name="c")
+
+
+def test_a_reset_brick_may_come_back_on_its_device_below_the_state_folder() -> None:
+    pool, source = given()
+    brick = next(source.bricks())
+    which = {"volume": "v", "peerid": brick.peer_id, "path": brick.path}
+    assert pool.do("volume-reset-brick-start", None, **which).outcome == "done"
+    [prepare] = pool.plan("volume-reset-brick-commit", force=True, **which).before[0]
+    assert prepare.arguments["provisioned"] and not prepare.arguments["create_folder"]

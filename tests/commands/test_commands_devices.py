@@ -376,7 +376,7 @@ def test_a_moved_brick_fills_no_other_one_until_it_is_filled_itself() -> None:
     )
     other = {"volume": "v", "src_peerid": second.peer_id, "src_brickpath": second.path}
     why = refused(pool, "volume-replace-brick", **other)
-    assert why.code == "not-filled" and "0 other bricks of its set are whole" in why.message
+    assert why.code == "not-filled" and "0 other bricks whole" in why.message
     (filling,) = [
         (d, s)
         for d in devices.all_devices(pool.view())

@@ -17,11 +17,12 @@ BRICKS = tuple(
 @pytest.mark.parametrize(
     ("found", "behind"),
     [
-        ({}, ""),
-        ({"a": Marks(pending=["b"])}, ""),
+        ({"b": Marks()}, ""),
+        ({"a": Marks()}, "bc"),
+        ({"a": Marks(pending=["b"]), "b": Marks(), "c": Marks()}, ""),
         ({"a": Marks(lost=True), "b": Marks(pending=["a", "c"])}, ""),
-        ({"a": Marks(pending=["b", "c"])}, "bc"),
-        ({"a": Marks(pending=["b"]), "c": Marks(lost=True)}, "bc"),
+        ({"a": Marks(pending=["b", "c"]), "b": Marks(), "c": Marks()}, "bc"),
+        ({"a": Marks(pending=["b"]), "b": Marks(), "c": Marks(lost=True)}, "bc"),
     ],
 )
 def test_one_whole_replica_has_to_stay(found: Found, behind: str) -> None:

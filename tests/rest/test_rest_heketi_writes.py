@@ -145,7 +145,7 @@ def test_a_node_with_devices_stays_and_so_does_the_one_that_is_asked(rest: Rest)
         "a peer can't remove itself from the pool (ask another peer)",
     )
     equipped(rest)
-    assert "contains 1 devices" in refusal(ask(rest, "DELETE", f"/nodes/{OTHER_NODE}"))[1]
+    assert "contains 1 device " in refusal(ask(rest, "DELETE", f"/nodes/{OTHER_NODE}"))[1]
 
 
 def test_a_node_that_is_set_offline_gets_no_bricks(rest: Rest) -> None:
@@ -274,7 +274,7 @@ def test_only_a_failed_device_without_bricks_is_removed(rest: Rest) -> None:
     (device, _) = equipped(rest)
     assert refusal(ask(rest, "DELETE", f"/devices/{device}"))[0] == 400
     volume = make_volume(rest)
-    assert "contains 1 bricks" in refusal(ask(rest, "DELETE", f"/devices/{device}"))[1]
+    assert "contains 1 brick " in refusal(ask(rest, "DELETE", f"/devices/{device}"))[1]
     assert rest.ask("DELETE", f"/v1/volumes/{volume.name}").status == 204
     for state in ("offline", "failed"):
         assert (

@@ -22,6 +22,7 @@ from gd2raft.core.devices import State, hex_of
 from gd2raft.core.heketi import STORAGE
 from gd2raft.core.kv import Expect
 from gd2raft.core.plan import Conflict, NotFound, Refused, Request
+from gd2raft.core.wording import counted
 from gd2raft.rest.backend import RequestContext
 from gd2raft.rest.call import Call
 from gd2raft.rest.heketi import requests, schemas
@@ -76,7 +77,7 @@ class Writes:
         peer = await node_of(call)
         if found := devices.of_peer(call.view(), peer.id):
             raise Conflict(
-                f"Unable to delete node {hex_of(peer.id)} because it contains {len(found)} devices",
+                f"Unable to delete node {hex_of(peer.id)} because it contains {counted(len(found), 'device')}",
                 hint="delete them first",
             )
         if peer.id == call.api.peer_id and len(call.view().peers()) > 1:
@@ -135,7 +136,8 @@ class Writes:
             space for space in devices.spaces(call.view(), device.id) if not space.leaving
         ]:
             raise Conflict(
-                f"Unable to delete device {device.id} because it contains {len(bricks)} bricks"
+                f"Unable to delete device {device.id} because it contains {counted(len(bricks), 'brick')}",
+                hint="set it offline, then failed, which moves them; or delete their volumes",
             )
         if device.state is not State.FAILED:
             raise Refused("device is not in failed state", hint="set it offline, then failed")

@@ -352,7 +352,7 @@ def refused(error: Rejected) -> Exception:
         )
     if NO_SPACE in error.text:
         return StoreFull(
-            "etcd's database is full (etcdctl alarm list): compact and defragment it, or raise its --quota-backend-bytes"
+            "etcd's database is full (etcdctl alarm list): compact and defragment it, or raise its --quota-backend-bytes; then: etcdctl alarm disarm"
         )
     return StoreError(f"etcd refuses the commit: {error.text}")
 
