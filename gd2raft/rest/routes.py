@@ -192,7 +192,7 @@ class Router:
         if found is None:
             raise NotFound(
                 f"there is nothing at {raw_path[:200]}",
-                hint="GET /openapi.json describes what there is",
+                hint="GET /openapi.json describes what there is; a new version's or package's routes need a restart of the daemon",
                 code="no-such-route",
             )
         return found

@@ -232,7 +232,7 @@ def a_split_brain_is_shown_and_settled(pool: Pool, mount: Mount) -> None:
         file.write_bytes(b"first")
     bricks = [pool[0].brick("v2"), pool[1].brick("v2")]
     for away, text in ((1, b"a" * 10), (0, b"b" * 20)):
-        pool[0].gd2_done("volume", "reset-brick", "v2", bricks[away], "start")
+        pool[0].gd2_done("volume", "reset-brick", "v2", bricks[away], "start", "accept-loss")
         until(lambda away=away: not pool.brick_status("v2")[away]["online"], "one copy is away")
         until(
             lambda text=text: all(file.write_bytes(text) for file in files),
