@@ -14,6 +14,7 @@ from gd2raft.core.events import KINDS, Event
 from gd2raft.core.kv import Event as Change
 from gd2raft.membership import Membership
 from gd2raft.observe.notebook import Notebook
+from gd2raft.observe.quorum_alarm import raise_alarm
 from gd2raft.tasks import cancel_tasks, wait_event
 
 OFFLINE_MAX = 2000
@@ -57,13 +58,14 @@ class PoolWatch:
         self._seen: tuple[object, object] = (None, None)
         self._stored: object = None
         self._wake = asyncio.Event()
+        self._alarm: asyncio.Task[None] | None = None
         self._task: asyncio.Task[None] | None = None
 
     def start(self) -> None:
         self._task = asyncio.create_task(self._run(), name="pool watch")
 
     async def close(self) -> None:
-        await cancel_tasks(self._task)
+        await cancel_tasks(self._task, self._alarm)
 
     async def _run(self) -> None:
         while True:
@@ -102,6 +104,11 @@ class PoolWatch:
             if time.time() - self.lost_since > ELECTION_S:
                 self._gap = self.lost_since, time.time()
             self.lost_since = 0.0
+        if self.lost_since and self._alarm is None:
+            self._alarm = asyncio.create_task(raise_alarm(pool, self.lost_since, ELECTION_S))
+        elif not self.lost_since and self._alarm is not None:
+            self._alarm.cancel()
+            self._alarm = None
         if self._gap is not None:
             self._note_quorum(*self._gap)
         if leads and pool.current:

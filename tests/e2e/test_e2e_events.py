@@ -24,7 +24,7 @@ from kit.waiting import until
 from gd2raft.certificates.orders import Order, fill
 from gd2raft.gluster.tls_files import certificate_ends
 from gd2raft.observe.disk_watch import INDEX, SOON_S
-from gd2raft.observe.pool_watch import ELECTION_S
+from gd2raft.observe.pool_watch import ELECTION_S, LOOK_S
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
@@ -72,6 +72,9 @@ class Receiver:
     def names(self) -> list[str]:
         """Without those of GlusterFS itself, which come when they like."""
         return [e["event"] for e in self.taken if not e["event"].startswith(("AFR_", "CLIENT_"))]
+
+    def stored_ids(self) -> list[str]:
+        return [e["id"] for e in self.taken if e["event"] not in ("TEST", "PEER_NO_QUORUM")]
 
     def in_time(self, name: str, caused_at: float) -> None:
         """The first of this name comes within a second. `pytest -s` shows the delays."""
@@ -141,7 +144,7 @@ def test_a_killed_brick_is_told_within_a_second_and_nothing_is_lost_with_the_lea
     until(lambda: receiver.names().count("VOLUME_SET") == 2, "it gets what it missed")
     leader.restart()
     until(lambda: receiver.names()[-1] == "PEER_CONNECT", "the peer is back")
-    ids = [body["id"] for body in receiver.taken[1:]]
+    ids = receiver.stored_ids()
     assert ids == sorted(ids), "in order"
     assert {"LEADER_CHANGED", "PEER_DISCONNECT"} <= set(receiver.names())
     last = {body["event"]: body["ts"] for body in receiver.taken}
@@ -150,7 +153,7 @@ def test_a_killed_brick_is_told_within_a_second_and_nothing_is_lost_with_the_lea
     noted = others[0].get("/v1/events")
     added = next(event["id"] for event in noted if event["name"] == "WEBHOOK_ADD")
     ids = [event["id"] for event in noted if event["id"] > added]
-    until(lambda: [body["id"] for body in receiver.taken[1:]][: len(ids)] == ids, "none is lost")
+    until(lambda: receiver.stored_ids()[: len(ids)] == ids, "none is lost")
     until(lambda: others[0].get("/v1/health")["healthy"], "all is well again")
     by = others[0]
     assert (
@@ -162,13 +165,12 @@ def test_a_killed_brick_is_told_within_a_second_and_nothing_is_lost_with_the_lea
     for _ in range(2):
         by.must("POST", "/v1/events/webhook/test", {"url": receiver.url, "secret": SECRET})
     assert receiver.names().count("TEST") == 3, "a test has an id that no other event has"
-    by.gd2_done("webhook", "remove", receiver.url)
-    assert not by.gd2_done("--json", "webhook", "list").json
 
     for peer in others:
         peer.kill()
     until(lambda: "NO_QUORUM" in codes(leader), "the quorum is missed")
     lost_at = time.time()
+    receiver.in_time("PEER_NO_QUORUM", lost_at + LOOK_S + ELECTION_S)
     until(lambda: time.time() - lost_at > ELECTION_S + 1, "for longer than an election takes")
     others[0].restart()
     until(
@@ -178,6 +180,8 @@ def test_a_killed_brick_is_told_within_a_second_and_nothing_is_lost_with_the_lea
         ),
         "it is told afterwards, whoever leads",
     )
+    leader.gd2_done("webhook", "remove", receiver.url)
+    assert not leader.gd2_done("--json", "webhook", "list").json
 
 
 def test_events_of_glusterfs_are_taken_in_from_its_processes_only_and_folded(

@@ -1,0 +1,49 @@
+"""Without a quorum no event can be stored, and nobody leads who would send it. So each voter that
+misses the others tells the webhooks itself, outside the order of the stored events.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import uuid
+from typing import Any
+
+import structlog
+
+from gd2raft.core import model, webhooks
+from gd2raft.core.events import Event, Listed, Place
+from gd2raft.membership import Membership
+from gd2raft.observe.delivery import RETRY_S, RETRY_S_MAX
+from gd2raft.rest.webhooks import NotTaken, Sender
+
+NAME = "PEER_NO_QUORUM"
+WITH_ETCD = 3
+"""So many peers send it where none votes."""
+
+log = structlog.get_logger("webhooks")
+
+
+async def raise_alarm(pool: Membership, since: float, after_s: float) -> None:
+    """Until every webhook has taken it. Cancel it when the quorum is back."""
+    await asyncio.sleep(after_s)
+    status, view, me = pool.store.status(), pool.view(), pool.peer_id
+    first = [key for key, _ in pool.store.list(model.PEERS, limit=WITH_ETCD)]
+    if status.quorum or (me not in status.voters and model.PEERS + me not in first):
+        return
+    event = Event(name=NAME, at=since, peer_id=me, data={"host": view.host(me), "uuid": me})
+    # not with the pool's id, which would make it a duplicate of this revision's event
+    body = webhooks.body_of(uuid.uuid4().hex, Listed(Place(status.revision), event))
+    await asyncio.gather(*(_send(hook.webhook, body) for hook in webhooks.hooks(view)))
+
+
+async def _send(webhook: webhooks.Webhook, body: dict[str, Any]) -> None:
+    pause_s = RETRY_S
+    async with Sender(webhook) as sender:
+        while True:
+            try:
+                return await sender.send(body)
+            except NotTaken as error:
+                url = webhooks.without_secrets(webhook.url)
+                log.warning("a webhook takes no events", url=url, why=str(error), again_s=pause_s)
+            await asyncio.sleep(pause_s)
+            pause_s = min(2 * pause_s, RETRY_S_MAX)
