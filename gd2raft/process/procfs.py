@@ -17,7 +17,6 @@ from gd2raft.process.command_line import CommandLine, parse_command_line
 _CMDLINE_BYTES_MAX = 1 << 17
 _PID_FILE_BYTES_MAX = 32
 _LISTENING = "0A"
-_START_TIME_FIELD = 19  # of what follows the name in /proc/<pid>/stat: field 22 in proc(5)
 
 
 def command_line_of(pid: int) -> CommandLine | None:

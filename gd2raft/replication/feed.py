@@ -28,7 +28,6 @@ from gd2raft.store.raft.wal import pack
 from gd2raft.tasks import cancel_tasks
 
 BATCH_BYTES = 512 * 1024
-PENDING_BYTES_MAX = 4 * 1024 * 1024
 STATE_EVERY_S, STATE_LATE_S = 1.0, 0.05
 STATE_AT_REST_S = 2.0
 """So often a follower is told that nothing changed: it gives a silent upstream up after

@@ -30,7 +30,6 @@ ANYBODY = "anonymous"
 LEEWAY_S = 10
 LIFE_S_MAX = 24 * 3600
 """A token that somebody has seen is of no use for longer."""
-REALM = "gd2raft"
 KNOWN_MAX = 256
 CLAIMS_CHARS_MAX = 8192
 

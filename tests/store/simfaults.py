@@ -11,10 +11,10 @@ import random
 
 from gd2raft.store.raft.disk import DiskFull
 from gd2raft.store.raft.errors import StorageError
-from gd2raft.store.raft.memory_disk import Inode, MemoryDisk
 from gd2raft.store.raft.raft_core import RaftCore
 from gd2raft.store.raft.storage import load
 from gd2raft.store.raft.wal import encode_seal
+from tests.store.memory_disk import Inode, MemoryDisk
 from tests.store.simworld import Peer, World
 
 

@@ -16,11 +16,11 @@ from gd2raft.store.raft import batch
 from gd2raft.store.raft.clock import LoopClock
 from gd2raft.store.raft.errors import StorageError
 from gd2raft.store.raft.log import OPERATIONS, Entry
-from gd2raft.store.raft.memory_disk import MemoryDisk
 from gd2raft.store.raft.raft_core import RaftCore
 from gd2raft.store.raft.raft_store import Links, RaftStore
 from gd2raft.store.raft.settings import Settings
 from tests.store.linearizability import Recorder
+from tests.store.memory_disk import MemoryDisk
 from tests.store.pool import forwarded
 
 POOL = "sim"

@@ -12,8 +12,8 @@ from waiting import until
 from gd2raft.store.raft import storage as module
 from gd2raft.store.raft import wal
 from gd2raft.store.raft.log import OPERATIONS, Config, Entry, HardState, Log, command
-from gd2raft.store.raft.memory_disk import MemoryDisk
 from gd2raft.store.raft.storage import WAL, Storage, load
+from tests.store.memory_disk import MemoryDisk
 
 pytestmark = pytest.mark.fast
 

@@ -343,10 +343,8 @@ def test_a_peer_that_joins_another_pool_forgets_its_own_and_keeps_it_archived(
         await lone.reset_to_learner(POOL)
         assert lone.get("old") is None and lone.pool == POOL
         assert list((tmp_path / "x").glob("left-*/raft.wal"))
-        await lone.reset_to_single("again-alone")
-        assert (await lone.commit(put("new"), timeout_s=T)).revision == 1
         await pool.stop("x")
-        assert (await pool.start("x")).pool == "again-alone"
+        assert (await pool.start("x")).pool == POOL
 
     scene(tmp_path, body)
 
@@ -360,11 +358,10 @@ def test_a_crash_between_the_two_steps_of_leaving_a_pool_is_resolved(tmp_path: P
         await fill(lone, 3)
         await lone.compact()
         image = (tmp_path / "x" / "raft.snapshot").read_bytes()
-        await lone.reset_to_single("new-pool")
+        await lone.reset_to_learner("new-pool")
         await pool.stop("x")
         (tmp_path / "x" / "raft.snapshot").write_bytes(image)
         again = await pool.start("x")
-        await again.linearizable(timeout_s=T)
         assert again.pool == "new-pool" and again.list("") == []
 
     scene(tmp_path, body)

@@ -407,15 +407,10 @@ class RaftStore:
         await self._create(pool, Log(0, 0, Config(0, (self.peer,))))
 
     async def reset_to_learner(self, pool: str) -> None:
-        """Join another pool with an empty state; what was there is archived."""
-        await self._reset(pool, ())
+        """Join another pool with an empty state; what was there is archived.
 
-    async def reset_to_single(self, pool: str) -> None:
-        """Become a pool of one with an empty state; what was there is archived."""
-        await self._reset(pool, (self.peer,))
-
-    async def _reset(self, pool: str, voters: tuple[str, ...]) -> None:
-        """One rename decides: before it the old pool's log is there, after it the new one's."""
+        One rename decides: before it the old pool's log is there, after it the new one's.
+        """
         async with self._local.lock:
             hard = self._local.log.hard if self._local.log and self.pool == pool else None
             await self._stop_parts()
@@ -425,7 +420,7 @@ class RaftStore:
             log = Log(
                 0,
                 0,
-                Config(0, voters),
+                Config(0, ()),
                 HardState(hard.term, self.peer) if hard and hard.term else HardState(0, ""),
             )
             self._local.state_machine.replace(StateMachine(self.settings).state.freeze(), (0, 0))

@@ -31,7 +31,6 @@ It takes four times as long to make, and twice as long to read.
 """
 MAGIC = b"gd2raft-log-snapshot\n"
 ITEMS_PER_CHUNK = 256
-CHUNK_BYTES_MAX = 128 * 1024 * 1024
 
 _CHUNK = struct.Struct("<II")
 _Session = tuple[str, int, int, list[tuple[int, Result]]]

@@ -151,11 +151,6 @@ class Storage:
         self.on_full: Callable[[bool], None] = lambda _full: None
         self.on_fatal: Callable[[StorageError], None] = lambda _error: None
 
-    @property
-    def file_bytes(self) -> int:
-        """Size of the log file."""
-        return self._size
-
     async def open(self, nonce: bytes, size: int) -> None:
         """Go on with the file as it was recovered: its first `size` bytes."""
         self._nonce = nonce
