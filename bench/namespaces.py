@@ -71,6 +71,12 @@ for pair in lib:/var/lib/glusterd log:/var/log/glusterfs; do
   mount --bind "$folder/${pair%%:*}" "${pair#*:}"
 done
 mount --bind "$folder/hosts" /etc/hosts
+if [ -n "${GD2_WITHOUT_GSYNCD:-}" ]; then  # as if geo-replication were not installed
+  echo '#!/not/installed' > /run/no-gsyncd && chmod +x /run/no-gsyncd
+  for gsyncd in /usr/lib/*/glusterfs/gsyncd; do
+    [ ! -e "$gsyncd" ] || mount --bind /run/no-gsyncd "$gsyncd"
+  done
+fi
 hostname "$name"
 ip link set lo up
 echo ready

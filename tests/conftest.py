@@ -55,6 +55,8 @@ def pytest_configure(config: pytest.Config) -> None:
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
     sys.dont_write_bytecode = False
     gc.set_threshold(50_000)
+    # The real glusterd runs this Python program dozens of times at each start: bench/namespaces.py.
+    os.environ.setdefault("GD2_WITHOUT_GSYNCD", "1")
     hypothesis.settings.register_profile(
         "shared cores", deadline=None, suppress_health_check=[hypothesis.HealthCheck.too_slow]
     )

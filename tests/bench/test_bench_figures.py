@@ -5,14 +5,14 @@ import subprocess
 import sys
 
 import pytest
-from searches import LONG
+from searches import long_only
 
 from bench import report
 
 pytestmark = [
     pytest.mark.real,
     pytest.mark.timeout(900),
-    pytest.mark.skipif(not LONG, reason="takes minutes: GD2_LONG=1"),
+    long_only,
 ]
 
 

@@ -9,26 +9,13 @@ from collections import Counter
 from pathlib import Path
 
 import pytest
-from kit.forked import BY_DEFAULT, Command, Forked
 
-from bench import ours, report
+from bench import report
 from bench.life import files, run, tables
 from bench.life.files import Found, Ledger, Writer
 from bench.life.tables import Outcome, Phase
 
 FILES = 30
-
-
-@pytest.fixture
-def forked_daemons(monkeypatch: pytest.MonkeyPatch) -> None:
-    """They are started some twenty times."""
-
-    def launch(peer: ours.Peer, command: Command) -> None:
-        with (peer.host.folder / ours.LOG).open("ab") as log:
-            peer._process = Forked(command, log, log, peer.host.pid)
-
-    if BY_DEFAULT:
-        monkeypatch.setattr(ours.Peer, "launch", launch)
 
 
 @pytest.mark.real

@@ -5,6 +5,7 @@ note tells it.
 from __future__ import annotations
 
 import pytest
+from searches import long_only
 
 from bench.multiplex import Multiplexed, Ours, measure, table
 from bench.namespaces import Rig, why_not
@@ -25,6 +26,7 @@ def test_the_table_has_a_row_for_each_number_and_a_column_for_each_side() -> Non
 @pytest.mark.real
 @pytest.mark.timeout(300)
 @pytest.mark.skipif(why_not() is not None, reason=str(why_not()))
+@long_only
 def test_a_killed_process_takes_all_bricks_where_they_share_it_and_one_here_which_comes_back() -> (
     None
 ):

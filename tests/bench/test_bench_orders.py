@@ -8,6 +8,7 @@ import json
 from pathlib import Path
 
 import pytest
+from searches import long_only
 
 from bench import commands, every_command, ours, theirs
 from bench.every_command import completed
@@ -95,6 +96,7 @@ def test_a_job_is_over_when_every_part_is_and_a_failed_one_fails_the_benchmark()
 @pytest.mark.skipif(
     bool(why_not() or ours.why_not()), reason="needs root and this package installed"
 )
+@long_only
 def test_a_round_of_every_command_is_done_by_ours(tmp_path: Path) -> None:
     samples = Samples()
     with ours.Gd2raft(commands.PEERS, tmp_path) as side:

@@ -17,6 +17,7 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 import pytest
+from searches import long_only
 
 from bench import (
     arguments,
@@ -143,6 +144,7 @@ print(before, sum(size * free for size, free in holes.free_blocks().items()))
 
 
 @pytest.mark.real
+@long_only
 def test_references_to_what_was_there_before_a_fork_are_not_counted() -> None:
     """So a child doesn't write to it. Needs a Python that `./dev bench peers` would take."""
     loader = importlib.machinery.SourceFileLoader("dev", str(ROOT / "dev"))
@@ -405,6 +407,7 @@ def test_a_small_pool_goes_through_the_experiments_and_nothing_is_left_behind(
 
 @pytest.mark.real
 @pytest.mark.timeout(300)
+@long_only
 def test_three_real_glusterds_are_measured_by_the_same_bench_and_nothing_is_left_behind(
     tmp_path: Path,
 ) -> None:
@@ -466,6 +469,7 @@ def measured(*command: str) -> dict:
 
 @pytest.mark.real
 @pytest.mark.timeout(300)
+@long_only
 def test_the_pages_of_many_volumes_are_checked_and_timed(tmp_path: Path) -> None:
     short = bench_with("many_volumes", ROUNDS=1, ASKED=2, PAGE=2, SETTLED_S=0)
     found = measured(*short, "volumes", "--volumes", "5", "--folder", str(tmp_path))

@@ -187,6 +187,7 @@ def test_volfiles_may_differ_only_with_two_debug_xlators_or_after_glusterd_faile
     bool(why_not() or theirs.why_not() or ours.why_not()),
     reason="needs root, glusterd and this package installed",
 )
+@pytest.mark.usefixtures("forked_daemons")
 def test_some_random_volumes_are_equal_on_both_sides(tmp_path: Path) -> None:
     tally = volfiles.Tally()
     with ours.Gd2raft(3, tmp_path) as our, theirs.RealGlusterd(3, tmp_path, hooks=False) as their:

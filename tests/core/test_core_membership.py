@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from searches import LONG
 
 from gd2raft.core.membership import (
     FAN_OUT,
@@ -229,7 +230,7 @@ def majority(alive: set[str], voters: frozenset[str]) -> bool:
 
 
 @given(pools())
-@settings(max_examples=300)
+@settings(max_examples=300 if LONG else 100)
 def test_a_change_is_always_a_sound_one(
     pool: tuple[list[Candidate], frozenset[str], str, int],
 ) -> None:
@@ -257,7 +258,7 @@ def test_a_change_is_always_a_sound_one(
 
 
 @given(pools())
-@settings(max_examples=300)
+@settings(max_examples=300 if LONG else 100)
 def test_changes_come_to_an_end_with_the_wanted_number_of_voters(
     pool: tuple[list[Candidate], frozenset[str], str, int],
 ) -> None:
@@ -279,7 +280,7 @@ def test_changes_come_to_an_end_with_the_wanted_number_of_voters(
 
 
 @given(pools(), st.text("xyzw", min_size=12, max_size=12))
-@settings(max_examples=500)
+@settings(max_examples=500 if LONG else 100)
 def test_with_everybody_online_the_voters_end_up_spread_as_evenly_as_the_zones_allow_and_then_rest(
     pool: tuple[list[Candidate], frozenset[str], str, int], zones: str
 ) -> None:

@@ -126,16 +126,16 @@ def test_what_is_placed_keeps_every_rule_and_what_is_refused_is_explained(
 @settings(max_examples=100, deadline=None)
 @given(st.lists(st.integers(0, 4), min_size=1, max_size=5), st.integers(1, 3), st.integers(1, 4))
 def test_bricks_of_one_size_are_refused_only_when_no_way_exists(
-    slots: list[int], set_size: int, sets: int
+    rooms: list[int], set_size: int, sets: int
 ) -> None:
-    """`slots`: for how many bricks each peer has room.
+    """`rooms`: for how many bricks each peer has room.
 
-    K sets of n different peers exist just if min(free, K) sum up to K x n.
+    K sets of n different peers exist just if min(room, K) sum up to K x n.
     """
-    possible = sum(min(free, sets) for free in slots) >= sets * set_size
+    possible = sum(min(room, sets) for room in rooms) >= sets * set_size
     wanted = Wanted(size=sets * GIB, set_size=set_size, sets=sets)
     try:
-        checked(spread(*(free * GIB for free in slots)), wanted)
+        checked(spread(*(room * GIB for room in rooms)), wanted)
     except NoSpace:
         assert not possible
     else:

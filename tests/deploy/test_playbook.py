@@ -1,16 +1,15 @@
 """docs/deploy, let loose on machines with roots of their own by ssh: a pool, a volume and a mount
 come out of nothing, are upgraded, and go again.
 
-Check mode, refusals, dead peers and ansible-lint take most of the time, and try the playbooks' own
-logic: they run when the playbooks or the locked Ansible differ from TRIED, or with GD2_LONG=1.
+It takes minutes, so it runs when the playbooks, the installer or the locked Ansible differ from
+TRIED, or with GD2_LONG=1. What they rely on is tested in every run: the bundle by
+test_install_page.py, the words and JSON of `gd2` by tests/released.
 """
 
 from __future__ import annotations
 
-import hashlib
 import io
 import json
-import os
 import re
 import subprocess
 import tarfile
@@ -23,6 +22,7 @@ from pathlib import Path
 import pytest
 from deploy_machines import DEPLOY, ROOT, Machines, machines
 from kit.waiting import until
+from searches import LONG, fingerprint
 
 from bench.namespaces import Host
 from gd2raft import __version__
@@ -49,16 +49,17 @@ echo $n
 """
 RECAP = re.compile(r"^(\S+) +: ok=\d+ +changed=(\d+) +unreachable=(\d+) +failed=(\d+)", re.M)
 TRIED = "3d78d7548c175b1a"
-"""What `fingerprint` was when all of this file last passed; a run with another one tells it."""
+"""What FINGERPRINT was when all of this file last passed; a run with another one tells it."""
 
 
-def fingerprint() -> str:
-    files = [*DEPLOY.glob("*.yml"), *DEPLOY.glob("roles/**/*.*"), DEPLOY / "requirements.lock"]
-    files += [DEPLOY / ".ansible-lint", DEPLOY / "package/install"]
-    return hashlib.sha256(b"".join(file.read_bytes() for file in sorted(files))).hexdigest()[:16]
+PARTS = ("*.yml", "roles/**/*.*", "requirements.lock", ".ansible-lint", "package/install")
+FINGERPRINT = fingerprint(*(f"docs/deploy/{part}" for part in PARTS))
 
-
-IN_FULL = bool(os.environ.get("GD2_LONG")) or fingerprint() != TRIED
+pytestmark = [
+    pytest.mark.real,
+    pytest.mark.timeout(SLOW_S),
+    pytest.mark.skipif(FINGERPRINT == TRIED and not LONG, reason="unchanged playbooks: GD2_LONG=1"),
+]
 
 
 def inventory(bundle: Path) -> dict[str, object]:
@@ -187,10 +188,9 @@ def client_at_work(there: Machines, client: Host) -> Iterator[None]:
 
 def is_formed(there: Machines) -> None:
     first, second, client = there.hosts
-    if IN_FULL:
-        before = there.written(first)
-        there.play("site.yml", "--check", "--limit", first.name)
-        assert there.written(first) == before, "a check changes nothing"
+    before = there.written(first)
+    there.play("site.yml", "--check", "--limit", first.name)
+    assert there.written(first) == before, "a check changes nothing"
 
     there.play("site.yml")
     assert there.on(second, "gd2 health --check") == HEALTHY
@@ -253,10 +253,9 @@ def is_upgraded_under_a_client_at_work(there: Machines, another: Path) -> None:
     )
     bundle = f"gd2raft_bundle={another}"
 
-    if IN_FULL:
-        there.play("upgrade.yml", "--check", "-e", bundle)
-        assert [daemon(peer) for peer in (first, second)] == daemons
-        assert there.on(first, "gd2raft --version") == f"gd2raft {__version__}"
+    there.play("upgrade.yml", "--check", "-e", bundle)
+    assert [daemon(peer) for peer in (first, second)] == daemons
+    assert there.on(first, "gd2raft --version") == f"gd2raft {__version__}"
 
     with client_at_work(there, client):
         said = there.play("upgrade.yml", "-e", bundle).partition("PLAY RECAP")[0]
@@ -273,9 +272,8 @@ def is_upgraded_under_a_client_at_work(there: Machines, another: Path) -> None:
     ]
     assert versions == [NEWER] * PEERS, "those that run"
 
-    if IN_FULL:
-        again = there.play("upgrade.yml", "-e", bundle)
-        assert changes(again, PEERS) == {"peer1": (0, 0), "peer2": (0, 0)}, again
+    again = there.play("upgrade.yml", "-e", bundle)
+    assert changes(again, PEERS) == {"peer1": (0, 0), "peer2": (0, 0)}, again
 
 
 def loses_its_first_peer(there: Machines, before: set[str]) -> None:
@@ -307,14 +305,13 @@ def loses_its_first_peer(there: Machines, before: set[str]) -> None:
 def is_removed_with_its_state(there: Machines, before: list[set[str]]) -> None:
     first, second, client = there.hosts
     words = ("remove.yml", "-e", "gd2raft_remove_state=true")
-    if IN_FULL:
-        processes, files = (
-            (daemon(second), gluster(second), gluster(client)),
-            there.on(second, "ls -R /opt/gd2raft /etc/gd2raft"),
-        )
-        there.play(*words, "--check")
-        assert (daemon(second), gluster(second), gluster(client)) == processes
-        assert there.on(second, "ls -R /opt/gd2raft /etc/gd2raft") == files
+    processes, files = (
+        (daemon(second), gluster(second), gluster(client)),
+        there.on(second, "ls -R /opt/gd2raft /etc/gd2raft"),
+    )
+    there.play(*words, "--check")
+    assert (daemon(second), gluster(second), gluster(client)) == processes
+    assert there.on(second, "ls -R /opt/gd2raft /etc/gd2raft") == files
 
     there.play(*words)
     for host, own in zip(there.hosts, before, strict=True):
@@ -330,13 +327,10 @@ def is_removed_with_its_state(there: Machines, before: list[set[str]]) -> None:
     ] * PEERS, "files on bricks stay"
     assert "glusterfs" not in there.on(client, "cat /etc/fstab")
 
-    if IN_FULL:
-        again = there.play(*words)
-        assert changes(again) == {"peer1": (0, 0), "peer2": (0, 0), "peer3": (0, 0)}, again
+    again = there.play(*words)
+    assert changes(again) == {"peer1": (0, 0), "peer2": (0, 0), "peer3": (0, 0)}, again
 
 
-@pytest.mark.real
-@pytest.mark.timeout(SLOW_S)
 def test_a_pool_comes_out_of_nothing_is_left_alone_upgraded_and_removed(
     there: Machines, bundle: Path
 ) -> None:
@@ -344,22 +338,14 @@ def test_a_pool_comes_out_of_nothing_is_left_alone_upgraded_and_removed(
     before = [there.written(host) for host in there.hosts]
     another = newer(bundle, there.files / "newer.tar")
     is_formed(there)
-    if IN_FULL:
-        is_left_alone_by_a_second_run_also_without_a_peer_that_is_down(there, another)
-    else:
-        again = there.play("site.yml")
-        assert set(changes(again).values()) == {(0, 0)}, again
+    is_left_alone_by_a_second_run_also_without_a_peer_that_is_down(there, another)
     is_upgraded_under_a_client_at_work(there, another)
-    if IN_FULL:
-        loses_its_first_peer(there, before[0])
+    loses_its_first_peer(there, before[0])
     is_removed_with_its_state(there, before)
-    if fingerprint() != TRIED:
-        warnings.warn(f'once ansible-lint has passed too: TRIED = "{fingerprint()}"', stacklevel=1)
+    if FINGERPRINT != TRIED:
+        warnings.warn(f'once ansible-lint has passed too: TRIED = "{FINGERPRINT}"', stacklevel=1)
 
 
-@pytest.mark.real
-@pytest.mark.timeout(SLOW_S)
-@pytest.mark.skipif(not IN_FULL, reason="these playbooks have passed it: GD2_LONG=1")
 def test_ansible_lint_finds_nothing_by_its_production_profile(tools: None) -> None:
     command = [
         ROOT / "dev",

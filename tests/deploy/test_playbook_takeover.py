@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import json
-import os
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 from deploy_machines import Machines, machines
+from searches import long_only
 from test_playbook import PEERS, bundle, changes, gluster, inventory, tools
 
 __all__ = ["bundle", "tools"]  # fixtures
@@ -16,7 +16,7 @@ __all__ = ["bundle", "tools"]  # fixtures
 pytestmark = [
     pytest.mark.real,
     pytest.mark.timeout(2400),
-    pytest.mark.skipif(not os.environ.get("GD2_LONG"), reason="takes minutes: GD2_LONG=1"),
+    long_only,
 ]
 
 

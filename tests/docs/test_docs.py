@@ -10,7 +10,6 @@ import shutil
 import subprocess
 import sys
 import tempfile
-import time
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -18,6 +17,7 @@ import click
 import pytest
 from docs_console import ROOT, Block, blocks, steps
 from docs_shell import COMMAND_S, Shell
+from kit.waiting import until
 
 from bench import demo
 from gd2cli import main
@@ -133,10 +133,7 @@ def pool(folder: Path) -> Iterator[tuple[Shell, str]]:
 
 
 def until_done(shell: Shell, command: str) -> None:
-    deadline = time.monotonic() + COMMAND_S
-    while (said := shell.run(command)).code:
-        assert time.monotonic() < deadline, said
-        time.sleep(0.1)
+    until(lambda: shell.run(command).code == 0, command, COMMAND_S, every=1.0)
 
 
 def on_this_machine(command: str, folder: Path, net: str) -> str:

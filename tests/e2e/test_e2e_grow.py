@@ -18,10 +18,13 @@ from kit.peer import Answer, Peer
 from kit.pool import NO_SPINNING, MakePool, Mount, Pool, mark_of
 from kit.traffic import FOLDERS, Writer, reading
 from kit.waiting import NOT_YET, pause, until
+from searches import LONG
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
 FILES = 300
+REPLICATED_FILES = 60 if LONG else 30
+"""Moving or healing a replicated file costs bricks many times what a single copy does."""
 JOB_S = 120.0
 HALF_MADE = re.compile(
     r"gf_defrag_fix_layout\] .*lookup failed for:/\S+ \[No data available\]"
@@ -202,12 +205,16 @@ def test_clients_find_every_file_while_a_volume_that_has_just_grown_is_rebalance
     first, more = (
         [pool[0].brick(f"{name}{number}") for number in range(3)] for name in ("first", "more")
     )
-    pool[0].must("POST", "/v1/volumes", {"name": "v", "replica": 3, "bricks": first, "force": True})
+    pool[0].must(
+        "POST",
+        "/v1/volumes",
+        {"name": "v", "replica": 3, "bricks": first, "force": True, "options": NO_SPINNING},
+    )
     pool[0].must("POST", "/v1/volumes/v/start")
     pool.online("v")
     mounts = [pool.mount("v").path, pool.mount("v").path]
     filler = Writer(mounts[0])
-    for number in range(FILES // 5):
+    for number in range(REPLICATED_FILES):
         filler.write(f"folder{number % FOLDERS}/file{number}", 100)
     with reading(mounts, sorted(filler.sums)):
         pool[0].must("POST", "/v1/volumes/v/expand", {"bricks": more, "force": True})
@@ -268,7 +275,7 @@ def test_no_file_is_moved_by_two_peers_though_a_daemon_was_away_when_the_rebalan
     pool.made("v", replica=3, options=NO_SPINNING)
     pool.online("v")
     filler = Writer(pool.mount("v").path)
-    for number in range(FILES):
+    for number in range(REPLICATED_FILES):
         filler.write(f"folder{number % FOLDERS}/file{number}", 100)
     more = [peer.brick("more") for peer in pool.peers]
     pool[0].must("POST", "/v1/volumes/v/expand", {"bricks": more, "force": True})
@@ -468,7 +475,12 @@ def test_new_copies_are_filled_under_a_writer_and_nothing_is_lost(
     good = [pool[p].brick_folder("v") for p in first]
     by = len(added) // len(first) or 1  # new ones for each old one
     pairs = [(good[n // by], new) for n, new in enumerate(folders)]
-    until(lambda: all(same(old, new) for old, new in pairs), f"self-heal fills {what}", JOB_S)
+    until(
+        lambda: all(same(old, new) for old, new in pairs),
+        f"self-heal fills {what}",
+        JOB_S,
+        every=0.5,
+    )
     assert {f.stat().st_mode & 0o777 for f in folders} == {0o751}
     one.check()
 
@@ -482,7 +494,7 @@ def test_a_rebalanced_volume_gets_a_third_copy_only_when_its_second_is_filled(
     pool = make_pool(3).start().form()
     pool.made("v", peers=[0, 1], options=NO_SPINNING)
     pool.online("v")
-    one = filled(pool.mount("v"), writer, 60, every_s=0.2)
+    one = filled(pool.mount("v"), writer, 60, every_s=0.5)
     pool[0].must("POST", "/v1/volumes/v/expand", {"bricks": [pool[2].brick("v")], "force": True})
     pool.online("v")
     pool[0].must("POST", "/v1/volumes/v/rebalance/start")

@@ -16,10 +16,11 @@ from kit.machine import SETTINGS
 from kit.peer import Answer, Peer
 from kit.pool import MakePool, Pool, mark_of
 from kit.waiting import pause, until
+from searches import LONG
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(240)]
 
-ROUNDS = 8
+ROUNDS = 8 if LONG else 5
 STRIKE_WITHIN_S = 0.25
 """A command takes 10 to 200 ms: the kill falls before, into and after it."""
 SETTLE_S = 60.0
@@ -165,7 +166,7 @@ def follows(pool: Pool, name: str, runs: bool) -> None:
         )
 
 
-@pytest.mark.parametrize("setting", sorted(SETTINGS))
+@pytest.mark.parametrize("setting", sorted(SETTINGS) if LONG else ["namespaces"])
 def test_all_daemons_are_killed_during_load_and_bricks_and_mounts_go_on(
     make_pool: MakePool, setting: str
 ) -> None:

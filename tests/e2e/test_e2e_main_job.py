@@ -34,7 +34,10 @@ def digest(path: Path) -> str:
 
 
 def test_a_pool_serves_a_volume_whatever_dies(setting: str, make_pool: MakePool) -> None:
-    pool = make_pool(3, setting).without_forks().start().form()
+    pool = make_pool(3, setting)
+    if setting == "namespaces":
+        pool.without_forks()
+    pool.start().form()
     mount = a_volume_is_created_started_and_mounted(pool)
     what_is_written_is_on_every_brick(pool, mount)
     the_daemon_that_serves_the_mount_is_killed(pool, mount)

@@ -27,7 +27,7 @@ STARTS_WITHIN_S = 60.0
 @pytest.fixture
 def pool(make_pool: MakePool) -> Pool:
     """One peer that has not been started."""
-    return make_pool(1).without_forks()
+    return make_pool(1)
 
 
 @pytest.fixture

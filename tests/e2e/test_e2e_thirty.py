@@ -1,5 +1,5 @@
-"""A pool of thirty real daemons: five vote, the others learn, and what outsiders left in their
-folders hurts nobody.
+"""A pool of thirty real daemons (twelve without GD2_LONG=1): five vote, the others learn, and what
+outsiders left in their folders hurts nobody.
 """
 
 from __future__ import annotations
@@ -9,13 +9,14 @@ import random
 import pytest
 from kit.pool import MakePool
 from kit.waiting import until
+from searches import LONG
 
 pytestmark = pytest.mark.real
-PEERS = 30
+PEERS = 30 if LONG else 12
 
 
 @pytest.mark.timeout(300)
-def test_thirty_peers_with_strange_files_in_their_folders_form_one_pool(
+def test_many_peers_with_strange_files_in_their_folders_form_one_pool(
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(PEERS)
@@ -39,9 +40,9 @@ def test_thirty_peers_with_strange_files_in_their_folders_form_one_pool(
             and len(first.get("/v1/cluster/status")["voters"]) == 5
         )
 
-    until(whole, "thirty peers online of the last one, five of them voters", 90)
-    pool.made("v", peers=[3, 17, 29], by=11, replica=3)
+    until(whole, "all peers online of the last one, five of them voters", 90)
+    pool.made("v", peers=[3, 7, PEERS - 1], by=9, replica=3)
     pool.settled()
-    assert len(pool.online("v", by=22)) == 3
+    assert len(pool.online("v", by=10)) == 3
     pool.remove("v", by=5)
     assert all(peer.alive for peer in pool.peers)

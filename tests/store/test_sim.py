@@ -7,7 +7,7 @@ from __future__ import annotations
 import os
 
 import pytest
-from searches import LONG
+from searches import LONG, long_only
 
 from gd2raft.store.raft.raft_core import RaftCore
 from gd2raft.transaction.leader import LeaderEngine
@@ -63,7 +63,7 @@ def test_a_tick_that_is_left_out_would_have_changed_nothing(
         assert not kernel.stirred
 
     monkeypatch.setattr(RaftCore, "_settle", always)
-    for seed in range(30_000, 30_004):
+    for seed in range(30_000, 30_004 if LONG else 30_002):
         sim.run(seed, peers=sim.peers_of(seed))
     assert left_out > 1000
 
@@ -104,6 +104,7 @@ async def _nothing_resumed(_engine: object) -> None:
 
 
 @pytest.mark.timeout(600)
+@long_only
 def test_a_planted_bug_of_transactions_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(LeaderEngine, "resume_all", _nothing_resumed)
     for seed in range(200):
@@ -132,7 +133,7 @@ def test_a_seed_with_transactions_that_once_failed_does_not_fail_again(seed: int
     simtransactions.run(seed, peers=sim.peers_of(seed))
 
 
-@pytest.mark.skipif(not LONG, reason="a search with new seeds: GD2_LONG=1")
+@long_only
 def test_new_seeds_keep_every_promise_too() -> None:
     """The message of a failure names the seed:
 
@@ -173,7 +174,7 @@ FIRST = {
 
 
 @pytest.mark.timeout(600)
-@pytest.mark.parametrize("name", FOUND)
+@pytest.mark.parametrize("name", FOUND if LONG else FOUND[2::3])
 def test_a_planted_bug_is_found(name: str) -> None:
     first = FIRST.get(name, 0)
     for seed in range(first, first + SEEDS_MAX):

@@ -154,18 +154,11 @@ class Loopback:
 
     def gluster_processes(self) -> dict[int, list[str]]:
         found = {}
-        for entry in Path("/proc").iterdir():
-            if entry.name.isdigit():
-                with contextlib.suppress(OSError):
-                    argv = (
-                        (entry / "cmdline")
-                        .read_bytes()
-                        .decode(errors="replace")
-                        .rstrip("\0")
-                        .split("\0")
-                    )
-                    if is_gluster(argv) and any(self._is_ours(word) for word in argv):
-                        found[int(entry.name)] = argv
+        for pid in filter(str.isdigit, os.listdir("/proc")):
+            with contextlib.suppress(OSError), open(f"/proc/{pid}/cmdline", "rb", 0) as file:
+                argv = file.read().decode(errors="replace").rstrip("\0").split("\0")
+                if is_gluster(argv) and any(self._is_ours(word) for word in argv):
+                    found[int(pid)] = argv
         return found
 
     def _is_ours(self, word: str) -> bool:

@@ -17,7 +17,7 @@ from pathlib import Path
 from kit.waiting import pause
 
 FOLDERS = 10
-READ_EVERY_S = 0.01
+READ_EVERY_S = 0.025
 MISSING_S = 10.0
 """A client learns of a rebalance's commit hash when it asks for the root's attributes again, 1 s
 after it did so last. It doesn't look in other places for files of folders that were changed

@@ -1,0 +1,18 @@
+"""Fixtures for the tests of benchmarks."""
+
+import pytest
+from kit.forked import BY_DEFAULT, Command, Forked
+
+from bench import ours
+
+
+@pytest.fixture
+def forked_daemons(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The daemons of bench/ours.py start without their imports: kit/forked.py."""
+
+    def launch(peer: ours.Peer, command: Command) -> None:
+        with (peer.host.folder / ours.LOG).open("ab") as log:
+            peer._process = Forked(command, log, log, peer.host.pid)
+
+    if BY_DEFAULT:
+        monkeypatch.setattr(ours.Peer, "launch", launch)
