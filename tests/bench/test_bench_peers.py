@@ -152,7 +152,7 @@ def test_references_to_what_was_there_before_a_fork_are_not_counted() -> None:
     loader.exec_module(dev)
     with dev.one_at_a_time():
         try:
-            python = dev.newer_python()
+            python = dev.find_python(dev.CROWD_PYTHON)
         except dev.Stop as error:
             pytest.skip(str(error))
     program = """
