@@ -308,7 +308,8 @@ def _remove(words: Words) -> tuple[str, str, Any]:
     counts, bricks = _counts(words[2:])
     how = words[-1]
     path = f"/v1/volumes/{words[1]}/remove-brick/{'commit' if how == 'force' else how}"
-    return "POST", path, {"bricks": bricks, **counts, **({"force": True} if how == "force" else {})}
+    forced = {"force": True, "accept-loss": True} if how == "force" else {}
+    return "POST", path, {"bricks": bricks, **counts, **forced}
 
 
 def _replace(words: Words) -> tuple[str, str, Any]:
@@ -319,5 +320,6 @@ def _replace(words: Words) -> tuple[str, str, Any]:
         "dst-peerid": new_host,
         "dst-brickpath": new_path,
         "force": True,
+        "accept-loss": True,  # as glusterd, which does not look at pending heals
     }
     return "POST", f"/v1/volumes/{words[1]}/replacebrick", body

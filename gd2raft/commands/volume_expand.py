@@ -26,6 +26,7 @@ from gd2raft.core import jobs, model, plan
 from gd2raft.core.model import Brick, BrickType, Subvolume, SubvolumeType, Volume, VolumeState
 from gd2raft.core.placement import Spot
 from gd2raft.core.plan import Command, Conflict, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.wording import counted
 
 
 class VolumeExpand(Request, frozen=True, kw_only=True):
@@ -101,7 +102,7 @@ def check_quiet(view: View, volume: Volume) -> None:
     if (job := jobs.under_way(view, volume)) is not None:
         raise Conflict(
             f"a {job.kind.value} of volume {volume.name} is in progress",
-            hint="wait for its end, or stop it",
+            hint=shrink.wait_or_stop(volume),
             code="job-under-way",
         )
 
@@ -186,7 +187,7 @@ def raise_of(volume: Volume, request: VolumeExpand, count: int) -> Shape:
     sets = len(volume.subvols) if volume.kind == "replicate" else len(volume.subvols[0].bricks)
     if count != sets * (wanted - now):
         raise Refused(
-            f"incorrect number of bricks supplied {count}: to go from {now} to {wanted} copies, {sets} sets need {sets * (wanted - now)}",
+            f"incorrect number of bricks supplied {count}: to go from {now} to {wanted} copies, it takes {sets * (wanted - now)} for {counted(sets, 'set')}",
             hint=f"{wanted - now} for each set, in the order of the sets",
             code="bad-layout",
         )

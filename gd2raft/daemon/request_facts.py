@@ -30,7 +30,16 @@ from gd2raft.core.addresses import identifies
 from gd2raft.core.features import enabled
 from gd2raft.core.kv import ABSENT, Commit, Expect, Put
 from gd2raft.core.options import user_xlators
-from gd2raft.core.plan import CommandError, Failed, NotFound, Refused, Request, Unavailable, View
+from gd2raft.core.plan import (
+    REGAIN_QUORUM,
+    CommandError,
+    Failed,
+    NotFound,
+    Refused,
+    Request,
+    Unavailable,
+    View,
+)
 from gd2raft.daemon import mounted_clients
 from gd2raft.daemon.volume_queries import VolumeQueries
 from gd2raft.gluster import option_groups
@@ -160,7 +169,7 @@ class RequestFacts:
         if not self._pool.store.status().quorum:
             raise Unavailable(
                 "no quorum: no peer can join now, nothing was changed",
-                hint="bring the other voters back",
+                hint=REGAIN_QUORUM,
             )
 
     async def placed(self, request: PeerEdit) -> Request:

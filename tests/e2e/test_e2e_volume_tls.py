@@ -143,7 +143,9 @@ def test_bricks_and_clients_with_secure_access_and_certificates_of_ones_own(
         assert "not connected" not in peer.gd2_done(*https, "volume", "heal", "v", "info").out
         assert "'TLS_" not in str(peer.get("/v1/health"))
         brick = pool.brick_status("v")[0]["info"]
-        peer.gd2_done("volume", "reset-brick", "v", f"{peer.address}:{brick['path']}", "start")
+        peer.gd2_done(
+            "volume", "reset-brick", "v", f"{peer.address}:{brick['path']}", "start", "accept-loss"
+        )
         assert "is reset" in peer.gd2("volume", "tls", "v", "off").err
 
 
