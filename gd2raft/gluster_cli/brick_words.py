@@ -144,6 +144,8 @@ def count_to_add(call: Call, _error: CommandError) -> str:
         return f"Incorrect replica count ({wanted}) supplied. Volume already has ({size})"
     if wanted > size and count != sets * (wanted - size):
         return f"Incorrect number of bricks ({count}) supplied for replica count ({wanted})."
+    if wanted > size and volume.subvols[0].arbiter_count:
+        return "Increasing replica count for arbiter volumes is not supported."
     return ""
 
 
@@ -167,7 +169,14 @@ def count_to_remove(call: Call, error: CommandError) -> str:
     if 0 < wanted < size:
         least = sets * (size - wanted)
         words = f"need {least}(xN) bricks for reducing replica count of the volume"
-        return f"{words} from {size} to {wanted}" if count % least else ""
+        if count % least:
+            return f"{words} from {size} to {wanted}"
+        if "would stay" in error.message:
+            return (
+                "Remove arbiter brick(s) only when converting from arbiter to replica 2 subvolume."
+            )
+        uneven = f"Remove exactly {size - wanted} brick(s) from each subvolume."
+        return uneven if error.code == "bad-layout" else ""
     if not wanted and sets == 1 and volume.kind == "replicate":
         return (
             "Removing bricks from replicate configuration is not allowed without reducing "

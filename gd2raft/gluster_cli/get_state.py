@@ -17,7 +17,7 @@ from gd2raft.gluster_cli.call import Call, Refusal
 from gd2raft.gluster_cli.options import all_options, numbered
 from gd2raft.gluster_cli.peers import by_age, names_of
 from gd2raft.gluster_cli.rebalance import is_task, status_of
-from gd2raft.gluster_cli.services import volume_services
+from gd2raft.gluster_cli.services import own_services
 from gd2raft.gluster_cli.wire import Values
 from gd2raft.rest.diagnostics import BrickAnswer, ServiceStatus
 from gd2raft.rest.jobs import JobInfo
@@ -45,7 +45,7 @@ SERVICES = {
 
 
 class VolumeState(msgspec.Struct, frozen=True, kw_only=True):
-    """What is asked about a volume. `clients`: by brick id, only with `detail`."""
+    """What is asked about a volume. `services`: this peer's. `clients`: by brick id, with `detail`."""
 
     info: VolumeInfo
     bricks: list[BrickStatus]
@@ -109,7 +109,7 @@ async def ask(call: Call, volume: model.Volume, *, detail: bool) -> VolumeState:
     return VolumeState(
         info=await call.get(path, volume=volume.name),
         bricks=await call.get(f"{path}/bricks", volume=volume.name),
-        services=await volume_services(call, volume),
+        services=await own_services(call, volume),
         clients=clients,
         job=job if job and is_task(job) else None,
         quorum=quorum_status(call, volume),
@@ -140,7 +140,7 @@ def state_lines(call: Call, volumes: list[VolumeState]) -> Iterator[str]:
         yield ""
     yield from ("", "[Services]")
     for number, (name, service) in enumerate(SERVICES.items(), 1):
-        found = [one for volume in volumes for one in volume.services if one.peer_id == me]
+        found = [one for volume in volumes for one in volume.services]
         yield f"svc{number}.name: {name}"
         yield f"svc{number}.online_status: {online_status(found, service)}"
         yield ""
@@ -190,9 +190,7 @@ def volume_lines(volume: VolumeState, me: str) -> Mapping[str, object]:
         "snapd_svc.online_status": "Offline",
         "snapd_svc.inited": started,
         **job_lines(volume.job, me),
-        "shd_svc.online_status": online_status(
-            [one for one in volume.services if one.peer_id == me], "Self-heal Daemon"
-        ),
+        "shd_svc.online_status": online_status(volume.services, "Self-heal Daemon"),
         "shd_svc.inited": heals,
         "gsync_count": 0,
         **{f"options.{name}": value for name, value in info.options.items()},

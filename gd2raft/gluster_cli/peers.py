@@ -13,6 +13,8 @@ from gd2raft.rest.schemas import PeerInfo
 ALL = 2
 """Flag: this peer too (`pool list`)."""
 SELF, IS_SELF = "Probe on localhost not needed", 1
+LOOPBACK = ("127.0.0.1", "::1")
+"""This machine, also when the daemon listens on another address only."""
 MEMBER = {"state": "Peer in Cluster", "stateId": "3"}
 
 
@@ -73,7 +75,7 @@ async def probe(call: Call) -> Values:
         if error.code == "already-member":
             text = f"Host {host} port 24007 already in peer list"
             raise Refusal(text, errno.ENOENT, ret=0) from None
-        if error.code == "is-self":
+        if error.code == "is-self" or (error.code == "unreachable" and host in LOOPBACK):
             raise Refusal(SELF, IS_SELF, ret=0) from None
         raise
     if found.id == call.api.peer_id:  # it has learnt another name of its own

@@ -19,6 +19,12 @@ async def volume_services(call: Call, volume: model.Volume) -> list[ServiceStatu
     return [*found, *await left_by_glusterd(call, volume)]
 
 
+async def own_services(call: Call, volume: model.Volume) -> list[ServiceStatus]:
+    me = call.api.peer_id
+    found = await call.api.ask(volume, "services", {}, peers=[me], timeout_s=SERVICES_S)
+    return services_of(me, call.view().host(me), found[me], [])
+
+
 async def left_by_glusterd(call: Call, volume: model.Volume) -> list[ServiceStatus]:
     """Peers without a brick are asked only if this one was taken over since its machine started."""
     api = call.api
