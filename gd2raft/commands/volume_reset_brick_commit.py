@@ -63,20 +63,22 @@ def plan_commit(view: View, request: VolumeResetBrickCommit, ids: Ids) -> Plan:
             code="peer-offline",
             http=500,
         )
-    brick_change.check_sources(view, volume, position)
     back = msgspec.structs.replace(brick, reset=False, host=new_host(view, brick, request.hostname))
     changed = brick_change.with_brick(volume, brick, back)
+    before: list[plan.Barrier] = [(prepare(request, volume, brick),)]
+    after = [follow_on_peers(volume)]
+    if volume.kind != "distribute":
+        brick_change.check_sources(view, volume, position)
+        before.append((brick_change.mark_pending(volume, position, brick.peer_id, brick.path),))
+        after.append(brick_change.heal(changed))
     return Plan(
         locks=(f"volume/{volume.name}",),
-        before=(
-            (prepare(request, volume, brick),),
-            (brick_change.mark_pending(volume, position, brick.peer_id, brick.path),),
-        ),
+        before=tuple(before),
         changes=(
             plan.put(view, model.volume_key(volume.name), changed),
             *claims_with_facts(view, volume, [brick], 0),
         ),
-        after=(follow_on_peers(volume), brick_change.heal(changed)),
+        after=tuple(after),
         result={"volume": volume.name},
     )
 

@@ -29,7 +29,7 @@ class VolumeResetBrickStart(Request, frozen=True, kw_only=True):
 
 def plan_start(view: View, request: VolumeResetBrickStart, ids: Ids) -> Plan:
     volume = lookup.started_volume(view, request.volume)
-    brick_change.check_redundant(volume, "reset-brick")
+    redundant = volume.kind != "distribute"
     position = brick_change.find(view, volume, request.peerid, request.path)
     brick = position.brick
     if brick.reset:
@@ -38,7 +38,7 @@ def plan_start(view: View, request: VolumeResetBrickStart, ids: Ids) -> Plan:
             hint=f"gd2 volume reset-brick {volume.name} ... commit ends it; with force if it keeps its data",
             code="already-reset",
         )
-    if len(brick_change.sources(position)) < position.subvol.data_count:
+    if redundant and len(brick_change.sources(position)) < position.subvol.data_count:
         raise Refused(
             f"brick {brick.path} can't be reset: too few other bricks of its set would serve",
             hint="other bricks of the set are reset: commit those first, then "
@@ -47,9 +47,10 @@ def plan_start(view: View, request: VolumeResetBrickStart, ids: Ids) -> Plan:
         )
     shrink.check_not_migrating(view, volume, brick)
     changed = brick_change.with_brick(volume, brick, msgspec.structs.replace(brick, reset=True))
+    guarded = redundant and not request.accept_loss
     return Plan(
         locks=(f"volume/{volume.name}",),
-        before=() if request.accept_loss else brick_change.nothing_lost(view, volume, [brick]),
+        before=brick_change.nothing_lost(view, volume, [brick]) if guarded else (),
         changes=(plan.put(view, model.volume_key(volume.name), changed),),
         after=(follow_on_peers(volume, peers=(brick.peer_id,)),),
         result={"volume": volume.name},

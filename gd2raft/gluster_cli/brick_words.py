@@ -10,6 +10,7 @@ from gd2raft.core.plan import CommandError
 from gd2raft.gluster_cli.call import Call
 
 OVERRIDE = "'force' at the end of the command if you want to override this behavior."
+HAS_ARBITER = "Increasing replica count for arbiter volumes is not supported."
 OF_PATH = {
     r"brick path (?P<path>\S+) is a mount point": "The brick {host}:{path} is a mount point. "
     "Please create a sub-directory under the mount point and use that as the brick directory. "
@@ -145,7 +146,7 @@ def count_to_add(call: Call, _error: CommandError) -> str:
     if wanted > size and count != sets * (wanted - size):
         return f"Incorrect number of bricks ({count}) supplied for replica count ({wanted})."
     if wanted > size and volume.subvols[0].arbiter_count:
-        return "Increasing replica count for arbiter volumes is not supported."
+        return HAS_ARBITER
     return ""
 
 

@@ -217,6 +217,8 @@ def refusal_of(call: Call, procedure: int, error: CommandError) -> Refusal:
     text = (
         words(call, error) if callable(words) else words.format_map(defaultdict(str, call.values))
     )
+    if text == bricks.HAS_ARBITER:  # glusterd finds it later than other wrong counts
+        number = FAILED
     ours = f"{error.message} ({error.hint})" if error.hint else error.message
     values = {"count": "0"} if procedure in (PROFILE, QUOTA) else None
     return Refusal(text or ours, number, values, ret=ret)

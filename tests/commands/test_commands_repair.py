@@ -143,10 +143,14 @@ def test_nothing_is_replaced_in_a_volume_without_other_copies() -> None:
     pool = Pool(2)
     started(pool, f"{host(1)}:/b/1")
     assert refusal(pool, "volume-replace-brick", **change(1, 2)) == "not-redundant"
-    assert (
-        refusal(pool, "volume-reset-brick-start", volume="v", peerid=host(1), path="/b/1")
-        == "not-redundant"
-    )
+
+
+def test_a_brick_without_a_copy_is_reset_and_comes_back() -> None:
+    pool = Pool(2)
+    started(pool, f"{host(1)}:/b/1")
+    brick: dict[str, Any] = {"volume": "v", "peerid": host(1), "path": "/b/1"}
+    assert pool.do("volume-reset-brick-start", None, **brick).outcome == "done"
+    assert pool.do("volume-reset-brick-commit", None, force=True, **brick).outcome == "done"
 
 
 def test_nothing_is_replaced_in_a_volume_that_is_not_started() -> None:
