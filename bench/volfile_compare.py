@@ -14,7 +14,7 @@ from typing import NamedTuple
 from bench.volfile_cases import Seen, Words
 from bench.volfile_sides import Outcome
 from gd2raft.core.option_conflicts import IO_CACHE, implied
-from gd2raft.core.option_values import truth
+from gd2raft.core.option_values import in_seconds, truth
 from gd2volgen.tables import option_table
 
 OF_THE_DISKS = frozenset({"shared-brick-count"})
@@ -167,8 +167,7 @@ def _unchecked(text: str, xlators: frozenset[str]) -> bool:
 
 
 NOT_COMPLETE = "committed, but its effect isn't complete yet"
-REFUSED_ALIKE = (NOT_COMPLETE,)
-"""In refusals of ours after which the volume may differ although glusterd refused the command too.
+"""After this error of ours the volume may differ although glusterd refused the command too.
 """
 
 
@@ -211,6 +210,15 @@ def sets_more(words: Words) -> bool:
     """See IMPLIED."""
     given = {name: value for name in option_table().options if (value := _set_to(words, name))}
     return bool(implied(given, {IO_CACHE: "on"}))
+
+
+IN_SECONDS = "keepalive times and some timeouts are stored in seconds; glusterd keeps the unit"
+
+
+def drops_unit(words: Words) -> bool:
+    """See IN_SECONDS."""
+    timed = (name for name, option in option_table().options.items() if option.stored == "seconds")
+    return any((value := _set_to(words, name)) and in_seconds(value) != value for name in timed)
 
 
 def _is_nfs(name: str) -> bool:
@@ -265,18 +273,6 @@ INTENDED: tuple[Deviation, ...] = (
         ),
     ),
     Deviation(
-        "a distribute volume of several bricks goes to three copies in one step; glusterd fails half-way",
-        lambda words, theirs, ours, before: (
-            words[0] == "add-brick"
-            and "replica" in words
-            and ours.accepted
-            and not theirs.accepted
-            and "cluster/replicate" not in before.xlators
-            and "Commit failed" in theirs.text
-        ),
-        parts=True,
-    ),
-    Deviation(
         "a stopped volume gets no further copies, a distribute volume neither: glusterd refuses only replicated ones, and the files of the others are missing from mounts afterwards",
         lambda words, theirs, ours, before: (
             words[0] == "add-brick" and theirs.accepted and '"stopped"' in ours.text
@@ -314,6 +310,10 @@ INTENDED: tuple[Deviation, ...] = (
             ours.accepted and "does not exist" in theirs.text and any(map(_is_nfs, words[2::2]))
         ),
         parts=True,
+    ),
+    Deviation(
+        "rest.plain-http is an option of gd2raft alone",
+        lambda words, theirs, ours, before: ours.accepted and "rest.plain-http" in words,
     ),
     Deviation(
         "a folder that is not empty replaces no brick, since self-heal would trust what is in it; glusterd takes it",

@@ -29,11 +29,13 @@ from bench.volfile_cases import VOLUME, Case, Seen, Words
 from bench.volfile_compare import (
     HALF_WRITTEN,
     IMPLIED,
+    IN_SECONDS,
     INTENDED,
+    NOT_COMPLETE,
     ONE_DEBUG_XLATOR,
-    REFUSED_ALIKE,
     Before,
     asked_xlators,
+    drops_unit,
     intended,
     seen_differences,
     sets_more,
@@ -137,7 +139,7 @@ class Pair:
         self.tally.commands[words[0]] += 1
         self.tally.refused[words[0]] += not first.accepted
         # one side leaves half of it done
-        if first.accepted != second.accepted or any(text in second.text for text in REFUSED_ALIKE):
+        if first.accepted != second.accepted or NOT_COMPLETE in second.text:
             if (
                 meant := intended(words, first, second, Before(self._xlators, self._before.options))
             ) is None:
@@ -149,9 +151,10 @@ class Pair:
                 self._take_back(words)
         if words[1] == "all":
             return first, []
-        if first.accepted and second.accepted and sets_more(words):
-            self.tally.deviations[IMPLIED] += 1
-            raise Parted(words)
+        for meaning, holds in ((IMPLIED, sets_more), (IN_SECONDS, drops_unit)):
+            if first.accepted and second.accepted and holds(words):
+                self.tally.deviations[meaning] += 1
+                raise Parted(words)
         seen = self.their.seen(name)
         found = list(seen_differences(seen, self.our.seen(name)))
         if found and first.accepted != second.accepted:
