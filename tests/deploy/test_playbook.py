@@ -32,7 +32,9 @@ PEERS = 2
 INSTALL_S = 300.0
 NEWER = f"{__version__}.1"
 NAMES = f"gd2raft-{__version__}", f"gd2raft-{NEWER}"
-STATE = ("/etc/gd2raft/", "/var/lib/gd2raft/", "/var/log/gd2raft/")
+GLUSTERD_INFO = "/var/lib/glusterd/glusterd.info"
+"""The daemon writes it for exporters. It is glusterd's identity too, so no removal takes it."""
+STATE = ("/etc/gd2raft/", "/var/lib/gd2raft/", "/var/log/gd2raft/", GLUSTERD_INFO)
 HEALTHY = f"healthy: {PEERS} peers, 1 volume (1 started)"
 STEADY_S = 60.0
 # A client at work: it writes and reads until the file /tmp/enough is there, and tells how often, or
@@ -320,7 +322,7 @@ def is_removed_with_its_state(there: Machines, before: list[set[str]]) -> None:
         left = {
             path for path in there.written(host) - own if not path.startswith("/var/log/glusterfs/")
         }
-        assert left == set()
+        assert left <= {GLUSTERD_INFO}
     assert there.on(second, "ls -d /run/gd2raft*", check=False) == ""
     assert [there.on(peer, "cat /bricks/data/hello") for peer in (first, second)] == [
         "hello"
