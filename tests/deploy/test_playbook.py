@@ -163,6 +163,7 @@ def daemon(host: Host) -> set[int]:
         pid
         for pid, words in host.processes().items()
         if words[0].startswith("/opt/gd2raft/bin/python")
+        and "gd2raft.certificates.orders" not in words
     }
 
 
