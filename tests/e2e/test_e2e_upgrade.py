@@ -150,7 +150,7 @@ class Upgrade:
         done("add-brick", name, *more, "force")
         done(*leaving, "start")
         until(
-            lambda: "completed" in done(*leaving, "status"),
+            lambda: "completed" in done(*leaving, "status").splitlines()[0],
             f"{name} leaves {more}",
             JOB_S,
             every=0.5,
