@@ -60,7 +60,8 @@ class Client:
 
     def endpoints(self) -> list[Endpoint]:
         """Those of which nothing was heard in this run are asked last."""
-        return sorted(self.settings.endpoints, key=lambda endpoint: endpoint in self.silent)
+        first = (endpoint for endpoint in self.settings.endpoints if not endpoint.fallback)
+        return sorted(first, key=lambda endpoint: endpoint in self.silent)
 
     def get(self, *path: str, query: Mapping[str, str] | None = None) -> Answer:
         """`path`: segments, not encoded yet. Raises Problem."""
@@ -105,6 +106,7 @@ class _Attempt:
         self.key = str(uuid.uuid4())
         self.notes: list[tuple[str, str]] = []
         self.maybe_done = False
+        self.waiting = client.endpoints()
 
     def run(self) -> Answer:
         return self._answer(*self._heard())
@@ -118,12 +120,12 @@ class _Attempt:
 
     def _heard(self) -> tuple[Endpoint, RawAnswer]:
         """The first real answer. Raises Problem when there is none."""
-        waiting = self.client.endpoints()
+        waiting = self.waiting
         again: list[Endpoint] = []
         unavailable: tuple[Endpoint, RawAnswer] | None = None
         while waiting or again:
             if not waiting:
-                waiting, again = again, []
+                waiting[:], again = again, []
                 time.sleep(min(AGAIN_AFTER_S, max(0.0, self.deadline - time.monotonic())))
             endpoint = waiting.pop(0)
             first_time = endpoint.url not in dict(self.notes)
@@ -158,9 +160,14 @@ class _Attempt:
                 )
                 patience_s = SENT_S if alone else OTHERS_S
             way, tls = to_https.way_for(self.path, endpoint, self.settings)
+            if way.fallback and self.write and to_https.exposes(self.path, way):
+                raise NotSent("not asked: a secret would cross the network in clear")
             return exchange(way, self._request(way), tls, deadline, patience_s)
         except NotSent as error:
             self._note(endpoint, error)
+            plain = endpoint._replace(scheme="http", fallback=True)
+            if plain != endpoint and plain in self.settings.endpoints and not error.timed_out:
+                self.waiting.append(plain)
         except Lost as error:
             self._note(endpoint, error)
             self.maybe_done = self.maybe_done or self.write

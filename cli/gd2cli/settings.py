@@ -62,7 +62,9 @@ def read_endpoints(text: str, tried: tuple[str, ...] = ("http",)) -> tuple[Endpo
         raise BadEndpoint("no endpoint is given")
     if len(parts) > ENDPOINTS_MAX:
         raise BadEndpoint(f"{len(parts)} endpoints, at most {ENDPOINTS_MAX} are possible")
-    return tuple(dict.fromkeys(parse_endpoint(p, scheme) for scheme in tried for p in parts))
+    first = [parse_endpoint(p, tried[0]) for p in parts]
+    every = dict.fromkeys(parse_endpoint(p, scheme) for scheme in tried for p in parts)
+    return tuple(endpoint._replace(fallback=endpoint not in first) for endpoint in every)
 
 
 def find_secret(

@@ -21,11 +21,18 @@ OWN_MACHINE = ("localhost", "127.0.0.1", "::1")
 ASK_S = 5.0
 
 
+def exposes(path: str, endpoint: Endpoint) -> bool:
+    remote = endpoint.host not in OWN_MACHINE
+    return endpoint.scheme == "http" and remote and path.startswith(WITH_SECRETS)
+
+
 def way_for(path: str, endpoint: Endpoint, settings: Settings) -> tuple[Endpoint, Tls]:
-    """The given one where there is no better: an older daemon, a proxy, a user's own secret."""
+    """The given one where there is no better: an older daemon, a proxy, a user's own secret.
+
+    Raises NotSent for a daemon that is too slow to tell.
+    """
     given = endpoint, settings.tls
-    exposed = endpoint.scheme == "http" and endpoint.host not in OWN_MACHINE
-    if not (exposed and settings.secret and path.startswith(WITH_SECRETS)):
+    if not (settings.secret and exposes(path, endpoint)):
         return given
     secret, deadline = settings.secret_now(), time.monotonic() + ASK_S
     signed = token.bearer(settings.user, secret, "GET", PATH, int(time.time()), plain=True)
@@ -38,6 +45,10 @@ def way_for(path: str, endpoint: Endpoint, settings: Settings) -> tuple[Endpoint
             return given
         better = endpoint._replace(scheme="https"), Tls(proved_ca=shown["certificate"])
         connect(*better, deadline).close()
-    except (NotSent, Lost, ValueError, KeyError, TypeError, RecursionError):
+    except (NotSent, Lost) as error:
+        if error.timed_out:
+            raise NotSent(str(error), timed_out=True) from None
+        return given
+    except (ValueError, KeyError, TypeError, RecursionError):
         return given
     return better

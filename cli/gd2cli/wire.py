@@ -59,9 +59,12 @@ class BadEndpoint(ValueError):
 
 
 class Endpoint(NamedTuple):
+    """`fallback`: asked only when that host has turned HTTPS down."""
+
     scheme: str
     host: str
     port: int
+    fallback: bool = False
 
     @property
     def url(self) -> str:
@@ -252,13 +255,16 @@ class _Watch:
         self._deadline = deadline
         self._patience_s = patience_s
         self._over = threading.Event()
+        self._thread = threading.Thread(target=self._run, daemon=True)
         self.hangs = False
 
     def __enter__(self) -> None:
-        threading.Thread(target=self._run, daemon=True).start()
+        self._thread.start()
 
     def __exit__(self, *_: object) -> None:
         self._over.set()
+        # OpenSSL frees its memory at exit: a thread that still works in it would crash the program
+        self._thread.join(QUIET_S)
 
     def _run(self) -> None:
         pause_s = QUIET_S

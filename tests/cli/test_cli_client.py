@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import datetime
+import http.client
 import ipaddress
 import socket
 import ssl
@@ -16,6 +17,10 @@ from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
+
+from gd2cli import wire
+from gd2cli.client import Client
+from gd2cli.settings import Settings
 
 START = "POST /v1/volumes/v1/start"
 NO_QUORUM = (503, error("no quorum", code="no-quorum", hint="start more voters"))
@@ -341,3 +346,37 @@ def test_https_is_trusted_only_with_its_certificate_or_when_told_not_to_look(
 def test_http_where_https_is_wanted_is_a_failure(gd2, peer):
     result = gd2("volume", "list", peers=peer.url.replace("http:", "https:"))
     assert (result.code, peer.seen) == (1, [])
+
+
+def test_a_daemon_that_is_slow_in_https_is_not_asked_in_clear(gd2):
+    with socket.create_server((ADDRESS, 0)) as silent:
+        where = f"{ADDRESS}:{silent.getsockname()[1]}"
+        result = gd2("volume", "list", "--insecure", "--timeout", "0.5", peers=where)
+    assert result.code == 1 and "https://" in result.err and "http://" not in result.err
+
+
+def test_a_daemon_without_https_is_asked_in_clear_but_is_sent_no_secret(gd2, peer, monkeypatch):
+    def turned_down(connection):
+        raise ssl.SSLEOFError
+
+    monkeypatch.setattr(http.client.HTTPSConnection, "connect", turned_down)
+    peer.answers["GET /v1/volumes"] = (200, [volume_info()])
+    where = peer.url.removeprefix("http://")
+    assert gd2("volume", "list", "--insecure", peers=where).out == "v1\n"
+    result = gd2("user", "add", "al", "role", "viewer", "--insecure", peers=where)
+    assert result.code == 1 and "in clear" in result.err
+    assert {seen.method for seen in peer.seen} == {"GET"}
+
+
+def test_no_thread_outlives_its_exchange(peer, monkeypatch):
+    asking, threads = threading.Event(), []
+
+    def slow_look(*_):
+        threads.append(threading.current_thread())
+        asking.set()
+        threading.Event().wait(0.1)
+
+    monkeypatch.setattr(wire, "look_alive", slow_look)
+    peer.answers["GET /v1/volumes"] = lambda seen: (200, [volume_info()] * asking.wait(30))
+    Client(Settings((wire.parse_endpoint(peer.url),), secret=SECRET.encode())).get("volumes")
+    assert threads and not threads[0].is_alive()
