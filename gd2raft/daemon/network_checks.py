@@ -45,6 +45,10 @@ CHECKS_PER_S, CHECKS_SAVED_MAX = 1.0, 150
 """The budget of `health`, which a dashboard asks for all the time. While it is used up, only what
 has failed is tried again.
 """
+LARGE_POOL_S = 1800.0
+"""In a pool of more than ASKED_MAX, peers try each other no more often: those of a new sample have
+no connections yet, and their handshakes would cost more than all else that a dashboard does.
+"""
 OFFLINE_MAX, OFFLINE_S = 4, 1.0
 """So many offline peers are given so long to show that their daemons run."""
 CONFIRM_S = 0.5
@@ -73,6 +77,7 @@ class NetworkChecks:
         self._failed: dict[Check, str] = {}
         self._troubled: dict[str, list[str]] = {}  # volume -> the peers that told of its clients
         self._next_sample = 0.0
+        self._next_peer_checks = 0.0
         self._running: asyncio.Task[list[Finding]] | None = None
 
     async def close(self) -> None:
@@ -205,6 +210,10 @@ class NetworkChecks:
         cost = len(checks) + sum(map(len, volumes.values()))
         saved_since = max(self._next_sample, time.monotonic() - CHECKS_SAVED_MAX / CHECKS_PER_S)
         self._next_sample = saved_since + cost / CHECKS_PER_S
+        if len(online) > ASKED_MAX:
+            if time.monotonic() < self._next_peer_checks:
+                return [check for check in checks if check.kind != "peer"], volumes
+            self._next_peer_checks = time.monotonic() + LARGE_POOL_S
         return checks, volumes
 
     def _is_possible(self, check: Check) -> bool:
