@@ -20,6 +20,11 @@ LOST_GRACE_S = 1.5
 upstream.
 """
 
+ORPHANS_S = 3.5
+"""The peers below a silent relay are counted for so much longer than it: they notice its silence up
+to two seconds later, and then look for another upstream.
+"""
+
 NEVER = -math.inf
 
 
@@ -27,6 +32,7 @@ class _Lease(msgspec.Struct):
     until: float
     since: float
     below: frozenset[str] = frozenset()
+    below_until: float = NEVER
     exited: bool = False
 
 
@@ -60,6 +66,7 @@ class Liveness:
         if lease.until <= now or lease.exited or below is not None or came or went:
             self._sure_until = NEVER
         lease.until, lease.exited = now + LEASE_S, False
+        lease.below_until = lease.until + ORPHANS_S
         if below is not None:
             lease.below = frozenset(below)
         elif came or went:
@@ -69,6 +76,7 @@ class Liveness:
         """The connection to a follower broke."""
         if (lease := self._leases.get(peer)) is not None:
             lease.until = min(lease.until, now + LOST_GRACE_S)
+            lease.below_until = min(lease.below_until, now + LOST_GRACE_S)
             self._sure_until = NEVER
 
     def exited(self, peer: str) -> None:
@@ -111,8 +119,10 @@ class Liveness:
                 if lease.until > now:
                     if not lease.exited:
                         seen.add(peer)
-                    seen |= lease.below
                     self._sure_until = min(self._sure_until, lease.until)
+                if lease.below and lease.below_until > now:
+                    seen |= lease.below
+                    self._sure_until = min(self._sure_until, lease.below_until)
             self._note(seen, now)
             if seen != self._online:
                 self._online = frozenset(seen)

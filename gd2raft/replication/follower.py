@@ -332,6 +332,7 @@ class Follower:
             now = self._now()
             if now - self._heard_at > SILENCE_MAX_S:
                 log.info("the upstream is silent", upstream=self.upstream)
+                connection.abort("the upstream is silent")  # it would not answer a goodbye
                 return
             if not votes and self._ignored(now):
                 log.info(

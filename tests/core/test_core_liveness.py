@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from gd2raft.core.liveness import LEASE_S, LOST_GRACE_S, Liveness, Told
+from gd2raft.core.liveness import LEASE_S, LOST_GRACE_S, ORPHANS_S, Liveness, Told
 
 pytestmark = pytest.mark.fast
 
@@ -43,7 +43,8 @@ def test_a_follower_brings_the_peers_below_it_and_takes_them_with_it() -> None:
     assert seen.online(8.0) == {"me", "a", "b", "c"}
     seen.lease("a", ["c"], 8.0)
     assert seen.online(8.0) == {"me", "a", "c"}
-    assert seen.online(8.0 + LEASE_S) == {"me"}
+    assert seen.online(8.0 + LEASE_S) == {"me", "c"}, "it has time to find another upstream"
+    assert seen.online(8.0 + LEASE_S + ORPHANS_S) == {"me"}
 
 
 def test_a_relay_that_has_exited_is_offline_at_once_but_not_the_peers_below_it() -> None:

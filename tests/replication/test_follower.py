@@ -42,6 +42,9 @@ class Line:
         return True
 
     async def close(self, why: str) -> None:
+        self.abort(why)
+
+    def abort(self, why: str) -> None:
         self.closed = True
 
 
