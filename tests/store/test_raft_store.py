@@ -302,7 +302,12 @@ def test_the_log_is_compacted_and_the_files_stay_small(tmp_path: Path) -> None:
             await store.commit(put("k", bytes([number % 256]) * 1000), timeout_s=T)
         await until(lambda: (tmp_path / "a" / "raft.wal").stat().st_size < 150_000 + AHEAD_BYTES)
         await pool.stop("a")
+        files = [tmp_path / "a" / name for name in ("raft.wal", "raft.snapshot")]
+        for file in files:
+            assert file.stat().st_mode & 0o777 == 0o600
+            file.chmod(0o644)  # as earlier releases left it
         again = await pool.start("a")
+        assert {file.stat().st_mode & 0o777 for file in files} == {0o600}
         await again.linearizable(timeout_s=T)
         assert again.revision == 400
 

@@ -118,6 +118,9 @@ class RealDisk:
         for left_over in folder.glob("*.tmp"):
             with contextlib.suppress(OSError):  # a read-only disk
                 left_over.unlink()
+        for file in filter(Path.is_file, folder.iterdir()):
+            with contextlib.suppress(OSError):
+                file.chmod(0o600)  # they hold keys, and earlier releases went by the umask
         self._writer = Writer("store-disk")
         self._slow_thread = ThreadPoolExecutor(1, thread_name_prefix="store-snapshot")
 
@@ -139,6 +142,7 @@ class RealDisk:
     def _replace(self, name: str, chunks: Iterable[bytes]) -> None:
         temporary = self._folder / f"{name}.tmp"
         try:
+            temporary.touch(mode=0o600)
             with temporary.open("wb") as file:
                 for chunk in chunks:
                     file.write(chunk)
