@@ -15,6 +15,7 @@ from gd2cli.words import Grammar, Parsed, Word, WordError
 if TYPE_CHECKING:
     from gd2cli.session import Session
 
+JOIN_WORDS = "gd2 peer join "
 AT_ONCE = 100
 """As many peers may join by one request."""
 SHOWN_MAX = 30
@@ -49,11 +50,12 @@ def invite(session: Session, words: Parsed) -> None:
     answer = session.write("POST", "cluster", "invitations", body=body)
     if session.settings.output == "table":
         print("Type this on the new machine, within an hour; it is good for one:", file=sys.stderr)
-    session.show(answer, lambda made: f"gd2 peer join {made['token']}")
+    session.show(answer, lambda made: JOIN_WORDS + made["token"])
 
 
 def join(session: Session, words: Parsed) -> None:
-    token = sys.stdin.readline().strip() if words.name(0) == "-" else words.name(0)
+    line = sys.stdin.readline() if words.name(0) == "-" else words.name(0)
+    token = line.strip().removeprefix(JOIN_WORDS)
     answer = session.write("POST", "cluster", "join", body={"token": token})
     session.show(
         answer,

@@ -9,8 +9,10 @@ import time
 from gd2raft.commands import lookup
 from gd2raft.commands.layout import check_host
 from gd2raft.core import invitations, model
+from gd2raft.core.addresses import host_of, ip_address, join_address, port_of
 from gd2raft.core.features import enabled
 from gd2raft.core.invitations import Invitation, Token
+from gd2raft.core.peer_access import ip_addresses
 from gd2raft.core.plan import Refused, Request
 from gd2raft.rest import accounts, body, schemas
 from gd2raft.rest.call import Call
@@ -90,11 +92,17 @@ async def invite(call: Call) -> Reply:
 
 
 def _addresses(view: model.View, call: Call) -> tuple[str, ...]:
-    """Of this peer first, since it is there, and of others that are online."""
+    """Of this peer first, since it is there, and of others that are online. If this one goes by a
+    name, its IP addresses come last: the new machine may not know the name.
+    """
     online = call.api.online().keys() - {call.api.peer_id}
     asked = (call.api.peer_id, *itertools.islice(sorted(online), invitations.ADDRESSES_MAX - 1))
-    peers = [view.peer(peer_id) for peer_id in asked]
-    return tuple(peer.addresses[0] for peer in peers if peer is not None)
+    found = [peer.addresses[0] for peer in map(view.peer, asked) if peer is not None]
+    own = view.peer(call.api.peer_id)
+    if own is not None and ip_address(host_of(own.addresses[0])) is None:
+        ips = sorted(ip_addresses(own), key=lambda ip: ":" in ip)[: invitations.ADDRESSES_MAX]
+        found += [join_address(ip, port_of(own.addresses[0])) for ip in ips]
+    return tuple(found)
 
 
 async def join(call: Call) -> Reply:

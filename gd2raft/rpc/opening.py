@@ -240,6 +240,9 @@ def _dial_error(
         made = DialFailed(
             f"peer RPC at {address}: {cause}: give this daemon an address of that network"
         )
+    elif isinstance(error, socket.gaierror):
+        cause = error.strerror or str(error)
+        made = DialFailed(f"peer RPC at {address}: {cause}: add the name to DNS or /etc/hosts")
     elif isinstance(error, OSError):
         cause = (
             os.strerror(error.errno)

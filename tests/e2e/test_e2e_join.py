@@ -7,6 +7,8 @@ import shutil
 from pathlib import Path
 
 import pytest
+from kit.machine import run_well
+from kit.network import defaults, knows
 from kit.peer import BIN, PEER_PORT, Peer
 from kit.pool import MakePool
 from kit.waiting import until
@@ -71,6 +73,17 @@ def test_a_token_brings_one_machine_into_its_pool(make_pool: MakePool) -> None:
     assert refused.code and "with a token only" in refused.err
     third.gd2_done(*invited(first, "replace", lost))
     assert first.volumes()["v"]["subvols"][0]["bricks"][0]["peer-id"] == third.id != lost
+
+
+def test_the_printed_line_is_piped_to_a_machine_without_dns(make_pool: MakePool) -> None:
+    pool = defaults(make_pool(2, "namespaces"))
+    for peer in pool.peers:
+        knows(peer.machine)
+    first, second = pool.start().peers
+    line = first.gd2_done("peer", "invite").out
+    gd2 = BIN / "gd2", "--secret-file", second.state / "auth"
+    run_well(second.machine, ["sh", "-c", 'printf %s "$0" | "$@" peer join -', line, *gd2])
+    pool.whole()
 
 
 def heard(files: Path, by: Peer, name: str = "", key: bytes = b"") -> str:
