@@ -130,7 +130,8 @@ def certificate(session: Session, words: Parsed) -> None:
     folder = Path(words.text("folder") or name)
     if there := [file for file in FILES.values() if (folder / file).exists()]:
         raise Problem(
-            f"{folder / there[0]} is there already", hint="remove it, or name another folder"
+            f"{folder / there[0]} is there already",
+            hint=f"remove the old files, or name another folder: gd2 client certificate {name} folder NEW",
         )
     made = session.write("POST", "clients", "certificate", body={"name": name}).data
     try:
@@ -165,7 +166,7 @@ def rekey_clients(session: Session, words: Parsed) -> None:
     if action == "commit":
         session.confirm("A machine without its new files in place can't connect to bricks again.")
     else:
-        said += "\nGive each machine new files (gd2 client certificate NAME), then: gd2 client rekey commit"
+        said += "\nGive each machine new files (gd2 client certificate NAME folder NEW), then: gd2 client rekey commit"
     body = {"action": action, "force": words.flag("force")}
     session.show(session.write("POST", "clients", "rekey", body=body), lambda _: said)
 

@@ -130,6 +130,11 @@ def allowed(options: Mapping[str, str], address: str) -> bool:
     return _lists_for_root(options.get(ALLOW, "*"), [address])
 
 
+def may_admit(value: str, address: str) -> bool:
+    """Whether auth.allow has the address for any directory, or a name that may stand for it."""
+    return bool(host_names(value)) or _lists(value, [address])
+
+
 def _lists_for_root(value: str, hosts: Collection[str]) -> bool:
     if "(" in value:
         value = ",".join(m[2] for m in _OF_DIRECTORY.finditer(value) if not m[1].strip("/"))

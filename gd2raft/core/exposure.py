@@ -26,6 +26,11 @@ def is_guarded(volume: model.Volume) -> bool:
     return is_squashed(volume) or volume.options.get("auth.allow", "*") != "*"
 
 
+def is_clear(volume: model.Volume) -> bool:
+    """Whether a brick of it talks without TLS."""
+    return any(volume_tls.spoken(volume, brick) == "off" for brick in volume.bricks())
+
+
 def needs_password(view: model.View, volume: model.Volume, peer_id: str, address: str) -> bool:
     """Whether a mount from there may need it at this peer's bricks. With TLS it lets nobody in."""
     tls = truth(volume_tls.running(volume).get("server.ssl", ""))
@@ -51,10 +56,7 @@ def known_passwords(view: model.View, among: Sequence[str] | None = None) -> lis
 
 def overheard(view: model.View, volume: model.Volume) -> str:
     """What the password of a started volume is worth to who reads the network; "" for nothing."""
-    clear = is_guarded(volume) and any(
-        volume_tls.spoken(volume, b) == "off" for b in volume.bricks()
-    )
-    if clear and (use := password_use(view, volume)):
+    if is_guarded(volume) and is_clear(volume) and (use := password_use(view, volume)):
         return f"GlusterFS sends the password of volume {volume.name} in clear, and {use}"
     return ""
 
@@ -96,7 +98,7 @@ def warnings(view: model.View, *, kept: bool) -> Iterator[str]:
     if kept or not enabled(view, "secret-changes"):
         when = "" if enabled(view, "secret-changes") else ", once all peers are upgraded"
         yield (
-            "the pool's secret stays: whoever has a copy from that peer can still command this pool. "
+            "the pool's secret stays: whoever has a copy from that peer can still command this pool and use its volumes. "
             f"`gd2 cluster rekey` changes it{when}"
         )
         return
@@ -110,6 +112,13 @@ def warnings(view: model.View, *, kept: bool) -> Iterator[str]:
     if guarded := [volume.name for volume in view.volumes() if is_guarded(volume)]:
         when = "" if enabled(view, "live-keys") else " once all peers are upgraded"
         yield f"these volumes get new passwords by themselves{when}, and `gd2 health` names those that wait: {some(guarded)}"
+    if clear := [v.name for v in view.volumes() if is_guarded(v) and is_clear(v)]:
+        limit = (
+            " from an address that the pool never knew, or if auth.allow admits it or has host names"
+            if enabled(view, "live-keys")
+            else ""
+        )
+        yield f"until then a former peer can still read and write {some(clear)}{limit}"
     if (authority := volume_authority.find(view)) is not None:
         by_itself = authority.root and not authority.renewing
         yield (

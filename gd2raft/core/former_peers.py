@@ -8,7 +8,9 @@ New keys therefore don't reach a connection that is open.
 
 from __future__ import annotations
 
-from gd2raft.core import exposure, model, plan, secret_changes
+import math
+
+from gd2raft.core import client_addresses, exposure, model, plan, secret_changes
 from gd2raft.core.addresses import identifies
 from gd2raft.core.peer_access import ip_addresses
 
@@ -32,7 +34,7 @@ def recorded(view: plan.View, peer: model.Peer) -> tuple[plan.Change, ...]:
     return plan.put(view, key, record), *(plan.delete(old) for _, old in others[: 1 - KEPT_MAX])
 
 
-def addresses(view: model.View, after: int, before: int) -> set[str]:
+def addresses(view: model.View, after: int = 0, before: float = math.inf) -> set[str]:
     """Of those who left between two revisions, unless a peer has that address now."""
     return {
         address
@@ -41,6 +43,18 @@ def addresses(view: model.View, after: int, before: int) -> set[str]:
         for address in model.load(key, item.value, FormerPeer).addresses
         if not view.find_peers(address)
     }
+
+
+def shut_out(view: model.View, volume: model.Volume) -> set[str]:
+    """Addresses that bricks reject while the volume waits for its new password: of those who know
+    the old one, and whom nothing else would let in.
+    """
+    allow = volume.options.get(client_addresses.ALLOW, "*")
+    item = view.reader.get(model.volume_key(volume.name))
+    if allow == "*" or item is None or not exposure.is_clear(volume):
+        return set()
+    knowing = addresses(view, max(item.created, volume.rekeyed), secret_changes.changed_at(view))
+    return {address for address in knowing if not client_addresses.may_admit(allow, address)}
 
 
 def certificates_void_at(view: model.View) -> int:

@@ -12,7 +12,7 @@ from typing import Literal, NamedTuple
 
 import msgspec
 
-from gd2raft.core import model
+from gd2raft.core import former_peers, model
 from gd2raft.core.addresses import ip_address, is_loopback
 from gd2raft.core.findings import About, Finding, brick_name
 
@@ -134,7 +134,8 @@ def of_clients(
     """Clients that lack a running brick, and mounts that failed.
 
     A client may come from another address to each peer (NAT, several interfaces). So a brick lacks
-    somebody only if it has fewer clients than are seen elsewhere.
+    somebody only if it has fewer clients than are seen elsewhere. A former peer that no brick lets
+    in is no fault: that is what a detach is for.
     """
 
     def outside(hosts: Iterable[str]) -> set[str]:
@@ -142,20 +143,33 @@ def of_clients(
 
     bricks = {brick: seen for report in reports for brick, seen in report.bricks.items()}
     connected = {brick: outside(seen.connected) for brick, seen in bricks.items()}
-    most = max([set(), *connected.values(), *(outside(r.mounted) for r in reports)], key=len)
+    former = former_peers.addresses(view).difference(*connected.values())
+    mounted = [outside(report.mounted) for report in reports]
+    gave_up = outside(host for report in reports for host in report.gave_up)
+    most = max([set(), *connected.values(), *(hosts - former for hosts in mounted)], key=len)
     for brick in volume.bricks():
         if brick.id in bricks and len(connected[brick.id]) < len(most):
             name = brick_name(view, brick)
             why = _why_missing(view.brick_host(brick), bricks[brick.id], most - connected[brick.id])
             what = f"volume {volume.name}: brick {name} runs, but {why}"
             yield Finding("CLIENT_CUT_OFF", what, About.BRICK, name, brick.peer_id, volume.name)
-    if gave_up := outside(host for report in reports for host in report.gave_up) - most:
+    if failed := gave_up - former - most:
         hosts = _listed({view.brick_host(brick) for brick in volume.bricks()})
         what = (
-            f"volume {volume.name}: client {_listed(gave_up)} fetched the volfile and left without "
+            f"volume {volume.name}: client {_listed(failed)} fetched the volfile and left without "
             f"finding the bricks: it has to reach {hosts}"
         )
         yield Finding("MOUNT_FAILED", what, About.VOLUME, volume.name, volume=volume.name)
+    elif bricks and (refused := former & gave_up.union(*mounted)):
+        what = (
+            f"volume {volume.name}: the former peer {_listed(refused)} fetched the volfile and is "
+            "connected to no brick: a peer's password and certificate end with its detach"
+        )
+        do = (
+            "unmount it there. Only if that machine is to be a client: see that auth.allow and TLS "
+            "let it in and that it reaches the bricks, and mount anew"
+        )
+        yield Finding("MOUNT_FAILED", what, About.VOLUME, volume.name, volume=volume.name, do=do)
 
 
 def without_daemon(

@@ -2,6 +2,7 @@
 
 A brick has no command for that, but drops whom a new volfile rejects. So the addresses are rejected
 for a moment. GlusterFS connects again after some seconds, and is then checked like any client.
+While a volume waits for its new password, they stay rejected (former_peers.shut_out).
 """
 
 from __future__ import annotations
@@ -44,9 +45,10 @@ class FormerConnections:
         # POOL/tls, or a squashed volume's id -> who left before this revision is dealt with
         self._done: dict[str, int] | None = None
 
-    def for_brick(self, volume: model.Volume) -> model.Volume:
+    def for_brick(self, view: model.View, volume: model.Volume) -> model.Volume:
         """The volume as its bricks are to have it at this moment."""
-        if not (rejected := self._rejected.get(volume.name)):
+        rejected = former_peers.shut_out(view, volume).union(self._rejected.get(volume.name, ()))
+        if not rejected:
             return volume
         value = client_addresses.with_addresses(volume.options.get(REJECT, ""), sorted(rejected))
         if not value:

@@ -484,7 +484,7 @@ class Reconciler:
             ):
                 version = caller_version.of_brick(request, self._processes.status(brick.path).pid)
                 seen = peer_access.for_brick(view, volume, brick)
-                seen = self._former.for_brick(seen)
+                seen = self._former.for_brick(view, seen)
                 spec = gd2volgen.brick_volfile(describer.describe(seen, version), brick.index)
                 return GetspecReply(spec, {}, f"brick/{volume.name}")
         return None

@@ -6,7 +6,8 @@ import pytest
 from msgspec.structs import replace
 from pool_kit import Pool, host, peer_id, peer_record
 
-from gd2raft.core import exposure, former_peers, model, peer_access
+from gd2raft.core import exposure, former_peers, model, peer_access, secret_changes
+from gd2raft.core.reachability import BrickClients, VolumeClients, of_clients
 
 pytestmark = pytest.mark.fast
 
@@ -48,3 +49,33 @@ def test_an_address_that_a_member_has_too_is_not_disconnected() -> None:
     now = pool.state.revision + 1
     assert former_peers.addresses(pool.view().glance, before, now) == {"10.0.0.3", "fd00::3"}
     assert not former_peers.addresses(pool.view().glance, now, now + 9)
+
+
+def test_a_leaver_is_rejected_until_the_password_changes_unless_it_may_be_a_client() -> None:
+    pool = with_bridges()
+    volume = pool.volume("v", "node1:/a")
+    pool.do("peer-remove", None, peer=peer_id(3))
+
+    def rejected(allow: str, rekeyed: int = 0) -> set[str]:
+        guarded = replace(volume, options={"auth.allow": allow}, rekeyed=rekeyed)
+        return former_peers.shut_out(pool.view().glance, guarded)
+
+    assert not rejected("10.9.*"), "as with keep-secret"
+    pool.store(secret_changes.key_of("old"), secret_changes.Change(salt="s"))
+    assert rejected("10.9.*") == {"10.0.0.3", "fd00::3"}
+    assert rejected("10.0.0.0/24") == rejected("/a(10.0.0.3)") == {"fd00::3"}
+    assert not rejected("*") | rejected("web") | rejected("10.9.*", pool.state.revision)
+
+
+def test_health_does_not_ask_to_let_a_leaver_in() -> None:
+    pool = with_bridges()
+    volume = pool.volume("v", "node1:/a", "node2:/b")
+    pool.do("peer-remove", None, peer=peer_id(3))
+    view, leaver = pool.view().glance, frozenset({"10.0.0.3"})
+    bricks = {brick.id: BrickClients(1, frozenset(), leaver) for brick in volume.bricks()}
+    for report in (VolumeClients(bricks, mounted=leaver), VolumeClients(bricks, gave_up=leaver)):
+        (found,) = of_clients(view, volume, [report])
+        assert found.code == "MOUNT_FAILED" and "former peer" in found.what and found.do
+    bricks[min(bricks)] = BrickClients(1, leaver, leaver)
+    (found,) = of_clients(view, volume, [VolumeClients(bricks)])
+    assert found.code == "CLIENT_CUT_OFF", "a brick takes it, so it is a client"

@@ -74,6 +74,8 @@ def test_a_leaver_is_shut_out_while_clients_write(make_pool: MakePool) -> None:
         kept = [volfile(leaver, name) for name in ("plain", "tls")]
         assert all(mounts(leaver.machine, text) for text in kept)
         left_open = mounts_of_a_peer(pool)
+        by_password = pool.mount("plain", peer=1).path / "inside"  # gone when the mount exits
+        by_password.mkdir()
         pids = pool.online("plain"), pool.online("tls")
         (trusted,) = peer.state.glob("tls/volumes/*/glusterfs.ca")
         before = trusted.read_text()
@@ -82,6 +84,7 @@ def test_a_leaver_is_shut_out_while_clients_write(make_pool: MakePool) -> None:
         assert "new passwords" in said and "gd2 client rekey" in said
         changes(trusted, before)
         open_mounts_lose_their_rights(peer, *left_open)
+        until(lambda: not writes(by_password), "its address is rejected", every=0.3)
         assert "VOLUME_KEYS_KNOWN" in health(peer), "the mount on the peer needs the password"
         assert f"auth.allow lacks {peer.address}" in health(peer)
         assert peer.address in peer.gd2("volume", "rekey", "plain").err
