@@ -16,7 +16,7 @@ from gd2raft.core import (
 )
 from gd2raft.core.features import enabled
 from gd2raft.core.option_values import truth
-from gd2raft.core.peer_access import is_squashed, password_use
+from gd2raft.core.peer_access import is_squashed
 
 NAMES_SHOWN = 10
 
@@ -54,9 +54,10 @@ def known_passwords(view: model.View, among: Sequence[str] | None = None) -> lis
     ]
 
 
-def overheard(view: model.View, volume: model.Volume) -> str:
+def overheard(volume: model.Volume) -> str:
     """What the password of a started volume is worth to who reads the network; "" for nothing."""
-    if is_guarded(volume) and is_clear(volume) and (use := password_use(view, volume)):
+    if is_guarded(volume) and is_clear(volume):
+        use = "it exempts from squashing" if is_squashed(volume) else "it lets past auth.allow"
         return f"GlusterFS sends the password of volume {volume.name} in clear, and {use}"
     return ""
 

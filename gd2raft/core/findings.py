@@ -309,7 +309,7 @@ CODES = (
         Severity.INFO,
         "a volume without TLS has squashing, or an `auth.allow` that peers pass by its password. Who "
         "reads the network can do the same",
-        "let the volume talk TLS; or add the addresses that are named to auth.allow, and bricks ignore the password",
+        "let the volume talk TLS",
         "gd2 volume tls {volume} status",
     ),
     Code(
@@ -452,7 +452,7 @@ def findings(view: model.View, seen: Seen, unreachable: Iterable[Finding] = ()) 
     for volume in view.volumes():
         if volume.state is model.VolumeState.STARTED:
             found += _of_volume(view, volume, down)
-            if what := exposure.overheard(view, volume):
+            if what := exposure.overheard(volume):
                 found.append(
                     Finding(
                         "PASSWORD_IN_CLEAR", what, About.VOLUME, volume.name, volume=volume.name

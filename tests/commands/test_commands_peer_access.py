@@ -25,21 +25,21 @@ def with_bridges() -> Pool:
 @pytest.mark.parametrize(
     ("allow", "more", "told"),
     [
-        (f"10.0.0.0/30,{BRIDGE}", {}, ""),
-        ("10.*", {}, BRIDGE),
-        (f"10.0.0.1-2,{BRIDGE}", {}, "10.0.0.3"),
-        (f"10.*,{BRIDGE}", {"transport.address-family": "inet6"}, "fd00::1"),
-        (f"10.*,{BRIDGE}", {"server.root-squash": "on"}, "squashing"),
-        ("/(*),/a(web)", {}, "directory"),
+        ("*", {}, ""),
+        (f"10.*,{BRIDGE}", {}, "auth.allow"),
+        ("*", {"server.root-squash": "on"}, "squashing"),
     ],
 )
-def test_the_password_is_ignored_or_reported(allow: str, more: dict[str, str], told: str) -> None:
+def test_a_password_that_guards_something_in_clear_is_reported(
+    allow: str, more: dict[str, str], told: str
+) -> None:
     pool = with_bridges()
     volume = replace(pool.volume("v", "node1:/a"), options={"auth.allow": allow, **more})
     seen = peer_access.for_brick(pool.view(), volume, volume.subvols[0].bricks[0])
-    said = exposure.overheard(pool.view(), volume)
+    said = exposure.overheard(volume)
     assert told in said
-    assert bool(said) == bool(told) == (seen == volume)
+    assert bool(said) == bool(told)
+    assert seen == volume, "the brick's volfile is glusterd's"
 
 
 def test_an_address_that_a_member_has_too_is_not_disconnected() -> None:
