@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from gd2raft.core import plan, takeover
+from gd2raft.core import glusterd_versions, plan, takeover
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 
 
@@ -15,10 +15,11 @@ def plan_finish(view: View, request: TakeoverFinish, ids: Ids) -> Plan:
     if found is not None and found.under_way:
         raise Refused(
             f"some peers are glusterd's{takeover.named(view, found)}",
-            hint="take them over first: gd2 takeover run there",
+            hint=takeover.way_on(found),
             code="takeover",
         )
-    changes = () if found is None else (plan.delete(takeover.KEY),)
+    keys = (takeover.KEY, glusterd_versions.KEY)
+    changes = tuple(plan.delete(key) for key in keys if view.reader.get(key) is not None)
     return Plan(locks=("takeover",), changes=changes, result={})
 
 

@@ -18,7 +18,7 @@ import msgspec
 
 from gd2raft.core import jobs, model, own_bricks, server_quorum
 from gd2raft.core.client_addresses import as_glusterfs_reads
-from gd2raft.core.plan import Refused, View
+from gd2raft.core.plan import Refused, Unavailable, View
 from gd2raft.core.wording import counted
 
 KEY = "takeover"
@@ -58,11 +58,25 @@ def check(view: View, command: str) -> None:
     raise Refused(
         f"the cluster goes {'back to glusterd' if found.back else 'from glusterd to gd2raft'}: nothing is changed meanwhile"
         f" ({counted(len(found.glusterds), 'peer')} of glusterd{named(view, found)})",
-        hint="go on with `gd2 takeover undo` on each peer that is not named here"
-        if found.back
-        else "take them over too (gd2 takeover run there), or go back with gd2 takeover undo",
+        hint=way_on(found),
         code="takeover",
     )
+
+
+def way_on(found: Takeover) -> str:
+    if found.back:
+        return "go on with `gd2 takeover undo` on each peer that is gd2raft's (gd2 takeover status)"
+    return "take them over too (gd2 takeover run there), or go back with gd2 takeover undo"
+
+
+def explain(reader: model.Reader, error: Unavailable) -> None:
+    """Raises Unavailable with the reason, if the quorum is lost while voters go back to glusterd."""
+    if error.code == "no-quorum" and (found := of(reader)) is not None and found.back:
+        raise Unavailable(
+            "no quorum: the cluster goes back to glusterd, and nothing is changed meanwhile",
+            hint=way_on(found),
+            fields={"takeover": "back"},
+        ) from error
 
 
 def named(view: model.View, found: Takeover) -> str:

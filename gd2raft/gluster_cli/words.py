@@ -219,6 +219,8 @@ def refusal_of(call: Call, procedure: int, error: CommandError) -> Refusal:
     )
     if text == bricks.HAS_ARBITER:  # glusterd finds it later than other wrong counts
         number = FAILED
+    if "takeover" in error.fields:  # glusterd's words would hide the reason
+        text = ""
     ours = f"{error.message} ({error.hint})" if error.hint else error.message
     values = {"count": "0"} if procedure in (PROFILE, QUOTA) else None
     return Refusal(text or ours, number, values, ret=ret)

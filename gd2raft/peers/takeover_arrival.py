@@ -21,7 +21,7 @@ from pathlib import Path
 import msgspec
 import structlog
 
-from gd2raft.core import invitations, model, takeover
+from gd2raft.core import glusterd_versions, invitations, model, takeover
 from gd2raft.core.invitations import Invitation
 from gd2raft.core.kv import Commit, Expect, Put
 from gd2raft.peers.pool_membership import PoolMembership
@@ -32,7 +32,7 @@ from gd2raft.store.interface import Store, StoreError
 
 INVITATION = "takeover-invitation.json"
 RECORDS = "takeover-records.json"
-"""Encoded records by key, which follow from this peer's bricks: quota limits, rebalance counts."""
+"""Encoded records by key, which only this peer knows: quota limits, rebalance counts, versions."""
 NEW_TOKEN = "`gd2 takeover run` on a peer that is over prints a new line"
 RETRY_S, TELL_S = 1.0, 10.0
 
@@ -104,8 +104,9 @@ class Arrivals:
         if not hmac.compare_digest(digest.encode(), takeover.digest(view).encode()):
             raise RpcRefusal(
                 "differs",
-                "the volumes or peers of this glusterd aren't those of the peers that are over. Compare "
-                "`gluster volume info` here and there; change it back here, or `gd2 takeover undo` there",
+                "the volumes, global options or peers of this glusterd aren't those of the peers that are over. Compare "
+                "`gluster volume info`, `volume get all all` and `pool list` here and there; "
+                "change it back here, or `gd2 takeover undo` there",
             )
         return peer
 
@@ -113,7 +114,7 @@ class Arrivals:
 async def tell(state: Path, store: Store, peer_id: str) -> None:
     """That this peer is gd2raft's, until the pool knows. At once when it does already."""
     while (found := takeover.of(store)) is not None and peer_id in found.glusterds:
-        own = await asyncio.to_thread(_records, state) if found.unchanged else {}
+        own = await asyncio.to_thread(_records, state)
         try:
             await store.commit(await _arrival(store, peer_id, own), timeout_s=TELL_S)
             log.info("this peer is gd2raft's", glusterds_left=len(found.glusterds) - 1)
@@ -137,7 +138,10 @@ async def _arrival(store: Store, peer_id: str, own: Mapping[str, bytes]) -> Comm
     expect = [Expect(takeover.KEY, item.modified)]
     puts = {takeover.KEY: model.dump(now, item.value)}
     for key, value in own.items():
-        if not key.startswith(model.QUOTAS) or store.get(key) is None:
+        if key == glusterd_versions.KEY:
+            versions = model.load(key, value, glusterd_versions.Versions)
+            puts[key] = model.dump(glusterd_versions.newest(store, versions))
+        elif found.unchanged and (not key.startswith(model.QUOTAS) or store.get(key) is None):
             puts[key] = value
     for key, claim in store.list(model.brick_prefix(peer_id)):
         old = model.load(key, claim.value, model.BrickClaim)

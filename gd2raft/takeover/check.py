@@ -10,13 +10,22 @@ from collections.abc import Callable, Iterator
 import msgspec
 
 from gd2raft.config import Config
-from gd2raft.core import model
+from gd2raft.core import model, server_quorum
 from gd2raft.takeover.folder import GlusterdFolder, GlusterdVolume
 from gd2raft.takeover.records import TYPES, volume_of
 
 IN_CLUSTER = "Peer in Cluster"
 ON = ("on", "enable", "yes", "true", "1")
 HERE = "this peer"
+NOT_COMPARED = (
+    f"{server_quorum.TYPE} ",
+    "nfs.",
+    "snap-max-",
+    "features.limit-usage ",
+    "features.soft-limit ",
+)
+"""With the pool: the server quorum is off on the way; glusterd 11 shows nfs.*, but doesn't store
+it; the others glusterd stores, but doesn't show."""
 
 Copies = dict[str, dict[str, frozenset[str]]]
 """By peer and volume: what its glusterd says of it."""
@@ -44,11 +53,13 @@ class Facts(msgspec.Struct, frozen=True, kw_only=True):
     `geo_replication`: sessions. `rebalancing`, `healing`: volumes. `multiplexed`: pids of bricks
     that serve several. `port`: that glusterd listens on. `config`: that gd2raft is going to have;
     `cannot_listen`: why not on its address for peers. `quota_at_risk`: see quotad_filter.py.
+    `copies`: of glusterds; `pool_copies`: of some peers that are over.
     """
 
     folder: GlusterdFolder
     peers: tuple[OtherPeer, ...] | None
     copies: Copies = {}
+    pool_copies: Copies = {}
     geo_replication: tuple[str, ...] = ()
     rebalancing: tuple[str, ...] = ()
     healing: tuple[str, ...] = ()
@@ -64,6 +75,9 @@ class Facts(msgspec.Struct, frozen=True, kw_only=True):
 
 def problems(facts: Facts) -> list[Problem]:
     found = [*_of_peers(facts), *_of_copies(facts.copies), *_of_machine(facts), *_of_daemon(facts)]
+    differences = [list(_of_pool(facts, peer)) for peer in facts.pool_copies]
+    if differences and all(differences):
+        found += differences[0]
     for volume in facts.folder.volumes:
         found += _of_volume(volume)
     return found
@@ -126,6 +140,29 @@ def _of_copies(copies: Copies) -> Iterator[Problem]:
                 "volume-differs",
                 f"volume {name} on {', '.join(peers)} differs from that on {', '.join(most)}: {what}",
                 f"{newest}. Where it is older: copy vols/{name}/info from there, and restart glusterd",
+            )
+
+
+def _of_pool(facts: Facts, peer: str) -> Iterator[Problem]:
+    """What the glusterds were told after the first peer had left them."""
+    own, pool = facts.copies.get(HERE), facts.pool_copies[peer]
+    if own is None or not pool:
+        return
+    for name in sorted(own.keys() | pool.keys()):
+        here, there = own.get(name, frozenset()), pool.get(name, frozenset())
+        lines = [
+            f"{line} (only {'here' if line in here else 'there'})"
+            for line in sorted(here ^ there)
+            if not line.startswith(NOT_COMPARED)
+        ]
+        if not (here and there):
+            lines = [f"it exists only {'here' if here else 'there'}"]
+        if lines:
+            yield Problem(
+                "volume-differs",
+                f"volume {name} differs from that on {peer}, which is over already: {', '.join(lines[:6])}",
+                f"change it back here (an option: gluster volume set or reset {name} OPTION; `all` for a global one), "
+                "and make the change when all peers are over",
             )
 
 
@@ -209,11 +246,17 @@ def _of_machine(facts: Facts) -> Iterator[Problem]:
             "NFS-Ganesha that is run by gluster is not taken over",
             "gluster nfs-ganesha disable; run NFS-Ganesha as a service of its own",
         )
-    if facts.multiplexed or folder.options.get("cluster.brick-multiplex") in ON:
+    if facts.multiplexed:
         yield Problem(
             "brick-multiplex",
-            f"bricks share processes (here: {', '.join(map(str, facts.multiplexed)) or 'none'})",
+            f"bricks share processes (here: {', '.join(map(str, facts.multiplexed))})",
             "gluster volume set all cluster.brick-multiplex off; then stop and start the volumes, one at a time",
+        )
+    elif folder.options.get("cluster.brick-multiplex") in ON:
+        yield Problem(
+            "brick-multiplex",
+            "cluster.brick-multiplex is on, though no bricks share a process on this peer",
+            "gluster volume set all cluster.brick-multiplex off; then check on each peer",
         )
     for name in facts.rebalancing:
         yield Problem(

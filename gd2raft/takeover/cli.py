@@ -83,6 +83,12 @@ def check(config: Config, options: argparse.Namespace) -> Outcome:
     problems, notices = checks.problems(facts), list(checks.notices(facts))
     volumes = [volume.name for volume in facts.folder.volumes]
     peers = [peer.name for peer in facts.peers or ()]
+    before = next((peer.name for peer in facts.peers or () if peer.over), "")
+    advice = (
+        f"gd2 takeover run TOKEN (`gd2 takeover run` on {before} prints the line)"
+        if before
+        else "gd2 takeover run"
+    )
     lines = [
         f"Peers:    {len(peers) + 1} (this one{''.join(f', {name}' for name in peers[:20])})",
         f"Volumes:  {len(volumes)}" + (f" ({', '.join(volumes[:20])})" if volumes else ""),
@@ -91,7 +97,7 @@ def check(config: Config, options: argparse.Namespace) -> Outcome:
         *(f"\n{p.message}\n  {p.hint}" for p in problems),
         f"\n{counted(len(problems), 'problem')}: this peer can't be taken over yet."
         if problems
-        else "\nThis peer can be taken over: gd2 takeover run",
+        else f"\nThis peer can be taken over: {advice}",
     ]
     data = {
         "ready": not problems,

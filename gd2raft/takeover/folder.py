@@ -25,13 +25,16 @@ class FolderError(Exception):
 
 
 class GlusterdVolume(msgspec.Struct, frozen=True, kw_only=True):
-    """`bricks`: by the name of their file. `quota`: bytes of quota.conf, b"" for none."""
+    """`bricks`: by the name of their file. `quota`: bytes of quota.conf, b"" for none;
+    `quota_sum`: quota.cksum.
+    """
 
     name: str
     info: Values
     bricks: dict[str, Values]
     node_state: Values = {}
     quota: bytes = b""
+    quota_sum: Values = {}
 
 
 class GlusterdFolder(msgspec.Struct, frozen=True, kw_only=True):
@@ -98,6 +101,7 @@ def _volume(folder: Path) -> GlusterdVolume:
         bricks=_all(folder / "bricks"),
         node_state=_values(folder / "node_state.info"),
         quota=quota.read_bytes() if quota.exists() else b"",
+        quota_sum=_values(folder / "quota.cksum"),
     )
 
 

@@ -14,9 +14,12 @@ from gd2raft.peers import identity
 from gd2raft.process import procfs
 from gd2raft.process.command_line import GLUSTER_RUN
 from gd2raft.takeover import folder, journal, quotad_filter, rebalances, services, settings, stock
-from gd2raft.takeover.check import HERE, Copies, Facts, OtherPeer
+from gd2raft.takeover.check import HERE, Copies, Facts
 from gd2raft.takeover.records import is_option
 from gd2volgen import tables
+
+POOL_ASKED = 3
+"""Peers that are over have the same state, but one that has just come may not have it yet."""
 
 
 def facts(config: Config) -> Facts:
@@ -33,7 +36,10 @@ def facts(config: Config) -> Facts:
     return Facts(
         folder=known,
         peers=peers,
-        copies=_copies(peers) if peers else {},
+        copies=_copies(["", *(p.name for p in peers if p.connected and not p.over)])
+        if peers
+        else {},
+        pool_copies=_copies([p.name for p in peers or () if p.over][:POOL_ASKED]),
         geo_replication=tuple(sorted(p.name for p in workdir.glob("geo-replication/*_*_*"))),
         rebalancing=tuple(filter(stock.rebalances, rebalanced)),
         healing=tuple(v.name for v in known.volumes if any(map(_heals, known.own_bricks(v)))),
@@ -48,8 +54,7 @@ def facts(config: Config) -> Facts:
     )
 
 
-def _copies(peers: tuple[OtherPeer, ...]) -> Copies:
-    hosts = ["", *(peer.name for peer in peers if peer.connected and not peer.over)]
+def _copies(hosts: list[str]) -> Copies:
     with ThreadPoolExecutor(stock.AT_ONCE) as threads:
         answers = zip(hosts, threads.map(stock.volumes, hosts), strict=True)
     return {host or HERE: volumes for host, volumes in answers if volumes is not None}

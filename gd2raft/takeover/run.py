@@ -19,7 +19,7 @@ from pathlib import Path
 import msgspec
 
 from gd2raft.config import Config, join_address
-from gd2raft.core import model, takeover
+from gd2raft.core import glusterd_versions, model, takeover
 from gd2raft.core.server_quorum import TYPE as QUORUM_TYPE
 from gd2raft.durable_files import write_durably
 from gd2raft.gluster.node_services import QUOTAD
@@ -42,6 +42,7 @@ from gd2raft.takeover import (
     services,
     settings,
     stock,
+    way_back,
 )
 from gd2raft.takeover import folder as glusterd
 from gd2raft.takeover import journal as journals
@@ -167,6 +168,9 @@ def _go_over(config: Config, journal: Journal) -> Journal:
     known = glusterd.read(workdir)
     limits.counted(state, known)
     own = limits.records(known) | rebalances.own_parts(known)
+    versions = way_back.versions(known, {})
+    if len(model.dump(versions)) <= glusterd_versions.OWN_BYTES_MAX:
+        own[glusterd_versions.KEY] = versions
     encoded = {key: model.dump(record) for key, record in own.items()}
     write_durably(state / takeover_arrival.RECORDS, msgspec.json.encode(encoded))
     if not journal.joins:

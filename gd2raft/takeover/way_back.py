@@ -1,19 +1,21 @@
 """From gd2raft's state to glusterd's folder: what was changed since the takeover, in glusterd's own
 format. PURE.
 
-Every peer writes the same, since all have the same state and began with the same folder; glusterds
-that differ reject each other. What has not changed is not touched. Keys that only glusterd knows stay
-as they were.
+Every peer writes the same, since all have the same state and continue from the same versions;
+glusterds that differ reject each other. What has not changed is not touched. Keys that only glusterd
+knows stay as they were.
 """
 
 from __future__ import annotations
 
+import hashlib
 import uuid
 from collections.abc import Iterable, Mapping
 
 import msgspec
 
 from gd2raft.core import model, quotas, takeover
+from gd2raft.core.glusterd_versions import Version, Versions, VolumeVersion, newest
 from gd2raft.core.server_quorum import TYPE as QUORUM_TYPE
 from gd2raft.takeover import rebalances
 from gd2raft.takeover.folder import (
@@ -64,10 +66,17 @@ def files(view: model.View, known: GlusterdFolder, left: Mapping[str, bytes]) ->
 
     `left`: quota.conf by volume, as glusterd left it. Even the order in it must be everybody's.
     """
+    own_versions = versions(known, left)
+    latest = newest(view.reader, own_versions)
+    found = _options(view, known, latest.options)
     if (going := takeover.of(view.reader)) is not None and going.unchanged:
+        for kept in known.volumes:
+            here, last = (v.volumes[kept.info["volume-id"]] for v in (own_versions, latest))
+            # what really differs glusterd has to fetch from the others
+            if (here.info.digest, here.quota.digest) == (last.info.digest, last.quota.digest):
+                found |= _renumbered(kept, last) | _quota_sum(kept.name, kept, last)
         overwritten = [v.name for v in known.volumes if left.get(v.name, v.quota) != v.quota]
-        return {f"vols/{name}/quota.conf": left[name] for name in overwritten}
-    found: Files = {}
+        return found | {f"vols/{name}/quota.conf": left[name] for name in overwritten}
     cluster = view.cluster()
     if cluster is not None and cluster.op_version > known.op_version:
         own = {**known.own, "operating-version": str(cluster.op_version)}
@@ -75,10 +84,6 @@ def files(view: model.View, known: GlusterdFolder, left: Mapping[str, bytes]) ->
     for key, item in view.reader.list(model.OPTION_GROUPS):
         group = model.load(key, item.value, model.OptionGroup)
         found[f"groups/{key.removeprefix(model.OPTION_GROUPS)}"] = text_of(group.options).encode()
-    old_options = {k: v for k, v in known.options.items() if k != OPTIONS_VERSION}
-    if (options := dict(view.global_options())) != old_options:
-        version = int(known.options.get(OPTIONS_VERSION, "0")) + 1
-        found["options"] = text_of({**options, OPTIONS_VERSION: str(version)}).encode()
     found |= _peers(view, known)
     volumes = {volume.name: volume for volume in view.volumes()}
     before = {old.name: old for old in known.volumes}
@@ -90,7 +95,8 @@ def files(view: model.View, known: GlusterdFolder, left: Mapping[str, bytes]) ->
         folder = f"vols/{volume.name}"
         if old is None or old.info["volume-id"] != volume.id:
             found[folder] = old = None
-        found |= _volume(view, volume, old, discarded)
+        last = latest.volumes.get(volume.id, VolumeVersion(Version(), Version(), {}))
+        found |= _volume(view, volume, old, last, discarded) | _quota_sum(volume.name, old, last)
         if old is None or rebalances.id_of(old) != volume.job:
             state = rebalances.node_state(view, volume, known.own["UUID"])
             found[f"{folder}/node_state.info"] = text_of(state).encode()
@@ -101,6 +107,48 @@ def files(view: model.View, known: GlusterdFolder, left: Mapping[str, bytes]) ->
         if quota != there:
             found[f"{folder}/quota.conf"] = quota
     return found
+
+
+def versions(known: GlusterdFolder, left: Mapping[str, bytes]) -> Versions:
+    """Those in this peer's folder. `left`: see `files`."""
+    options = dict(known.options)
+    number = int(options.pop(OPTIONS_VERSION, "0"))
+    volumes = {}
+    for old in known.volumes:
+        limited = sorted(quota_entries(left.get(old.name, old.quota)))
+        volumes[old.info["volume-id"]] = VolumeVersion(
+            Version(int(old.info["version"]), _digest(essence(volume_of(old)))),
+            Version(int(old.quota_sum.get("version", "0")), _digest(limited)),
+            {key: old.info[key] for key in ("op-version", "client-op-version") if key in old.info},
+        )
+    return Versions(options=Version(number, _digest(options)), volumes=volumes)
+
+
+def _digest(content: object) -> str:
+    return hashlib.sha256(msgspec.json.encode(content, order="sorted")).hexdigest()[:16]
+
+
+def _number(last: Version, content: object) -> int:
+    return last.number + (last.digest != _digest(content))
+
+
+def _options(view: model.View, known: GlusterdFolder, last: Version) -> Files:
+    options = dict(view.global_options())
+    values = {**options, OPTIONS_VERSION: str(_number(last, options))}
+    same = values == {OPTIONS_VERSION: "0", **known.options}
+    return {} if same else {"options": text_of(values).encode()}
+
+
+def _renumbered(old: GlusterdVolume, last: VolumeVersion) -> Files:
+    values = {**old.info, **last.op_versions, "version": str(last.info.number)}
+    return {} if values == old.info else {f"vols/{old.name}/info": text_of(values).encode()}
+
+
+def _quota_sum(name: str, old: GlusterdVolume | None, last: VolumeVersion) -> Files:
+    """glusterd computes the checksum when it starts, but reads the version."""
+    before = {"cksum": "0", "version": "0", **(old.quota_sum if old else {})}
+    values = {**before, "version": str(last.quota.number)}
+    return {} if values == before else {f"vols/{name}/quota.cksum": text_of(values).encode()}
 
 
 def whole_folder(view: model.View, peer_id: str) -> Files:
@@ -135,14 +183,21 @@ def _peers(view: model.View, known: GlusterdFolder) -> Files:
 
 
 def _volume(
-    view: model.View, volume: model.Volume, old: GlusterdVolume | None, discarded: tuple[str, ...]
+    view: model.View,
+    volume: model.Volume,
+    old: GlusterdVolume | None,
+    last: VolumeVersion,
+    discarded: tuple[str, ...],
 ) -> Files:
-    if old is not None and essence(volume_of(old)) == essence(view.as_told(volume)):
-        return {}
+    now = essence(view.as_told(volume))
+    number = _number(last.info, now)
+    if old is not None and number == last.info.number and essence(volume_of(old)) == now:
+        return _renumbered(old, last)
     folder = f"vols/{volume.name}"
     bricks = {_file_of(b): b for b in (_brick(view, volume, brick) for brick in volume.bricks())}
     handed = msgspec.structs.replace(volume, options=takeover.options_for_glusterd(view, volume))
     values = info(handed, old.info if old else NEW_VOLUME, bricks)
+    values |= {**last.op_versions, "version": str(number)}
     values = {key: value for key, value in values.items() if not key.startswith(discarded)}
     before = old.bricks if old else {}
     if (thin := volume.subvols[0].thin_arbiter) is not None:
@@ -214,7 +269,6 @@ def info(volume: model.Volume, before: Values, bricks: Iterable[str]) -> Values:
         **({"arbiter_count": first.arbiter_count} if first.arbiter_count else {}),
         "disperse_count": first.disperse_count,
         "redundancy_count": first.redundancy_count,
-        "version": int(before["version"]) + 1,
         "volume-id": volume.id,
         "username": volume.username,
         "password": volume.password,

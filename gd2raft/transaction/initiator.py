@@ -14,7 +14,7 @@ from typing import Protocol
 import structlog
 
 from gd2raft.commands.old_daemons import told_by_old_leader
-from gd2raft.core import model
+from gd2raft.core import model, takeover
 from gd2raft.core.kv import Expect
 from gd2raft.core.plan import (
     REGAIN_QUORUM,
@@ -109,6 +109,9 @@ class Initiator:
         except Failed as error:
             # or who asks this peer next would find the command still being undone
             await self._hold(error.revision, deadline)
+            raise
+        except Unavailable as error:
+            takeover.explain(self._store, error)
             raise
         await self._hold(done.revision, deadline)
         return done

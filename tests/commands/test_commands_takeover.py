@@ -6,7 +6,7 @@ import pytest
 from pool_kit import Pool, peer_id
 
 from gd2raft.core import takeover
-from gd2raft.core.plan import Refused
+from gd2raft.core.plan import Refused, Unavailable
 
 pytestmark = pytest.mark.fast
 
@@ -45,6 +45,13 @@ def test_from_the_first_that_goes_back_on_the_state_stays_as_it_is() -> None:
 def test_the_way_back_can_not_be_given_up_half_way() -> None:
     with pytest.raises(Refused, match="some peers are glusterd's: node2"):
         going(peer_id(2)).plan("takeover-finish")
+
+
+def test_a_quorum_that_is_lost_on_the_way_back_is_explained_by_the_undo() -> None:
+    takeover.explain(going().view().reader, Unavailable("no quorum"))
+    with pytest.raises(Unavailable, match="back to glusterd") as caught:
+        takeover.explain(going(peer_id(2), back=True).view().reader, Unavailable("no quorum"))
+    assert caught.value.code == "no-quorum" and "gd2 takeover undo" in caught.value.hint
 
 
 def test_without_a_takeover_there_is_no_way_back() -> None:

@@ -64,3 +64,26 @@ def test_settings_of_glusterd_count_where_the_configuration_has_none(tmp_path: P
     found, _ = config.load([f"--localstatedir={tmp_path}", "--maxport=50200"])
     assert (found.baseport, found.maxport) == (50000, 50200)
     assert (found.hooksdir, found.clientaddress) == ("/srv/gd/hooks", ":24007")
+
+
+def test_what_differs_from_the_peers_that_are_over_is_named_but_not_the_server_quorum() -> None:
+    facts = check.Facts(
+        folder=folder.read(RECORDED),
+        peers=(),
+        copies={check.HERE: {"v": frozenset({"cluster.server-quorum-type none", "user.a 8"})}},
+        pool_copies={
+            "peer2": {
+                "v": frozenset({"cluster.server-quorum-type server", "snap-max-hard-limit 9"})
+            }
+        },
+    )
+    (problem,) = check.problems(facts)
+    assert "volume v " in problem.message and problem.message.endswith(": user.a 8 (only here)")
+
+
+@pytest.mark.parametrize("pids", [(), (77,)])
+def test_volumes_are_to_be_restarted_only_if_bricks_share_a_process(pids: tuple[int, ...]) -> None:
+    known = folder.read(RECORDED)
+    known.options["cluster.brick-multiplex"] = "on"
+    (problem,) = check.problems(check.Facts(folder=known, peers=(), multiplexed=pids))
+    assert ("stop and start" in problem.hint) is bool(pids)

@@ -57,8 +57,14 @@ def test_half_way_only_a_peer_with_the_token_and_the_same_volumes_gets_in(tmp_pa
 
         assert "went over before" in cluster.takeover(second, "run", check=False)
         cluster.gluster("volume", "set", "spread", "user.owner", "bob", at=1)
-        assert "aren't those" in cluster.takeover(second, "run", code, check=False)
+        assert "user.owner bob (only here)" in cluster.takeover(second, "run", code, check=False)
         cluster.gluster("volume", "set", "spread", "user.owner", "ann", at=1)
+        assert "run TOKEN" in cluster.takeover(second, "check")
+        info = second.folder / "lib/vols/spread/info"
+        sound = info.read_text()
+        info.write_text(sound.replace("password=", "password=0"))
+        assert "aren't those" in cluster.takeover(second, "run", code, check=False)
+        info.write_text(sound)
         cluster.outside.run(["glusterd"])
         cluster.until_answers(cluster.outside)
         assert "no peer of the cluster" in cluster.takeover(

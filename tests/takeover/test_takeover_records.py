@@ -8,7 +8,7 @@ import msgspec
 import pytest
 
 from gd2raft.config import Config
-from gd2raft.core import jobs, model, quotas, takeover
+from gd2raft.core import glusterd_versions, jobs, model, quotas, takeover
 from gd2raft.gluster_cli.peers import names_of
 from gd2raft.takeover import folder, rebalances, records, way_back
 
@@ -176,3 +176,31 @@ def test_a_newcomer_gets_only_the_volumes_that_it_has_bricks_of(view: model.View
         files = way_back.whole_folder(view, peer.id)
         for volume in view.volumes():
             assert (f"vols/{volume.name}/info" in files) == (peer.id in volume.peer_ids())
+
+
+@pytest.mark.parametrize("since", ["half-way", "nothing", "changed"])
+def test_all_go_back_with_the_same_versions_though_some_glusterds_counted_on(since: str) -> None:
+    old = KNOWN.volumes[0]
+    counted = msgspec.structs.replace(
+        old,
+        info={**old.info, "version": "20", "client-op-version": "70000"},
+        quota_sum={"cksum": "0", "version": "7"},
+    )
+    later = msgspec.structs.replace(
+        KNOWN, volumes=(counted,), options={**KNOWN.options, records.OPTIONS_VERSION: "9"}
+    )
+    found = all_over() | {takeover.KEY: takeover.Takeover(unchanged=since == "half-way")}
+    for known in (KNOWN, later, KNOWN):
+        own = way_back.versions(known, {})
+        found[glusterd_versions.KEY] = glusterd_versions.newest(records.state_of(found), own)
+    if since == "changed":
+        found[model.volume_key("arb")] = msgspec.structs.replace(records.volume_of(old), options={})
+    view = model.View(records.state_of(found))
+    first, second = (way_back.files(view, known, {}) for known in (KNOWN, later))
+    for name, values in {
+        "vols/arb/info": counted.info,
+        "vols/arb/quota.cksum": counted.quota_sum,
+        "options": later.options,
+    }.items():
+        assert first[name] == second.get(name, folder.text_of(values).encode())
+    assert (b"\nversion=21\n" in (first["vols/arb/info"] or b"")) is (since == "changed")
