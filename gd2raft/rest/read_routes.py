@@ -14,7 +14,7 @@ from gd2raft.core.plan import Refused
 from gd2raft.rest import jobs, options, schemas, transactions
 from gd2raft.rest.call import Call
 from gd2raft.rest.command_routes import modified
-from gd2raft.rest.pages import from_cursor, paged
+from gd2raft.rest.pages import from_cursor, paged, wants_page
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import KEY, ONLINE, PAGED, READ, VALUE, VOLUME, WAIT, Endpoint
 
@@ -132,10 +132,11 @@ async def get_global_options(call: Call) -> Reply:
 async def get_cluster_status(call: Call) -> Reply:
     full, notices = await asyncio.gather(call.api.full_disks(), call.api.notices())
     status = {**call.api.cluster_status(), "notices": notices}
-    status["peers"] = [
-        {**peer, "disk-full": peer["id"] in full} for peer in status.get("peers", [])
-    ]
-    return Reply(body=status)
+    page, headers = paged(call, status.get("peers", []), lambda peer: peer["id"])
+    status["peers"] = [{**peer, "disk-full": peer["id"] in full} for peer in page]
+    if wants_page(call):
+        status["learners"] = sorted({peer["id"] for peer in page} & {*status["learners"]})
+    return Reply(body=status, headers=headers)
 
 
 async def get_voters(call: Call) -> Reply:
@@ -347,5 +348,6 @@ def read_endpoints() -> list[Endpoint]:
             get_cluster_status,
             schemas.ClusterStatus,
             "Voters, leader, quorum: as this peer sees it.",
+            parameters=PAGED,
         ),
     ]

@@ -67,3 +67,10 @@ def test_no_entry_is_skipped_while_others_are_healed(rest: Rest):
         seen += [entry["path"] for entry in page["entries"]]
         entries.remove(page["entries"][-1])
     assert sorted(seen) == sorted(paths)
+
+
+def test_the_status_of_the_pool_has_its_peers_in_pages(rest: Rest):
+    whole = rest.get("/v1/cluster/status").json
+    found = list(pages(rest, "/v1/cluster/status", 1))
+    assert [page["peers"] for page in found] == [[peer] for peer in whole["peers"]]
+    assert [peer for page in found for peer in page["learners"]] == whole["learners"]
