@@ -478,7 +478,8 @@ class Member:
                 members - {me}
             )
         found = [Upstream(p, address) for p in chosen if (address := self.address_of(p))]
-        return found or [Upstream("", a) for a in self.identity.seeds]
+        seeds = () if found and me in members else self.identity.seeds
+        return found + [Upstream("", address) for address in seeds]
 
     @property
     def last_applied(self) -> tuple[int, int]:
@@ -533,12 +534,15 @@ class Member:
     async def _dial(self, address: str, peer_id: str) -> Connection:
         self.standing.name([peer_id])
         connections = self._around.connections
-        return await connections.dial(
+        connection = await connections.dial(
             address,
             expect_peer_id=peer_id or None,
             timeout_s=3.0,
             on_close=lambda _: self.follower.wake(),
         )
+        if not peer_id:
+            self.standing.name_seed(connection)
+        return connection
 
     async def _fetch_snapshot(self, connection: Connection) -> None:
         await fetch_snapshot(connection, self.log)

@@ -101,6 +101,14 @@ class Standing:
             if peer_id and self._own.view().peer(peer_id) is None:
                 self._named[peer_id] = now + NAMED_S
 
+    def name_seed(self, connection: Connection) -> None:
+        """It answers at an address of this peer's invitation. A peer that dies right after its join
+        may start again without any of the state, and knows nobody else.
+        """
+        keys = self._own.identity.seed_keys
+        if not keys or connection.link.key in keys:
+            self.name([connection.peer.peer_id])
+
     def clear_text(self) -> bool:
         """Whether a peer of the pool may have a daemon that knows no TLS."""
         return not enabled(self._own.view(), "peer-tls")

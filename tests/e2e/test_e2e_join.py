@@ -175,3 +175,13 @@ def test_what_a_detached_machine_kept_is_worthless_and_no_request_fails_meanwhil
     assert (gone.state / "auth").read_text() == held, "who joins has the secret of now"
     ran = first.gd2_done("peer", "detach", gone.address, "--keep-secret")
     assert "the pool's secret stays" in ran.err
+
+
+def test_a_peer_that_is_killed_right_after_its_join_comes_back(make_pool: MakePool) -> None:
+    """A learner puts off writing its log: it may start again without any of the pool's state."""
+    pool = make_pool(2).start().form()
+    pool[1].kill()
+    (hint,) = pool[1].state.rglob("committed")
+    hint.write_bytes(b"")
+    pool[1].start()
+    pool.whole()

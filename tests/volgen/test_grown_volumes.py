@@ -12,6 +12,7 @@ import json
 import sys
 from collections.abc import Callable
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import msgspec
@@ -37,6 +38,8 @@ GOLDEN = Path(__file__).parent / "golden"
 
 class NoProcesses:
     """As a ProcessManager that has started nothing yet."""
+
+    inherited = SimpleNamespace(elsewhere=())
 
     def status(self, key: str) -> ProcessStatus:
         return ProcessStatus(key=key)
