@@ -16,31 +16,47 @@ if TYPE_CHECKING:
     from gd2cli.session import Session
 
 SHOWN = 100
+PAGE = 1000
 EVERY_S = 1.0
 STYLES = {"error": "bad", "warning": "warn"}
 
 
 def events(session: Session, words: Parsed) -> None:
-    query = {"limit": str(words.count("last") or SHOWN)}
+    last = words.count("last") or 0
+    query = {"limit": str(PAGE)}
     if words.name(0):
         query["volume"] = words.name(0)
     if since := words.text("since"):
         query["since"] = str(time.time() - parse_duration("since", since))
-    answer = session.get("events", query=query)
-    if words.name(0) and not answer.data:
+    if since or last > PAGE:
+        found = all_pages(session, {"since": "0", **query})[-last:]
+    else:
+        newest = {**query, "limit": str(last or SHOWN)}
+        found = session.get("events", query=newest).data
+    if words.name(0) and not found:
         try:
             session.get("volumes", words.name(0))
         except Problem as problem:  # no error: it may have been deleted, or be about to be made
             session.warn((problem.message,))
     if not words.flag("follow"):
-        session.show(answer, lambda found: "\n".join(line(e, session.paint) for e in found))
+        session.show_data(found, lambda _: "\n".join(line(e, session.paint) for e in found))
         return
-    follow(session, answer.data, query)
+    follow(session, found, query)
+
+
+def all_pages(session: Session, query: dict[str, str]) -> list[dict[str, Any]]:
+    """Goes on with `since`, because daemons before 0.4.0 have no cursor for events."""
+    found: list[dict[str, Any]] = []
+    while True:
+        page = session.get("events", query=query).data
+        found += page
+        if len(page) < PAGE:
+            return found
+        query = {**query, "since": page[-1]["id"]}
 
 
 def follow(session: Session, found: list[dict[str, Any]], query: dict[str, str]) -> None:
     """Until Ctrl-C. Each time any peer will do: it goes on after the last event's id."""
-    query["limit"] = "1000"
     query.setdefault("since", str(time.time()))
     while True:
         for event in found:
@@ -69,7 +85,7 @@ COMMANDS = {
             optional=("VOLUME",),
             words=(Word("since", "text"), Word("last", "count"), Word("follow", flag_only=True)),
         ),
-        "What changed in the pool, when, and who did it: the last 100, or those since a time ago as 30m, 2h or 7d. "
+        "What changed in the pool, when, and who did it: the last 100, or all since a time ago as 30m, 2h or 7d. last: only the newest N. "
         "--follow: go on with what comes, until Ctrl-C.",
         events,
     )

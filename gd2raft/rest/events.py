@@ -19,9 +19,9 @@ from gd2raft.core import events, model
 from gd2raft.core.events import Listed, Place
 from gd2raft.core.kv import Event as Change
 from gd2raft.core.plan import Refused
-from gd2raft.rest.call import Call
+from gd2raft.rest.call import Call, link_next
 from gd2raft.rest.reply import Reply
-from gd2raft.rest.routes import READ, VOLUME, Endpoint, Parameter
+from gd2raft.rest.routes import CURSOR, READ, VOLUME, Endpoint, Parameter
 from gd2raft.rest.schemas import Shape
 from gd2raft.rest.watch import STREAM_TYPE, Watches
 
@@ -97,9 +97,18 @@ class Events:
             return await self._stream(call)
         since = call.query.get("since", "")
         found = wanted(call, since)
+        if cursor := call.query.get("cursor"):
+            if (place := events.place_of(cursor)) is None:
+                raise Refused(
+                    f"cursor {cursor[:60]!r} is not one of this list",
+                    hint="take X-Gluster-Next-Cursor of the page before",
+                    code="bad-parameter",
+                )
+            found = [each for each in found if each.place > place]
         limit = call.number("limit", call.query.get("limit", str(LIMIT_DEFAULT)), 1, LIMIT_DEFAULT)
-        found = found[:limit] if since else found[-limit:]
-        return Reply(body=[event_info(call.api.cluster_id(), each) for each in found])
+        found = found if since or cursor else found[-limit:]
+        page = [event_info(call.api.cluster_id(), each) for each in found[:limit]]
+        return Reply(body=page, headers=link_next(call, page[-1].id) if len(found) > limit else {})
 
     async def _stream(self, call: Call) -> Reply:
         """From now on, or from where the client was."""
@@ -123,7 +132,7 @@ class Events:
                 handler=self.list_events,
                 reply=list[EventInfo],
                 summary="What changed, when, and who did it. With Accept: text/event-stream as a stream, which Last-Event-ID resumes.",
-                parameters=(*READ, SINCE, VOLUME, LIMIT),
+                parameters=(*READ, SINCE, VOLUME, LIMIT, CURSOR),
                 errors=(400, 410, 429),
             )
         ]

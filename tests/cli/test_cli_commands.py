@@ -609,7 +609,17 @@ def test_events_are_a_line_each_and_may_be_of_one_volume_since_a_time(gd2, peer)
         "2026-01-31 12:00:00Z  VOLUME_STOP  volume stop v2",
     ]
     gd2("events", "v1", "since", "2h", "last", "5", peers=peer)
-    assert re.fullmatch(r"/v1/events\?limit=5&volume=v1&since=\d+\.\d+", peer.seen[-1].target)
+    assert re.fullmatch(r"/v1/events\?since=\d+\.\d+&limit=1000&volume=v1", peer.seen[-1].target)
+
+
+@pytest.mark.parametrize(
+    ("words", "first"), [("since 2h", 0), ("since 2h last 5", 1195), ("last 1100", 100)]
+)
+def test_events_of_several_pages_end_with_the_newest(gd2, peer, words, first):
+    kept = [event(number) for number in range(1200)]
+    peer.answers["GET /v1/events"] = [(200, kept[:1000]), (200, kept[1000:])]
+    assert json.loads(gd2("--json", "events", *words.split(), peers=peer).out) == kept[first:]
+    assert "since=id-999" in peer.seen[-1].target
 
 
 def test_events_are_followed_from_the_last_one_on(gd2, peer, monkeypatch):

@@ -42,6 +42,11 @@ def test_a_page_is_the_last_ones_or_the_first_ones_after_an_event_or_a_time(rest
     assert names(rest, f"?since={first}&limit=2") == ["B", "C"]
     assert names(rest, "?since=102") == ["D"]
     assert names(rest, "?since=1970-01-01T00:01:41Z") == ["C", "D"]
+    link = rest.get("/v1/events?since=0&limit=2").headers["link"]
+    second = rest.get(link[1:].partition(">")[0])
+    assert [event["name"] for event in second.json] == ["C", "D"]
+    assert "x-gluster-next-cursor" not in second.headers
+    assert rest.get("/v1/events?cursor=x").status == 400
 
 
 @pytest.mark.parametrize("query", ["since=yesterday", "since=nan", "limit=0", "limit=1001", "x=1"])
