@@ -140,7 +140,8 @@ def look_at(brick: WatchedBrick, before: Disk, now: float) -> Disk:
         return before._replace(due={})
     share = 1 - found.f_bavail / max(1, found.f_blocks - found.f_bfree + found.f_bavail)
     full = share >= (ROOM_SHARE if before.percent else FULL_SHARE)
-    same_heal = before.heals and (not brick.lists_writes or len(before.due) == INDEX_READ_MAX)
+    comparable = 0 < len(before.due) < INDEX_READ_MAX  # no names are known after a restart
+    same_heal = before.heals and not (brick.lists_writes and comparable)
     write_s = POLL_S - PAUSE_S if brick.lists_writes else PAUSE_S
     latest = now if same_heal else now + write_s
     due = {name: min(latest, before.due.get(name, latest)) for name in _index_of(brick.path)}

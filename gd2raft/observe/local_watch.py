@@ -15,7 +15,7 @@ import msgspec
 from gd2raft.core import model
 from gd2raft.core.conditions import MACHINE, Condition, lost_bricks
 from gd2raft.membership import Membership
-from gd2raft.observe.disk_watch import CertificateEnds, DiskWatch, Notices, WatchedBrick
+from gd2raft.observe.disk_watch import CertificateEnds, Disk, DiskWatch, Notices, WatchedBrick
 from gd2raft.observe.notebook import Notebook
 from gd2raft.process import ProcessManager
 from gd2raft.tasks import cancel_tasks
@@ -44,6 +44,8 @@ class LocalWatch:
         self._notebook = notebook
         self._missed: dict[str, float] = {}  # key of a process -> since when it isn't online
         self._dispersed = False
+        self._first_look_at = 0.0
+        self._unchecked: dict[str, Condition] = {}  # noted before this daemon started
         self._wake = asyncio.Event()
         self._tasks: list[asyncio.Task[None]] = []
 
@@ -68,10 +70,9 @@ class LocalWatch:
                 self._look()
             self._wake.clear()
             await asyncio.sleep(min(LOOK_S, (time.thread_time() - began) / SHARE_MAX))
+            waits = self._missed or self._unchecked or not self._membership.current
             try:
-                async with asyncio.timeout(
-                    LOOK_S if self._missed or not self._membership.current else None
-                ):
+                async with asyncio.timeout(LOOK_S if waits else None):
                     await self._wake.wait()
             except TimeoutError:
                 pass
@@ -80,19 +81,40 @@ class LocalWatch:
         found, well = [], set()
         bricks = list(self._bricks())
         self._dispersed = any(volume.kind == "disperse" for volume, _ in bricks)
+        if not self._first_look_at:
+            self._first_look_at = time.monotonic()
+            self._resume({brick.path for _, brick in bricks})
+        elif time.monotonic() - self._first_look_at >= START_S:
+            self._unchecked = {}
         self._files.watch([self._watched(*each) for each in bricks])
         for condition, wrong in self._all(bricks):
+            self._unchecked.pop(condition.key, None)
             if wrong:
                 found.append(condition)
             else:
                 well.add(condition.key)
+        found += self._unchecked.values()
         self._notebook.conditions(self._membership.peer_id, found, well)
+
+    def _resume(self, paths: set[str]) -> None:
+        """What was wrong before this daemon started stays so until it is seen to be right."""
+        disks = self._files.disks
+        for known in self._notebook.found(self._membership.peer_id).found:
+            disk = disks.get(known.name, Disk())
+            if not known.brick:
+                self._unchecked[known.key] = known
+            elif known.name in paths and known.code == "HEAL_PENDING":
+                disks[known.name] = disk._replace(heals=True)
+            elif known.name in paths and known.code == "BRICK_FULL":
+                percent = known.why.partition(" ")[0]
+                disks[known.name] = disk._replace(percent=int(percent) if percent.isdigit() else 0)
 
     def _all(
         self, bricks: list[tuple[model.Volume, model.Brick]]
     ) -> Iterator[tuple[Condition, bool]]:
         """Everything that could be wrong, and whether it is."""
         seen = set()
+        noted = {each.key for each in self._notebook.found(self._membership.peer_id).found}
         for volume, brick in bricks:
             key = brick.path
             seen.add(key)
@@ -103,7 +125,7 @@ class LocalWatch:
                 brick=brick.id,
                 why=self._processes.status(key).last_error,
             )
-            yield down, self._is_down(key)
+            yield down, self._is_down(key, was=down.key in noted)
             if (disk := self._files.disks.get(key)) is not None:
                 plain = msgspec.structs.replace(down, why="")
                 used = f"{disk.percent} % used"
@@ -119,7 +141,7 @@ class LocalWatch:
                 continue  # what becomes of those their job tells
             seen.add(status.key)
             condition = Condition(code="SERVICE_OFFLINE", name=status.key, why=status.last_error)
-            yield condition, self._is_down(status.key)
+            yield condition, self._is_down(status.key, was=condition.key in noted)
         for key in self._missed.keys() - seen:
             del self._missed[key]
 
@@ -130,14 +152,14 @@ class LocalWatch:
             if volume is not None and volume.state is model.VolumeState.STARTED:
                 yield from ((volume, b) for b in volume.bricks() if b.peer_id == me)
 
-    def _is_down(self, key: str) -> bool:
+    def _is_down(self, key: str, *, was: bool) -> bool:
         status = self._processes.status(key)
         if status.online:
             self._missed.pop(key, None)
             return False
         now = asyncio.get_running_loop().time()
         since = self._missed.setdefault(key, now)
-        return bool(status.last_error) or now - since >= START_S
+        return was or bool(status.last_error) or now - since >= START_S
 
     def _watched(self, volume: model.Volume, brick: model.Brick) -> WatchedBrick:
         lists_writes = volume.kind == "disperse" and not any(
