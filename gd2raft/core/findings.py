@@ -15,7 +15,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from gd2raft.core import devices, exposure, jobs, model, takeover, volume_tls
+from gd2raft.core import devices, exposure, jobs, model, takeover, volume_tls, webhooks
 from gd2raft.core.availability import usable
 from gd2raft.core.conditions import MACHINE, POOL, Condition, of_peers
 from gd2raft.core.phases import Leftover, Phase, Transaction
@@ -265,6 +265,14 @@ CODES = (
         "gd2 transaction list",
     ),
     Code(
+        "WEBHOOK_FAILING",
+        Severity.WARNING,
+        "a webhook has refused an event, or not answered, for 30 s or more. The leader tries again "
+        "every minute, and then sends what it has missed",
+        "bring the receiver back, and see that the voters reach it (gd2 webhook test URL); or gd2 webhook remove URL",
+        "gd2 webhook list",
+    ),
+    Code(
         "HEAL_PENDING",
         Severity.INFO,
         "files wait to be healed: a copy or fragment missed changes while its brick was away",
@@ -436,6 +444,7 @@ def findings(view: model.View, seen: Seen, unreachable: Iterable[Finding] = ()) 
         *_of_devices(view),
         *_of_jobs(view, seen.failing),
         *_of_transactions(view),
+        *of_webhooks(view),
         *_of_conditions(view, said, seen),
     ]
     for name in exposure.known_passwords(view):
@@ -569,6 +578,15 @@ def _of_jobs(view: model.View, failing: Iterable[FailingPart]) -> Iterator[Findi
         name = view.host(peer_id)
         what = f"the {job.kind.value} of volume {job.volume} on peer {name}: {note}"
         yield Finding("JOB_FAILING", what, About.VOLUME, job.volume, peer_id, job.volume)
+
+
+def of_webhooks(view: model.View) -> Iterator[Finding]:
+    """Numbered as they are listed: the paths that tell them apart may be secrets."""
+    for number, (webhook, reached) in enumerate(webhooks.hooks(view), 1):
+        if reached.error:
+            name = f"webhook {number} ({webhooks.without_secrets(webhook.url)})"
+            what = f"{name} takes no events: {reached.error}"
+            yield Finding("WEBHOOK_FAILING", what, About.POOL, name, since=reached.failing_since)
 
 
 def _of_transactions(view: model.View) -> Iterator[Finding]:

@@ -10,6 +10,8 @@ from __future__ import annotations
 import re
 from typing import Any, NamedTuple
 
+import msgspec
+
 from gd2raft.core import events, model
 from gd2raft.core.events import NUMBER_MAX, Listed, Place
 
@@ -29,11 +31,16 @@ class Webhook(model.Record, frozen=True, kw_only=True, omit_defaults=True):
 
 
 class Reached(model.Record, frozen=True, kw_only=True, omit_defaults=True):
-    """The last event that a receiver took. `missed`: so many after it are not kept any more."""
+    """The last event that a receiver took. `missed`: so many after it are not kept any more.
+
+    `error`: why it has taken none since `failing_since`, once that has lasted a while.
+    """
 
     revision: int
     number: int = 0
     missed: int = 0
+    failing_since: float = 0.0
+    error: str = ""
 
     @property
     def place(self) -> Place:
@@ -69,13 +76,27 @@ def without_secrets(url: str) -> str:
     return re.sub(r"(?s)//(?:[^/?#]*@)?([^/?#]*).*", r"//\1", url)
 
 
+def failed(reached: Reached, error: str, since: float) -> Reached:
+    """Every user sees the error in health, and it may quote the URL.
+
+    >>> failed(Reached(revision=1), "bad answer of http://a/secret", 5.0).error
+    'bad answer of http://a'
+    """
+    error = re.sub(r"(?i)https?://\S+", lambda url: without_secrets(url[0]), error)
+    return msgspec.structs.replace(
+        reached, failing_since=reached.failing_since or since, error=error[: events.VALUE_CHARS_MAX]
+    )
+
+
 def without(reached: Reached, gone: list[Listed]) -> Reached:
     """How far a receiver has got when these events are forgotten."""
     missed = sum(listed.place > reached.place for listed in gone)
     if not missed:
         return reached
     last = gone[-1].place
-    return Reached(revision=last.revision, number=last.number, missed=reached.missed + missed)
+    return msgspec.structs.replace(
+        reached, revision=last.revision, number=last.number, missed=reached.missed + missed
+    )
 
 
 def taken(reached: Reached, listed: Listed) -> Reached:

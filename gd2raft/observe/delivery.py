@@ -25,6 +25,8 @@ FORGET_S = 10.0
 SAVE_S = 2.0
 RETRY_S, RETRY_S_MAX = 1.0, 60.0
 COMMIT_S = 5.0
+FAILING_S = 30.0
+"""A receiver may be away for so long, as for a restart, before health says so."""
 
 log = structlog.get_logger("webhooks")
 
@@ -108,6 +110,7 @@ class _Receiver:
         self.reached = hook.reached
         self._pause_s = RETRY_S
         self._saved_at = 0.0
+        self._failed_at = 0.0  # the first time since it took an event
         self._task = asyncio.create_task(self._run(), name="webhook")
 
     async def close(self) -> None:
@@ -129,6 +132,9 @@ class _Receiver:
                 except TimeoutError:
                     await self._save()
                 except NotTaken as error:
+                    self._failed_at = self._failed_at or time.time()
+                    if time.time() - self._failed_at >= FAILING_S:
+                        self.reached = webhooks.failed(self.reached, str(error), self._failed_at)
                     await self._save()
                     await self._back_off(error)
 
@@ -146,6 +152,7 @@ class _Receiver:
     async def _send(self, sender: Sender, listed: Listed) -> None:
         await sender.send(body_of(self._pool_id(), listed))
         self.reached, self._pause_s = webhooks.taken(self.reached, listed), RETRY_S
+        self._failed_at = 0.0
         if listed.event.name == webhooks.MISSED or time.monotonic() - self._saved_at > SAVE_S:
             await self._save()
 

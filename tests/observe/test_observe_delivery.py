@@ -13,7 +13,7 @@ from aiohttp.test_utils import RawTestServer
 from memberships import KnownPool
 from waiting import until
 
-from gd2raft.core import events, model, webhooks
+from gd2raft.core import events, findings, model, webhooks
 from gd2raft.core.kv import Commit, Put
 from gd2raft.observe import delivery
 from gd2raft.store.memory import MemoryStore
@@ -41,6 +41,9 @@ class Scene:
         self.taken.append(body)
         return web.Response()
 
+    def health(self) -> str:
+        return "".join(found.what for found in findings.of_webhooks(self.pool.view()))
+
     async def put(self, key: str, record: model.Record) -> None:
         await self.pool.store.commit(Commit(put=(Put(key, model.dump(record)),)), timeout_s=5)
         self.leader.wake()
@@ -65,7 +68,7 @@ def test_every_event_is_delivered_or_counted_once(
 ) -> None:
     monkeypatch.setattr(events, "KEPT", KEPT)
     monkeypatch.setattr(events, "SLACK", 0)
-    for name in ("FORGET_S", "RETRY_S", "RETRY_S_MAX"):
+    for name in ("FORGET_S", "RETRY_S", "RETRY_S_MAX", "FAILING_S", "SAVE_S"):
         monkeypatch.setattr(delivery, name, 0.01)
 
     async def play() -> list[dict[str, Any]]:
@@ -84,7 +87,10 @@ def test_every_event_is_delivered_or_counted_once(
             await scene.happen(30)
             asked = scene.asked  # what is on its way now still has the old count
             await until(lambda: absence == "hangs" or scene.asked > asked + 1)
+            if absence == "refuses":
+                await until(lambda: "HTTP 503" in scene.health())
             scene.back.set()
+            await until(lambda: not scene.health())
             await until(lambda: scene.taken and scene.taken[-1]["event"] == "62")
             await scene.leader.close()
         return scene.taken
