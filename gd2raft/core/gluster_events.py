@@ -13,6 +13,7 @@ from __future__ import annotations
 import re
 import zlib
 from collections import deque
+from collections.abc import Iterable
 from typing import NamedTuple
 
 from gd2raft.core import availability, conditions, events, model
@@ -28,6 +29,16 @@ GRACE_S = 0.3
 START_S = 5.0
 """A process that starts before its bricks says "down", and tries again after 3 s."""
 SWITCH_S = 60
+MOUNT_SWITCH_S = 900
+"""A mount ends its old graph only when it is next used."""
+NEW_GRAPH = (
+    "VOLUME_SET",
+    "VOLUME_RESET",
+    "VOLUME_ADD_BRICK",
+    "VOLUME_REMOVE_BRICK",
+    "BRICK_REPLACE",
+)
+"""How the names of events begin after which mounts may have one."""
 SWITCHES_MAX = 1000
 DOWN_KEPT_S = 7 * 86400
 
@@ -101,10 +112,14 @@ class Settling:
 
     A client also says "down" of a graph that it has done with: when it exits, and after the "up" of
     the graph of a new volfile. Each of these explains one "down", unless the bricks are lost.
+
+    `switch_s`: how long a new graph explains one. `unheard`: times of new graphs whose "up" went to
+    another daemon.
     """
 
-    def __init__(self) -> None:
-        self._switches: deque[float] = deque(maxlen=SWITCHES_MAX)
+    def __init__(self, switch_s: float = SWITCH_S, unheard: Iterable[float] = ()) -> None:
+        self._switch_s = switch_s
+        self._switches: deque[float] = deque(unheard, maxlen=SWITCHES_MAX)
         self._latest: Taken | None = None
         self._up: Taken | None = None
         self._unexplained = 0
@@ -132,7 +147,7 @@ class Settling:
                 self._switches.append(self.heard_at)
             self._up = taken
             self._unexplained = 0
-        elif not self._switches or self.heard_at - self._switches.pop() >= SWITCH_S:
+        elif not self._switches or self.heard_at - self._switches.pop() >= self._switch_s:
             if not self._unexplained:
                 self.pending_since = self.heard_at
             self._unexplained += 1
@@ -159,7 +174,15 @@ class Settling:
 
     def is_over(self, now: float) -> bool:
         """Whether there is nothing left to remember."""
-        return not self.pending and now - self.heard_at > (DOWN_KEPT_S if self._down else SWITCH_S)
+        return not self.pending and now - self.heard_at > (
+            DOWN_KEPT_S if self._down else self._switch_s
+        )
+
+
+def graph_changed_at(view: model.View, volume: str) -> float:
+    """When the mounts of a volume may last have got a new graph; 0 when no event says so."""
+    found = (each.event for each in events.of_volume(events.listed(view), volume))
+    return max((event.at for event in found if event.name.startswith(NEW_GRAPH)), default=0.0)
 
 
 def is_intact(view: model.View, subject: Subject) -> bool:

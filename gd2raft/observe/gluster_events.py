@@ -14,10 +14,13 @@ from typing import Any
 import structlog
 
 from gd2raft.core.gluster_events import (
+    ENDS,
+    MOUNT_SWITCH_S,
     PORT,
     START_S,
     Settling,
     Subject,
+    graph_changed_at,
     is_intact,
     parse,
     subject_of,
@@ -56,6 +59,8 @@ class GlusterEvents(asyncio.DatagramProtocol):
         self._timer: asyncio.TimerHandle | None = None
         self._known_at = self._second = 0.0
         self._taken = 0
+        self._began = time.monotonic()
+        self._graph_changed: dict[str, float] = {}  # by volume, for the datagrams of one second
         self._settling: dict[Subject, Settling] = {}
         self._transport: asyncio.DatagramTransport | None = None
         self._task: asyncio.Task[None] | None = None
@@ -88,6 +93,7 @@ class GlusterEvents(asyncio.DatagramProtocol):
         now = time.monotonic()
         if now - self._second >= 1.0:
             self._second = now
+            self._graph_changed = {}
             self._taken = 0
         self._taken += 1
         host = normalised(str(addr[0]))
@@ -98,10 +104,25 @@ class GlusterEvents(asyncio.DatagramProtocol):
         if (subject := subject_of(taken.event, host)) is None:
             self._notebook.note_once(taken.key, taken.event)
             return
-        settling = self._settling.setdefault(subject, Settling())
         starting = time.time() - self._known[host].get(f"client/{subject.volume}", 0.0) < START_S
+        if (settling := self._settling.get(subject)) is None:
+            # all mounts connect anew to a daemon that has just started
+            new = taken.event.name in ENDS or (starting and now - self._began > REFRESH_S)
+            settling = self._settling[subject] = self._first_heard(subject, new=new)
         settling.put(taken, switching=self._may_switch(subject), starting=starting)
         self._timer = self._timer or asyncio.get_running_loop().call_later(LOOK_S, self._look)
+
+    def _first_heard(self, subject: Subject, *, new: bool) -> Settling:
+        """A mount that isn't `new` may have got a graph before it came to this daemon."""
+        volume, mount = subject.volume, (subject.host, f"client/{subject.volume}")
+        if subject.service or mount[1] not in self._known[subject.host]:
+            return Settling()
+        if new:
+            return Settling(MOUNT_SWITCH_S)
+        if volume not in self._graph_changed:
+            self._graph_changed[volume] = graph_changed_at(self._membership.view(), volume)
+        mounts = sum((each.peer_host, each.group) == mount for each in self._sunrpc.clients())
+        return Settling(MOUNT_SWITCH_S, [self._graph_changed[volume]] * mounts)
 
     def _may_switch(self, subject: Subject) -> bool:
         """Only of mounts is it known when they get a new graph."""

@@ -90,3 +90,11 @@ def test_the_up_of_one_machine_says_nothing_of_another() -> None:
     up, down, other = (taken(f"1 {n} subvol=v1-replicate-0").event for n in (108, 109, 110))
     assert subject_of(up, "a") == subject_of(down, "a") != subject_of(down, "b")
     assert subject_of(other, "a") is None
+
+
+@pytest.mark.parametrize(("downs", "told"), [([400], False), ([400, 401], True), ([1100], True)])
+def test_a_graph_from_before_a_restart_explains_one_down(downs: list[int], told: bool) -> None:
+    settling = Settling(900, unheard=[100.0])
+    for at in downs:
+        settling.put(taken("1 109 subvol=v-replicate-0", at), switching=False)
+    assert bool(settling.settled(exited=0, intact=True)) == told
