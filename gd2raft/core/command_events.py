@@ -10,6 +10,7 @@ from gd2raft.core.events import VALUE_CHARS_MAX, Event, Severity
 from gd2raft.core.mutes import MUTES
 from gd2raft.core.phases import Remembered, Transaction
 from gd2raft.core.plan import Change, Plan
+from gd2raft.core.quotas import SOFT_DEFAULT
 from gd2raft.core.users import USERS
 from gd2raft.core.webhooks import WEBHOOKS, without_secrets
 
@@ -125,7 +126,7 @@ def _arguments(view: model.View, command: str, request: object) -> dict[str, str
     found = {}
     for field in ARGUMENTS.get(command, "").split():
         label, value = LABELS.get(field, field.replace("_", "-")), getattr(request, field, None)
-        if not value:
+        if not value or (field == "soft_percent" and value == SOFT_DEFAULT):
             continue
         if label == "peer" and view.peer(value) is not None:
             value = view.host(value)

@@ -15,6 +15,7 @@ from gd2raft import __version__
 from gd2raft.certificates import service_tls
 from gd2raft.certificates.issuing import CannotIssue
 from gd2raft.commands.cluster_rekey import ClusterRekey
+from gd2raft.commands.health_mute import HealthMute
 from gd2raft.commands.peer_add import PeerAdd
 from gd2raft.commands.peer_remove import PeerRemove
 from gd2raft.commands.peer_replace import PeerReplace
@@ -23,7 +24,7 @@ from gd2raft.commands.volume_reset import VolumeReset
 from gd2raft.commands.volume_set import VolumeSet
 from gd2raft.config import Config
 from gd2raft.core import export_secrets, exposure, jobs, model, volume_tls
-from gd2raft.core.findings import ASKED_MAX, Finding
+from gd2raft.core.findings import ALWAYS_TOLD, ASKED_MAX, Finding
 from gd2raft.core.kv import ABSENT, Commit, Event, Expect, Put
 from gd2raft.core.options import OptionTable
 from gd2raft.core.plan import (
@@ -265,6 +266,9 @@ class DaemonApi:
             await self._come_online({found.id for found in request.found})
         if not context.shows_warnings:
             return done
+        if isinstance(request, HealthMute) and request.code in ALWAYS_TOLD:
+            counts = f"{request.code} still counts: a pool isn't healthy while clients may be unable to use a volume"
+            return msgspec.structs.replace(done, warnings=(*done.warnings, counts))
         if unreachable := await self._network.warnings(request):
             done = msgspec.structs.replace(done, warnings=(*done.warnings, *unreachable))
         if isinstance(request, VolumeSet | VolumeReset):
@@ -311,7 +315,7 @@ class DaemonApi:
         return await self._queries.job_progress(job)
 
     async def volume_size(self, volume: model.Volume) -> SizeInfo:
-        return volume_size(volume, dict(await self.brick_facts(volume)))
+        return volume_size(self.view(), volume, dict(await self.brick_facts(volume)))
 
     def describe(self, volume: model.Volume) -> Mapping[str, Any]:
         shown: dict[str, Any] = self._gluster.description(volume)

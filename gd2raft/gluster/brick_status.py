@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+from collections import Counter
 
 import msgspec
 
@@ -71,11 +72,31 @@ def disk_of(path: str) -> BrickFacts:
     )
 
 
-def volume_size(volume: model.Volume, facts: dict[str, BrickFacts]) -> SizeInfo:
+def _shares(
+    view: model.View, volume: model.Volume, facts: dict[str, BrickFacts]
+) -> dict[str, SizeInfo]:
+    """Brick id -> its part of the file system, which it divides with the volume's other bricks."""
+    disks = {
+        claim.brick: (peer_id, claim.fsid)
+        for peer_id in volume.peer_ids()
+        for claim in view.brick_claims(peer_id).values()
+        if claim.volume == volume.name and claim.fsid and not claim.leaving
+    }
+    sharing, shares = Counter(disks.values()), {}
+    for brick, fact in facts.items():
+        size, count = fact.size, sharing[disks[brick]] if brick in disks else 1
+        if size.capacity:
+            shares[brick] = SizeInfo(
+                capacity=size.capacity // count, used=size.used // count, free=size.free // count
+            )
+    return shares
+
+
+def volume_size(view: model.View, volume: model.Volume, facts: dict[str, BrickFacts]) -> SizeInfo:
     """What a client would see with df: the smallest brick of a set times its data bricks, the sets
     added up.
     """
-    total = SizeInfo()
+    total, shares = SizeInfo(), _shares(view, volume, facts)
     for subvol in volume.subvols:
         sets = (
             [(b,) for b in subvol.bricks]
@@ -85,9 +106,7 @@ def volume_size(volume: model.Volume, facts: dict[str, BrickFacts]) -> SizeInfo:
         data = subvol.data_count
         for bricks in sets:
             sizes = [
-                facts[b.id].size
-                for b in bricks
-                if b.type is model.BrickType.BRICK and b.id in facts and facts[b.id].size.capacity
+                shares[b.id] for b in bricks if b.type is model.BrickType.BRICK and b.id in shares
             ]
             if sizes:
                 total = SizeInfo(

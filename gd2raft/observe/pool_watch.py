@@ -55,6 +55,7 @@ class PoolWatch:
         self._not_before = 0.0
         self.lost_since = 0.0  # epoch seconds, 0: there is a quorum
         self._gap: tuple[float, float] | None = None  # without a quorum, and not told yet
+        self._unseen: set[str] = set()  # voters that were missed while there was no quorum
         self._seen: tuple[object, object] = (None, None)
         self._stored: object = None
         self._wake = asyncio.Event()
@@ -99,6 +100,9 @@ class PoolWatch:
         if pool.store.status().role == "learner":
             self.lost_since = 0.0
         elif not pool.store.status().quorum:
+            if not self.lost_since and self._gap is None:
+                self._unseen = set()
+            self._unseen |= set(pool.store.status().voters) - pool.online()
             self.lost_since = self.lost_since or time.time()
         elif self.lost_since:
             if time.time() - self.lost_since > ELECTION_S:
@@ -124,8 +128,16 @@ class PoolWatch:
         pool = self._membership
         if pool.leads() or nobody_led(events.listed(pool.view()), lost):
             key = f"{model.EVENTS}quorum.{pool.store.status().term}."
-            for name, at in (("POOL_QUORUM_LOST", lost), ("POOL_QUORUM_REGAINED", regained)):
-                event = Event(name=name, at=at, peer_id=pool.peer_id, severity=KINDS[name].severity)
+            host = pool.view().host
+            unseen = ", ".join(sorted(map(host, self._unseen)))
+            who = {"host": unseen, "error": f"{host(pool.peer_id)} did not see {unseen}"}
+            for name, at, data in (
+                ("POOL_QUORUM_LOST", lost, who if unseen else {}),
+                ("POOL_QUORUM_REGAINED", regained, {}),
+            ):
+                event = Event(
+                    name=name, at=at, peer_id=pool.peer_id, data=data, severity=KINDS[name].severity
+                )
                 self._notebook.note_once(key + name, event)
         elif time.time() - regained < ELECTION_S:
             return  # the new leader's event may be on its way

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import importlib
+from types import SimpleNamespace
 
 import pytest
 
@@ -100,3 +101,9 @@ def test_the_arguments_that_events_show_are_fields_of_the_requests() -> None:
     for name, fields in ARGUMENTS.items():
         command = importlib.import_module(f"gd2raft.commands.{name.replace('-', '_')}").COMMAND
         assert set(fields.split()) <= set(command.request.__struct_fields__), name
+
+
+@pytest.mark.parametrize(("percent", "shown"), [(-1, {}), (70, {"soft-percent": "70"})])
+def test_a_soft_limit_is_shown_only_when_it_was_given(percent: int, shown: dict[str, str]) -> None:
+    request = SimpleNamespace(soft_percent=percent)
+    assert about(model.View(kv.KeyValueState()), Plan(), "quota-limit", request) == shown

@@ -29,6 +29,11 @@ NOTE_WHEN_RED = """
     observer.disconnect();
   }).observe(document.body, { subtree: true, childList: true, attributes: true });
 """
+HEAL_TOTAL = """
+  const volume = { subvols: [[0, 1, 2], [3, 4, 5]].map((ids) => ({ bricks: ids.map((id) => ({ id })) })) };
+  const heals = [5, null, 5, 2, 2, 0].map((entries, id) => ({ info: { id }, entries }));
+  return import(new URL("volume.js", document.scripts[0].src)).then((m) => m.heal_total(volume, heals));
+"""
 
 
 def test_a_night_on_duty(make_pool: MakePool) -> None:
@@ -120,6 +125,7 @@ def lose_a_brick(page: Page, pool: Pool) -> None:
     assert took_s < SHOWN_S * max(1.0, os.getloadavg()[0] / (os.cpu_count() or 1))
     page.find(".finding .command", f"gd2 volume start {NAME} force")
     scene(page, "brick-down")
+    assert page.run(HEAL_TOTAL) == "7", "a file that two bricks list counts once"
     page.click(".finding a", "BRICK_OFFLINE")
     page.click("button", "Mute")
     page.click("dialog button.primary")

@@ -160,8 +160,8 @@ def test_a_killed_brick_is_told_within_a_second_and_nothing_is_lost_with_the_lea
         "volume set v1: options user.a=1, by gd2" in by.gd2_done("events", "v1", "since", "2h").out
     )
     assert "nosuch" in by.gd2_done("events", "nosuch").err
-    by.gd2_done("health", "mute", "PEER_OFFLINE", "for", "2h")
-    by.gd2_done("health", "unmute", "PEER_OFFLINE")
+    assert "still counts" in by.gd2_done("health", "mute", "VOLUME_OFFLINE", "for", "2h").err
+    by.gd2_done("health", "unmute", "VOLUME_OFFLINE")
     for _ in range(2):
         by.must("POST", "/v1/events/webhook/test", {"url": receiver.url, "secret": SECRET})
     assert receiver.names().count("TEST") == 3, "a test has an id that no other event has"
@@ -180,6 +180,8 @@ def test_a_killed_brick_is_told_within_a_second_and_nothing_is_lost_with_the_lea
         ),
         "it is told afterwards, whoever leads",
     )
+    lost = [e for e in leader.get("/v1/events") if e["name"] == "POOL_QUORUM_LOST"][-1]
+    assert others[1].machine.address in lost["data"]["host"]
     leader.gd2_done("webhook", "remove", receiver.url)
     assert not leader.gd2_done("--json", "webhook", "list").json
 
@@ -292,3 +294,36 @@ def test_a_full_disk_and_a_certificate_that_ends_are_told_and_so_is_their_repair
         filler.unlink()
         told("BRICK_HAS_SPACE", time.time())
         assert not codes(peer).keys() & {"BRICK_FULL", "CERTIFICATE_ENDS"}
+
+
+def test_a_daemons_restart_neither_ends_nor_renews_what_is_wrong(make_pool: MakePool) -> None:
+    pool = make_pool(1, "namespaces")
+    peer = pool[0]
+
+    def since() -> set[tuple[str, str, str]]:
+        found = peer.get("/v1/health")["findings"]
+        return {(f["code"], f["about"]["name"], f["since"]) for f in found if f["since-exact"]}
+
+    with tmpfs(peer.machine, peer.brick_folder("v").parent, "size=40m") as disk:
+        (peer.machine.seen(disk) / "filler").write_bytes(bytes(37 << 20))
+        pool.start().made("v", peers=(0, 0))
+        assert peer.get("/v1/volumes/v/status")["size"]["capacity"] == 40 << 20, "one disk"
+        pids, gone = pool.online("v"), peer.machine.seen(peer.brick_folder("v-1"))
+        until(lambda: len(since()) == 2, "both bricks are full")
+        gone.rename(gone.with_name("gone"))
+        peer.kill_process(pids[peer.brick("v-1")])
+        waiting = peer.machine.seen(peer.brick_folder("v") / INDEX) / "a-file"
+        waiting.touch()
+        until(lambda: {"BRICK_OFFLINE", "HEAL_PENDING"} <= codes(peer).keys(), "both are found")
+        before, last = since(), peer.get("/v1/events")[-1]["id"]
+
+        def told() -> set[str]:
+            return {e["name"] for e in peer.get("/v1/events") if e["id"] > last}
+
+        peer.kill()
+        peer.restart()
+        until(lambda: "LEADER_CHANGED" in told(), "it notes events again")
+        assert since() == before
+        waiting.unlink()
+        until(lambda: "HEAL_DONE" in told(), "the end of what began before is told")
+        assert not told() & {"BRICK_CONNECTED", "BRICK_NEARLY_FULL", "HEAL_PENDING"}

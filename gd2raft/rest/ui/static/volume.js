@@ -51,7 +51,7 @@ export function show() {
     h("section", { class: "tiles" },
       figure("Type", volume.type.toLowerCase(), shape(volume)),
       figure("Space", whole?.size?.capacity ? size(whole.size.free) + " free" : "–", whole && space(whole.size)),
-      heals && figure("To heal", heal_total(heals), "files and folders"),
+      heals && figure("To heal", heal_total(volume, heals), "files and folders"),
       clients && figure("Clients", String(clients_of(clients).length), hosts_of(clients_of(clients)).slice(0, 4).join(", ") || "nobody has it mounted")),
     mine.length > 0 && h("section", { class: "card" }, h("h2", {}, "What to do"), findings(mine)),
     running().length > 0 && h("section", { class: "card" }, h("h2", {}, "Running"), job_table(running())),
@@ -65,7 +65,11 @@ export function show() {
 const figure = (label, value, more) =>
   h("div", { class: "tile" }, h("span", { class: "label" }, label), h("strong", {}, value), h("span", { class: "quiet" }, more));
 
-const heal_total = (heals) => heals.reduce((n, b) => n + (b.entries ?? 0), 0).toLocaleString("en");
+// Every good brick of a set lists what another has missed, so the longest list of each set counts.
+export function heal_total(volume, heals) {
+  const waiting = new Map(heals.map((b) => [b.info.id, b.entries]));
+  return volume.subvols.reduce((n, s) => n + Math.max(...s.bricks.map((b) => waiting.get(b.id) ?? 0)), 0).toLocaleString("en");
+}
 
 // Mounts and gfapi programs: each is connected to every brick, so the brick that knows most counts.
 const SERVICES = new Set(["glustershd", "quotad", "bitd", "scrubber", "rebalance"]);
@@ -98,10 +102,10 @@ function busy(history) {
       may("operator") && h("button", { type: "button", onclick: () => dialog({ title: `Measure ${name}`, text: "Bricks begin to count calls and their latencies.", verb: "Begin", run: () => act(path("/profile/start")) }) }, "Begin to measure")];
   if (history.samples.length < 2) return h("p", { class: "empty" }, "No figures yet. Bricks that run tell the first ones within a minute.");
   const of = (key) => history.samples.map((s) => [s.at, s[key]]);
-  return h("div", { class: "charts" },
+  return [h("div", { class: "charts" },
     chart("Throughput", [["read", of("read-bytes-s")], ["written", of("write-bytes-s")]], (v) => `${size(v)}/s`),
-    chart("Latency of a call", [["average", of("latency-us")]], (v) => (!v ? "–" : v < 1000 ? `${Math.round(v)} µs` : `${(v / 1000).toFixed(1)} ms`)),
-    history.missing > 0 && h("p", { class: "quiet" }, `Without ${count(history.missing, "brick")} that told nothing.`));
+    chart("Latency of a call", [["average", of("latency-us")]], (v) => (!v ? "–" : v < 1000 ? `${Math.round(v)} µs` : `${(v / 1000).toFixed(1)} ms`))),
+    history.missing > 0 && h("p", { class: "quiet" }, `No figures from ${count(history.missing, "brick")}.`)];
 }
 
 function actions(volume) {
