@@ -171,7 +171,11 @@ class PeerClient:
                 patience_s=STEP_PATIENCE_S,
             )
         except RemoteError as error:
-            problem = StepProblem(peer_id=peer_id, step=call.kind, error=error.message)
+            # Not the step's verdict: that daemon is stopping, or busy. An undo is left for it, as
+            # if it were down; a failed one would keep the locks until an administrator comes.
+            problem = StepProblem(
+                peer_id=peer_id, step=call.kind, error=error.message, unreachable=call.undo
+            )
         except RpcError as error:
             # those are raised before anything is sent
             begun = not isinstance(error, DialFailed | HelloRefused | Overloaded)

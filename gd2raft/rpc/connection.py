@@ -11,6 +11,7 @@ This file must not know the handshake, or what any method means.
 from __future__ import annotations
 
 import asyncio
+import contextlib
 from collections.abc import Callable
 from typing import Any
 
@@ -183,7 +184,9 @@ class Connection(asyncio.BufferedProtocol):
         """Close now, throw away what is unsent."""
         self._shut(reason)
         if self._transport is not None:
-            self._transport.abort()
+            # asyncio's TLS transport (3.11) raises this when it is closed already
+            with contextlib.suppress(AttributeError):
+                self._transport.abort()
 
     def describe(self) -> str:
         return f"peer {self.peer.peer_id} at {self.remote}"

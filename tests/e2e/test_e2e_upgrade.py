@@ -162,7 +162,9 @@ class Upgrade:
         done("bitrot", name, "enable")
         done("profile", name, "start")
         done("status", name)
-        done("heal", name)
+        until(
+            lambda: done("heal", name), "self-heal reaches the bricks of its new graph", every=0.5
+        )
         done("heal", name, "info")
         done("stop", name)
         done("delete", name)
