@@ -20,6 +20,7 @@ from bench.crowd import Crowd
 from bench.kernel import available_mib
 from bench.peers_pool import CURRENT_S, FAST_RATE, Pool
 from bench.report import percentile
+from gd2raft.replication import fan_out
 
 JOIN = (
     "join.ask",
@@ -129,7 +130,8 @@ class Experiments(Pool):
 
         def quiet() -> bool:
             said = self.said(everybody, JOIN)
-            time.sleep(SETTLED_S)
+            sheds = self.size > fan_out.FOLLOWERS_MAX  # which begins after a pause
+            time.sleep(SETTLED_S + sheds * fan_out.SETTLED_S)
             return self.said(everybody, JOIN) == said
 
         self.crowd.until("every peer has found its upstream", quiet, 240)
