@@ -22,6 +22,8 @@ STYLES = {"error": "bad", "warning": "warn"}
 
 
 def events(session: Session, words: Parsed) -> None:
+    from gd2cli.client import Answer  # late: --help needs no HTTP
+
     last = words.count("last") or 0
     query = {"limit": str(PAGE)}
     if words.name(0):
@@ -39,7 +41,11 @@ def events(session: Session, words: Parsed) -> None:
         except Problem as problem:  # no error: it may have been deleted, or be about to be made
             session.warn((problem.message,))
     if not words.flag("follow"):
-        session.show_data(found, lambda _: "\n".join(line(e, session.paint) for e in found))
+        as_sent = json.dumps(found, ensure_ascii=False, separators=(",", ":"))
+        session.show(
+            Answer(200, as_sent, found, ()),
+            lambda _: "\n".join(line(e, session.paint) for e in found),
+        )
         return
     follow(session, found, query)
 

@@ -219,7 +219,8 @@ def test_a_device_that_can_not_be_set_up_is_refused_with_a_word_what_to_do_and_k
     """lvm is what is meant when nothing is said, and needs not be installed."""
     asked, peer = equipped[0], equipped[1]
     folder, link = peer.folder / "disk2", peer.folder / "link"
-    peer.machine.seen(folder).mkdir()
+    peer.machine.seen(folder).mkdir(exist_ok=True)
+    peer.machine.seen(link).unlink(missing_ok=True)
     peer.machine.seen(link).symlink_to(disk_of(peer))
     for path, why in (
         (folder, f"{folder} provisioner loop"),
@@ -232,7 +233,8 @@ def test_a_device_that_can_not_be_set_up_is_refused_with_a_word_what_to_do_and_k
         )
     result = asked.gd2("device", "add", peer.address, str(link / "sub"), "provisioner", "loop")
     assert result.code == 1 and "counted twice" in result.err
-    assert asked.get("/v1/transactions") == [] and equipped.settled() == {}
+    until(lambda: asked.get("/v1/transactions") == [], "nothing is left, of earlier tests either")
+    assert equipped.settled() == {}
     asked.gd2_done(
         "device", "add", peer.address, str(folder), "provisioner", "loop", "size", "1GiB"
     )
