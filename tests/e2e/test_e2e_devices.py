@@ -233,7 +233,7 @@ def test_a_device_that_can_not_be_set_up_is_refused_with_a_word_what_to_do_and_k
         )
     result = asked.gd2("device", "add", peer.address, str(link / "sub"), "provisioner", "loop")
     assert result.code == 1 and "counted twice" in result.err
-    until(lambda: asked.get("/v1/transactions") == [], "nothing is left, of earlier tests either")
+    until(lambda: asked.get("/v1/transactions") == [], "no transaction is left")
     assert equipped.settled() == {}
     asked.gd2_done(
         "device", "add", peer.address, str(folder), "provisioner", "loop", "size", "1GiB"
