@@ -14,7 +14,8 @@ from typing import NamedTuple
 
 from gd2raft.core import model, mutes
 from gd2raft.core.exposition import Validity, gauge, head, sample
-from gd2raft.core.findings import ALWAYS_TOLD, CODES, ON_REQUEST, Seen, findings
+from gd2raft.core.findings import ALWAYS_TOLD, CODES, ON_REQUEST
+from gd2raft.core.health_checks import Seen, findings
 from gd2raft.core.phases import Phase, Transaction
 from gd2raft.daemon.usage_metrics import Usage
 from gd2raft.peers.pool_membership import PoolMembership

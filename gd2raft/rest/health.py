@@ -9,8 +9,9 @@ from collections.abc import Callable, Mapping, Set
 from datetime import UTC, datetime
 from typing import Any
 
-from gd2raft.core import features, findings, jobs, model, mutes
-from gd2raft.core.findings import BY_NAME, FailingPart, Finding, Notice, Seen
+from gd2raft.core import features, findings, health_checks, jobs, model, mutes
+from gd2raft.core.findings import BY_NAME, Finding
+from gd2raft.core.health_checks import FailingPart, Notice, Seen
 from gd2raft.rest.call import Call
 from gd2raft.rest.jobs import all_jobs
 from gd2raft.rest.pages import paged_in_groups
@@ -98,7 +99,7 @@ class HealthRoutes:
         seen, unreachable = await asyncio.gather(looking, call.api.unreachable())
         view, now = call.view(), time.time()
         volumes = [volume for volume in view.volumes() if call.access.sees(volume.id)]
-        found = findings.findings(view, seen, unreachable)
+        found = health_checks.findings(view, seen, unreachable)
         self._first_seen = {f.key: self._first_seen.get(f.key, now) for f in found}
         if call.access.volume:
             found = [f for f in found if f.volume in {volume.name for volume in volumes}]

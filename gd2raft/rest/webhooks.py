@@ -12,7 +12,7 @@ import jwt
 import msgspec
 
 from gd2raft.commands.webhook_add import WebhookAdd
-from gd2raft.core import findings, webhooks
+from gd2raft.core import health_checks, webhooks
 from gd2raft.core.events import Event, Listed, Place
 from gd2raft.core.plan import Failed
 from gd2raft.core.webhooks import Webhook, body_of
@@ -89,7 +89,7 @@ def token_for(webhook: Webhook, message: dict[str, Any]) -> str:
 async def list_webhooks(call: Call) -> Reply:
     return Reply(
         body=[hook.webhook.url for hook in webhooks.hooks(call.view())],
-        warnings=[found.what for found in findings.of_webhooks(call.view())],
+        warnings=[found.what for found in health_checks.of_webhooks(call.view())],
     )
 
 

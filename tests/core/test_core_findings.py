@@ -7,16 +7,8 @@ import pytest
 
 from gd2raft.core import devices, jobs, kv, model, plan
 from gd2raft.core.availability import usable
-from gd2raft.core.findings import (
-    BY_NAME,
-    CODES,
-    FailingPart,
-    Finding,
-    Notice,
-    Seen,
-    Severity,
-    findings,
-)
+from gd2raft.core.findings import BY_NAME, CODES, Finding, Severity
+from gd2raft.core.health_checks import FailingPart, Notice, Seen, findings
 from gd2raft.core.model import Brick, BrickType, Subvolume, SubvolumeType, Volume, VolumeState
 from gd2raft.core.phases import Leftover, Phase, Transaction
 from gd2raft.core.rest_options import PLAIN_HTTP

@@ -13,7 +13,7 @@ from aiohttp.test_utils import RawTestServer
 from memberships import KnownPool
 from waiting import until
 
-from gd2raft.core import events, findings, model, webhooks
+from gd2raft.core import events, health_checks, model, webhooks
 from gd2raft.core.kv import Commit, Put
 from gd2raft.observe import delivery
 from gd2raft.store.memory import MemoryStore
@@ -42,7 +42,7 @@ class Scene:
         return web.Response()
 
     def health(self) -> str:
-        return "".join(found.what for found in findings.of_webhooks(self.pool.view()))
+        return "".join(found.what for found in health_checks.of_webhooks(self.pool.view()))
 
     async def put(self, key: str, record: model.Record) -> None:
         await self.pool.store.commit(Commit(put=(Put(key, model.dump(record)),)), timeout_s=5)
