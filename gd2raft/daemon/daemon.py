@@ -31,7 +31,7 @@ from gd2raft.core.changes import Changes, Listener, tell, volumes_in
 from gd2raft.core.kv import Event
 from gd2raft.core.model import prepare_decoding
 from gd2raft.core.plan import BadExtension
-from gd2raft.daemon import glusterd_socket, volume_keys
+from gd2raft.daemon import glusterd_socket, heap, volume_keys
 from gd2raft.daemon.device_evacuation import Evacuation
 from gd2raft.daemon.machine import Machine
 from gd2raft.daemon.metrics import DaemonMetrics
@@ -505,6 +505,7 @@ class Daemon:
             Listener.of(self.glusterd_info.on_events, model.CLUSTER),
             Listener.of(self.hooks.on_events, model.RESULTS),
             Listener.of(self._peers_changed, model.PEERS),
+            Listener.of(heap.Trim().later, model.PEERS),
             Listener.of(self.observer.on_events, *Observer.about),
         ]
         self._workers: list[Worker] = [

@@ -9,13 +9,11 @@ library is told to give freed memory back.
 
 from __future__ import annotations
 
-import ctypes
 import importlib
 import importlib.util
 import sys
 
-M_TRIM_THRESHOLD, M_MMAP_THRESHOLD, M_ARENA_MAX = -1, -3, -8  # <malloc.h>
-KEPT_FREE_BYTES = 256 * 1024
+from gd2raft.daemon import heap
 
 
 def import_without(name: str, unused: str) -> None:
@@ -52,23 +50,7 @@ def import_parts_of(name: str, *parts: str) -> None:
     package.__dict__["__getattr__"] = complete
 
 
-def give_memory_back() -> None:
-    """Of glibc: by default a big piece that is freed once makes it keep as much for ever, in an
-    arena for each thread.
-    """
-    try:
-        mallopt = ctypes.CDLL(None).mallopt
-    except (OSError, AttributeError):  # another C library
-        return
-    for parameter, value in (
-        (M_ARENA_MAX, 1),
-        (M_TRIM_THRESHOLD, KEPT_FREE_BYTES),
-        (M_MMAP_THRESHOLD, KEPT_FREE_BYTES),
-    ):
-        mallopt(parameter, value)
-
-
-give_memory_back()
+heap.limit_free_memory()
 import_without("jwt", "cryptography")
 import_without("pysyncobj", "cryptography")
 import_without("structlog", "rich")

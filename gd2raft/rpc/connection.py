@@ -254,6 +254,8 @@ class Connection(asyncio.BufferedProtocol):
         self._shut(f"connection lost: {error}" if error else "closed by the other end")
         if self._timer is not None:
             self._timer.cancel()
+        # TLS has a buffer of 256 KiB, which must not wait for the garbage collector
+        self._transport = None
         self._closed.set()
         if self._on_close is not None:
             self._on_close(self)

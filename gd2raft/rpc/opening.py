@@ -74,9 +74,9 @@ class Opening(asyncio.Protocol):
         transport.write(self._handshake.start())
 
     def data_received(self, data: bytes) -> None:
-        assert self.transport is not None
         if self._over:
             return
+        assert self.transport is not None
         try:
             self.transport.write(self._handshake.feed(data))
         except HelloRefused as error:
@@ -110,6 +110,7 @@ class Opening(asyncio.Protocol):
     def _agreed(self, agreed: Agreed, transport: asyncio.Transport) -> None:
         self._finish()
         connection = self._on_ready(self, agreed, transport)
+        self.transport = None  # it is the connection's now, and freed when that ends
         if rest := self._handshake.rest:
             connection.data_received(rest)
 

@@ -4,6 +4,7 @@ passed on, and no seat is left to those who fail.
 
 from __future__ import annotations
 
+import gc
 import ssl
 from collections.abc import Callable
 from pathlib import Path
@@ -19,6 +20,7 @@ from waiting import until
 
 from gd2raft.certificates import authority as ca
 from gd2raft.certificates.orders import Issued, Order, fill
+from gd2raft.daemon import event_loop
 from gd2raft.rpc import errors
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.dispatch import Endpoint
@@ -188,3 +190,22 @@ def test_a_key_is_known_by_the_digest_that_openssl_would_give(curve: bool) -> No
 def test_what_is_no_certificate_is_a_value_error(data: bytes) -> None:
     with pytest.raises(ValueError, match=r"DER|certificate"):
         key_digest(data)
+
+
+def test_a_closed_connection_frees_its_tls_buffers_without_the_collector(tmp_path: Path) -> None:
+    def streams() -> int:
+        return sum(type(each).__name__ == "SSLProtocol" for each in gc.get_objects())
+
+    async def main() -> None:
+        before, tls = streams(), dialling(tmp_path, issued("a"))
+        async with serving(tls=listening(tmp_path, issued("b")), rules=policy("b")) as server:
+            async with dialled(server, policy("a"), tls=tls) as connection:
+                await connection.call(ECHO, Say("x", b""), timeout_s=30)
+                assert streams() == before + 2
+            await until(lambda: streams() == before)
+
+    gc.disable()
+    try:
+        event_loop.run(main())
+    finally:
+        gc.enable()

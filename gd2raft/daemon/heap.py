@@ -1,0 +1,37 @@
+"""Makes glibc give freed memory back to the system. With another C library it does nothing."""
+
+from __future__ import annotations
+
+import asyncio
+import ctypes
+
+M_TRIM_THRESHOLD, M_MMAP_THRESHOLD, M_ARENA_MAX = -1, -3, -8  # <malloc.h>
+KEPT_FREE_BYTES = 256 * 1024
+QUIET_S = 8.0
+
+_libc = ctypes.CDLL(None)
+_IS_GLIBC = hasattr(_libc, "mallopt") and hasattr(_libc, "malloc_trim")
+
+
+def limit_free_memory() -> None:
+    """By default a big piece that is freed once makes it keep as much for ever, in an arena for
+    each thread.
+    """
+    if _IS_GLIBC:
+        _libc.mallopt(M_ARENA_MAX, 1)
+        _libc.mallopt(M_TRIM_THRESHOLD, KEPT_FREE_BYTES)
+        _libc.mallopt(M_MMAP_THRESHOLD, KEPT_FREE_BYTES)
+
+
+class Trim:
+    """By itself it gives back only the heap's end. Joins and snapshots leave holes in the middle."""
+
+    def __init__(self) -> None:
+        self._timer: asyncio.TimerHandle | None = None
+
+    def later(self, _: object = None) -> None:
+        """Once, QUIET_S after the last call."""
+        if self._timer is not None:
+            self._timer.cancel()
+        if _IS_GLIBC:
+            self._timer = asyncio.get_running_loop().call_later(QUIET_S, _libc.malloc_trim, 0)
