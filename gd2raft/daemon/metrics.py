@@ -37,7 +37,7 @@ class DaemonMetrics:
     def __init__(self, pool: PoolMembership, processes: ProcessManager, traffic: Traffic) -> None:
         self._pool = pool
         self._processes = processes
-        self.counters: Callable[[float], bytes] = Usage(traffic).text
+        self.counters: Callable[[], bytes] = Usage(traffic).text
 
     def state(self) -> object:
         member, keys = self._pool.member, self._processes.keys()

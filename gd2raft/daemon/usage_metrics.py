@@ -15,8 +15,10 @@ from time import process_time_ns
 from gd2raft.core.exposition import gauge, head, series
 from gd2raft.rpc.traffic import Tally, Traffic
 
-MEMORY_S = 60.0
-"""Memory and descriptors are read so often at most: /proc costs as much as the rest of a scrape."""
+MEMORY_CPU_MS = 50
+"""Memory and descriptors are read again when the daemon has worked so long: they don't grow without
+work, and /proc costs as much as the rest of a scrape.
+"""
 PAGE_BYTES = resource.getpagesize()
 STARTED = time.time()
 CPU = "gd2raft_process_cpu_seconds_total"
@@ -31,25 +33,25 @@ class Usage:
         self._by_method = traffic.by_method
         self._proc: ProcFiles | None = None
         self._memory = b""
-        self._memory_due = 0.0
+        self._memory_due = 0
         self._template = b""
         self._frames: dict[str, tuple[int, int]] = {}  # by method, when the template was made
         self._methods = -1
         self._quiet: tuple[tuple[Tally, int, int], ...] = ()
         self._busy: tuple[Tally, ...] = ()
 
-    def text(self, now: float) -> bytes:
-        if now >= self._memory_due:
+    def text(self) -> bytes:
+        cpu_ms = process_time_ns() // 1_000_000
+        if cpu_ms >= self._memory_due:
             self._proc = self._proc or ProcFiles()
             self._memory = self._proc.text()
-            self._memory_due = now + MEMORY_S
+            self._memory_due = cpu_ms + MEMORY_CPU_MS
         if len(self._by_method) != self._methods:
             self._make_template()
         for tally, frames_in, frames_out in self._quiet:
             if tally.frames_in != frames_in or tally.frames_out != frames_out:
                 self._make_template()
                 break
-        cpu_ms = process_time_ns() // 1_000_000
         frames: tuple[int, ...] = ()
         sizes: tuple[int, ...] = ()
         for tally in self._busy:

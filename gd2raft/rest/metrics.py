@@ -22,8 +22,8 @@ BUCKETS_S = (0.001, 0.005, 0.02, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 30.0
 class OfDaemon(Protocol):
     """The metrics of the daemon's other parts."""
 
-    counters: Callable[[float], bytes]
-    """What changes at rest too. Takes the monotonic time."""
+    counters: Callable[[], bytes]
+    """What changes at rest too."""
 
     def state(self) -> object:
         """Equal while the gauges are, and the pool, its revision and whether that is stale."""
@@ -44,7 +44,7 @@ class Metrics:
         self.validity: Callable[[], Validity] = daemon.validity if daemon else Validity
         self.state: Callable[[], object] = daemon.state if daemon else lambda: api.revision()
         self._gauges: Callable[[], str] = daemon.gauges if daemon else str
-        self.counters: Callable[[float], bytes] = daemon.counters if daemon else lambda _: b""
+        self.counters: Callable[[], bytes] = daemon.counters if daemon else bytes
         self.requests = 0
         self._requests: Counter[tuple[str, str, int]] = Counter()
         self._buckets: dict[str, list[int]] = defaultdict(lambda: [0] * (len(BUCKETS_S) + 1))

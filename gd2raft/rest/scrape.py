@@ -52,6 +52,6 @@ class Scrape:
         served, connections = self._metrics.requests + self._metrics.refused, self._connections()
         if served != self._served or connections != self._open:
             self._steady, self._served, self._open = self._metrics.steady(), served, connections
-        counters = self._counters(now)
+        counters = self._counters()
         head = self._template % (self._repeats, len(self._steady) + len(counters))
         return b"".join((head, self._steady, counters))

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import time
 from collections import Counter
 from collections.abc import Callable
 from typing import Any
@@ -90,7 +89,7 @@ class System:
 
     async def metrics(self, call: Call) -> Reply:
         return Reply(
-            body=self._metrics.steady() + self._metrics.counters(time.monotonic()),
+            body=self._metrics.steady() + self._metrics.counters(),
             content_type=TEXT_TYPE,
         )
 

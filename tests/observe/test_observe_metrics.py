@@ -18,7 +18,7 @@ def test_every_message_is_counted_at_once_whether_its_method_was_busy_or_quiet()
     kept = Usage(traffic)
     for size, method in enumerate("aaaAbabBcccaCbb"):
         (traffic.sent if method.isupper() else traffic.received)(Tally(), method.lower(), size)
-        told, fresh = (u.text(0).partition(b"gd2raft_process")[0] for u in (kept, Usage(traffic)))
+        told, fresh = (u.text().partition(b"gd2raft_process")[0] for u in (kept, Usage(traffic)))
         assert told == fresh
 
 
