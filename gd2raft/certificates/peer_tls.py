@@ -10,6 +10,7 @@ who is a member stands in the pool's state, and a wrong clock must not part a pe
 from __future__ import annotations
 
 import contextlib
+import functools
 import ssl
 from pathlib import Path
 
@@ -70,6 +71,7 @@ def forget_others(state: Path, peer_id: str, pool_id: str) -> None:
                 path.unlink()
 
 
+@functools.cache
 def joining() -> ssl.SSLContext:
     """For a daemon of no pool yet: its certificate says nothing, the secret that both know does, or
     the fingerprint that the administrator is told.

@@ -242,7 +242,7 @@ class KeyValueState:
     # reading
 
     def get(self, key: str) -> Versioned | None:
-        return self._items.get(key)
+        return self._items.by_key.get(key)
 
     def list(
         self, prefix: str, *, after: str = "", limit: int | None = None

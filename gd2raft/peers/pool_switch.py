@@ -168,7 +168,8 @@ class PoolSwitch:
         self, entries: Sequence[Entry], hint: CommitHint, opened: list[RaftStore]
     ) -> None:
         for store in opened:
-            if self.pool.is_open and self.pool.member.store is store:
+            ours = self.pool.is_open and self.pool.member.store is store
+            if ours and (self.pool.member.feed.is_followed or store.is_voter):
                 self.pool.member.leave_out_gone()
                 unfinished = len(entries) == 1 and leaves_open(store.last_events)
                 if unfinished or len(entries) > 1:

@@ -41,6 +41,7 @@ class Standing:
         self._own = own
         self._members = members
         self._named: dict[str, float] = {}
+        self._proven: dict[str, object] = {}  # by a key, the stored record that was seen to have it
 
     def fits(self, peer: HelloInfo, link: Link) -> Verdict:
         """At the handshake: who says that it is a member has to prove it."""
@@ -73,9 +74,14 @@ class Standing:
 
     def is_member(self, connection: Connection) -> bool:
         peer_id, link = connection.peer.peer_id, connection.link
+        stored = self._own.store.get(model.PEERS + peer_id)
+        if stored is self._proven.get(link.key, ()) and not link.guest_key:
+            return True
         record = self._own.view().peer(peer_id)
         if record is None:
             return not link.guest_key and self._is_named(peer_id)
+        if record.tls_key:
+            self._proven[record.tls_key] = stored
         return self._proves(record, link)
 
     def _proves(self, record: model.Peer, link: Link) -> bool:
@@ -96,9 +102,9 @@ class Standing:
         """A member says that these are members too: this peer's own state may be behind, and those
         who bring it the rest may be newer than it.
         """
-        now = asyncio.get_running_loop().time()
+        now, members = asyncio.get_running_loop().time(), self._members.members()
         for peer_id in peer_ids:
-            if peer_id and self._own.view().peer(peer_id) is None:
+            if peer_id and peer_id not in members:
                 self._named[peer_id] = now + NAMED_S
 
     def name_seed(self, connection: Connection) -> None:

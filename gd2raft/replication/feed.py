@@ -141,6 +141,10 @@ class Feed:
         self._subscribers.clear()
 
     @property
+    def is_followed(self) -> bool:
+        return bool(self._subscribers)
+
+    @property
     def followers(self) -> list[str]:
         return sorted({s.peer_id for s in self._subscribers.values()})
 

@@ -140,6 +140,8 @@ def fields_of(path: str) -> tuple[str, ...]:
 
 
 class _Node:
+    __slots__ = ("any", "fixed", "methods")
+
     def __init__(self) -> None:
         self.fixed: dict[str, _Node] = {}
         self.any: _Node | None = None
@@ -158,7 +160,7 @@ class Router:
                 if part.startswith("{"):
                     node.any = node = node.any or _Node()
                 else:
-                    node = node.fixed.setdefault(part, _Node())
+                    node.fixed[part] = node = node.fixed.get(part) or _Node()
             if endpoint.method in node.methods:
                 other = node.methods[endpoint.method]
                 raise BadExtension(

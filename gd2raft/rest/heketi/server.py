@@ -5,6 +5,7 @@ protocol around every handler.
 from __future__ import annotations
 
 import contextlib
+import functools
 import re
 from collections.abc import Callable, Sequence
 from typing import Any
@@ -70,6 +71,11 @@ class HeketiServer:
         self._now = now
         self.queue = Queue(api, log, KINDS)
         self._document: bytes = b""
+        self._exports = exports
+
+    @functools.cached_property
+    def _router(self) -> Router:
+        """Most peers are never asked in heketi's API."""
         asked = Endpoint(
             method="GET",
             path="/queue/{id}",
@@ -79,13 +85,13 @@ class HeketiServer:
             statuses=(204, 303),
             errors=(404, 500, 503),
         )
-        self._router = Router(
+        return Router(
             [
                 asked,
                 *read_routes.endpoints(),
                 *clusters.endpoints(),
                 *Writes(self.queue).endpoints(),
-                *maintenance.endpoints(exports),
+                *maintenance.endpoints(self._exports),
             ]
         )
 
