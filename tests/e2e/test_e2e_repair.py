@@ -262,9 +262,11 @@ def a_brick_of_an_erasure_coded_volume_is_replaced(pool: Pool, mount: Mount) -> 
         for pid, argv in pool[3].machine.gluster_processes().items()
         if str(pool[3].brick_folder("ec")) in argv
     ]
+    # Listed before the heal: GlusterFS fails a listing with EBADFD when the directory comes to
+    # the new brick between its opendir and readdir.
+    wanted = tree(mount.path)
     pool[3].kill_process(old[0], signal.SIGSTOP)  # a brick that hangs
     replace(pool, 0, "ec", pool[3].brick("ec"), pool[0].brick("ec-new"))
-    wanted = tree(mount.path)
     new = pool[0].brick_folder("ec-new")
     sizes = {
         name: os.stat(pool[1].brick_folder("ec") / name).st_size
