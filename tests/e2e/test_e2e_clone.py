@@ -58,7 +58,7 @@ class Writer:
     def _run(self) -> None:
         try:
             self.folder.mkdir()
-            while not self._stop.is_set():
+            while not self._stop.wait(0.03):
                 with (self.folder / f"{self.made:06d}").open("wb") as file:
                     file.write(self.text(self.made))
                     file.flush()
@@ -318,7 +318,7 @@ def test_a_daemon_from_before_there_were_clones_does_not_join_a_pool_with_one_un
         said.code == 1 and f"peer {old.address} runs a daemon that doesn't know clones" in said.err
     )
     old.kill()
-    old.altered("pass")
+    old.altered("")
     old.start().ready()
     until(
         lambda: member.gd2("volume", "clone", "v1", "c1").code == 0, "the pool knows of the upgrade"

@@ -31,6 +31,10 @@ HALF_MADE = re.compile(
     r"|gf_defrag_migrate_single_file\] .*migrate-data failed for /live\S+ \[No such file or directory\]"
 )
 NOT_DATA = {".glusterfs", ".trashcan"}
+NO_WAITS = """
+from gd2raft.gluster import brick_readiness, rebalance
+rebalance.CLIENTS_LEARN_S, rebalance.FAILED_RUNS_MAX, brick_readiness.WAIT_S = 0.0, 3, 2.0
+"""
 
 
 @pytest.fixture
@@ -39,6 +43,14 @@ def writer() -> Iterator[list[Writer]]:
     yield made
     for one in made:
         one.ending.set()
+
+
+@pytest.fixture
+def unmounted(make_pool: MakePool) -> Pool:
+    """One peer whose jobs don't wait for clients, and give up sooner."""
+    pool = make_pool(1)
+    pool[0].altered(NO_WAITS, after_imports=True)
+    return pool.start()
 
 
 def filled(mount: Mount, made: list[Writer], files: int = FILES, every_s: float = 0.1) -> Writer:
@@ -148,7 +160,7 @@ def test_a_volume_grows_and_shrinks_under_a_writer_while_daemons_are_killed(
     pool = make_pool(4, "namespaces").start().form()
     pool.made("v", peers=[0, 1], options=NO_SPINNING)
     pool.online("v")
-    one = filled(pool.mount("v", peer=3), writer)
+    one = filled(pool.mount("v", peer=3), writer, FILES // 3, every_s=0.2)
 
     pool[0].must(
         "POST",
@@ -315,24 +327,7 @@ def test_a_rebalance_process_that_is_killed_is_started_again(
     assert all(data_files(pool[0].brick_folder(name)) for name in ("more-1", "more-2"))
 
 
-def test_how_a_job_ended_is_known_after_all_daemons_died(make_pool: MakePool) -> None:
-    pool = make_pool(1).start()
-    pool.made("v", peers=[0, 0], options=NO_SPINNING)
-    pool.online("v")
-    mount = pool.mount("v").path
-    for number in range(40):
-        (mount / f"file{number}").write_bytes(b"x" * 100)
-    pool[0].must("POST", "/v1/volumes/v/expand", {"bricks": [pool[0].brick("more")], "force": True})
-    pool[0].must("POST", "/v1/volumes/v/rebalance/start")
-    before = over(pool[0], "v")
-    assert before["files"] > 0
-    pool[0].kill()
-    pool[0].start().ready()
-    assert pool[0].get(f"/v1/jobs/{before['id']}") == before
-    assert rebalance_pids(pool, "v") == {}
-
-
-def test_a_rebalance_that_ended_while_its_daemon_was_dead_is_known_to_have_ended(
+def test_a_rebalance_and_its_result_outlive_the_daemon(
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(1).start()
@@ -346,8 +341,11 @@ def test_a_rebalance_that_ended_while_its_daemon_was_dead_is_known_to_have_ended
     pool[0].kill()
     until(lambda: not rebalance_pids(pool, "v"), "the process ends without its daemon", JOB_S)
     pool[0].start().ready()
-    over(pool[0], "v")
-    assert data_files(pool[0].brick_folder("more")), "nothing was moved"
+    ended = over(pool[0], "v")
+    assert ended["files"] > 0 and data_files(pool[0].brick_folder("more")), "nothing was moved"
+    pool[0].restart().ready()
+    assert pool[0].get(f"/v1/jobs/{ended['id']}") == ended
+    assert rebalance_pids(pool, "v") == {}
 
 
 def test_a_brick_that_was_removed_by_force_ends_when_its_daemon_returns(
@@ -378,7 +376,7 @@ def test_a_rebalance_that_is_stopped_ends_and_can_be_started_again(
     pool = make_pool(1).start()
     pool.made("v", peers=[0, 0], options=NO_SPINNING)
     pool.online("v")
-    one = filled(pool.mount("v"), writer)
+    one = filled(pool.mount("v"), writer, 30, every_s=0.3)
     pool[0].must("POST", "/v1/volumes/v/expand", {"bricks": [pool[0].brick("more")], "force": True})
     pool[0].must("POST", "/v1/volumes/v/rebalance/start")
     assert pool[0].must("POST", "/v1/volumes/v/rebalance/stop")["status"] == "stopped"
@@ -392,8 +390,8 @@ def test_a_rebalance_that_is_stopped_ends_and_can_be_started_again(
     one.check()
 
 
-def test_a_commit_is_refused_while_a_file_is_left_on_the_brick(make_pool: MakePool) -> None:
-    pool = make_pool(1).start()
+def test_a_commit_is_refused_while_a_file_is_left_on_the_brick(unmounted: Pool) -> None:
+    pool = unmounted
     pool.made("v", peers=[0, 0, 0], options=NO_SPINNING)
     pool.online("v")
     third = pool[0].brick("v-2")
@@ -423,9 +421,9 @@ def test_a_commit_is_refused_while_a_file_is_left_on_the_brick(make_pool: MakePo
 
 
 def test_with_a_brick_down_nothing_is_emptied_and_a_rebalance_fails_and_says_so(
-    make_pool: MakePool,
+    unmounted: Pool,
 ) -> None:
-    pool = make_pool(1).start()
+    pool = unmounted
     pool.made("v", peers=[0, 0], options=NO_SPINNING)
     pids = pool.online("v")
     second = pool[0].brick("v-1")
@@ -462,7 +460,7 @@ def test_new_copies_are_filled_under_a_writer_and_nothing_is_lost(
     pool.made("v", peers=first, options=NO_SPINNING, **words)
     pool.online("v")
     mount = pool.mount("v")
-    one = filled(mount, writer, 50)
+    one = filled(mount, writer, REPLICATED_FILES, every_s=0.2)
     os.chmod(mount.path, 0o751)  # a new copy's root has another mode: it must not win
     names = [f"v-new-{i}" for i in range(len(added))]
     bricks = [pool[p].brick(name) for p, name in zip(added, names, strict=True)]
@@ -494,7 +492,7 @@ def test_a_rebalanced_volume_gets_a_third_copy_only_when_its_second_is_filled(
     pool = make_pool(3).start().form()
     pool.made("v", peers=[0, 1], options=NO_SPINNING)
     pool.online("v")
-    one = filled(pool.mount("v"), writer, 60, every_s=0.5)
+    one = filled(pool.mount("v"), writer, REPLICATED_FILES, every_s=0.5)
     pool[0].must("POST", "/v1/volumes/v/expand", {"bricks": [pool[2].brick("v")], "force": True})
     pool.online("v")
     pool[0].must("POST", "/v1/volumes/v/rebalance/start")

@@ -173,7 +173,8 @@ def test_a_script_that_hangs_before_a_command_delays_it_for_its_time_and_no_long
     pool = make_pool(1)
     put(pool[0], "stop/pre", f"exec {nap}")
     pool[0].altered(
-        "from gd2raft.gluster import hooks; assert hooks.BEFORE_SCRIPT_S == 20; hooks.BEFORE_SCRIPT_S = 4.0"
+        "from gd2raft.gluster import hooks; assert hooks.BEFORE_SCRIPT_S == 20; hooks.BEFORE_SCRIPT_S = 4.0",
+        after_imports=True,
     )
     pool.start()
     pool.made("v1")

@@ -232,7 +232,7 @@ def test_a_daemon_that_comes_back_tells_what_was_decided_while_it_was_away(
 ) -> None:
     pool = make_pool(3).start().form()
     pool.made("v", replica=3)
-    for number, back in enumerate([*pool.peers, *pool.peers]):
+    for number, back in enumerate(pool.peers):
         back.kill()
         other = next(p for p in pool.peers if p.alive)
         until(

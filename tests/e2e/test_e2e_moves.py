@@ -119,22 +119,16 @@ def not_healed(pool: Pool, volume: str) -> int:
     )
 
 
-def test_the_leader_moves_and_another_one_leads(make_pool: MakePool) -> None:
-    pool = make_pool(3).start().form()
-    mover = pool.leader()
-    move(mover, other_address(mover, 77))
-    known_at(mover, pool.peers)
-    pool.whole()
-    pool.made("v", replica=3)
-    takes_changes(pool)
-
-
-def test_a_learner_moves(make_pool: MakePool) -> None:
+def test_a_learner_moves_and_then_the_leader(make_pool: MakePool) -> None:
     pool = make_pool(4).start().form()
     voters = set(pool[0].status["voters"])
     (mover,) = (p for p in pool.peers if p.id not in voters)
     move(mover, other_address(mover, 77))
     known_at(mover, pool.peers)
+    leader = pool.leader()
+    move(leader, other_address(leader, 78))
+    known_at(leader, pool.peers)
+    pool.whole()
     pool.made("v", replica=2)
     takes_changes(pool)
 
@@ -219,8 +213,7 @@ def bricks_below(peer: Peer) -> list[int]:
 # said by somebody
 
 
-def test_an_address_is_changed_by_hand_only_to_where_the_peer_answers(make_pool: MakePool) -> None:
-    pool = make_pool(3).start().form()
+def test_an_address_is_changed_by_hand_only_to_where_the_peer_answers(pool: Pool) -> None:
     first, moved = pool[0], pool[2]
     before = place_of(moved.id, first)
     free = other_address(moved, 99)
@@ -242,10 +235,7 @@ def test_an_address_is_changed_by_hand_only_to_where_the_peer_answers(make_pool:
     assert place_of(moved.id, first) == before
 
 
-def test_with_force_a_peer_that_is_down_gets_the_address_where_it_will_be(
-    make_pool: MakePool,
-) -> None:
-    pool = make_pool(3).start().form()
+def test_with_force_a_peer_that_is_down_gets_the_address_where_it_will_be(pool: Pool) -> None:
     mover = follower(pool)
     mover_id, old = mover.id, mover.address
     mover.kill()

@@ -156,7 +156,7 @@ def test_with_both_families_a_volume_has_that_of_its_names(make_pool: MakePool) 
 def test_a_machine_is_found_by_an_alias_and_renamed_under_a_client(make_pool: MakePool) -> None:
     pool = defaults(make_pool(2, "namespaces", spare=1))
     (first, second), client = pool.peers, pool.spare[0]
-    second.altered("from gd2raft.peers import names; names.LOOK_EVERY_S = 0.5")
+    second.altered("from gd2raft.peers import names; names.LOOK_EVERY_S = 0.5", after_imports=True)
     pool.start()
     probe(first, second.address)
     replicated(pool, "v", ("peer1", "peer2"))

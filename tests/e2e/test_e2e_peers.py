@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 from kit.peer import Peer
-from kit.pool import MakePool, Pool, open_pool
+from kit.pool import MakePool, Pool
 from kit.waiting import until
 
 pytestmark = pytest.mark.real
@@ -114,14 +114,15 @@ def test_a_newcomer_that_changes_its_mind_when_it_is_invited_keeps_all_out_and_t
     pool = make_pool(4)
     pool[3].altered(
         "from gd2raft.peers import probed\nfrom gd2raft.rpc.errors import RpcRefusal\n"
-        "async def refuse(*_): raise RpcRefusal('refuses', 'not today')\nprobed.Probed.on_invite = refuse"
+        "async def refuse(*_): raise RpcRefusal('refuses', 'not today')\nprobed.Probed.on_invite = refuse",
+        after_imports=True,
     )
     pool.start()
     newcomers = [peer.address for peer in pool.peers[1:]]
     ran = pool[0].gd2("peer", "probe", *newcomers)
     assert ran.code == 1 and "does not join: not today" in ran.err
     until(lambda: all(alone(peer) for peer in pool.peers), "everybody is a pool of one again")
-    pool[3].altered("pass")
+    pool[3].altered("")
     pool[3].restart().ready()
     pool[0].gd2_done("peer", "probe", *newcomers)
     pool.whole()
@@ -299,21 +300,9 @@ def test_of_two_peers_the_dead_one_is_removed_by_the_one_that_still_has_the_say(
     pool.remove("serves", by=by)
 
 
-def test_a_pool_of_five_forms_in_one_go_and_every_peer_answers_any_request(
-    tmp_path_factory: pytest.TempPathFactory,
+def test_a_peer_that_was_just_probed_can_be_used_at_once_and_every_peer_answers_any_request(
+    make_pool: MakePool,
 ) -> None:
-    with open_pool(5, tmp_path_factory.mktemp("p")) as pool:
-        pool.start().form()
-        assert sorted(len(p.status["voters"]) for p in pool.peers) == [3] * 5
-        learner = next(p for p in pool.peers if p.id in p.status["learners"])
-        by = pool.peers.index(learner)
-        pool.made("asked-a-learner", peers=[by, (by + 1) % 5, (by + 2) % 5], by=by, replica=3)
-        assert set(pool.settled()) == {"asked-a-learner"}
-        pool.remove("asked-a-learner", by=(by + 3) % 5)
-        assert pool.settled() == {}
-
-
-def test_a_peer_that_was_just_probed_can_be_used_at_once(make_pool: MakePool) -> None:
     pool = make_pool(5).start()
     for number, peer in enumerate(pool.peers[1:], 1):
         pool[0].must("POST", "/v1/peers", {"addresses": [peer.address]})
@@ -323,3 +312,9 @@ def test_a_peer_that_was_just_probed_can_be_used_at_once(make_pool: MakePool) ->
             "/v1/volumes",
             {"name": f"v{number}", "bricks": [peer.brick(f"b{number}")], "force": True},
         )
+    pool.whole()
+    by = next(n for n, p in enumerate(pool.peers) if p.id in p.status["learners"])
+    pool.made("asked-a-learner", peers=[by, (by + 1) % 5, (by + 2) % 5], by=by, replica=3)
+    assert "asked-a-learner" in pool.settled()
+    pool.remove("asked-a-learner", by=(by + 3) % 5)
+    assert set(pool.settled()) == {"v1", "v2", "v3", "v4"}

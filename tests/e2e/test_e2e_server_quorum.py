@@ -43,7 +43,10 @@ def pool(make_pool: MakePool, grace_s: float) -> Pool:
     """`asks` wants server quorum, `other` does not; both have a brick on each of three peers."""
     pool = make_pool(3)
     for peer in pool.peers if grace_s != GRACE_S else []:
-        peer.altered(f"from gd2raft.core import server_quorum; server_quorum.GRACE_S = {grace_s}")
+        peer.altered(
+            f"from gd2raft.core import server_quorum; server_quorum.GRACE_S = {grace_s}",
+            after_imports=True,
+        )
     pool.start().form()
     pool.made("asks", replica=3, options={TYPE: "server"})
     pool.made("other", replica=3)
@@ -92,7 +95,7 @@ def test_a_new_leader_stops_nothing(pool: Pool) -> None:
     assert "standing='lost'" not in "".join(p.log_tail() for p in others)
 
 
-def test_a_daemon_that_is_started_without_the_others_leaves_bricks_alone_at_first_and_starts_none(
+def test_a_daemon_that_is_started_without_the_others_starts_no_brick_that_asks_and_stops_those_that_run(
     pool: Pool,
 ) -> None:
     alone = pool[2]
@@ -104,23 +107,15 @@ def test_a_daemon_that_is_started_without_the_others_leaves_bricks_alone_at_firs
     until(lambda: "standing='unknown'" in alone.log_tail(), "it sees that it is alone")
     pause(SHORT_S / 2)
     assert serving(alone) == {"other": running["other"]}, "what was down was started without quorum"
+    alone.kill()
+    other = serving(pool[1])["other"]
+    assert "asks" in serving(pool[1])
+    pool[1].start().ready()
+    until(lambda: serving(pool[1]) == {"other": other}, "the brick that asks has stopped", LOST_S)
     pool[0].start()
-    pool[1].start()
+    alone.start()
     pool.online("asks")
     assert serving(alone)["other"] == running["other"]
-
-
-def test_a_daemon_that_stays_alone_after_its_start_stops_the_bricks_that_ask(pool: Pool) -> None:
-    alone = pool[1]
-    for peer in pool.peers:
-        peer.kill()
-    running = serving(alone)
-    alone.start().ready()
-    until(
-        lambda: serving(alone) == {"other": running["other"]},
-        "the brick that asks has stopped",
-        LOST_S,
-    )
 
 
 def test_commands_are_refused_below_the_ratio_and_the_way_out_is_open(pool: Pool) -> None:

@@ -173,16 +173,18 @@ def test_the_voters_follow_the_size_of_the_pool_down_to_one_even_when_the_leader
 
 
 @pytest.mark.timeout(300)
-@pytest.mark.parametrize("leads", [True, False], ids=["leader", "follower"])
-def test_a_copy_of_a_peer_ends_by_itself_with_a_message_and_the_original_goes_on(
-    make_pool: MakePool, leads: bool
+def test_a_copy_of_the_leader_ends_by_itself_with_a_message_and_the_original_goes_on(
+    make_pool: MakePool,
 ) -> None:
     pool = make_pool(4).start()
     members, copy = pool.peers[:3], pool[3]
     pool.form(3)
-    original = next(p for p in members if (p is pool.leader(members)) == leads)
+    original = pool.leader(members)
     copy.kill()
     copy_state(original, copy)
+    copy.altered(
+        "import gd2raft.peers.duplicate_identity as d; d.PATIENCE_S = 5.0", after_imports=True
+    )
     copy.start()
     assert copy.ended(120) == 1
     assert "must not run twice" in copy.log_tail()

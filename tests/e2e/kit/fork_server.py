@@ -33,6 +33,7 @@ def load_daemon() -> Callable[[], int]:
     """With what it loads on first use. Nothing here may log or start a thread."""
     import gd2raft.daemon.lean_imports  # noqa: F401, I001  (first, as in the daemon)
 
+    from gd2raft import config
     from gd2raft.commands.registry import commands
     from gd2raft.core.model import prepare_decoding
     from gd2raft.main import main
@@ -57,6 +58,7 @@ def load_daemon() -> Callable[[], int]:
     tables.targets()
     tables.graph_table()
     render._template()
+    config.parser()
     return main
 
 
@@ -106,6 +108,7 @@ def serve() -> None:
     os.environ.update(request["environment"])
     sys.argv = request["argv"]
     Path("/proc/self/comm").write_text(Path(sys.argv[0]).name)
+    exec(request["statement"], {})
 
 
 def enter_namespaces(pid: int) -> None:

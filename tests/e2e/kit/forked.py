@@ -28,12 +28,13 @@ BY_DEFAULT = not os.environ.get("GD2_E2E_EXEC")
 PROGRAMS = [Path(sys.executable).with_name(name) for name in ("gd2raft", "gd2")]
 PYTHONPATH = os.environ.get("PYTHONPATH")
 RUN_DAEMON = "\nfrom gd2raft.main import main\nraise SystemExit(main())"
+AFTER_IMPORTS = "# a fork may run this after the imports\n"
 _SENDING = threading.Lock()
 
 
-def daemon_after(statement: str) -> list[Path | str]:
-    """The command of a daemon that runs this Python before its imports."""
-    return [sys.executable, "-c", statement + RUN_DAEMON]
+def daemon_after(statement: str, *, after_imports: bool = False) -> list[Path | str]:
+    """The command of a daemon that runs this Python first."""
+    return [sys.executable, "-c", (AFTER_IMPORTS if after_imports else "") + statement + RUN_DAEMON]
 
 
 def _split(command: Command) -> tuple[str, list[str]]:
@@ -60,10 +61,12 @@ class Forked:
         self, command: Command, out: IO[Any], err: IO[Any], namespaces_of: int | None
     ) -> None:
         statement, self.args = _split(command)
+        statement, _, after_imports = statement.partition(AFTER_IMPORTS)
         self.returncode: int | None = None
         self._reading = threading.Lock()
         request = {
             "argv": self.args,
+            "statement": after_imports,
             "cwd": os.getcwd(),
             "environment": dict(os.environ),
             "namespaces_of": namespaces_of,

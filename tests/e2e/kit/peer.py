@@ -9,6 +9,8 @@ import http.client
 import json
 import os
 import signal
+import socket
+import struct
 import subprocess
 import sys
 import time
@@ -27,6 +29,8 @@ BIN = Path(os.environ.get("GD2_BIN") or Path(sys.executable).parent)
 REST_PORT, PEER_PORT = 24007, 24008
 STOP_S = 20.0
 LOG_TAIL_CHARS = 12_000
+NO_TIME_WAIT = struct.pack("ii", 1, 0)
+"""Each poll would leave a line in /proc/net/tcp, which daemons read for each local client."""
 
 
 class Answer(NamedTuple):
@@ -105,11 +109,13 @@ class Peer:
             )
         )
 
-    def altered(self, statement: str) -> None:
+    def altered(self, statement: str, *, after_imports: bool = False) -> None:
         """From its next start on this daemon runs with a constant of its code changed: another
         release, or shorter waits.
+
+        `after_imports`: no module copies the constant when it is imported. That saves a fork server.
         """
-        self.program = daemon_after(statement)
+        self.program = daemon_after(statement, after_imports=after_imports)
 
     def start(self) -> Peer:
         """Returns at once: see `ready`."""
@@ -197,6 +203,8 @@ class Peer:
             )
             reply = connection.getresponse()
             text = reply.read()
+            if connection.sock is not None:
+                connection.sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, NO_TIME_WAIT)
         finally:
             connection.close()
         return Answer(reply.status, reply.headers, json.loads(text) if text else None)
