@@ -27,7 +27,7 @@ from pathlib import Path
 from typing import Any
 
 from bench import immortal, kernel, traces
-from bench.board import ROW, Board
+from bench.board import Board
 from bench.ours import CLIENT_PORT, RestFailed, decoded, request, settings
 from bench.sides import NotDone, wait_for
 from gd2raft.config import Config
@@ -406,7 +406,3 @@ class Crowd:
 
 def _written_since(path: Path, began: float) -> bool:
     return path.exists() and path.stat().st_mtime >= began - 0.01
-
-
-def board_mib(size: int) -> float:
-    return size * ROW / 2**20

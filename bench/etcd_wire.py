@@ -84,7 +84,6 @@ class EtcdConnection(asyncio.Protocol):
         self._answered: set[int] = set()
         self._window = FIRST_WINDOW
         self._waiting: deque[tuple[int, bytes]] = deque()
-        self._consumed = 0
         self.closed = False
 
     @classmethod
@@ -161,7 +160,6 @@ class EtcdConnection(asyncio.Protocol):
         assert self._transport is not None
         if kind == DATA and payload:
             self._answered.add(stream)
-            self._consumed += len(payload)
         elif kind == SETTINGS and not flags & ACK:
             self._transport.write(frame(SETTINGS, ACK, 0, b""))
         elif kind == PING and not flags & ACK:

@@ -16,11 +16,7 @@ def write_durably(path: Path, data: bytes, mode: int = 0o600) -> None:
     path.parent.mkdir(parents=True, exist_ok=True)
     draft = path.with_name(f".{path.name}.{os.getpid()}.new")
     try:
-        descriptor = os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, mode)
-        with os.fdopen(descriptor, "wb") as file:
-            file.write(data)
-            file.flush()
-            os.fsync(file.fileno())
+        _write_synced(draft, data, mode)
         os.replace(draft, path)
     except OSError:
         draft.unlink(missing_ok=True)
@@ -34,12 +30,17 @@ def create_durably(path: Path, data: bytes, mode: int = 0o600) -> None:
     Raises OSError; there may then be a torn one.
     """
     path.parent.mkdir(parents=True, exist_ok=True)
+    _write_synced(path, data, mode)
+    sync_folder(path.parent)
+
+
+def _write_synced(path: Path, data: bytes, mode: int) -> None:
+    """Its content is on the disk afterwards; its name only after `sync_folder`."""
     descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, mode)
     with os.fdopen(descriptor, "wb") as file:
         file.write(data)
         file.flush()
         os.fsync(file.fileno())
-    sync_folder(path.parent)
 
 
 def sync_folder(folder: Path) -> None:

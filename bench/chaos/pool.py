@@ -246,12 +246,6 @@ class Pool:
         known = [leader for leader in said if leader in ids]
         return ids.index(max(known, key=known.count)) if known else None
 
-    def healthy(self) -> bool:
-        """Every daemon runs and sees all others, and the same leader, at one revision, with nothing
-        left undone.
-        """
-        return not self.ailments()
-
     def ailments(self) -> str:
         return ours.ailments(self.daemons)
 

@@ -22,7 +22,6 @@ BACK_S = 60.0
 POLL_S = 0.02
 EVERY_S = 2.5
 REGISTER = register_name(0, 0)
-GOAL_S = 2.0
 
 
 class Restart(NamedTuple):

@@ -180,7 +180,6 @@ class Chaos:
         self._done: Counter[str] = Counter()
         self._violations: list[str] = []
         self._recoveries: list[float] = []
-        self._judged = 0
         self._lost = 0
         self._restarts: list[Restart] = []
         self._appenders: list[Appender] = []

@@ -22,6 +22,7 @@ import structlog
 from gd2raft.certificates.issuing import CannotIssue, issue
 from gd2raft.certificates.orders import Order
 from gd2raft.durable_files import write_durably
+from gd2raft.tasks import wait_event
 
 VALID_S = 90 * 24 * 3600.0
 RENEW_BEFORE_S = VALID_S / 3
@@ -78,11 +79,7 @@ class ServiceTls:
                     "no certificate for clients: port 24007 may be without TLS", why=str(error)
                 )
                 pause_s = RETRY_S
-            try:
-                async with asyncio.timeout(pause_s):
-                    await self._wake.wait()
-            except TimeoutError:
-                continue
+            await wait_event(self._wake, pause_s)
 
     async def renew(self) -> None:
         """If it is time to. Raises CannotIssue, OSError, ValueError."""

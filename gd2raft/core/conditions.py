@@ -72,8 +72,7 @@ def key_of(whose: str) -> str:
 
 
 def stored(view: model.View, whose: str) -> Conditions:
-    item = view.reader.get(key_of(whose))
-    return Conditions() if item is None else model.load(key_of(whose), item.value, Conditions)
+    return model.read(view.reader, key_of(whose), Conditions) or Conditions()
 
 
 def of_peers(view: model.View) -> dict[str, Conditions]:

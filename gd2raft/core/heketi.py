@@ -15,6 +15,7 @@ from __future__ import annotations
 
 import enum
 import re
+import uuid
 from typing import Any
 
 from gd2raft.core import model
@@ -108,8 +109,7 @@ def uuid_of(identity: str) -> str:
     """
     if not re.fullmatch(r"[A-Fa-f0-9]{32}", identity):
         return ""
-    low = identity.lower()
-    return f"{low[:8]}-{low[8:12]}-{low[12:16]}-{low[16:20]}-{low[20:]}"
+    return str(uuid.UUID(identity))
 
 
 def zones(names: dict[str, str]) -> dict[str, int]:

@@ -66,9 +66,8 @@ def bucket_key(volume: str, gfid: str) -> str:
 
 
 def bucket(view: model.View, volume: str, gfid: str) -> tuple[QuotaLimit, ...]:
-    key = bucket_key(volume, gfid)
-    item = view.reader.get(key)
-    return () if item is None else model.load(key, item.value, QuotaLimits).limits
+    found = model.read(view.reader, bucket_key(volume, gfid), QuotaLimits)
+    return found.limits if found else ()
 
 
 def limits(view: model.View, volume: str) -> list[QuotaLimit]:

@@ -5,16 +5,16 @@ PURE: what is shared never changes, and who asks can't tell.
 
 from __future__ import annotations
 
+import functools
+
 NAMES_SHARED_MAX = 256
-_names: dict[tuple[str, ...], tuple[str, ...]] = {}
 
 
+@functools.lru_cache(maxsize=NAMES_SHARED_MAX)
 def shared(names: tuple[str, ...]) -> tuple[str, ...]:
-    """An equal tuple, the same one for all who ask (for NAMES_SHARED_MAX different ones; then it begins anew).
+    """An equal tuple, the same one for all who ask (for the last NAMES_SHARED_MAX different ones).
 
     >>> shared(("a", "b")) is shared(tuple("ab"))
     True
     """
-    if len(_names) >= NAMES_SHARED_MAX and names not in _names:
-        _names.clear()
-    return _names.setdefault(names, names)
+    return names

@@ -81,8 +81,7 @@ class Client(model.Record, frozen=True, kw_only=True, omit_defaults=True):
 
 
 def find(view: model.View) -> Authority | None:
-    item = view.reader.get(KEY)
-    return None if item is None else model.load(KEY, item.value, Authority)
+    return model.read(view.reader, KEY, Authority)
 
 
 def new(view: model.View, name: str, secret: str) -> Authority:

@@ -25,8 +25,9 @@ from gd2raft.gluster import rebalance_log
 from gd2raft.gluster.brick_readiness import WAIT_S as BRICKS_WAIT_S
 from gd2raft.gluster.brick_readiness import BrickReadiness
 from gd2raft.membership import Membership
-from gd2raft.process import ProcessManager, ServiceSpec, procfs
+from gd2raft.process import ProcessManager, ServiceSpec, log_errors, procfs
 from gd2raft.sunrpc.brickop import BrickOp, BrickOpClient, BrickOpFailed
+from gd2raft.tasks import cancel_tasks, wait_event
 
 STOP, ASK = "2", "3"
 """glusterfs's rebalance commands for a running process."""
@@ -115,11 +116,8 @@ class Rebalances:
     async def close(self) -> None:
         for timer in self._timers.values():
             timer.cancel()
-        for task in list(self._tasks.values()):
-            task.cancel()
-        await asyncio.gather(
-            self._brick_readiness.close(), *self._tasks.values(), return_exceptions=True
-        )
+        await cancel_tasks(*self._tasks.values())
+        await self._brick_readiness.close()
 
     # what should run
 
@@ -230,7 +228,7 @@ class Rebalances:
             run = self._runs.get(volume)
             if run is None or run.pid != pid:
                 log_file = self._processes.log_of(key)
-                run = self._runs[volume] = Run(pid, "", log_file, rebalance_log.size_of(log_file))
+                run = self._runs[volume] = Run(pid, "", log_file, log_errors.size_of(log_file))
             run.commit_hash = next(
                 (w.partition("commit-hash=")[2] for w in words_of(pid) if "dht.commit-hash=" in w),
                 "",
@@ -340,8 +338,7 @@ class Rebalances:
                     volume=volume,
                     cause=str(error),
                 )
-            with contextlib.suppress(TimeoutError):
-                await asyncio.wait_for(self._wakes[job_id].wait(), POLL_S)
+            await wait_event(self._wakes[job_id], POLL_S)
             self._wakes[job_id].clear()
         self._changed(volume)
 

@@ -12,7 +12,6 @@ doesn't notice. The log tells which set was found when.
 from __future__ import annotations
 
 import math
-import os
 import re
 from collections.abc import Sequence
 from datetime import UTC, datetime
@@ -36,14 +35,6 @@ CRAWLS = re.compile(
     r"^\[(?P<at>\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\.\d+) \+0000\] .* gf_defrag_start_crawl using commit hash",
     re.M,
 )
-
-
-def size_of(path: str) -> int:
-    """Bytes; 0 when there is none."""
-    try:
-        return os.stat(path).st_size
-    except OSError:
-        return 0
 
 
 def part_of(path: str, at: int) -> str:

@@ -554,11 +554,6 @@ class Reconciler:
     def sign_out(self, connection: ConnectionInfo, brick: str) -> None:
         self._processes.signed_out(brick)
 
-    def disconnected(self, connection: ConnectionInfo) -> None:
-        """Nothing: a brick that dies is noticed by its process, and one that only lost this
-        connection signs in again.
-        """
-
     def volume_id(self, volume: str) -> str | None:
         found = self._membership.view().volume(volume)
         return None if found is None else found.id

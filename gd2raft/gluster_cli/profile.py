@@ -13,7 +13,6 @@ from gd2raft.rest.diagnostics import BrickAnswer
 
 START, STOP, INFO, TOP = 1, 2, 3, 4
 INFOS = {1: "info", 2: "info-incremental", 3: "info-cumulative", 4: "info-clear"}
-CLEARED = 4
 TOPS = {
     0: "clear",
     1: "open",

@@ -149,12 +149,7 @@ def _service(spec: ServiceSpec, places: Places) -> Launch:
         places.log_file(spec),
     )
     fixed = (*_server(spec.host, spec.port_of_daemon), "--volfile-id", spec.name, "-p", pid_file)
-    signs_in = ("--brick-name", spec.brick_name, "--brick-port", _PORT) if spec.brick_name else ()
-    options = tuple(
-        word
-        for option in spec.xlator_options
-        for word in ("--xlator-option", option.replace("{port}", _PORT))
-    )
+    options = (word for option in spec.xlator_options for word in ("--xlator-option", option))
     client_pid = (f"--client-pid={spec.client_pid}",) if spec.client_pid else ()
     arguments = (
         *fixed,
@@ -162,7 +157,6 @@ def _service(spec: ServiceSpec, places: Places) -> Launch:
         socket,
         "-l",
         log_file,
-        *signs_in,
         *options,
         "--process-name",
         spec.process_name,
@@ -172,9 +166,9 @@ def _service(spec: ServiceSpec, places: Places) -> Launch:
     )
     return Launch(
         key=spec.name,
-        program=spec.program,
-        sign_in_name=spec.brick_name,
-        bind_address=spec.bind_address,
+        program="glusterfs",
+        sign_in_name="",
+        bind_address="",
         pid_file=pid_file,
         socket=socket,
         log_file=log_file,

@@ -198,7 +198,7 @@ class ProcessManager:
 
         False: it isn't a process of ours that serves just this on that port, or isn't wanted.
         """
-        if (supervisor := self._by_name(brick_path)) is None:
+        if (supervisor := self._supervisors.get(brick_path)) is None:
             line = procfs.command_line_of(pid)
             if (
                 line is None
@@ -226,7 +226,7 @@ class ProcessManager:
         return False
 
     def signed_out(self, brick_path: str) -> None:
-        if supervisor := self._by_name(brick_path):
+        if supervisor := self._supervisors.get(brick_path):
             supervisor.signed_out()
 
     def volfile_served(self, volfile_id: str) -> None:
@@ -238,8 +238,7 @@ class ProcessManager:
 
     def port_of(self, brick_path: str) -> int:
         """0 when it is not online."""
-        supervisor = self._by_name(brick_path)
-        return supervisor.status().port if supervisor else 0
+        return self.status(brick_path).port
 
     def status(self, key: str) -> ProcessStatus:
         """Of a brick by its path, or of a service by its name."""
@@ -300,19 +299,6 @@ class ProcessManager:
             self.on_status()
         return self._supervisors[key]
 
-    def _by_name(self, name: str) -> Supervisor | None:
-        """A brick's name is its key; a service signs in under a name of its own."""
-        if (supervisor := self._supervisors.get(name)) or name.startswith("/"):
-            return supervisor
-        return next(
-            (
-                k
-                for k in self._supervisors.values()
-                if k.wanted is not None and k.wanted.sign_in_name == name
-            ),
-            None,
-        )
-
     def _decided(self, key: str) -> bool:
         supervisor = self._supervisors.get(key)
         return supervisor is None or supervisor.as_wanted() or supervisor.problem() is not None
@@ -336,9 +322,7 @@ class ProcessManager:
 
     def _done(self, key: str) -> None:
         self._supervisors.pop(key, None)
-        self.on_status()
-        for event in self._waiting:
-            event.set()
+        self._changed(key, visibly=False)
 
 
 def _find_all(places: Places, inherited: Inherited) -> list[tuple[Spawned, bool]]:

@@ -53,9 +53,9 @@ def spawn(
     launch: Launch, places: Places, preferred_port: int, taken: Collection[int], ports: PortRange
 ) -> Spawned:
     """Raises Refusal, or OSError of the file system or of the exec."""
-    if (running := find_running(launch, places)) is not None:
+    if (running := find_running(launch)) is not None:
         return running
-    if launch.sign_in_name.startswith("/"):
+    if launch.sign_in_name:
         _check_brick(launch.sign_in_name)
     program = find_program(launch.program)
     _make_folders(launch, places)
@@ -69,7 +69,7 @@ def spawn(
     return Spawned(pid, pidfd_open(pid), line, offset)
 
 
-def find_running(launch: Launch, places: Places) -> Spawned | None:
+def find_running(launch: Launch) -> Spawned | None:
     """The process that a daemon before us started, or that we started and lost track of."""
     for pid in procfs.pids_of_pid_file(launch.pid_file):
         if (held := open_verified(pid, lambda line: line.pid_file == launch.pid_file)) is not None:

@@ -37,11 +37,9 @@ class BrickSpec(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class ServiceSpec(msgspec.Struct, frozen=True, kw_only=True):
-    """One service of this peer: shd, quotad, bitd, scrub, snapd, rebalance. A running one is replaced when anything changes.
+    """One service of this peer: shd, quotad, bitd, scrub, rebalance.
 
-    >>> ServiceSpec(name="shd/v1", process_name="glustershd", host="10.0.0.1", client_pid=-6, log_file="glustershd.log",
-    ...             xlator_options=("*replicate*.node-uuid=5f3c1f0e-6f0a-4a53-9c0e-0d6a3c1c7f11",)).program
-    'glusterfs'
+    A running one is replaced when anything changes.
     """
 
     name: str
@@ -53,19 +51,11 @@ class ServiceSpec(msgspec.Struct, frozen=True, kw_only=True):
     """Below logdir."""
     client_pid: int = 0
     xlator_options: tuple[str, ...] = ()
-    """Each becomes --xlator-option; "{port}" is replaced (snapd)."""
+    """Each becomes --xlator-option."""
     extra: tuple[str, ...] = ()
     """More arguments, such as --global-timer-wheel."""
-    brick_name: str = ""
-    """Set for a service that signs in like a brick and gets a port (snapd: "snapd-v1")."""
-    bind_address: str = ""
-    """Where its port must be free; only with brick_name."""
     once: bool = False
     """True for work that ends (rebalance): not started again when it ended with 0."""
-
-    @property
-    def program(self) -> str:
-        return "glusterfsd" if self.brick_name else "glusterfs"
 
 
 class ProcessStatus(msgspec.Struct, frozen=True, kw_only=True):

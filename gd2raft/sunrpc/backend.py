@@ -110,11 +110,6 @@ class Backend(Protocol):
 
     def sign_out(self, connection: ConnectionInfo, brick: str) -> None: ...
 
-    def disconnected(self, connection: ConnectionInfo) -> None:
-        """Once per connection that the other end lost or gave up; not when the server itself is
-        closed.
-        """
-
     def volume_id(self, volume: str) -> str | None: ...
 
     def event_notify(self, op: int, info: Mapping[str, str]) -> None: ...

@@ -25,15 +25,8 @@ class BrickOp(IntEnum):
     XLATOR_OP = 3
     STATUS = 4
     XLATOR_DEFRAG = 6
-    NODE_PROFILE = 7
-    NODE_STATUS = 8
-    VOLUME_BARRIER_OP = 9
     BRICK_BARRIER = 10
     NODE_BITROT = 11
-    ATTACH = 12
-    DUMP_METRICS = 13
-    SVC_ATTACH = 14
-    SVC_DETACH = 15
 
 
 class StatusOf(IntFlag):
@@ -44,7 +37,6 @@ class StatusOf(IntFlag):
     INODE = 4
     FD = 8
     CALLPOOL = 16
-    DETAIL = 32
     BRICK = 0x100
 
 
@@ -62,9 +54,6 @@ class BrickOpFailed(Exception):
 
     def __init__(self, socket_path: str, op: BrickOp, cause: str) -> None:
         super().__init__(f"{op.name} on {socket_path} failed: {cause}")
-        self.socket_path = socket_path
-        self.op = op
-        self.cause = cause
 
 
 class BrickOpClient:
@@ -120,9 +109,6 @@ class BrickOpClient:
         values = {"xl-op": str(int(op)), "count": str(len(subvolumes))}
         for i, name in enumerate(subvolumes):
             values |= {f"xl-{i}": name, name: str(i)}
-        return await self.xlator_op(values)
-
-    async def xlator_op(self, values: Mapping[str, str | bytes]) -> BrickOpReply:
         return await self.call(BrickOp.XLATOR_OP, "", values)
 
     async def scrub(self, volume: str, value: str) -> BrickOpReply:

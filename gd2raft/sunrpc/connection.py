@@ -52,6 +52,8 @@ class Connection:
         connected_at: float,
     ) -> None:
         self.info = info
+        peer = "unix socket" if info.is_unix else f"{info.peer_host}:{info.peer_port}"
+        self.log_fields = {"connection": info.id, "peer": peer}
         self.connected_at = connected_at
         self.answering = asyncio.Lock()
         self.watch: Watch | None = None

@@ -75,7 +75,10 @@ class Procedures:
             args = found.decode(Reader(call.args))
         except XdrError as error:
             self._log.warning(
-                "undecodable arguments", procedure=found.name, cause=str(error), **_who(connection)
+                "undecodable arguments",
+                procedure=found.name,
+                cause=str(error),
+                **connection.log_fields,
             )
             return encode_error(call.xid, AcceptStat.GARBAGE_ARGS)
         return await self._perform(connection, call, found, args)
@@ -92,7 +95,7 @@ class Procedures:
                 "undecodable arguments",
                 procedure=f"{program.name} {call.procedure}",
                 cause=str(error),
-                **_who(connection),
+                **connection.log_fields,
             )
             return encode_error(call.xid, AcceptStat.GARBAGE_ARGS)
         if results is None:
@@ -113,7 +116,7 @@ class Procedures:
                 procedure=procedure.name,
                 cause=repr(error),
                 exc_info=True,
-                **_who(connection),
+                **connection.log_fields,
             )
         if procedure.failed is None:
             return encode_error(call.xid, AcceptStat.SYSTEM_ERR)
@@ -136,7 +139,9 @@ class Procedures:
         reply = await self.backend.getspec(request)
         watch.answered = True
         if reply is None:
-            self._log.info("unknown volfile asked for", key=printable(args.key), **_who(connection))
+            self._log.info(
+                "unknown volfile asked for", key=printable(args.key), **connection.log_fields
+            )
             return m.getspec_refused(errno.ENOENT)
         if reply.op_errno:
             return m.getspec_refused(reply.op_errno)
@@ -174,7 +179,7 @@ class Procedures:
                 brick=printable(args.brick),
                 port=args.port,
                 pid=args.pid,
-                **_who(connection),
+                **connection.log_fields,
             )
             return m.portmap_result(-1, errno.EACCES)
         return m.portmap_result()
@@ -190,7 +195,9 @@ class Procedures:
     def _is_welcome(self, connection: Connection, what: str, brick: str) -> bool:
         if not connection.info.is_local:
             self._log.warning(
-                f"{what} from another machine refused", brick=printable(brick), **_who(connection)
+                f"{what} from another machine refused",
+                brick=printable(brick),
+                **connection.log_fields,
             )
         return connection.info.is_local
 
@@ -207,17 +214,10 @@ class Procedures:
         ours = connection.info.is_local and self._note_user(connection)
         if not ours:
             self._log.warning(
-                f"{what} refused: not of a GlusterFS process of this machine", **_who(connection)
+                f"{what} refused: not of a GlusterFS process of this machine",
+                **connection.log_fields,
             )
         return ours
-
-
-def _who(connection: Connection) -> dict[str, object]:
-    info = connection.info
-    return {
-        "connection": info.id,
-        "peer": "unix socket" if info.is_unix else f"{info.peer_host}:{info.peer_port}",
-    }
 
 
 class Procedure(NamedTuple):

@@ -20,6 +20,7 @@ from gd2raft.sunrpc.oncrpc import CALL, message_type
 from gd2raft.sunrpc.procedures import Procedures, fetchspec, spec_hash
 from gd2raft.sunrpc.records import RecordError
 from gd2raft.sunrpc.xdr import XdrError
+from gd2raft.tasks import cancel_tasks
 
 _REFUSAL_LOG_S = 10.0
 
@@ -96,16 +97,14 @@ class SunRpcServer:
             self._log.warning(
                 "connection closed",
                 cause=str(error),
-                connection=connection.info.id,
-                peer=_peer(connection),
+                **connection.log_fields,
             )
             connection.abort()
         except OSError as error:
             self._log.debug(
                 "connection lost",
                 cause=str(error),
-                connection=connection.info.id,
-                peer=_peer(connection),
+                **connection.log_fields,
             )
         finally:
             await self._forget(connection)
@@ -129,9 +128,7 @@ class SunRpcServer:
             return None
         connection = Connection(info, reader, writer, self._limits, self._clock())
         self._connections[info.id] = connection
-        self._log.debug(
-            "connected", connection=info.id, peer=_peer(connection), local=info.is_local
-        )
+        self._log.debug("connected", **connection.log_fields, local=info.is_local)
         return connection
 
     def _has_room(self) -> bool:
@@ -167,13 +164,7 @@ class SunRpcServer:
             self.recent.closed.note(host, watch.group, self._clock())
             if not connection.info.is_local:
                 self.recent.note_left(host, watch.group, came, self._clock())
-        self._log.debug("disconnected", connection=connection.info.id, peer=_peer(connection))
-        try:
-            self._procedures.backend.disconnected(connection.info)
-        except Exception as error:
-            self._log.error(
-                "disconnect failed", cause=repr(error), exc_info=True, connection=connection.info.id
-            )
+        self._log.debug("disconnected", **connection.log_fields)
         await connection.close()
 
     async def refresh(self, affected: Callable[[str], bool]) -> int:
@@ -214,8 +205,7 @@ class SunRpcServer:
             self._log.warning(
                 "connection closed",
                 cause=str(error),
-                connection=connection.info.id,
-                peer=_peer(connection),
+                **connection.log_fields,
             )
             connection.abort()
             return False
@@ -249,11 +239,9 @@ class SunRpcServer:
         The backend isn't told: nothing signed out.
         """
         self._closing = True
-        for task in list(self._tasks):
-            task.cancel()
         for connection in list(self._connections.values()):
             connection.abort()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await cancel_tasks(*self._tasks)
 
 
 def _client(connection: Connection) -> ClientInfo:
@@ -268,8 +256,3 @@ def _client(connection: Connection) -> ClientInfo:
         connection.connected_at,
         watch.given if watch else "",
     )
-
-
-def _peer(connection: Connection) -> str:
-    info = connection.info
-    return "unix socket" if info.is_unix else f"{info.peer_host}:{info.peer_port}"

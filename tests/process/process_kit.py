@@ -123,8 +123,6 @@ class Rig:
     def sign_out(self, connection: ConnectionInfo, brick: str) -> None:
         self.manager.signed_out(brick)
 
-    def disconnected(self, connection: ConnectionInfo) -> None: ...
-
     def volume_id(self, volume: str) -> str | None:
         return None
 

@@ -69,22 +69,6 @@ def test_a_service_gets_its_client_pid_and_options_and_no_port() -> None:
     assert words[words.index("--xlator-option") + 1] == "*replicate*.node-uuid=u"
 
 
-def test_a_service_that_signs_in_gets_its_port_where_it_asks_for_it() -> None:
-    spec = ServiceSpec(
-        name="snapd/v",
-        process_name="snapd",
-        host="h",
-        log_file="snaps/v/snapd.log",
-        brick_name="snapd-v",
-        xlator_options=("v-server.listen-port={port}",),
-    )
-    words = launch_of(spec, PLACES).command_line(49999)
-    assert "v-server.listen-port=49999" in words and ("--brick-port", "49999") in set(
-        pairwise(words)
-    )
-    assert spec.program == "glusterfsd" and running(spec).is_as(launch_of(spec, PLACES))
-
-
 def test_a_brick_path_that_looks_like_a_placeholder_stays_as_it_is() -> None:
     words = launch_of(brick(brick_path="/bricks/{port}"), PLACES).command_line(50001)
     assert "/bricks/{port}" in words

@@ -30,12 +30,10 @@ class Backend:
         self.xdata: dict[str, str] = {}
         self.ports: dict[str, int] = {}
         self.pids: dict[str, int] = {}
-        self.signed_in_on: dict[str, int] = {}
         self.refuse_sign_in = False
         self.broken = False
         self.requests: list[GetspecRequest] = []
         self.calls: list[tuple[Any, ...]] = []
-        self.gone: list[ConnectionInfo] = []
         self.getspec_hook: Callable[[], Awaitable[None]] | None = None
 
     def _check(self) -> None:
@@ -70,20 +68,13 @@ class Backend:
         self.calls.append(("sign_in", brick, port, pid))
         if self.refuse_sign_in:
             return False
-        self.ports[brick], self.pids[brick], self.signed_in_on[brick] = port, pid, connection.id
+        self.ports[brick], self.pids[brick] = port, pid
         return True
 
     def sign_out(self, connection: ConnectionInfo, brick: str) -> None:
         self._check()
         self.calls.append(("sign_out", brick))
         self.ports.pop(brick, None)
-
-    def disconnected(self, connection: ConnectionInfo) -> None:
-        self.gone.append(connection)
-        for brick in [b for b, c in self.signed_in_on.items() if c == connection.id]:
-            del self.signed_in_on[brick]
-            self.ports.pop(brick, None)
-        self._check()
 
     def volume_id(self, volume: str) -> str | None:
         self._check()

@@ -177,7 +177,7 @@ def test_garbage_closes_its_connection_with_one_log_line(garbage: bytes) -> None
             assert await client.closed_by_server()
             assert await other.alive()
             assert len(h.log.at("warning", "error")) == 1
-            await until(lambda: len(h.backend.gone) == 1, "the disconnect")
+            await until(lambda: h.server.connected == 1, "the disconnect")
 
     asyncio.run(main())
 
@@ -213,7 +213,10 @@ def test_a_reader_that_does_not_read_is_closed() -> None:
             client.writer.transport.pause_reading()  # type: ignore[attr-defined]
             for _ in range(30):
                 client.send(frame(encode_call(1, HANDSHAKE, 2, 2, getspec_args("big"))))
-            await until(lambda: bool(h.backend.gone), "the stuck reader to be dropped")
+            await until(
+                lambda: bool(h.log.at("warning")) and not h.server.connected,
+                "the stuck reader to be dropped",
+            )
             assert "unread" in h.log.at("warning")[0][2]["cause"]
 
     asyncio.run(main())
@@ -229,7 +232,10 @@ def test_callbacks_to_a_stuck_reader_do_not_pile_up() -> None:
             await until(lambda: bool(h.server.clients()[0].spec_sha256), "the first volfile")
             h.backend.specs["big"] = "y" * 8_000_000
             assert await h.server.refresh(lambda _: True) == 0
-            await until(lambda: bool(h.backend.gone), "the stuck reader to be dropped")
+            await until(
+                lambda: bool(h.log.at("warning")) and not h.server.connected,
+                "the stuck reader to be dropped",
+            )
 
     asyncio.run(main())
 
@@ -308,18 +314,6 @@ def test_sign_in_and_sign_out_reach_the_backend() -> None:
                 PORTMAP, 1, 5, opaque(b"/b1") + struct.pack(">ii", 49152, 0)
             ) == (0, bytes(8))
             assert h.backend.ports == {}
-
-    asyncio.run(main())
-
-
-def test_a_lost_connection_is_told_once_with_the_identity_of_the_sign_in() -> None:
-    async def main() -> None:
-        async with house() as h:
-            client = await h.client()
-            await client.call(PORTMAP, 1, 4, opaque(b"/b1") + struct.pack(">ii", 49152, 77))
-            client.close()
-            await until(lambda: h.backend.ports == {}, "the sign-out by disconnect")
-            assert len(h.backend.gone) == 1
 
     asyncio.run(main())
 
@@ -499,7 +493,7 @@ def test_closing_drops_every_connection_and_signs_nothing_out() -> None:
             await h.server.close()
             assert await client.closed_by_server()
             await until(lambda: not h.server.clients(), "the connection to go")
-            assert h.backend.gone == []
+            assert h.backend.ports == {"/b1": 5}
             ours, theirs = socket.socketpair()
             await h.server.adopt(theirs)
             assert ours.recv(1) == b"", "nobody is served after closing"

@@ -8,6 +8,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from gd2raft.core import model
+from gd2raft.gluster.diagnostics.profile import whole
 from gd2raft.gluster.diagnostics.query import Answer, AskFailed, Here
 from gd2raft.gluster.node_services import SCRUB
 from gd2raft.sunrpc.brickop import BrickOpClient, BrickOpFailed
@@ -54,11 +55,11 @@ def status_of(output: Mapping[str, str]) -> Answer:
     bad = [parts for n in range(BAD_MAX) if (parts := _bad_file(output.get(f"quarantine-{n}", "")))]
     return {
         "running": output.get("scrub-running", "0") == "1",
-        "scrubbed-files": _whole(output.get("scrubbed-files", "")),
-        "skipped-files": _whole(output.get("unsigned-files", "")),
+        "scrubbed-files": whole(output.get("scrubbed-files", "")),
+        "skipped-files": whole(output.get("unsigned-files", "")),
         "last-scrub": output.get("last-scrub-time", ""),
-        "duration-s": _whole(output.get("scrub-duration", "")),
-        "bad-count": max(_whole(output.get("total-count", "")), len(bad)),
+        "duration-s": whole(output.get("scrub-duration", "")),
+        "bad-count": max(whole(output.get("total-count", "")), len(bad)),
         "bad": bad,
     }
 
@@ -75,7 +76,3 @@ def _bad_file(text: str) -> dict[str, str]:
         if arrow or gfid
         else {}
     )
-
-
-def _whole(text: str) -> int:
-    return int(text) if text.isascii() and text.isdigit() and len(text) <= 18 else 0

@@ -37,14 +37,14 @@ def _stats(values: Mapping[str, str]) -> dict[str, Any]:
     )
     fops = sorted({int(k.partition("-")[0]) for k in values if re.fullmatch(r"[0-9]+-hits", k)})
     return {
-        "duration-s": _whole(values.get("duration", "")),
-        "read-bytes": _whole(values.get("total-read", "")),
-        "write-bytes": _whole(values.get("total-write", "")),
+        "duration-s": whole(values.get("duration", "")),
+        "read-bytes": whole(values.get("total-read", "")),
+        "write-bytes": whole(values.get("total-write", "")),
         "blocks": [
             {
                 "bytes": size,
-                "reads": _whole(values.get(f"read-{size}", "")),
-                "writes": _whole(values.get(f"write-{size}", "")),
+                "reads": whole(values.get(f"read-{size}", "")),
+                "writes": whole(values.get(f"write-{size}", "")),
             }
             for size in sizes
         ],
@@ -58,24 +58,24 @@ def _fop(number: int, values: Mapping[str, str]) -> dict[str, Any]:
         f"{kind}-us": _microseconds(values.get(f"{number}-{kind}latency", ""))
         for kind in ("avg", "min", "max")
     }
-    return {"name": name, "hits": _whole(values[f"{number}-hits"]), **times}
+    return {"name": name, "hits": whole(values[f"{number}-hits"]), **times}
 
 
 def top_of(output: Mapping[str, str]) -> dict[str, Any]:
     """{"files": [{path, value}], ...}: value is a count of calls, or MB/s for the -perf ones."""
     files = []
-    for i in range(1, _whole(output.get("members", "")) + 1):
+    for i in range(1, whole(output.get("members", "")) + 1):
         file: dict[str, Any] = {
             "path": output.get(f"filename-{i}", ""),
-            "value": _whole(output.get(f"value-{i}", "")),
+            "value": whole(output.get(f"value-{i}", "")),
         }
-        if seconds := _whole(output.get(f"time-sec-{i}", "")):
+        if seconds := whole(output.get(f"time-sec-{i}", "")):
             file["at"] = seconds
         files.append(file)
     found: dict[str, Any] = {"files": files}
     for key, name in (("current-open", "open-now"), ("max-open", "open-max")):
         if key in output:
-            found[name] = _whole(output[key])
+            found[name] = whole(output[key])
     if "max-openfd-time" in output:
         found["open-max-at"] = output["max-openfd-time"]
     if "throughput" in output:
@@ -86,7 +86,7 @@ def top_of(output: Mapping[str, str]) -> dict[str, Any]:
     return found
 
 
-def _whole(text: str) -> int:
+def whole(text: str) -> int:
     return int(text) if text.isascii() and text.isdigit() and len(text) <= 19 else 0
 
 
