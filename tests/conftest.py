@@ -11,19 +11,17 @@ from __future__ import annotations
 import fcntl
 import gc
 import os
+import random
 import shutil
 import signal
 import sys
 from collections.abc import Generator
 from pathlib import Path
-from typing import TypeVar
 
 import hypothesis
 import pytest
 import structlog
 from _pytest.runner import runtestprotocol
-
-Item = TypeVar("Item")
 
 # Debian keeps glusterfsd and mount.glusterfs where a plain user's PATH does not look.
 SYSTEM_PATH = "/usr/local/sbin:/usr/sbin:/sbin"
@@ -87,53 +85,51 @@ def pytest_collection_finish() -> None:
     gc.freeze()  # modules and tests stay: no collection needs to look through them
 
 
-@pytest.hookimpl(trylast=True)  # after -m and -k have chosen
-def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """For several workers: real tests, which mostly wait, go first, the longest deadline in front.
-    The thousands of short ones come last, and keep the cores busy while the last real ones end."""
-    workers = int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1"))
-    if workers == 1:
-        return
-    single, others = [], []
-    files: dict[Path, list[pytest.Item]] = {}
-    for item in items:
-        if item.get_closest_marker("real") is None:
-            others.append(item)
-        elif _shares_a_fixture(item):
-            files.setdefault(item.path, []).append(item)
-        else:
-            single.append([item])
-    groups = sorted([*single, *files.values()], key=lambda g: _deadline_s(g[0]), reverse=True)
-    items[:] = dealt(groups, others, workers)
+@pytest.hookimpl(tryfirst=True)  # before pytest-xdist reads the groups
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    """For `--dist=loadgroup`, where a worker that is free takes the next group of the list.
 
-
-def dealt(groups: list[list[Item]], others: list[Item], workers: int) -> list[Item]:
-    """pytest-xdist's `worksteal` gives each worker an equal piece of the list to begin with. In
-    this order each piece begins with its share of `groups`.
-
-    >>> dealt([["A1", "A2"], ["B"], ["C"]], list("abcde"), 2)
-    ['A1', 'A2', 'C', 'a', 'B', 'b', 'c', 'd', 'e']
+    A group is a file, so that its fixtures and caches are made once, or one real test that shares
+    nothing. Most real tests wait, while long and fast ones compute: mixed evenly, they leave no core
+    idle and don't starve each other. Only fast ones are left at the end.
     """
-    found: list[Item] = []
-    left = sum(map(len, groups)) + len(others)
-    for worker in range(workers):
-        size = left // (workers - worker)
-        left -= size
-        share = [item for group in groups[worker::workers] for item in group]
-        found += share + others[: max(0, size - len(share))]
-        others = others[max(0, size - len(share)) :]
-    return found + others
+    if not config.getoption("loadgroup", False):
+        return
+    groups: dict[str, list[pytest.Item]] = {}
+    for item in items:
+        name = item.nodeid
+        if item.get_closest_marker("real") is None or _shares_a_fixture(item):
+            name = f"{item.path.parent.name}.{item.path.stem}"
+            item.add_marker(pytest.mark.xdist_group(name))
+        groups.setdefault(name, []).append(item)
+    long, other, fast = [], [], []
+    for group in random.Random(0).sample(list(groups.values()), len(groups)):
+        real = sum(item.get_closest_marker("real") is not None for item in group)
+        if real > 1 or _deadline_s(group) > float(config.getini("timeout")):
+            long.append(group)
+        else:
+            (fast if all(item.get_closest_marker("fast") for item in group) else other).append(
+                group
+            )
+    long.sort(key=_deadline_s, reverse=True)
+    places = [
+        (begin + (end - begin) * number / len(kind), group)
+        for kind, begin, end in ((long, 0.0, 0.55), (other, 0.0, 0.8), (fast, 0.7, 1.0))
+        for number, group in enumerate(kind)
+    ]
+    items[:] = [item for _, group in sorted(places, key=lambda place: place[0]) for item in group]
 
 
 def _shares_a_fixture(item: pytest.Item) -> bool:
+    """One of ours, which have a `baseid`; not one of pytest's own."""
     fixtures = item._fixtureinfo.name2fixturedefs.values()  # type: ignore[attr-defined]
-    return any(definitions[-1].scope == "module" for definitions in fixtures)
+    return any(found[-1].scope != "function" and found[-1].baseid for found in fixtures)
 
 
-def _deadline_s(item: pytest.Item) -> float:
-    """0 for one that has none of its own."""
-    marker = item.get_closest_marker("timeout")
-    return float(marker.args[0]) if marker is not None and marker.args else 0.0
+def _deadline_s(group: list[pytest.Item]) -> float:
+    """The longest that one of its tests has of its own, else 0."""
+    markers = (item.get_closest_marker("timeout") for item in group)
+    return max((float(marker.args[0]) for marker in markers if marker and marker.args), default=0.0)
 
 
 def pytest_runtest_setup(item: pytest.Item) -> None:
