@@ -30,14 +30,13 @@ FAMILIES = (
 
 class Usage:
     def __init__(self, traffic: Traffic) -> None:
-        self._by_method = traffic.by_method
+        self._traffic = traffic
         self._proc: ProcFiles | None = None
         self._memory = b""
         self._memory_due = 0
         self._template = b""
         self._frames: dict[str, tuple[int, int]] = {}  # by method, when the template was made
-        self._methods = -1
-        self._quiet: tuple[tuple[Tally, int, int], ...] = ()
+        self._quiet_frames = -1  # the sum of those that are written into it
         self._busy: tuple[Tally, ...] = ()
 
     def text(self) -> bytes:
@@ -46,22 +45,23 @@ class Usage:
             self._proc = self._proc or ProcFiles()
             self._memory = self._proc.text()
             self._memory_due = cpu_ms + MEMORY_CPU_MS
-        if len(self._by_method) != self._methods:
-            self._make_template()
-        for tally, frames_in, frames_out in self._quiet:
-            if tally.frames_in != frames_in or tally.frames_out != frames_out:
-                self._make_template()
-                break
         frames: tuple[int, ...] = ()
         sizes: tuple[int, ...] = ()
+        total = self._quiet_frames
         for tally in self._busy:
+            total += tally.frames_in + tally.frames_out
             frames += tally.frames_in, tally.frames_out
             sizes += tally.bytes_in, tally.bytes_out
-        return self._template % (frames + sizes + (cpu_ms // 1000, cpu_ms % 1000, self._memory))
+        if total != self._traffic.frames:
+            self._make_template()
+            return self.text()
+        # digit by digit: "%03d" is not on the fast path of formatting
+        rest = cpu_ms // 1000, cpu_ms // 100 % 10, cpu_ms // 10 % 10, cpu_ms % 10, self._memory
+        return self._template % (frames + sizes + rest)
 
     def _make_template(self) -> None:
         """With placeholders for the methods that were used since the last one."""
-        methods = sorted(self._by_method.items())
+        methods = sorted(self._traffic.by_method.items())
         before = self._frames
         self._frames = {name: (tally.frames_in, tally.frames_out) for name, tally in methods}
         busy = {name for name, frames in before.items() if frames != self._frames[name]}
@@ -72,10 +72,10 @@ class Usage:
                 for direction, field in zip(("in", "out"), of_directions, strict=True):
                     value = "%d" if name in busy else getattr(tally, field)
                     lines.append(f"{series(family, method=name, direction=direction)} {value}.0\n")
-        lines += head(CPU, "counter", "User and system time."), f"{CPU} %d.%03d\n%b"
-        self._template, self._methods = "".join(lines).encode(), len(methods)
+        lines += head(CPU, "counter", "User and system time."), f"{CPU} %d.%d%d%d\n%b"
+        self._template = "".join(lines).encode()
         self._busy = tuple(tally for name, tally in methods if name in busy)
-        self._quiet = tuple((t, *self._frames[name]) for name, t in methods if name not in busy)
+        self._quiet_frames = self._traffic.frames - sum(sum(self._frames[name]) for name in busy)
 
 
 def _memory_template() -> bytes:

@@ -37,7 +37,7 @@ class Scrape:
         headers = base_headers(call.api, f"{call.request_id}.%d", call.revision)
         headers |= {"Connection": "keep-alive", "Content-Type": TEXT_TYPE, "Content-Length": "%d"}
         lines = "".join(f"{name}: {value}\r\n" for name, value in headers.items())
-        self._template = f"HTTP/1.1 200 OK\r\n{lines}\r\n".encode()
+        self._template = f"HTTP/1.1 200 OK\r\n{lines}\r\n%b%b".encode()
 
     def again(self) -> bytes | None:
         """The whole HTTP reply; None when the request has to be checked anew."""
@@ -53,5 +53,5 @@ class Scrape:
         if served != self._served or connections != self._open:
             self._steady, self._served, self._open = self._metrics.steady(), served, connections
         counters = self._counters()
-        head = self._template % (self._repeats, len(self._steady) + len(counters))
-        return b"".join((head, self._steady, counters))
+        length = len(self._steady) + len(counters)
+        return self._template % (self._repeats, length, self._steady, counters)

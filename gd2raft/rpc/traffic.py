@@ -30,6 +30,7 @@ class Traffic:
     """
 
     def __init__(self) -> None:
+        self.frames = 0  # of all methods, in and out
         self.by_method: defaultdict[str, Tally] = defaultdict(Tally)
         self.by_peer: dict[str, Tally] = {}
         self.dropped: dict[str, int] = {}
@@ -40,11 +41,13 @@ class Traffic:
         return self.by_peer.setdefault(peer_id, Tally())
 
     def received(self, peer: Tally, method: str, size_bytes: int) -> None:
+        self.frames += 1
         for tally in (peer, self.by_method[method]):
             tally.frames_in += 1
             tally.bytes_in += size_bytes
 
     def sent(self, peer: Tally, method: str, size_bytes: int) -> None:
+        self.frames += 1
         for tally in (peer, self.by_method[method]):
             tally.frames_out += 1
             tally.bytes_out += size_bytes
