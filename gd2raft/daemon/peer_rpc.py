@@ -23,6 +23,7 @@ from gd2raft.replication.follower import UNKNOWN_WAIT_S
 from gd2raft.rpc import methods
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.dispatch import Deferred, Handlers
+from gd2raft.rpc.errors import BUSY, RpcRefusal
 from gd2raft.rpc.fields import NOTICES_MAX, cut
 from gd2raft.store.raft.log import entries_of
 from gd2raft.store.raft.wal import unpack
@@ -174,6 +175,8 @@ class PeerRpc:
         )
         self._pool.member.missed.offer(m.frames)
         outcome = await self._steps.run(call)
+        if outcome.problem and outcome.problem.unreachable:  # it wasn't tried
+            raise RpcRefusal(BUSY, outcome.problem.error)
         error, hint, away = (
             (outcome.problem.error, outcome.problem.hint, outcome.problem.away)
             if outcome.problem

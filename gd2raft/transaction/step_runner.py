@@ -66,7 +66,7 @@ class StepRunner:
         Never raises for what the world does.
         """
         if len(self._tasks) >= RUNNING_MAX:
-            return self._problem(call, f"{RUNNING_MAX} steps are running on this peer already")
+            return self._not_now(call, f"{RUNNING_MAX} steps are running on this peer already")
         task = asyncio.create_task(self._logged(call), name=f"step {call.kind}")
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
@@ -101,7 +101,16 @@ class StepRunner:
             arguments = msgspec.convert(msgspec.json.decode(call.arguments), kind.arguments)
         except msgspec.MsgspecError as error:
             return self._problem(call, f"the arguments of {call.kind} are malformed: {error}")
-        if (refusal := await self._fence(call)) is not None:
+        store = self._membership.store
+        try:
+            await expected(store, call.revision, self._expedite)
+            await store.wait_revision(call.revision, timeout_s=STATE_WAIT_S)
+        except TimeoutError:
+            return self._not_now(
+                call,
+                f"this peer's state is too old: revision {store.revision}, {call.revision} is needed",
+            )
+        if (refusal := self._fenced_off(call)) is not None:
             return self._problem(call, refusal)
         try:
             async with asyncio.timeout(call.timeout_s):
@@ -134,24 +143,20 @@ class StepRunner:
             )
         return StepOutcome(facts=facts)
 
-    async def _fence(self, call: StepCall) -> str | None:
-        """Why this step must not run: this peer's own state must have the transaction, as the
-        leader says it is.
-        """
-        store = self._membership.store
-        try:
-            await expected(store, call.revision, self._expedite)
-            await store.wait_revision(call.revision, timeout_s=STATE_WAIT_S)
-        except TimeoutError:
-            return f"this peer's state is too old: revision {store.revision}, {call.revision} is needed"
-        return self._fenced_off(call)
-
     def _fenced_off(self, call: StepCall) -> str | None:
+        """Why it must not run: this peer's state must have the transaction as the leader says."""
         return fence(
             self._membership.store.get(model.TRANSACTIONS + call.transaction),
             call.transaction,
             call.revision,
             undo=call.undo,
+        )
+
+    def _not_now(self, call: StepCall, error: str) -> StepOutcome:
+        """An undo that wasn't tried hasn't failed: it is left to this peer, as if it were down."""
+        peer_id = self._membership.peer_id
+        return StepOutcome(
+            problem=StepProblem(peer_id=peer_id, step=call.kind, error=error, unreachable=call.undo)
         )
 
     def _problem(

@@ -372,3 +372,19 @@ def test_a_step_whose_state_is_not_here_yet_asks_for_it_at_once(tmp_path: Path) 
         )
 
     asyncio.run(play())
+
+
+@pytest.mark.parametrize("limit", ["STATE_WAIT_S", "RUNNING_MAX"])
+def test_an_undo_that_a_lagging_or_busy_peer_did_not_try_is_left_to_it(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, limit: str
+) -> None:
+    monkeypatch.setattr(f"gd2raft.transaction.step_runner.{limit}", 0)
+
+    async def play() -> None:
+        peer, arguments = Peer(tmp_path), msgspec.json.encode(Folder(path="/a"))
+        for undo in (True, False):
+            call = StepCall(ID, 99, KIND.name, arguments, undo, "r", DEADLINE_S)
+            problem = (await peer.runner.run(call)).problem
+            assert problem.unreachable == undo and not peer.ran
+
+    asyncio.run(play())
