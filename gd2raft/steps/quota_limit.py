@@ -13,38 +13,51 @@ from pathlib import Path
 
 import msgspec
 
-from gd2raft.commands.quota import PREFIX
+from gd2raft.commands.quota import PREFIX, USAGE, encoded
 from gd2raft.commands.step_kinds import SET_LIMIT, SetLimit
+from gd2raft.core import quotas
 from gd2raft.gluster.diagnostics.quota_usage import CLIENT_PID, by_gfid
 from gd2raft.steps import notes
-from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed
+from gd2raft.steps.step import DiskAway, Facts, StepCode, StepContext, StepFailed
 from gd2raft.steps.threads import in_thread
 
 MOUNT_S = 20.0
 
 
 class Before(msgspec.Struct, frozen=True):
-    """The limit that was there, in hex; "" for none."""
+    """The limit that was there, in hex; "" for none. `recorded`: the one that the state had."""
 
     value: str
+    recorded: str | None = None
 
 
 async def do(context: StepContext, arguments: SetLimit) -> Facts:
     async with context.mounted(arguments.volume, CLIENT_PID, MOUNT_S, shared=True) as root:
-        await in_thread(_set, context, arguments, by_gfid(root, arguments.gfid))
+        await in_thread(
+            _set, context, arguments, by_gfid(root, arguments.gfid), _recorded(context, arguments)
+        )
     return {}
 
 
 async def undo(context: StepContext, arguments: SetLimit) -> Facts:
     before = await in_thread(notes.read, context, _what(arguments), Before)
-    if before is not None:
+    if before is None:
+        return {}
+    # else it has been set through another peer while this undo had to wait
+    if before.recorded in (None, _recorded(context, arguments)):
         async with context.mounted(arguments.volume, CLIENT_PID, MOUNT_S) as root:
             await in_thread(_restore, arguments, by_gfid(root, arguments.gfid), before)
-        await in_thread(notes.remove, context, _what(arguments))
+    await in_thread(notes.remove, context, _what(arguments))
     return {}
 
 
-def _set(context: StepContext, arguments: SetLimit, folder: Path) -> None:
+def _recorded(context: StepContext, arguments: SetLimit) -> str:
+    limit = quotas.find(context.view(), arguments.volume, arguments.gfid)
+    bound = limit and (limit.usage if arguments.name == USAGE else limit.objects)
+    return encoded(bound) if bound else ""
+
+
+def _set(context: StepContext, arguments: SetLimit, folder: Path, recorded: str) -> None:
     if not folder.is_dir():
         if arguments.gone:
             return
@@ -58,7 +71,7 @@ def _set(context: StepContext, arguments: SetLimit, folder: Path) -> None:
             hint=f"gd2 volume quota {arguments.volume} list",
         )
     try:
-        notes.write(context, _what(arguments), Before(_read(folder, arguments.name)))
+        notes.write(context, _what(arguments), Before(_read(folder, arguments.name), recorded))
         _write(folder, arguments.name, arguments.value)
     except OSError as error:
         raise StepFailed(
@@ -68,8 +81,16 @@ def _set(context: StepContext, arguments: SetLimit, folder: Path) -> None:
 
 
 def _restore(arguments: SetLimit, folder: Path, before: Before) -> None:
-    if folder.is_dir():
-        _write(folder, arguments.name, before.value)
+    """With a brick down it is left for later: a stuck command would hold the volume's lock against
+    those that bring the brick back.
+    """
+    try:
+        if folder.is_dir():
+            _write(folder, arguments.name, before.value)
+    except OSError as error:
+        raise DiskAway(
+            f"the limit of {arguments.path} could not be set back: {error.strerror}"
+        ) from error
 
 
 def _read(folder: Path, name: str) -> str:

@@ -12,8 +12,10 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from pool_kit import Pool
 
 from gd2raft.commands.step_kinds import LimitRoot, SetLimit
+from gd2raft.core import quotas
 from gd2raft.steps import quota_limit, quota_root
 from gd2raft.steps.step import StepFailed
 
@@ -35,6 +37,8 @@ class Context:
         self.root = folder / "root"
         self.directory = self.root / ".gfid" / GFID
         self.directory.mkdir(parents=True)
+        self.pool = Pool(1)
+        self.view = self.pool.view
 
     @contextlib.asynccontextmanager
     async def mounted(
@@ -110,3 +114,11 @@ def test_a_new_brick_gets_the_limits_of_the_root_and_a_lost_one_is_told(tmp_path
                 LimitRoot(volume="v", path=f"{tmp_path}/nowhere", attributes={f"{NAME}.1": NEW}),
             )
         )
+
+
+def test_a_late_undo_leaves_a_limit_that_was_set_since(context: Context) -> None:
+    context.run(quota_limit.do, value=NEW)
+    since = quotas.QuotaLimit(id=GFID, path="/d", usage=quotas.Bound(hard=1))
+    context.pool.store(quotas.bucket_key("v", GFID), quotas.QuotaLimits(limits=(since,)))
+    context.run(quota_limit.undo, value=NEW)
+    assert context.value() == NEW
