@@ -139,7 +139,7 @@ def _opened(mount: str) -> int:
     os.close(descriptor)
     raise ProvisionFailed(
         f"nothing is mounted at {mount}",
-        hint="is the device's disk there? The daemon's log says why a brick can't be mounted",
+        hint="is the device's disk there? The daemon's log says why a brick can't be mounted; one that was unmounted by hand is mounted when the daemon is restarted",
     )
 
 

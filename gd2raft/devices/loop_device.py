@@ -175,12 +175,17 @@ class Loop:
             found = os.lstat(folder)
         except OSError as error:
             raise ProvisionFailed(
-                f"folder {folder} can't be used: {error.strerror}", hint=f"mkdir -p {folder}"
+                f"folder {folder} can't be used: {error.strerror}",
+                hint=f"is its disk mounted? For a new device: mkdir -p {folder}"
+                if error.errno == errno.ENOENT
+                else "name a folder that the daemon can use",
             ) from error
         if not stat.S_ISDIR(found.st_mode):
             raise ProvisionFailed(
                 f"{folder} is not a folder",
-                hint="provisioner loop needs a folder for its files, lvm a disk",
+                hint=f"it is a symbolic link: name {os.path.realpath(folder)}"
+                if stat.S_ISLNK(found.st_mode)
+                else "provisioner loop needs a folder for its files, lvm a disk",
             )
         real = os.path.realpath(folder)
         for own in map(os.path.realpath, self._forbidden):

@@ -1,7 +1,7 @@
 """Bricks in thin logical volumes: a device is a disk, and becomes a volume group.
 
-What is run is in command_lines.py and tested to the letter there; this file was never run against a
-real device-mapper (docs/design/placement.md).
+What is run is in command_lines.py and tested to the letter there; CI has no device-mapper
+to run it on (docs/design/placement.md).
 """
 
 from __future__ import annotations
@@ -37,7 +37,12 @@ class Lvm:
     async def set_up(self, wanted: SetUpDevice) -> dict[str, int]:
         check_disk(wanted.path)
         if not (await run(command_lines.lvm_groups(wanted.device))).strip():
-            await run_all(command_lines.lvm_set_up(wanted.device, wanted.path))
+            try:
+                await run_all(command_lines.lvm_set_up(wanted.device, wanted.path))
+            except ProvisionFailed as error:
+                if "signature detected" in str(error):
+                    error.hint = f"the disk is not empty; if nothing on it is needed: wipefs -a {wanted.path}"
+                raise
         return facts_of(await run(command_lines.lvm_size(wanted.device)))
 
     async def undo_set_up(self, wanted: SetUpDevice) -> None:

@@ -233,7 +233,11 @@ class Storage:
         if (still := self._still.get(part.source)) is None:
             raise not_still(part)
         async with self._locked(part):
-            await self._loop(part).copy(part, still.hold.left_s())
+            try:
+                await self._loop(part).copy(part, still.hold.left_s())
+            except ProvisionFailed:
+                still.hold.left_s()  # if the time is over, that is the cause, not the disk
+                raise
         still.hold.left_s()
         still.copy = part.brick
 
@@ -352,7 +356,7 @@ class Storage:
         try:
             await self.unmake(part)
         except ProvisionFailed as error:
-            return f"brick {part.mount}: {error}"
+            return f"brick {part.mount}: {error}" + (f" ({error.hint})" if error.hint else "")
         return ""
 
     # what there really is

@@ -33,5 +33,5 @@ async def unmount(folder: str) -> None:
     except OSError as error:
         raise ProvisionFailed(
             f"{folder} can't be removed: {error.strerror}",
-            hint="something was written there while nothing was mounted",
+            hint="something was written there while nothing was mounted: move it away",
         ) from error

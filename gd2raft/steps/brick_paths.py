@@ -8,6 +8,7 @@ from __future__ import annotations
 import contextlib
 import errno
 import os
+import shlex
 import stat
 from collections.abc import Iterable
 from pathlib import Path
@@ -182,7 +183,7 @@ def check_folder(path: str, *, create: bool, allow_root: bool, allow_mount: bool
     except FileNotFoundError:
         raise StepFailed(
             f"brick path {path}: its parent folder {parent} does not exist",
-            hint=f"mkdir -p {parent}",
+            hint=f"mkdir -p {shlex.quote(parent)}",
         ) from None
     except OSError as error:
         raise explain(path, error) from error
@@ -220,7 +221,7 @@ def _check_root(path: str, device: int) -> None:
     if device == os.stat("/").st_dev:
         raise StepFailed(
             f"brick path {path} is on the root partition: a full brick would stop the machine",
-            hint="use a file system of its own, or say force or --allow-root-dir (over REST: the flag allow-root-dir)",
+            hint="use a file system of its own, or say force; create and add-brick also take --allow-root-dir (over REST: the flag allow-root-dir)",
         )
 
 
@@ -231,7 +232,8 @@ def check_free(path: str) -> None:
             where = f"brick path {path}" if str(folder) == path else f"parent directory {folder}"
             raise StepFailed(
                 f"{where} is already part of a volume ({mark})",
-                hint="use an empty folder; or take it over: force, or --reuse-bricks (over REST: the flag reuse-bricks)",
+                hint="use a new folder; or take it over: force, or --reuse-bricks of create and add-brick (over REST: the flag reuse-bricks). "
+                "For reset-brick: empty it, and commit without force",
             )
 
 

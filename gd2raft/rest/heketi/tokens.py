@@ -80,7 +80,7 @@ def _claims(token: str, keys: Keys, secret: bytes) -> dict[str, Any]:
     except jwt.InvalidSignatureError:
         raise Unauthorized(
             "signature is invalid",
-            hint="is the key that of this pool? The guide says where it is configured",
+            hint="is the key that of this pool? It is heketi-admin-key (default: the pool's secret) or heketi-user-key in this peer's configuration",
         ) from None
     except (
         Exception
