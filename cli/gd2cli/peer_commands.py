@@ -45,6 +45,11 @@ def invite(session: Session, words: Parsed) -> None:
     if old := words.text("replace"):
         session.confirm(
             f"The machine that joins will take the place and the bricks of peer {old}, which can never come back."
+            + (
+                " Bricks that are not there are made anew: what self-heal had not yet copied from them is lost."
+                if words.flag("force")
+                else ""
+            )
         )
         body |= {"replace": old, "force": words.flag("force")}
     answer = session.write("POST", "cluster", "invitations", body=body)

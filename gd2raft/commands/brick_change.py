@@ -16,6 +16,7 @@ from gd2raft.commands.step_kinds import (
 )
 from gd2raft.commands.volume_create import normalise
 from gd2raft.core import model, plan
+from gd2raft.core.findings import brick_name
 from gd2raft.core.plan import Refused, View
 from gd2raft.core.wording import counted
 
@@ -70,17 +71,31 @@ def check_sources(view: View, volume: model.Volume, position: Position) -> None:
         raise Refused(
             f"brick {position.brick.path} of volume {volume.name} can't be filled: online are {counted(len(online), 'peer')} with other bricks of its set, "
             f"it takes {position.subvol.data_count}",
-            hint="start their daemons first; `gd2 peer status` shows who is online",
+            hint=regain_sources(view, volume, position),
             code="peer-offline",
         )
 
 
+def regain_sources(view: View, volume: model.Volume, position: Position) -> str:
+    """The hint when too few other bricks of the set serve."""
+    if away := [b for b in position.others if b.reset and b.peer_id in view.online]:
+        return f"one of them is reset: {reset_commit(view, volume, away[0])}"
+    return "start their daemons first; `gd2 peer status` shows who is online"
+
+
+def reset_commit(view: model.View, volume: model.Volume, brick: model.Brick) -> str:
+    """The command that brings a reset brick back."""
+    name = brick_name(view, brick)
+    return f"gd2 volume reset-brick {volume.name} {name} {name} commit force"
+
+
 def nothing_lost(
-    view: View, volume: model.Volume, leaving: list[model.Brick]
+    view: View, volume: model.Volume, leaving: list[model.Brick], successor: str = ""
 ) -> tuple[plan.Barrier, ...]:
     """Steps that fail while one of these bricks is the only source of something in its set.
 
     None while the pool has a daemon without the step: it may have to answer, or to lead.
+    `successor`: as in BrickRedundant.
     """
     if any(p.steps and BRICK_REDUNDANT.name not in p.steps for p in view.glance.peers()):
         return ()
@@ -91,7 +106,9 @@ def nothing_lost(
         bricks = sorted(subvol.bricks, key=lambda b: b in leaving)
         online = [b.peer_id for b in bricks if b.peer_id in view.online]
         if ids and online:
-            check = BrickRedundant(volume=volume.name, subvolume=number, leaving=ids)
+            check = BrickRedundant(
+                volume=volume.name, subvolume=number, leaving=ids, successor=successor
+            )
             steps.append(BRICK_REDUNDANT.at(online[0], check))
     return (tuple(steps),) if steps else ()
 

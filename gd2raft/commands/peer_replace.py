@@ -6,6 +6,7 @@ identity that it voted by. The new one joins within the transaction (its record 
 back when a brick isn't as it must be); one commit then gives it the bricks and removes the lost
 peer. With `force`, a brick that is not there any more is made anew, empty: first the good copies
 note that it has nothing, as add-brick does it, so that nobody reads from it and self-heal fills it.
+They don't note that of a brick that is still there and newer than they are.
 """
 
 from __future__ import annotations
@@ -73,8 +74,13 @@ def plan_replace(view: View, request: PeerReplace, ids: Ids) -> Plan:
     claims = view.brick_claims(old.id)
     held = old_daemons.locks(view.peers(), [new])
     looks = before[0] if before else ()
+    checks = last_copy_checks(view, volumes, old, new) if request.force else ()
     # step 0 is the admission
-    made = {s.arguments["path"]: i for i, s in enumerate(looks, 1) if s.kind == PREPARE_BRICK.name}
+    made = {
+        s.arguments["path"]: i
+        for i, s in enumerate(looks, 1 + len(checks))
+        if s.kind == PREPARE_BRICK.name
+    }
     left = view.reader.list(model.leftovers_prefix(old.id))
     admit = ADMIT_PEER.at(view.initiator, InvitePeer(address=found.address, peer_id=new.id))
     return Plan(
@@ -84,7 +90,7 @@ def plan_replace(view: View, request: PeerReplace, ids: Ids) -> Plan:
             )
         ),
         claims=(plan.put(view, model.peer_key(new.id), new),),
-        before=((admit,), *before),
+        before=((admit,), *((checks,) if checks else ()), *before),
         changes=(
             *op_versions.lowered_for(view, [new]),
             *(plan.put(view, model.volume_key(v.name), handed_over(v, old, new)) for v in volumes),
@@ -158,7 +164,20 @@ def check_volume(view: View, volume: model.Volume, old: model.Peer, force: bool)
                 code="has-devices",
             )
         if force and is_refillable(volume):
+            check_not_all_lost(volume, position, old)
             brick_change.check_sources(view, volume, position)
+
+
+def check_not_all_lost(
+    volume: model.Volume, position: brick_change.Position, old: model.Peer
+) -> None:
+    data = [b for b in position.others if b.type is model.BrickType.BRICK and b.peer_id != old.id]
+    if len(data) < position.subvol.data_count:
+        raise Refused(
+            f"brick {position.brick.path} of volume {volume.name} can't be filled: too much of its set was on peer {old.hostname}",
+            hint="mount its disks on the new machine and leave force out; if they are lost, stop the volume and delete it with force",
+            code="peer-offline",
+        )
 
 
 def is_refillable(volume: model.Volume) -> bool:
@@ -171,6 +190,18 @@ def positions(volume: model.Volume, peer: model.Peer) -> Iterator[brick_change.P
         for brick in subvol.bricks:
             if brick.peer_id == peer.id:
                 yield brick_change.Position(brick, subvol, number)
+
+
+def last_copy_checks(
+    view: View, volumes: list[model.Volume], old: model.Peer, new: model.Peer
+) -> plan.Barrier:
+    """No brick is made anew while the rest of its set is known to lack something."""
+    steps: list[plan.Step] = []
+    for volume in filter(is_refillable, volumes):
+        lost = [b for b in volume.bricks() if b.peer_id == old.id and not b.reset]
+        for barrier in brick_change.nothing_lost(view, volume, lost, new.id):
+            steps += barrier
+    return tuple(steps)
 
 
 def brick_steps(
@@ -188,7 +219,7 @@ def brick_steps(
                 looks.append(CHECK_BRICK.at(new.id, check))
                 continue
             looks.append(PREPARE_BRICK.at(new.id, made_anew(volume, brick)))
-            for good, mark in good_copies(view, volume, position, old):
+            for good, mark in good_copies(view, volume, position, old, new):
                 marks.append(MARK_REPLICA.at(good.peer_id, mark))
                 if is_started(volume):
                     fills.append(FILL_REPLICA.at(good.peer_id, mark, must=False))
@@ -210,7 +241,11 @@ def made_anew(volume: model.Volume, brick: model.Brick) -> PrepareBrick:
 
 
 def good_copies(
-    view: View, volume: model.Volume, position: brick_change.Position, old: model.Peer
+    view: View,
+    volume: model.Volume,
+    position: brick_change.Position,
+    old: model.Peer,
+    new: model.Peer,
 ) -> Iterator[tuple[model.Brick, MarkReplica]]:
     """The replicas online that must know what the new brick lacks.
 
@@ -223,7 +258,13 @@ def good_copies(
         if good.peer_id != old.id and good.peer_id in view.online and not good.reset:
             yield (
                 good,
-                MarkReplica(volume=volume.name, path=good.path, clients=[client], lasting=True),
+                MarkReplica(
+                    volume=volume.name,
+                    path=good.path,
+                    clients=[client],
+                    lasting=True,
+                    successor=new.id,
+                ),
             )
 
 

@@ -120,11 +120,15 @@ class BrickOnline(Arguments, frozen=True, kw_only=True):
 
 
 class BrickRedundant(Arguments, frozen=True, kw_only=True):
-    """Check that set number `subvolume` loses nothing with the bricks `leaving` (ids)."""
+    """Check that set number `subvolume` loses nothing with the bricks `leaving` (ids).
+
+    `successor`: id of the peer that replaces theirs. Those that it has on its disks don't leave.
+    """
 
     volume: str
     subvolume: int
     leaving: list[str]
+    successor: str = ""
 
 
 class BrickEmptied(Arguments, frozen=True, kw_only=True):
@@ -140,12 +144,15 @@ class MarkReplica(Arguments, frozen=True, kw_only=True):
 
     `lasting`: an undo leaves the mark, because it may have been there before; a brick that lacks
     nothing is compared once, no more.
+
+    `successor`: id of the peer that gets the bricks of the clients, perhaps with their data.
     """
 
     volume: str
     path: str
     clients: list[str]
     lasting: bool = False
+    successor: str = ""
 
 
 class LeaveBrick(Arguments, frozen=True, kw_only=True):

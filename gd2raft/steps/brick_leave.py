@@ -8,6 +8,7 @@ import asyncio
 import contextlib
 from pathlib import Path
 
+from gd2raft.commands.brick_change import reset_commit
 from gd2raft.commands.step_kinds import (
     BRICK_ONLINE,
     LEAVE_BRICK,
@@ -26,15 +27,24 @@ async def online(context: StepContext, arguments: BrickOnline) -> Facts:
     if not await context.brick_online(arguments.path, BRICK_ONLINE.timeout_s - 5):
         raise StepFailed(
             f"brick {arguments.path} of volume {arguments.volume} is down",
-            hint=f"gd2 volume start {arguments.volume} force starts it; gd2 volume status {arguments.volume} shows the bricks",
+            hint=_how_to_start(context, arguments),
         )
     if arguments.healed and (waiting := await _unhealed(context, arguments)):
         raise StepFailed(
             f"entries of brick {arguments.path} ({waiting}) wait to be healed on other copies of volume {arguments.volume}",
-            hint=f"wait until all copies are filled: gd2 volume heal {arguments.volume} info; force does not pass over this: "
+            hint=f"run `gd2 volume heal {arguments.volume}`, and wait until all copies are filled: gd2 volume heal {arguments.volume} info; force does not pass over this: "
             "of what is whole on one copy of three nothing can be read",
         )
     return {}
+
+
+def _how_to_start(context: StepContext, arguments: BrickOnline) -> str:
+    view, name = context.view(), arguments.volume
+    if (volume := view.volume(name)) is not None:
+        for brick in volume.bricks():
+            if brick.reset and (brick.peer_id, brick.path) == (context.peer_id, arguments.path):
+                return f"it is reset: {reset_commit(view, volume, brick)}"
+    return f"gd2 volume start {name} force starts it; gd2 volume status {name} shows the bricks"
 
 
 async def _unhealed(context: StepContext, arguments: BrickOnline) -> int:

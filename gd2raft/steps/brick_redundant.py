@@ -9,6 +9,7 @@ from typing import Any
 
 import msgspec
 
+from gd2raft.commands.brick_change import reset_commit
 from gd2raft.commands.step_kinds import BRICK_REDUNDANT, BrickRedundant
 from gd2raft.core import heal_sources, model
 from gd2raft.core.findings import brick_name
@@ -24,6 +25,10 @@ async def do(context: StepContext, arguments: BrickRedundant) -> Facts:
     volume = context.view().volume(arguments.volume)
     assert volume is not None, "the volume is locked"
     number = arguments.subvolume
+    if arguments.successor:
+        there = await marks_on(context, arguments.successor, volume, number, arguments.leaving)
+        if there.keys() == set(arguments.leaving) and not any(m.lost for m in there.values()):
+            return {}
     deadline = time.monotonic() + HEAL_S
     while True:
         last = volume.state is not model.VolumeState.STARTED or time.monotonic() > deadline
@@ -35,6 +40,14 @@ async def do(context: StepContext, arguments: BrickRedundant) -> Facts:
         sets = {b.peer_id: [number] for b in volume.subvols[number].bricks}
         await context.ask(volume, "heal-launch", {"type": "index", "sets": sets}, list(sets))
         await asyncio.sleep(POLL_S)
+
+
+async def marks_on(
+    context: StepContext, peer_id: str, volume: model.Volume, number: int, bricks: list[str]
+) -> Found:
+    """What a peer finds on its disks of `bricks` (ids) of set `number`, which are not its own yet."""
+    answer = await context.ask(volume, "heal-marks", {"set": number, "bricks": bricks}, [peer_id])
+    return msgspec.convert(answer, dict[str, Marks])
 
 
 async def _behind(
@@ -78,33 +91,39 @@ def _refusal(
         first.append(f"gd2 volume start {name} force")
     for brick in (*leaving, *behind):
         where = named(brick)
-        if brick.id not in found:
+        if arguments.successor and brick in leaving:
+            first.append(f"mount the disk of {where} on the new machine")
+        elif brick.id not in found:
             first.append(f"bring back the peer or disk of {where}, which does not answer")
         elif is_lost(brick, found) and brick in leaving:
             first.append(f"mount the disk of {where}")
         elif brick.reset:
-            first.append(f"gd2 volume reset-brick {name} {where} {where} commit force")
+            first.append(reset_commit(view, volume, brick))
         elif is_lost(brick, found):
             first.append(f"mount the disk of {where}, or replace that brick first")
     first.append(
-        f"with all bricks online, run `gd2 volume heal {name}` and repeat this when "
+        "repeat this"
+        if arguments.successor
+        else f"with all bricks online, run `gd2 volume heal {name}` and repeat this when "
         f"`gd2 volume heal {name} info` lists nothing"
     )
     return StepFailed(
         f"volume {name} still needs {', '.join(map(named, leaving))}: "
         f"not all of that data is known to be on {', '.join(map(named, behind))}",
         hint=f"{'; '.join(first)}. If the disk is dead for good, what only it had is lost: "
-        + _without_it(name, subvol),
+        + _without_it(name, subvol, with_peer=bool(arguments.successor)),
     )
 
 
-def _without_it(volume: str, subvol: model.Subvolume) -> str:
+def _without_it(volume: str, subvol: model.Subvolume, *, with_peer: bool) -> str:
     if subvol.arbiter_count:  # its marks keep clients from the copy that is left, for ever
         return (
             f"`gd2 volume remove-brick {volume} replica 1 BRICK... force accept-loss` with that "
             "brick and its arbiter (of other sets: the arbiter and one copy), then add bricks again"
         )
     accept = "repeat the command with `gd2` and the word accept-loss"
+    if with_peer:
+        accept = f"first `gd2 volume reset-brick {volume} PEER:/path start accept-loss`, and its commit once the peer is replaced"
     if subvol.type is model.SubvolumeType.DISPERSE:
         return f"{accept}; if the volume can't be mounted any more, create it anew from a backup"
     return accept

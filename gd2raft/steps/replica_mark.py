@@ -21,6 +21,7 @@ from gd2raft.commands.quota import ROOT_GFID
 from gd2raft.commands.step_kinds import FILL_REPLICA, MARK_REPLICA, MarkReplica
 from gd2raft.gluster.diagnostics.self_heal import INDEX, indexed
 from gd2raft.steps.brick_paths import explain, volume_id_of
+from gd2raft.steps.brick_redundant import marks_on
 from gd2raft.steps.step import DiskAway, Facts, StepCode, StepContext, StepFailed
 from gd2raft.steps.threads import in_thread
 
@@ -29,8 +30,22 @@ FILL_POLL_S = 0.5
 
 
 async def do(context: StepContext, arguments: MarkReplica) -> Facts:
-    await in_thread(_mark, arguments)
+    if not (arguments.successor and await _is_heal_source(context, arguments)):
+        await in_thread(_mark, arguments)
     return {}
+
+
+async def _is_heal_source(context: StepContext, arguments: MarkReplica) -> bool:
+    """Whether the brick has outlived its peer with changes that others lack. Marks against it
+    would then be a split-brain of the root.
+    """
+    volume = context.view().volume(arguments.volume)
+    assert volume is not None, "the volume is locked"
+    for number, subvol in enumerate(volume.subvols):
+        if bricks := [b.id for b in subvol.bricks if volume.pending_name(b) in arguments.clients]:
+            found = await marks_on(context, arguments.successor, volume, number, bricks)
+            return any(marks.pending for marks in found.values())
+    return False
 
 
 async def undo(context: StepContext, arguments: MarkReplica) -> Facts:
@@ -69,16 +84,16 @@ async def fill(context: StepContext, arguments: MarkReplica) -> Facts:
         await asyncio.sleep(FILL_POLL_S)
     raise StepFailed(
         f"self-heal of the new copies of {arguments.path} has not begun: {problem}",
-        hint=f"the marks are kept, and it is tried again every ten minutes; look at: gd2 volume status {arguments.volume}",
+        hint=f"the marks are kept, and it is tried again every ten minutes; look at: gd2 volume status {arguments.volume}; "
+        f"if self-heal is off: gd2 volume heal {arguments.volume} enable",
     )
 
 
 def _begun(arguments: MarkReplica) -> bool:
     """Healing the root's metadata or its entries takes that part of the mark away."""
-    return all(
-        os.getxattr(arguments.path, f"trusted.afr.{client}") != PENDING
-        for client in arguments.clients
-    )
+    names = {f"trusted.afr.{client}" for client in arguments.clients}
+    marks = names.intersection(os.listxattr(arguments.path))
+    return all(os.getxattr(arguments.path, name) != PENDING for name in marks)
 
 
 def _mark(arguments: MarkReplica) -> None:

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import os
 import shutil
 
 import pytest
+from kit.network import reaches_all
 from kit.peer import Peer
 from kit.pool import NO_SPINNING, MakePool, Pool
 from kit.waiting import until
+from test_e2e_repair import kill_machine
 
 pytestmark = pytest.mark.real
 
@@ -68,3 +71,39 @@ def test_the_last_whole_copy_stays_until_it_is_copied_or_given_up(make_pool: Mak
     good, behind, _ = second_is_behind(pool, "ec", 3, disperse=3, disperse_redundancy=1)
     refused(peer, f"reset-brick ec {good} start")
     volume(peer, f"reset-brick ec {behind} start")
+
+
+def test_a_forced_peer_replace_neither_drops_nor_overrules_the_last_whole_copy(
+    make_pool: MakePool,
+) -> None:
+    pool = make_pool(2)
+    peer, lost = pool.peers
+    peer.altered("import gd2raft.steps.brick_redundant as step; step.HEAL_S = 0")
+    pool.start().form()
+    pool.made("v", peers=(1, 0, 0), replica=2, arbiter=1, options=NO_SPINNING)
+    volume(peer, "heal v disable")
+    mount, behind = pool.mount("v"), peer.brick_folder("v")
+    reaches_all(mount.path, "old", [behind, lost.brick_folder("v")])
+    volume(peer, f"reset-brick v {peer.brick('v')} start accept-loss")
+    (mount.path / "new").write_text("new")
+    mount.detach()
+    volume(peer, f"reset-brick v {peer.brick('v')} {peer.brick('v')} commit force")
+    kill_machine(lost)
+    shutil.rmtree(lost.state)
+    disk = lost.brick_folder("v").rename(lost.brick_folder("unmounted"))
+    lost.start().ready()
+    until(lambda: not all(p["online"] for p in peer.peers()), "the lost peer is offline")
+
+    replace = ("peer", "replace", lost.address, lost.address, "force")
+    assert "mount the disk" in peer.gd2(*replace).err
+    disk.rename(lost.brick_folder("v"))
+    until(lambda: len(lost.peers()) == 1, "the refused daemon is a pool of one again")
+    peer.gd2_done(*replace)
+    assert "trusted.afr.v-client-0" not in os.listxattr(behind), "each copy blames the other"
+    volume(peer, "heal v enable")
+
+    def healed() -> bool:
+        peer.call("POST", "/v1/volumes/v/heal")
+        return (behind / "new").read_text() == "new"
+
+    until(healed, "the other copy is as the one that was kept", every=0.5)

@@ -32,6 +32,7 @@ async def read(here: Here, volume: model.Volume, arguments: Mapping[str, Any]) -
     """Marks for each brick of set number `set` whose disk answers.
 
     `gfids`: the fragments to look at; without them the root and the first ones in the index.
+    `bricks`: ids of those to look for on this peer's disks, in place of its own.
     """
     subvol = volume.subvols[arguments["set"]]
     gfids = [str(uuid.UUID(gfid)) for gfid in arguments.get("gfids", ())]
@@ -43,7 +44,8 @@ async def read(here: Here, volume: model.Volume, arguments: Mapping[str, Any]) -
                 marks = await asyncio.to_thread(_marks, volume, subvol, brick.path, gfids)
             found[brick.id] = msgspec.to_builtins(marks)
 
-    await asyncio.gather(*(one(b) for b in subvol.bricks if b.peer_id == here.peer_id))
+    wanted = arguments.get("bricks") or [b.id for b in subvol.bricks if b.peer_id == here.peer_id]
+    await asyncio.gather(*(one(b) for b in subvol.bricks if b.id in wanted))
     return found
 
 
