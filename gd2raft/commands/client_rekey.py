@@ -52,7 +52,7 @@ def check_commit(view: View, authority: Authority, *, force: bool) -> None:
     if not force and (waiting := volume_authority.not_renewed(view.glance, authority)):
         raise Refused(
             f"these machines have no new files yet: {some(waiting)}",
-            hint="for each: gd2 client certificate NAME; or force, which shuts them out",
+            hint="for each: gd2 client certificate NAME folder NEW; or force, which shuts them out",
             code="not-renewed",
         )
 

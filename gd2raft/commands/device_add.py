@@ -14,7 +14,7 @@ from gd2raft.core.paths import overlap
 from gd2raft.core.plan import Command, Conflict, Ids, Plan, Refused, Request, Route, View
 
 PATH_BYTES_MAX = 1024
-PATH_HINT = "an absolute path of letters, digits and '_', '.', ':', '-', without '.' and '..', such as /dev/sdb"
+PATH_HINT = f"an absolute path of at most {PATH_BYTES_MAX} letters, digits and '_', '.', ':', '-', without '.' and '..', such as /dev/sdb"
 DEVICES_MAX = 256
 """Of one peer."""
 

@@ -14,8 +14,11 @@ class HealthUnmute(Request, frozen=True, kw_only=True):
 def plan_unmute(view: View, request: HealthUnmute, ids: Ids) -> Plan:
     key = mutes.key_of(request.code)
     if request.code not in BY_NAME or view.reader.get(key) is None:
+        muted = ", ".join(mute.code for mute in mutes.holding(view.glance, ids.now))
         raise NotFound(
-            f"{request.code[:80]} is not muted", hint="`gd2 health` shows what is", code="not-muted"
+            f"{request.code[:80]} is not muted",
+            hint=f"muted: {muted}" if muted else "nothing is",
+            code="not-muted",
         )
     return Plan(changes=(plan.delete(key),))
 

@@ -59,14 +59,14 @@ def check(volume: Volume, changed: Mapping[str, str]) -> None:
     Raises Refused with glusterd's reasons.
     """
     _check_user_xlators(changed)
+    if volume.kind == "replicate":
+        _check_replicas(volume, changed)
     if (name := changed.get(READ_SUBVOLUME)) is not None and name not in (known := clients(volume)):
         raise Refused(
             f"option {READ_SUBVOLUME}: {name[:300]!r} is not a brick's xlator of volume {volume.name}",
             hint=f"one of {', '.join(known[:6])}{', ...' if len(known) > 6 else ''}",
             code="bad-option",
         )
-    if volume.kind == "replicate":
-        _check_replicas(volume, changed)
     if (count := number(changed, DIRECTORY_SPREAD)) is not None and count > (
         subvols := distributed_over(volume)
     ):

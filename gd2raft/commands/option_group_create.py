@@ -33,7 +33,7 @@ def plan_create(view: View, request: OptionGroupCreate, ids: Ids) -> Plan:
     ):
         raise Refused(
             f"invalid group name {request.name[:80]!r}",
-            hint="letters, digits, '_', '-' and '.' are possible",
+            hint=f"1 to {NAME_CHARS_MAX} letters, digits, '_', '-' and '.', the first one a letter or digit",
             code="bad-name",
         )
     if request.name in view.options.groups:

@@ -74,7 +74,9 @@ def bytes_of(text: str) -> int:
 def bound(hard: int, soft: int) -> Bound:
     """`soft`: percent. Raises Refused."""
     if not 1 <= hard <= quotas.HARD_MAX:
-        raise Refused(f"{hard} is out of range", hint=f"1 to {quotas.HARD_MAX}", code="bad-size")
+        raise Refused(
+            f"{hard} is out of range", hint="1 or more, at most 15 digits", code="bad-size"
+        )
     if not quotas.SOFT_DEFAULT <= soft <= 100:
         raise Refused(
             f"{soft}% is not a soft limit",

@@ -66,10 +66,10 @@ def plan_limit(view: View, request: QuotaSetLimit, ids: Ids) -> Plan:
 
 
 def check_count(view: View, volume: str, gfid: str, old: QuotaLimit | None) -> None:
-    if old is None and len(quotas.bucket(view, volume, gfid)) >= quotas.BUCKET_MAX:
+    if old is None and len(bucket := quotas.bucket(view, volume, gfid)) >= quotas.BUCKET_MAX:
         raise Refused(
             f"volume {volume} has too many directories with limits already: no room for this one",
-            hint="remove some; a limit of a directory above covers what is below",
+            hint=f"remove one of those that are stored with it, such as that of {bucket[0].path}; a limit of a directory above covers what is below",
             code="too-many-limits",
         )
 

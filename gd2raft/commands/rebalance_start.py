@@ -51,7 +51,9 @@ def check_distributed(volume: model.Volume) -> None:
     if distributed_over(volume) < 2:
         raise Refused(
             f"volume {volume.name} is not distributed: there is nothing to balance",
-            hint="add bricks to it first",
+            hint="there is nothing to do: a thin-arbiter volume has one set"
+            if volume.subvols[0].thin_arbiter
+            else "add bricks to it first",
             code="not-distributed",
         )
 

@@ -19,7 +19,9 @@ def plan_stop(view: View, request: RebalanceStop, ids: Ids) -> Plan:
     if job is None or job.kind is not jobs.Kind.REBALANCE:
         raise Refused(
             f"no rebalance of volume {volume.name} is in progress",
-            hint="there is nothing to stop",
+            hint="there is nothing to stop"
+            if job is None
+            else f"files are moved for a remove-brick: gd2 volume remove-brick {volume.name} BRICK... stop",
             code="no-rebalance",
         )
     return Plan(

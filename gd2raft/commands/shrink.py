@@ -7,6 +7,7 @@ import msgspec
 from gd2raft.commands import layout
 from gd2raft.commands.volume_create import normalise
 from gd2raft.core import jobs, model
+from gd2raft.core.exposure import some
 from gd2raft.core.model import Brick, BrickType, Subvolume, SubvolumeType, Volume
 from gd2raft.core.plan import Conflict, Refused, View
 from gd2raft.core.wording import counted
@@ -73,15 +74,21 @@ def without(volume: Volume, leaving: list[Brick], replica: int) -> tuple[Subvolu
         if gone not in (0, len(subvol.bricks)):
             raise Refused(
                 f"{gone} of the {len(subvol.bricks)} bricks of set {number} are named: a set goes as a whole",
-                hint="name all its bricks"
-                + (
-                    ", or reduce the replica count: replica N ... force"
-                    if volume.kind == "replicate"
-                    else ""
-                ),
+                hint=_instead_of_a_part(volume),
                 code="bad-layout",
             )
     return tuple(s for s in volume.subvols if s.bricks[0].id not in ids)
+
+
+def _instead_of_a_part(volume: Volume) -> str:
+    other = (
+        "reduce the replica count: replica N ... force"
+        if volume.kind == "replicate"
+        else "replace-brick moves a single brick"
+    )
+    return (
+        f"name all its bricks, or {other}" if volume.subvols[1:] else f"it is the only set: {other}"
+    )
 
 
 def _smaller_sets(volume: Volume, ids: set[str], replica: int) -> tuple[Subvolume, ...]:
@@ -198,7 +205,9 @@ def check_pending(volume: Volume, leaving: list[Brick]) -> None:
         if brick.id not in waiting:
             raise Refused(
                 f"brick {brick.path} is not decommissioned: no remove-brick was started for it",
-                hint="use start (its files are moved away), or force (its files are lost to the volume)",
+                hint=f"name those that it was started for: {some([b.path for b in pending(volume)])}"
+                if waiting
+                else "use start (its files are moved away), or force (its files are lost to the volume)",
                 code="not-decommissioned",
             )
     if len(waiting) != len(leaving):

@@ -14,6 +14,7 @@ import msgspec
 
 from gd2raft.commands import lookup, old_daemons, shrink, sizing
 from gd2raft.commands import volume_create as create
+from gd2raft.commands.brick_change import reset_commit
 from gd2raft.commands.step_kinds import (
     COPY_STORAGE,
     FREEZE_STORAGE,
@@ -107,7 +108,7 @@ def check_source(view: View, source: model.Volume) -> None:
         if brick.reset:
             raise Refused(
                 f"{where} is being reset",
-                hint=f"finish that first: gd2 volume reset-brick {source.name} {name} {name} commit force",
+                hint=f"finish that first: {reset_commit(view, source, brick)}",
                 code="brick-reset",
             )
         if devices.is_filling(view, brick):

@@ -122,7 +122,7 @@ def shape_of(volume: Volume, request: VolumeExpand, count: int) -> Shape:
     if volume.subvols[0].thin_arbiter is not None:
         raise Refused(
             "a thin-arbiter volume can't get more bricks",
-            hint="GlusterFS 10 fails there too",
+            hint="GlusterFS 10 fails there too: create a larger volume, and copy the files through mounts",
             code="bad-layout",
         )
     if (request.replica or request.arbiter) and not as_it_is(volume, request):
@@ -134,7 +134,11 @@ def shape_of(volume: Volume, request: VolumeExpand, count: int) -> Shape:
         raise Refused(
             f"incorrect number of bricks supplied {count} with count {size}: not a multiple of the {word} count",
             hint=f"give {size} bricks for each new set"
-            + (", or raise the replica count: replica N" if volume.kind == "replicate" else ""),
+            + (
+                ", or raise the replica count: replica N"
+                if volume.kind == "replicate" and not first.arbiter_count
+                else ""
+            ),
             code="bad-layout",
         )
     return Shape(0, False)
@@ -169,7 +173,7 @@ def raise_of(volume: Volume, request: VolumeExpand, count: int) -> Shape:
     if volume.subvols[0].arbiter_count:
         raise Refused(
             "the replica count of an arbiter volume can't be raised",
-            hint="remove the arbiters first",
+            hint=f"remove the arbiters first: gd2 volume remove-brick {volume.name} replica 2 BRICK... force",
             code="bad-layout",
         )
     if volume.state is VolumeState.STOPPED:
@@ -201,7 +205,7 @@ def check_arbiter(volume: Volume, request: VolumeExpand, now: int) -> None:
     if now > 2 or volume.subvols[0].arbiter_count:
         raise Refused(
             "an arbiter can be added to distributed bricks and to sets of two replicas only",
-            hint="remove copies first: remove-brick replica 2"
+            hint=f"remove copies first: gd2 volume remove-brick {volume.name} replica 2 BRICK... force"
             if now > 2 and not volume.subvols[0].arbiter_count
             else "",
             code="bad-layout",

@@ -140,7 +140,9 @@ def check_filled(view: View, volume: model.Volume, position: brick_change.Positi
         raise Refused(
             f"brick {position.brick.path} of volume {volume.name} can't be moved: its set has {counted(len(whole), 'other brick')} whole and online, "
             f"it takes {position.subvol.data_count}",
-            hint=f"wait until those that were moved before are filled: gd2 volume heal {volume.name} info",
+            hint=f"wait until those that were moved before are filled: gd2 volume heal {volume.name} info"
+            if any(devices.is_filling(view, b) for b in position.others)
+            else brick_change.regain_sources(view, volume, position),
             code="not-filled",
         )
 

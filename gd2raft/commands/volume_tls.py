@@ -119,7 +119,7 @@ def check_can_change_over(view: View, volume: model.Volume, bricks: list[model.B
     if away := [b for b in volume.bricks() if b.reset]:
         raise Refused(
             f"brick {away[0].path} is reset",
-            hint="commit that first: gd2 volume reset-brick",
+            hint=f"commit that first: {brick_change.reset_commit(view, volume, away[0])}",
             code="not-redundant",
         )
 

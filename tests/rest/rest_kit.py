@@ -21,7 +21,9 @@ from typing import Any, TypeVar
 import jwt
 import msgspec
 
+from gd2raft.commands import lookup
 from gd2raft.commands.peer_add import FoundPeer, PeerAdd
+from gd2raft.commands.peer_edit import PeerEdit
 from gd2raft.commands.peer_replace import PeerReplace
 from gd2raft.commands.peers_add import PeersAdd
 from gd2raft.commands.quota_limit import QuotaSetLimit
@@ -79,6 +81,7 @@ class MemoryApi:
         self.state = kv.KeyValueState()
         self.changed = asyncio.Event()
         self.peer_id = PEER
+        self.find: Callable[[str], FoundPeer] = found_peer
         self.version = "1.2.3"
         self.option_table = option_table()
         self.log_level = "INFO"
@@ -197,22 +200,30 @@ class MemoryApi:
     gfid = "8f1274b3-fe82-4b68-abd1-f5ce10f68c2b"
     """Of every directory that quota looks up."""
 
-    async def run(self, command: str, request: object, context: RequestContext) -> Done:
+    async def run(self, command: str, request: plan.Request, context: RequestContext) -> Done:
         self.contexts.append(context)
         if self.hang is not None:
             await self.hang.wait()
         if self.fail is not None:
             raise self.fail
+        request.check_body()
+        if isinstance(request, PeerEdit) and request.address:
+            moved = lookup.peer(self.view(), request.peer).id
+            found = msgspec.structs.replace(self.find(request.address), id=moved)
+            request = msgspec.structs.replace(request, found=found)
         if isinstance(request, PeerAdd | PeerReplace):
-            request = msgspec.structs.replace(request, found=found_peer(request.addresses[0]))
+            request = msgspec.structs.replace(request, found=self.find(request.addresses[0]))
         if isinstance(request, PeersAdd):
             request = msgspec.structs.replace(
-                request, found=[found_peer(newcomer.addresses[0]) for newcomer in request.peers]
+                request, found=[self.find(newcomer.addresses[0]) for newcomer in request.peers]
             )
         if isinstance(request, QuotaSetLimit | QuotaRemove):
             request = msgspec.structs.replace(request, gfid=self.gfid)
         view = plan.View(
-            self.state, online=frozenset(self.pids), options=self.option_table, initiator=PEER
+            self.state,
+            online=frozenset(self.pids),
+            options=self.option_table,
+            initiator=self.peer_id,
         )
         made = commands()[command].plan(view, request, plan.Ids(lambda: str(uuid.uuid4()), 0.0))
         made.check()

@@ -1,0 +1,154 @@
+"""The pool that the scenarios of advice/ run in: real routes and plans, no steps.
+
+What would happen outside of the state (a peer goes down, a job ends) is a method of `Events`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+from typing import Any
+
+import msgspec
+from msgspec.structs import replace
+from rest_kit import OTHER, PEER, MemoryApi, found_peer
+
+from gd2raft.commands import lookup, old_daemons
+from gd2raft.commands.peer_add import FoundPeer
+from gd2raft.core import devices, jobs, kv, model, takeover
+from gd2raft.core.phases import Leftover, Phase, Transaction, plan_fields
+from gd2raft.core.plan import Plan, Refused
+from gd2raft.rest.backend import Answered
+from gd2raft.steps.registry import abilities
+
+STEPS = abilities()
+Saved = tuple[dict[str, bytes], dict[str, int], dict[str, dict[str, Any]]]
+
+
+class Events:
+    """Peers n1 to n4; n1 is asked. Events about a volume are about `v`."""
+
+    def __init__(self, api: MemoryApi) -> None:
+        self.api = api
+        self.daemons: dict[str, dict[str, Any]] = {"n1": {"id": PEER}, "n2": {"id": OTHER}}
+        api.find = self.find
+        api.on_events = self.end_aborted
+        for found in map(self.find, ("n1", "n2", "n3", "n4")):
+            api.put(model.peer_key(found.id), found.record("", {}))
+            api.pids[found.id] = 0
+            api.answers[found.id] = Answered(value={"bricks": []})
+
+    def find(self, address: str) -> FoundPeer:
+        host = model.host_of(address)
+        return replace(found_peer(host), **{"steps": STEPS, **self.daemons.get(host, {})})
+
+    def end_aborted(self, events: Sequence[kv.Event]) -> None:
+        """As the leader does, once the request is answered: `gd2 transaction abort` waits for it."""
+        for event in events:
+            if event.key == model.TRANSACTIONS + "t" and b"aborted" in (event.value or b""):
+                asyncio.get_running_loop().call_soon(self.leave_undone)
+
+    def leave_undone(self) -> None:
+        self.delete(model.TRANSACTIONS + "t")
+        left = Leftover(transaction="t", command="volume-create", since=1.0, undo=())
+        self.api.put(model.leftovers_prefix(OTHER) + "t", left)
+
+    def save(self) -> Saved:
+        values = {key: item.value for key, item in self.api.state.list("")}
+        return values, dict(self.api.pids), dict(self.daemons)
+
+    def restore(self, saved: Saved) -> None:
+        values, self.api.pids, self.daemons = saved[0], dict(saved[1]), dict(saved[2])
+        self.api.peer_id = PEER
+        gone = tuple(key for key, _ in self.api.state.list("") if key not in values)
+        self.api.apply(kv.Commit(put=tuple(kv.Put(*each) for each in values.items()), delete=gone))
+
+    def id_of(self, host: str) -> str:
+        return lookup.peer(self.api.view(), host).id
+
+    def down(self, *hosts: str) -> None:
+        for host in hosts:
+            del self.api.pids[self.id_of(host)]
+
+    def up(self, *hosts: str) -> None:
+        self.api.pids |= dict.fromkeys(map(self.id_of, hosts), 0)
+
+    def ask(self, host: str) -> None:
+        self.api.peer_id = self.id_of(host)
+
+    def daemon(self, host: str, lacks: str = "", **fields: Any) -> None:
+        """What a probe finds there."""
+        self.daemons[host] = {"steps": tuple(s for s in STEPS if s != lacks), **fields}
+
+    def peer(self, host: str, lacks: str = "", **fields: Any) -> None:
+        """What a peer says of itself when it starts."""
+        peer = lookup.peer(self.api.view(), host)
+        fields = {"steps": tuple(s for s in STEPS if s != lacks), **fields}
+        self.api.put(model.peer_key(peer.id), replace(peer, **fields))
+
+    def pool(self, **fields: Any) -> None:
+        self.api.put(model.CLUSTER, replace(self.api.view().cluster(), **fields))
+
+    def device(self, *hosts: str, path: str = "/d", gib: int = 10, kind: Any = "loop") -> None:
+        for host in hosts:
+            device = devices.Device(
+                id=f"{host}{path}".encode().hex().zfill(32),
+                peer_id=self.id_of(host),
+                path=path,
+                provisioner=kind,
+                size=gib << 30,
+                mounts="/m",
+            )
+            self.api.put(devices.device_key(device.id), device)
+
+    def settled(self) -> None:
+        """Moved bricks are filled, and the space of removed ones is free."""
+        for key, item in self.api.state.list(model.SPACES):
+            if key.count("/") == 2:
+                space = msgspec.json.decode(item.value, type=devices.Space)
+                self.api.put(key, replace(space, filling=False))
+                if space.leaving:
+                    self.delete(key)
+
+    def job(self, status: str = "COMPLETED", **counts: int) -> None:
+        job = jobs.of_volume(self.api.view(), self.api.view().volume("v"))
+        for peer in job.peers:
+            progress = jobs.Progress(status=jobs.Status[status], **counts)
+            self.api.put(jobs.result_key(job.id, peer), progress)
+
+    def joining(self, still: bool) -> None:
+        volume = self.api.view().volume("v")
+        self.api.put(model.volume_key("v"), replace(volume, joining=volume.subvols * still))
+
+    def transaction(self, command: str) -> None:
+        record = Transaction(
+            id="t",
+            command=command,
+            phase=Phase.PREPARING,
+            initiator=PEER,
+            started=1.0,
+            **plan_fields(Plan()),
+        )
+        self.api.put(model.TRANSACTIONS + "t", record)
+
+    def lock(self, name: str) -> None:
+        self.api.put(
+            model.LOCKS + name,
+            model.Lock(transaction="t", owner="a probe", command="peer-add", since=1.0),
+        )
+
+    def delete(self, key: str) -> None:
+        self.api.apply(kv.Commit(delete=(key,)))
+
+    def glusterds(self, *hosts: str) -> None:
+        self.api.put(takeover.KEY, takeover.Takeover(glusterds=tuple(map(self.id_of, hosts))))
+
+    def leader(self, host: str) -> None:
+        """If its daemon is older, it doesn't know the next commands."""
+        unknown = Refused("", code="unknown-command")
+        told = old_daemons.told_by_old_leader(lookup.peer(self.api.view(), host), "it", unknown)
+        self.api.fail = None if told is unknown else told
+
+    def directory(self, number: int) -> None:
+        """The one that quota finds from now on, whatever the path."""
+        self.api.gfid = f"{MemoryApi.gfid[:-2]}{number:02d}"
