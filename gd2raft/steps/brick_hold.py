@@ -14,7 +14,8 @@ async def do(context: StepContext, arguments: HoldBrick) -> Facts:
     problems = await context.hold_brick(arguments.path, HOLD_BRICK.timeout_s - 5)
     if problems:
         raise StepFailed(
-            "; ".join(problems[:5]), hint="end the brick's process by hand, then try again"
+            "; ".join(problems[:5]),
+            hint="no signal ends a process that waits for its disk: bring the disk back, or shut that machine down; then try again",
         )
     return {}
 

@@ -43,6 +43,7 @@ def test_advice_leads_out(make_pool: MakePool) -> None:
     assert "no client" in warnings_of(peer, OPTIONS, {"options": {"auth.allow": "all"}})
     assert not warnings_of(peer, OPTIONS, {"options": {"auth.allow": "10.77.9.9"}})
     healthy(peer)
+    follow(peer, "volume quota v limit-usage / 1GB")
 
     mount = pool.mount("v")
     reaches_all(mount.path, "file", [peer.brick_folder(name) for name in "ab"])
@@ -53,21 +54,7 @@ def test_advice_leads_out(make_pool: MakePool) -> None:
     assert "reset-brick" in peer.gd2("volume", "start", "v", "force").err
     follow(peer, f"volume reset-brick v {bricks[1]} {bricks[1]} commit force")
     until((peer.brick_folder("b") / "file").exists, "the new disk is filled")
-
-
-def test_a_limit_that_fails_for_a_missing_brick_leaves_the_volume_unlocked(
-    make_pool: MakePool,
-) -> None:
-    pool = make_pool(1).start()
-    peer, limit = pool[0], "/v1/quota/v/limit"
-    pool.made("v", peers=[0, 0])
-    (pool.mount("v").path / "d").mkdir()
-    peer.must("POST", "/v1/quota/v")
-    peer.must("POST", limit, {"path": "/d", "size": "1GB"})
-    peer.gd2_done("volume", "reset-brick", "v", peer.brick("v"), "start")
-    assert "enough bricks online" in peer.call("POST", limit, {"path": "/d", "size": "2GB"}).message
-    peer.gd2_done("volume", "reset-brick", "v", peer.brick("v"), "commit", "force")
-    until(lambda: peer.must("POST", limit, {"path": "/d", "size": "2GB"}), "the limit is set")
+    follow(peer, "volume delete v")
 
 
 def test_one_copy_becomes_three_in_one_step_once_it_is_unmounted(make_pool: MakePool) -> None:

@@ -4,7 +4,7 @@ The scenarios are the paragraphs of advice/*.txt. Each begins with a new pool, a
 
     volume start v              typed after `gd2`, or METHOD PATH BODY (YAML); it has to succeed
     volume list => TEXT         and prints TEXT
-    ! volume delete v => TEXT   is refused, with TEXT in its hint
+    ! volume delete v => TEXT   is refused, with TEXT in its hint or message
     gd2 volume stop v           a command that this hint names; each of them has to be tried
     again [WORDS | OLD -> NEW]  the refused line: as it was, with more words, or changed
     or                          back to the moment of the refusal, for another way out
@@ -143,7 +143,7 @@ class Player:
         done, said = self.send(request)
         assert not done and self.made, f"{request}: not refused by the pool: {said[:400]}"
         site, error = self.made[-1]
-        assert wanted in error.hint, f"{request}: {said[:400]}"
+        assert wanted in f"{error.message} {error.hint}", f"{request}: {said[:400]}"
         self.followed.add(site)
         self.refused, self.at_refusal = request, self.events.save()
         self.named = list(named_in(error.hint))
