@@ -90,12 +90,11 @@ def reset_commit(view: model.View, volume: model.Volume, brick: model.Brick) -> 
 
 
 def nothing_lost(
-    view: View, volume: model.Volume, leaving: list[model.Brick], successor: str = ""
+    view: View, volume: model.Volume, leaving: list[model.Brick]
 ) -> tuple[plan.Barrier, ...]:
     """Steps that fail while one of these bricks is the only source of something in its set.
 
     None while the pool has a daemon without the step: it may have to answer, or to lead.
-    `successor`: as in BrickRedundant.
     """
     if any(p.steps and BRICK_REDUNDANT.name not in p.steps for p in view.glance.peers()):
         return ()
@@ -106,9 +105,7 @@ def nothing_lost(
         bricks = sorted(subvol.bricks, key=lambda b: b in leaving)
         online = [b.peer_id for b in bricks if b.peer_id in view.online]
         if ids and online:
-            check = BrickRedundant(
-                volume=volume.name, subvolume=number, leaving=ids, successor=successor
-            )
+            check = BrickRedundant(volume=volume.name, subvolume=number, leaving=ids)
             steps.append(BRICK_REDUNDANT.at(online[0], check))
     return (tuple(steps),) if steps else ()
 

@@ -20,14 +20,18 @@ from gd2raft.commands import brick_change, lookup, old_daemons, op_versions
 from gd2raft.commands.peer_add import FoundPeer, check_found
 from gd2raft.commands.step_kinds import (
     ADMIT_PEER,
+    BRICK_RECOVERABLE,
     CHECK_BRICK,
     DISMISS_PEER,
     FILL_REPLICA,
+    MARK_REPLACED,
     MARK_REPLICA,
     PREPARE_BRICK,
+    BrickRecoverable,
     CheckBrick,
     DismissPeer,
     InvitePeer,
+    MarkReplaced,
     MarkReplica,
     PrepareBrick,
 )
@@ -192,15 +196,26 @@ def positions(volume: model.Volume, peer: model.Peer) -> Iterator[brick_change.P
                 yield brick_change.Position(brick, subvol, number)
 
 
+def all_can_check(view: View, old: model.Peer, new: model.Peer) -> bool:
+    """Whether the daemons know the steps that look at the new peer's disks: each may come to lead."""
+    peers = (new, *(peer for peer in view.glance.peers() if peer.id != old.id))
+    return all(BRICK_RECOVERABLE.name in peer.steps for peer in peers)
+
+
 def last_copy_checks(
     view: View, volumes: list[model.Volume], old: model.Peer, new: model.Peer
 ) -> plan.Barrier:
     """No brick is made anew while the rest of its set is known to lack something."""
+    if not all_can_check(view, old, new):
+        return ()
     steps: list[plan.Step] = []
     for volume in filter(is_refillable, volumes):
         lost = [b for b in volume.bricks() if b.peer_id == old.id and not b.reset]
-        for barrier in brick_change.nothing_lost(view, volume, lost, new.id):
-            steps += barrier
+        for barrier in brick_change.nothing_lost(view, volume, lost):
+            steps += (
+                BRICK_RECOVERABLE.at(s.peer_id, BrickRecoverable(**s.arguments, successor=new.id))
+                for s in barrier
+            )
     return tuple(steps)
 
 
@@ -209,6 +224,7 @@ def brick_steps(
 ) -> tuple[tuple[plan.Barrier, ...], tuple[plan.Barrier, ...]]:
     """Steps before and after: the bricks are there and are ours, or are made anew and filled."""
     marks, looks, fills = [], [], []
+    checked = all_can_check(view, old, new)
     for volume in volumes:
         for position in positions(volume, old):
             brick = position.brick
@@ -219,8 +235,13 @@ def brick_steps(
                 looks.append(CHECK_BRICK.at(new.id, check))
                 continue
             looks.append(PREPARE_BRICK.at(new.id, made_anew(volume, brick)))
-            for good, mark in good_copies(view, volume, position, old, new):
-                marks.append(MARK_REPLICA.at(good.peer_id, mark))
+            for good, mark in good_copies(view, volume, position, old):
+                replaced = MarkReplaced(**msgspec.structs.asdict(mark), successor=new.id)
+                marks.append(
+                    MARK_REPLACED.at(good.peer_id, replaced)
+                    if checked
+                    else MARK_REPLICA.at(good.peer_id, mark)
+                )
                 if is_started(volume):
                     fills.append(FILL_REPLICA.at(good.peer_id, mark, must=False))
     before = tuple(tuple(barrier) for barrier in (looks, marks) if barrier)
@@ -241,11 +262,7 @@ def made_anew(volume: model.Volume, brick: model.Brick) -> PrepareBrick:
 
 
 def good_copies(
-    view: View,
-    volume: model.Volume,
-    position: brick_change.Position,
-    old: model.Peer,
-    new: model.Peer,
+    view: View, volume: model.Volume, position: brick_change.Position, old: model.Peer
 ) -> Iterator[tuple[model.Brick, MarkReplica]]:
     """The replicas online that must know what the new brick lacks.
 
@@ -258,13 +275,7 @@ def good_copies(
         if good.peer_id != old.id and good.peer_id in view.online and not good.reset:
             yield (
                 good,
-                MarkReplica(
-                    volume=volume.name,
-                    path=good.path,
-                    clients=[client],
-                    lasting=True,
-                    successor=new.id,
-                ),
+                MarkReplica(volume=volume.name, path=good.path, clients=[client], lasting=True),
             )
 
 

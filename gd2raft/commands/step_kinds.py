@@ -120,15 +120,17 @@ class BrickOnline(Arguments, frozen=True, kw_only=True):
 
 
 class BrickRedundant(Arguments, frozen=True, kw_only=True):
-    """Check that set number `subvolume` loses nothing with the bricks `leaving` (ids).
-
-    `successor`: id of the peer that replaces theirs. Those that it has on its disks don't leave.
-    """
+    """Check that set number `subvolume` loses nothing with the bricks `leaving` (ids)."""
 
     volume: str
     subvolume: int
     leaving: list[str]
-    successor: str = ""
+
+
+class BrickRecoverable(BrickRedundant, frozen=True, kw_only=True):
+    """The same, unless the peer `successor`, which replaces theirs, has those bricks on its disks."""
+
+    successor: str
 
 
 class BrickEmptied(Arguments, frozen=True, kw_only=True):
@@ -144,15 +146,18 @@ class MarkReplica(Arguments, frozen=True, kw_only=True):
 
     `lasting`: an undo leaves the mark, because it may have been there before; a brick that lacks
     nothing is compared once, no more.
-
-    `successor`: id of the peer that gets the bricks of the clients, perhaps with their data.
     """
 
     volume: str
     path: str
     clients: list[str]
     lasting: bool = False
-    successor: str = ""
+
+
+class MarkReplaced(MarkReplica, frozen=True, kw_only=True):
+    """The same, unless the peer `successor` has the client's brick, with changes that others lack."""
+
+    successor: str
 
 
 class LeaveBrick(Arguments, frozen=True, kw_only=True):
@@ -359,6 +364,9 @@ BRICK_PASSWORD = StepKind(
 BRICK_REDUNDANT = StepKind(
     "brick.redundant", BrickRedundant, undoable=True, timeout_s=60, traceless=True
 )
+BRICK_RECOVERABLE = StepKind(
+    "brick.recoverable", BrickRecoverable, undoable=True, timeout_s=60, traceless=True
+)
 BRICK_EMPTIED = StepKind("brick.emptied", BrickEmptied, undoable=True, timeout_s=60, traceless=True)
 MARK_REPLICA = StepKind(
     "replica.mark",
@@ -366,6 +374,9 @@ MARK_REPLICA = StepKind(
     undoable=True,
     timeout_s=30,
     left="brick {path} may still note that copies lack everything",
+)
+MARK_REPLACED = StepKind(
+    "replica.mark-replaced", MarkReplaced, undoable=True, timeout_s=60, left=MARK_REPLICA.left
 )
 FILL_REPLICA = StepKind(
     "replica.fill",

@@ -1,4 +1,6 @@
-"""brick.redundant: the bricks that stay in a set have everything that those have which leave it."""
+"""brick.redundant, brick.recoverable: the bricks that stay in a set have everything that those have
+which leave it.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +12,12 @@ from typing import Any
 import msgspec
 
 from gd2raft.commands.brick_change import reset_commit
-from gd2raft.commands.step_kinds import BRICK_REDUNDANT, BrickRedundant
+from gd2raft.commands.step_kinds import (
+    BRICK_RECOVERABLE,
+    BRICK_REDUNDANT,
+    BrickRecoverable,
+    BrickRedundant,
+)
 from gd2raft.core import heal_sources, model
 from gd2raft.core.findings import brick_name
 from gd2raft.core.heal_sources import Found, Marks, is_lost
@@ -25,7 +32,7 @@ async def do(context: StepContext, arguments: BrickRedundant) -> Facts:
     volume = context.view().volume(arguments.volume)
     assert volume is not None, "the volume is locked"
     number = arguments.subvolume
-    if arguments.successor:
+    if isinstance(arguments, BrickRecoverable):
         there = await marks_on(context, arguments.successor, volume, number, arguments.leaving)
         if there.keys() == set(arguments.leaving) and not any(m.lost for m in there.values()):
             return {}
@@ -86,12 +93,13 @@ def _refusal(
     named = partial(brick_name, view)
     name, subvol = volume.name, volume.subvols[arguments.subvolume]
     leaving = [b for b in subvol.bricks if b.id in arguments.leaving]
+    with_peer = isinstance(arguments, BrickRecoverable)
     first = []
     if volume.state is not model.VolumeState.STARTED:
         first.append(f"gd2 volume start {name} force")
     for brick in (*leaving, *behind):
         where = named(brick)
-        if arguments.successor and brick in leaving:
+        if with_peer and brick in leaving:
             first.append(f"mount the disk of {where} on the new machine")
         elif brick.id not in found:
             first.append(f"bring back the peer or disk of {where}, which does not answer")
@@ -103,7 +111,7 @@ def _refusal(
             first.append(f"mount the disk of {where}, or replace that brick first")
     first.append(
         "repeat this"
-        if arguments.successor
+        if with_peer
         else f"with all bricks online, run `gd2 volume heal {name}` and repeat this when "
         f"`gd2 volume heal {name} info` lists nothing"
     )
@@ -111,7 +119,7 @@ def _refusal(
         f"volume {name} still needs {', '.join(map(named, leaving))}: "
         f"not all of that data is known to be on {', '.join(map(named, behind))}",
         hint=f"{'; '.join(first)}. If the disk is dead for good, what only it had is lost: "
-        + _without_it(name, subvol, with_peer=bool(arguments.successor)),
+        + _without_it(name, subvol, with_peer=with_peer),
     )
 
 
@@ -129,4 +137,7 @@ def _without_it(volume: str, subvol: model.Subvolume, *, with_peer: bool) -> str
     return accept
 
 
-STEP = StepCode(BRICK_REDUNDANT, do, nothing_to_undo)
+STEPS = (
+    StepCode(BRICK_REDUNDANT, do, nothing_to_undo),
+    StepCode(BRICK_RECOVERABLE, do, nothing_to_undo),
+)

@@ -18,7 +18,13 @@ import uuid
 from pathlib import Path
 
 from gd2raft.commands.quota import ROOT_GFID
-from gd2raft.commands.step_kinds import FILL_REPLICA, MARK_REPLICA, MarkReplica
+from gd2raft.commands.step_kinds import (
+    FILL_REPLICA,
+    MARK_REPLACED,
+    MARK_REPLICA,
+    MarkReplaced,
+    MarkReplica,
+)
 from gd2raft.gluster.diagnostics.self_heal import INDEX, indexed
 from gd2raft.steps.brick_paths import explain, volume_id_of
 from gd2raft.steps.brick_redundant import marks_on
@@ -30,12 +36,12 @@ FILL_POLL_S = 0.5
 
 
 async def do(context: StepContext, arguments: MarkReplica) -> Facts:
-    if not (arguments.successor and await _is_heal_source(context, arguments)):
+    if not (isinstance(arguments, MarkReplaced) and await _is_heal_source(context, arguments)):
         await in_thread(_mark, arguments)
     return {}
 
 
-async def _is_heal_source(context: StepContext, arguments: MarkReplica) -> bool:
+async def _is_heal_source(context: StepContext, arguments: MarkReplaced) -> bool:
     """Whether the brick has outlived its peer with changes that others lack. Marks against it
     would then be a split-brain of the root.
     """
@@ -145,4 +151,8 @@ def _unmark(arguments: MarkReplica, volume_id: bytes) -> None:
                 raise explain(arguments.path, error) from error
 
 
-STEPS = (StepCode(MARK_REPLICA, do, undo), StepCode(FILL_REPLICA, fill))
+STEPS = (
+    StepCode(MARK_REPLICA, do, undo),
+    StepCode(MARK_REPLACED, do, undo),
+    StepCode(FILL_REPLICA, fill),
+)
