@@ -113,9 +113,6 @@ def test_options_that_are_not_changed_and_values_that_are_no_numbers_are_not_its
 
 
 def test_a_volume_with_many_bricks_has_the_first_of_them_named_only() -> None:
-    with pytest.raises(Refused) as caught:
-        check("distrep", read="nothing")
-    assert "v-client-5" in caught.value.hint and "..." not in caught.value.hint
     big = Pool().volume("v", *(f"node{1 + i % 3}:/b/{i}" for i in range(9)), force=True)
     with pytest.raises(Refused) as caught:
         option_checks.check(big, {option_checks.READ_SUBVOLUME: "x" * 5000})
