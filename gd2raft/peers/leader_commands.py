@@ -12,7 +12,7 @@ from gd2raft.commands.peer_remove import PeerRemove, check_removable
 from gd2raft.commands.peer_replace import PeerReplace, check_lost
 from gd2raft.core import model
 from gd2raft.core.liveness import LOST_GRACE_S, Liveness
-from gd2raft.core.plan import NotFound, Refused, View
+from gd2raft.core.plan import REGAIN_QUORUM, NotFound, Refused, View
 from gd2raft.membership import Membership
 from gd2raft.peers.autopilot import Autopilot
 from gd2raft.peers.peer_client import PeerClient
@@ -87,17 +87,33 @@ class LeaderCommands:
 
     async def _without_vote(self, peer: model.Peer, call: CommandCall) -> Done:
         try:
+            await self._keep_quorum_without(peer)
             await self._autopilot.retire(peer.id)
         except StoreError as error:
             raise Refused(
                 f"peer {peer.hostname} votes and could not be relieved of it: {error}",
-                hint="try again",
+                hint=f"try again; if it stays, {REGAIN_QUORUM}",
                 http=503,
             ) from error
         try:
             return await self._engine.run(call)
         finally:
             self._autopilot.stays(peer.id)
+
+    async def _keep_quorum_without(self, peer: model.Peer) -> None:
+        """Where the majority hangs on this peer, a voter that is down loses its vote first.
+
+        Else the voters that remain could decide nothing, not even that. Raises StoreError.
+        """
+        voters = self._store.status().voters
+        if peer.id not in voters:
+            return
+        others = sorted({*voters} - {peer.id, self._membership.peer_id})
+        states = await asyncio.gather(*map(self._peers.state, others))
+        down = [voter for voter, state in zip(others, states, strict=True) if state is None]
+        if down and len(voters) == 2 * len(down) + 1 and await self._answers(peer):
+            await self._autopilot.retire(down[0])
+            self._autopilot.stays(down[0])
 
     async def _hand_over(self) -> None:
         successor = await self._autopilot.successor()

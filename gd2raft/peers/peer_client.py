@@ -228,29 +228,29 @@ class PeerClient:
             return None
         return msgspec.json.decode(reply.payload, type=jobs.Progress) if reply.payload else None
 
+    async def state(self, peer_id: str, timeout_s: float = ALIVE_S) -> methods.PeerState | None:
+        """None when the peer can't be asked in time."""
+        try:
+            state: methods.PeerState = await self._call(
+                peer_id, methods.PEER_STATE, methods.Empty(), timeout_s
+            )
+        except RpcError:
+            return None
+        return state
+
     async def disk_full(self, peer_id: str) -> bool:
         """Whether the peer says that the disk of its log is full; False too when it can't be asked
         in time.
         """
-        try:
-            state: methods.PeerState = await self._call(
-                peer_id, methods.PEER_STATE, methods.Empty(), DISK_S
-            )
-        except RpcError:
-            return False
-        return state.disk_full
+        state = await self.state(peer_id, DISK_S)
+        return state is not None and state.disk_full
 
     async def notices(self, peer_id: str) -> list[methods.Notice]:
         """What the peer has to say of its machine and, if it leads, of other peers; nothing when it
         can't be asked in time.
         """
-        try:
-            state: methods.PeerState = await self._call(
-                peer_id, methods.PEER_STATE, methods.Empty(), NOTICES_S
-            )
-        except RpcError:
-            return []
-        return state.notices
+        state = await self.state(peer_id, NOTICES_S)
+        return state.notices if state else []
 
     async def reach(self, peer_id: str, query: methods.ReachQuery, timeout_s: float) -> list[str]:
         """Why each check fails on that peer; nothing when it can't be asked."""
