@@ -124,7 +124,7 @@ TOML_TYPES = {
     str: "a text in quotes",
     bool: "true or false",
     int: "a number",
-    float: "a number",
+    float: "a fraction",
     list: "a list",
     dict: "a table",
 }
@@ -260,7 +260,7 @@ def check_types(values: dict[str, Any], path: str) -> None:
         if not isinstance(value, wanted):
             example = (
                 f"{key} = {str(default_of(key)).lower()}"
-                if wanted is bool
+                if wanted is not str
                 else f'{key} = "{default_of(key) or "..."}"'
             )
             found = (

@@ -74,7 +74,7 @@ def end(session: Session, identity: str) -> None:
 def still_stuck(answer: Answer) -> Problem:
     return Problem(
         f"transaction {answer.data['id']} is stuck again",
-        hint="mend what failed on the peers above and resume again (when a peer returns, it is tried by itself), or gd2 transaction abort",
+        hint=f"it does not end by itself: mend what failed on the peers above and resume again, or gd2 transaction abort {answer.data['id']}",
     )
 
 
@@ -109,8 +109,9 @@ def info_text(found: dict[str, Any], paint: Paint) -> str:
             f"If that can never be (its disk is gone): gd2 transaction forget {clean(found['id'])}"
         ]
     if found["phase"] == "stuck":
+        identity = clean(found["id"])
         lines += [
-            "What to do: mend that peer, then gd2 transaction resume; or gd2 transaction abort, which frees the locks and leaves the undo to the peer"
+            f"What to do: mend that peer, then gd2 transaction resume {identity}; or gd2 transaction abort {identity}, which frees the locks and leaves the undo to the peer"
         ]
     return "\n".join(lines)
 

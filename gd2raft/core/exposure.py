@@ -124,7 +124,7 @@ def warnings(view: model.View, *, kept: bool) -> Iterator[str]:
         by_itself = authority.root and not authority.renewing
         yield (
             f"{'client machines' if by_itself else 'bricks and client machines'} trust certificates of former peers "
-            "until `gd2 client rekey`, which needs no unmount"
+            "until `gd2 client rekey start` and `commit`, which need no unmount"
         )
     started = [volume for volume in view.volumes() if volume.state is model.VolumeState.STARTED]
     if lasting := [volume.name for volume in started if _keeps_connections(volume)]:

@@ -42,7 +42,7 @@ CODES = (
         "NO_QUORUM",
         Severity.ERROR,
         "most voters can't be reached: reads go on, changes are refused",
-        "start the daemons of more voters: changes of the pool are refused until most of them are up. If they are lost for good: docs/operate/recovery.md",
+        "start the daemons of more voters (with store = etcd: more members of etcd): changes of the pool are refused until most of them are up. If they are lost for good: docs/operate/recovery.md",
         "gd2 cluster status",
     ),
     Code(
@@ -300,7 +300,7 @@ CODES = (
         Severity.INFO,
         "users or client machines have the keys of an export that was restored: any that were revoked "
         "after it was made count again",
-        "`gd2 user remove` or `gd2 user renew` for each user; `gd2 client rekey` for the machines",
+        "`gd2 user remove` or `gd2 user renew` for each user; for the machines `gd2 client rekey start`, new files of `gd2 client certificate NAME`, then `gd2 client rekey commit`",
         "gd2 user list",
     ),
     Code(
@@ -315,7 +315,7 @@ CODES = (
         "TLS_PENDING",
         Severity.WARNING,
         "`client.ssl` or `server.ssl` was changed on a started volume, which still runs as before",
-        "stop the volume and start it; one with copies changes over by `gd2 volume tls VOLUME on` or `off`",
+        "set both alike and, for on, put certificates on all its peers and clients; only then stop the volume and start it. One with copies changes over by `gd2 volume tls VOLUME on` or `off`",
         "gd2 volume tls {volume} status",
     ),
     Code(

@@ -136,7 +136,10 @@ def _of_pool(view: model.View, seen: Seen) -> Iterator[Finding]:
         if notice.code in BY_NAME:
             name = _name(view, notice.peer_id)
             yield Finding(notice.code, notice.what, About.PEER, name, notice.peer_id)
-    if not seen.quorum:
+    if not seen.quorum and not seen.voters:
+        what = "the pool's store can't be reached, or has no quorum"
+        yield Finding("NO_QUORUM", what, About.POOL, since=seen.quorum_lost_at)
+    elif not seen.quorum:
         what = f"most of the {seen.voters} voters can't be reached"
         yield Finding("NO_QUORUM", what, About.POOL, since=seen.quorum_lost_at)
     elif not seen.leader:

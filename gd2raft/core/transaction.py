@@ -42,9 +42,6 @@ from gd2raft.core.phases import (
 from gd2raft.core.phases import RESULTS_KEPT as RESULTS_KEPT
 from gd2raft.core.plan import Barrier, Change, Plan, Step, StepKind, make_commit
 
-TRY_AGAIN = "try again, over REST with another Idempotency-Key"
-"""With the same one the same answer is given: it is remembered."""
-
 
 class Propose(msgspec.Struct, frozen=True):
     """Commit this; answer with `committed` or `conflicted`."""
@@ -175,19 +172,8 @@ class Life:
 
     def conflicted(self, moved: tuple[str, ...]) -> Instruction:
         """An expectation of the proposed commit didn't hold."""
-        if self._at in (_At.END, _At.UNDO, _At.ABORT) or (self._txn_key in moved and self.revision):
+        if self.revision:  # once it has begun, only its own record is expected
             return self.taken_over(moved)
-        if self._at is _At.CHANGE and self.plan.before:
-            problem = StepProblem(
-                peer_id="",
-                step="commit",
-                error=f"the state moved meanwhile: {', '.join(moved[:5])}",
-                hint=TRY_AGAIN,
-            )
-            self._problems.append(problem)
-            self._phase = Phase.PREPARING
-            self._undo_from = len(self.plan.before)
-            return self._enter_undoing()
         self._at = _At.ENDED
         return Finish("conflict", moved=moved)
 
@@ -511,7 +497,10 @@ class Life:
 
 
 _ABANDONED = StepProblem(
-    peer_id="", step="", error="it was interrupted before its changes, and undone", hint=TRY_AGAIN
+    peer_id="",
+    step="",
+    error="it was interrupted before its changes, and undone",
+    hint="try again, over REST with another Idempotency-Key",  # the same one gets this again
 )
 
 

@@ -48,6 +48,7 @@ from gd2raft.peers.names import Names
 from gd2raft.peers.pool_membership import PoolMembership
 from gd2raft.peers.probe import Prober
 from gd2raft.store.interface import StoreError
+from gd2raft.transaction.results import unavailable
 from gd2volgen.tables import option_table
 
 ASKED_AT_ONCE = 16
@@ -153,8 +154,10 @@ class RequestFacts:
         if found.id == self._pool.peer_id:
             cloned = bool(found.instance) and found.instance != self._instance
         else:
-            known = self._pool.view().peer(found.id) is not None
-            cloned = known and found.pool != self._pool.identity.pool_id
+            known = self._pool.view().peer(found.id)
+            cloned = known is not None and found.pool != self._pool.identity.pool_id
+            if known is not None and not cloned:
+                await self._movers.check_no_copy(known, found.address, found.instance)
         return await self._prober.renew(found) if cloned else found
 
     def _check_probing(self) -> None:
@@ -230,8 +233,7 @@ class RequestFacts:
         path = quota.check_path(request.path)
         answered = await self._queries.answer(volume.name, "quota-resolve", {"path": path})
         if answered.error:
-            hint = str(answered.value.get("hint") or f"gd2 volume status {volume.name}")
-            raise Failed(answered.error, hint=hint, code="not-mounted")
+            raise Failed(answered.error, hint=answered.hint(volume.name), code="not-mounted")
         gfid = str(answered.value["gfid"])
         if not gfid and isinstance(request, QuotaSetLimit):
             raise NotFound(
@@ -277,6 +279,4 @@ class RequestFacts:
                     Commit((Expect(key, item.modified if item else ABSENT),), put), timeout_s=5.0
                 )
             except StoreError as error:
-                raise Unavailable(
-                    f"this peer's own address could not be written down: {error}", hint="try again"
-                ) from error
+                raise unavailable(error) from error

@@ -139,6 +139,6 @@ def _tls(volumes: Sequence[model.Volume]) -> Iterator[str]:
         )
         if bricks != clients:
             those, others = ("bricks", "clients") if bricks else ("clients", "bricks")
-            yield f"the {those} of volume {volume.name} talk TLS and its {others} don't: set {tls_files.SERVER} and {tls_files.CLIENT} alike"
+            yield f"the {those} of volume {volume.name} talk TLS and its {others} don't: set {tls_files.SERVER} and {tls_files.CLIENT} alike, then stop the volume and start it"
         elif not volume.tls and (trouble := tls_files.trouble(running(volume))):
             yield f"it can't talk TLS, which volume {volume.name} wants: {trouble}"

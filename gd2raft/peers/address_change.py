@@ -21,7 +21,7 @@ import structlog
 
 from gd2raft.commands.peer_add import FoundPeer
 from gd2raft.commands.peer_edit import PeerEdit
-from gd2raft.config import join_address
+from gd2raft.config import CLIENT_PORT, join_address
 from gd2raft.core import model
 from gd2raft.core.addresses import canonical, hosts_of, ip_address, is_any, port_of
 from gd2raft.core.plan import Conflict, Failed
@@ -115,15 +115,22 @@ class Movers:
             )
         if instance and answer.instance != instance:
             raise Conflict(message(peer.id, address), code=RUNS_TWICE)
-        if address != peer.addresses[0]:
-            known = await self._reached(peer)
-            if known is not None and known.instance != answer.instance:
-                raise Conflict(
-                    message(peer.id, f"at {peer.addresses[0]} and at {address}"), code=RUNS_TWICE
-                )
+        await self.check_no_copy(peer, address, answer.instance)
         return msgspec.structs.replace(
             request, found=answer.found, trades=await self._trader(peer, address)
         )
+
+    async def check_no_copy(self, peer: model.Peer, address: str, instance: str) -> None:
+        """The process `instance` answers as the peer at `address`.
+
+        Raises Conflict when another one does so at the address that the peer is known by.
+        """
+        if address != peer.addresses[0]:
+            known = await self._reached(peer)
+            if known is not None and known.instance != instance:
+                raise Conflict(
+                    message(peer.id, f"at {peer.addresses[0]} and at {address}"), code=RUNS_TWICE
+                )
 
     async def _trader(self, peer: model.Peer, address: str) -> FoundPeer | None:
         """The peer that is known by `address`, if it answers where `peer` was."""
@@ -173,9 +180,12 @@ def unseen(peer: model.Peer, host: str, address: str, force: bool, error: Except
         hint = "`gd2 peer list` shows where the peers are" if error.code == H_WRONG_PEER else ""
         raise Conflict(error.message, hint=hint, code=error.code) from error
     if not force:
+        hint = "start its daemon there first; with force the address is changed all the same"
+        if port_of(address) == CLIENT_PORT:
+            hint = f"leave out the port, which is that of clients: gd2 peer edit {peer.id} address {host}"
         raise Failed(
             f"peer {peer.id} does not answer at {address}: {str(error) or type(error).__name__}",
-            hint="start its daemon there first; with force the address is changed all the same",
+            hint=hint,
             code="unreachable",
         ) from error
     return FoundPeer(

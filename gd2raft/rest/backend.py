@@ -96,6 +96,10 @@ class Answered(msgspec.Struct, frozen=True, kw_only=True):
     value: dict[str, Any] = {}
     error: str = ""
 
+    def hint(self, volume: str) -> str:
+        """What to do about `error`: what the peer advises, else to look at the bricks."""
+        return str(self.value.get("hint") or f"gd2 volume status {volume}")
+
 
 class Watch(Protocol):
     """Batches of changes in revision order.

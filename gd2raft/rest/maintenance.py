@@ -108,7 +108,7 @@ async def clear_locks(call: Call) -> Reply:
         )
     )[me]
     if found.error:
-        raise Failed(found.error, hint=f"gd2 volume status {volume.name}", code="not-cleared")
+        raise Failed(found.error, hint=found.hint(volume.name), code="not-cleared")
     if found.value.get("missing"):
         raise NotFound(
             f"there is no {path} in volume {volume.name}",

@@ -70,7 +70,7 @@ async def get_limits(call: Call) -> Reply:
     )
     answered = answers[me]
     if answered.error:
-        raise Failed(answered.error, hint=f"gd2 volume status {volume.name}", code="not-mounted")
+        raise Failed(answered.error, hint=answered.hint(volume.name), code="not-mounted")
     found = answered.value["directories"]
     if path and not found:
         raise NotFound(

@@ -404,7 +404,7 @@ async def local(
     if answered.error:
         raise Failed(
             answered.error,
-            hint=answered.value.get("hint") or f"gd2 volume status {volume.name}",
+            hint=answered.hint(volume.name),
             code="heal-tool",
         )
     return answered.value

@@ -268,7 +268,7 @@ class RestServer:
             if endpoint.command:
                 raise OutcomeUnknown(
                     "it did not end in time, and may or may not happen",
-                    hint="ask again with the same Idempotency-Key",
+                    hint="look at the result; over REST, ask again with the same Idempotency-Key",
                 ) from None
             raise Late("no answer in time", hint="try again") from None
 

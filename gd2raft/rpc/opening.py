@@ -236,8 +236,14 @@ def _dial_error(
         made = DialFailed(
             f"peer RPC at {address}: {cause}: is the peer up, and is no firewall between?"
         )
-    elif isinstance(error, OSError) and error.errno == errno.EINVAL and local_address:
-        cause = f"can't be reached from {local_address}, our own address"  # of 127.0.0.0/8, usually
+    elif (
+        isinstance(error, OSError)
+        and error.errno in (errno.EINVAL, errno.EAFNOSUPPORT)
+        and local_address
+    ):
+        cause = (
+            f"can't be reached from {local_address}, our own address"  # loopback, or other family
+        )
         made = DialFailed(
             f"peer RPC at {address}: {cause}: give this daemon an address of that network"
         )

@@ -146,7 +146,7 @@ class Initiator:
             if now >= deadline or (began and now - waiting_since > max(ELECTION_WAIT_S, 10.0)):
                 raise OutcomeUnknown(
                     f"the outcome of {call.command} is unknown: {last}",
-                    hint="ask again with the same Idempotency-Key, or look at the result",
+                    hint="it is finished or undone by itself: look at the result once `gd2 transaction list` doesn't show it. Over REST, ask again with the same Idempotency-Key",
                 )
             await asyncio.sleep(RETRY_EVERY_S)
 
@@ -233,7 +233,7 @@ def no_leader(status: StoreStatus) -> CommandError:
     if status.quorum:
         return Unavailable(
             "no leader was elected in time, nothing was changed",
-            hint="try again in a few seconds",
+            hint="try again in a few seconds; if it stays, the daemons' logs say why none of them leads",
             code="no-leader",
         )
     return Unavailable(

@@ -29,7 +29,6 @@ from gd2raft.core.phases import (
 )
 from gd2raft.core.plan import (
     LOCK_WAIT_S,
-    REGAIN_QUORUM,
     Command,
     CommandError,
     Conflict,
@@ -45,13 +44,13 @@ from gd2raft.core.plan import (
 )
 from gd2raft.core.transaction import Finish, Instruction, Life, Propose, Run, describe
 from gd2raft.membership import Membership
-from gd2raft.store.interface import NoLeader, NoQuorum, StoreError
 from gd2raft.store.interface import OutcomeUnknown as StoreOutcomeUnknown
+from gd2raft.store.interface import StoreError
 from gd2raft.tasks import cancel_tasks
 from gd2raft.transaction.lock_queue import Busy, LockQueue
 from gd2raft.transaction.messages import CommandCall, Done, NotLeader, RunStep, StepCall
 from gd2raft.transaction.plan_checks import broken_plans, check_result, check_undoable
-from gd2raft.transaction.results import answer_of, check_key, remembered, stuck
+from gd2raft.transaction.results import answer_of, check_key, remembered, stuck, unavailable
 
 PLAN_SHARE = 0.9
 """Of its time that a command may spend before it begins, so that its caller is told why it didn't.
@@ -136,10 +135,7 @@ class LeaderEngine:
                 or caller.cancelling()
             ):
                 raise
-            raise OutcomeUnknown(
-                "this daemon stopped while the command ran",
-                hint="the next leader finishes or undoes it",
-            ) from error
+            raise OutcomeUnknown("this daemon stopped while the command ran") from error
 
     def _spawn(self, transaction_id: str, work: Coroutine[Any, Any, Done]) -> asyncio.Task[Done]:
         task = asyncio.create_task(work, name=f"transaction {transaction_id}")
@@ -188,7 +184,7 @@ class LeaderEngine:
     def _check_leading(self) -> None:
         status = self._store.status()
         if status.role != "leader":
-            raise NotLeader(f"peer {self._peer_id} doesn't lead", hint="ask again")
+            raise NotLeader(f"peer {self._peer_id} doesn't lead")
 
     async def _attempts(self, call: CommandCall) -> Done:
         if (ended := await self._before(call)) is not None:
@@ -285,7 +281,7 @@ class LeaderEngine:
         try:
             return await self._store.linearizable(timeout_s=COMMIT_TIMEOUT_S) == revision
         except StoreError as error:
-            raise _unavailable(error) from error
+            raise unavailable(error) from error
 
     @staticmethod
     def _decode(command: Command[Any], call: CommandCall) -> object:
@@ -382,28 +378,18 @@ class LeaderEngine:
             result = await self._store.commit(commit, timeout_s=COMMIT_TIMEOUT_S)
         except TooLarge as error:
             if begun:
-                raise OutcomeUnknown(
-                    f"the command was begun, then: {error}",
-                    hint="it is finished or undone by itself",
-                ) from error
+                raise OutcomeUnknown(f"the command was begun, then: {error}") from error
             raise Refused(str(error), code="too-large") from error
         except NotLeader as error:
             raise (
-                OutcomeUnknown("the leader changed while the command ran", hint="ask again")
-                if begun
-                else error
+                OutcomeUnknown("the leader changed while the command ran") if begun else error
             ) from error
         except StoreOutcomeUnknown as error:
-            raise OutcomeUnknown(
-                str(error), hint="the next leader finishes or undoes it"
-            ) from error
+            raise OutcomeUnknown(str(error)) from error
         except StoreError as error:
             if begun:
-                raise OutcomeUnknown(
-                    f"the command was begun, then: {error}",
-                    hint="the next leader finishes or undoes it",
-                ) from error
-            raise _unavailable(error) from error
+                raise OutcomeUnknown(f"the command was begun, then: {error}") from error
+            raise unavailable(error) from error
         return (
             life.committed(result.revision)
             if result.outcome == "done"
@@ -493,10 +479,7 @@ class LeaderEngine:
             ):
                 raise stuck(record, item.modified)
             await self._changed(model.RESULTS + call.id, deadline)
-        raise OutcomeUnknown(
-            f"transaction {call.id} has not ended yet",
-            hint="ask again with the same Idempotency-Key",
-        )
+        raise OutcomeUnknown(f"transaction {call.id} has not ended yet")
 
     async def _wait_for_locks(self, plan: Plan, deadline: float) -> None:
         """Those that something outside of the queue holds: what an earlier leader left, or a stuck
@@ -632,14 +615,3 @@ class LeaderEngine:
 def queued_for(plan: Plan) -> tuple[str, ...]:
     """What commands wait for each other for: their locks; one that takes none, the keys that it changes."""
     return plan.locks or tuple(change.key for change in plan.changes)
-
-
-def _unavailable(error: StoreError) -> Unavailable:
-    # else this peer's own store has stopped: its disk failed
-    few = isinstance(error, NoQuorum | NoLeader)
-    return Unavailable(
-        str(error),
-        hint=REGAIN_QUORUM
-        if few
-        else "ask another peer if the fault is this peer's; one of etcd has to be mended there",
-    )

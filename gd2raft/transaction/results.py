@@ -6,8 +6,8 @@ from __future__ import annotations
 
 from gd2raft.core import model
 from gd2raft.core.phases import Remembered, Transaction
-from gd2raft.core.plan import Failed, Refused
-from gd2raft.store.interface import Store
+from gd2raft.core.plan import REGAIN_QUORUM, Failed, Refused, Unavailable
+from gd2raft.store.interface import NoLeader, NoQuorum, Store, StoreError
 from gd2raft.transaction.messages import CommandCall, Done
 
 
@@ -50,6 +50,14 @@ def answer_of(ended: Remembered, revision: int, identity: str) -> Done:
         fields=fields | {"transaction": identity, "all": list(ended.warnings)},
         revision=revision,
     )
+
+
+def unavailable(error: StoreError) -> Unavailable:
+    """The answer when the store took no change: for want of voters, or of space or a sound disk."""
+    if isinstance(error, NoQuorum | NoLeader):
+        return Unavailable(str(error), hint=REGAIN_QUORUM)
+    hint = "ask another peer if the fault is this peer's; one of etcd has to be mended there"
+    return Unavailable(str(error), hint=hint)
 
 
 def stuck(record: Transaction, revision: int) -> Failed:

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import os
 import re
 import shutil
+import signal
 
 import pytest
+from kit.machine import tmpfs
 from kit.network import health_says, healthy, reaches_all, warnings_of
 from kit.peer import Peer
 from kit.pool import MakePool
@@ -43,6 +46,9 @@ def test_advice_leads_out(make_pool: MakePool) -> None:
     assert "no client" in warnings_of(peer, OPTIONS, {"options": {"auth.allow": "all"}})
     assert not warnings_of(peer, OPTIONS, {"options": {"auth.allow": "10.77.9.9"}})
     healthy(peer)
+    with tmpfs(peer.machine, peer.run_folder / "mounts", "ro"):
+        refused = peer.gd2("volume", "clear-locks", "v", "/", "kind", "all", "posix")
+    assert "full or read-only" in refused.err
     follow(peer, "volume quota v limit-usage / 1GB")
 
     mount = pool.mount("v")
@@ -79,6 +85,34 @@ def test_one_copy_becomes_three_in_one_step_once_it_is_unmounted(make_pool: Make
     last.brick_folder("v").rename(last.brick_folder("unmounted"))
     last.machine.run(["kill", "-9", str(pid)])
     health_says(pool[0], "BRICK_OFFLINE", "its disk is not mounted")
+
+
+def test_a_copy_of_a_peer_joins_as_it_is_told_and_a_detach_keeps_the_quorum(
+    make_pool: MakePool,
+) -> None:
+    pool = make_pool(3)
+    first, second, copy = pool.start().form(2).peers
+    refused = first.gd2("peer", "edit", second.address, "address", f"{second.address}:24007")
+    first.gd2_done(*refused.err.partition("that of clients: gd2 ")[2].splitlines()[0].split())
+
+    copy.kill()
+    shutil.rmtree(copy.state)
+    os.kill(second.pid, signal.SIGSTOP)
+    shutil.copytree(second.state, copy.state)
+    os.kill(second.pid, signal.SIGCONT)
+    copy.start().ready()
+    assert "as a new peer" in first.gd2("peer", "probe", copy.address).err
+    copy.kill()
+    shutil.rmtree(copy.state)
+    first.gd2_done("peer", "probe", copy.start().ready().address)
+    pool.whole()
+
+    leader = pool.leader()
+    down, leaver = (peer for peer in pool.peers if peer is not leader)
+    down.kill()
+    leader.gd2_done("peer", "detach", leaver.address)
+    assert leader.status["quorum"]
+    pool.whole([leader, down.start().ready()])
 
 
 def test_the_last_peer_of_a_pool_that_another_founded_can_join_again(make_pool: MakePool) -> None:

@@ -85,7 +85,8 @@ def _volfile(graph: str) -> Iterator[str]:
     """A file without a name: it has the credentials of trusted clients, and needs no run folder."""
     with contextlib.ExitStack() as stack:
         try:
-            file = stack.enter_context(tempfile.TemporaryFile(buffering=0))
+            # no fallback: glfsheal itself fails without a writable /tmp, and does not say why
+            file = stack.enter_context(tempfile.TemporaryFile(buffering=0, dir="/tmp"))
             file.write(graph.encode())
         except OSError as error:
             raise AskFailed(

@@ -149,7 +149,7 @@ class Mirror:
         if head < self.head:
             raise Replaced(
                 f"the pool in etcd went back from revision {self.head} to {head}: was it emptied, or an older backup restored? "
-                "Restore the right one, or start the daemon again to go on from there"
+                "Restore the right backup, unless this one is meant; then start this daemon again"
             )
 
     # keeping up
@@ -215,7 +215,7 @@ class Mirror:
         )
         if not await self.load():
             raise Replaced(
-                f"the pool is gone from etcd ({self._layout.pool.decode()}): restore etcd's backup; this peer keeps its bricks running"
+                f"the pool is gone from etcd ({self._layout.pool.decode()}): restore etcd's backup, then start this daemon again; its bricks run on"
             )
 
     def _take(self, part: WatchPart) -> None:
