@@ -37,6 +37,8 @@ from gd2raft.store.raft.storage import WAL
 sys.path.insert(0, str(HERE.parent / "rest"))
 from rest_kit import Rest
 
+from gd2raft.core import former_peers
+
 pytestmark = pytest.mark.fast
 
 RECORDS: dict[str, type[model.Record]] = {
@@ -59,6 +61,7 @@ RECORDS: dict[str, type[model.Record]] = {
     secret_changes.CHANGES: secret_changes.Change,
     volume_authority.KEY: volume_authority.Authority,
     mutes.MUTES: mutes.Mute,
+    former_peers.FORMER_PEERS: former_peers.FormerPeer,
     conditions.key_of(""): conditions.Conditions,
     "jobs/": jobs.Job,
     "job-results/": jobs.Progress,
