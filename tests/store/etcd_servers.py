@@ -25,6 +25,8 @@ NETWORK = "127.20"
 CLIENT, PEER = 2379, 2380
 START_S = 30.0
 ATTEMPTS = 3
+LESS_CPU = ("GOMAXPROCS=1", "GOGC=400")
+"""No idle thread spins, and garbage is collected less often."""
 
 
 def need_etcd() -> None:
@@ -103,7 +105,7 @@ class EtcdServers:
         ]
         self._folder.mkdir(parents=True, exist_ok=True)
         self.processes[number] = self._places[number].start(
-            ["etcd", *words], self._folder / f"e{number}.log"
+            ["env", *LESS_CPU, "etcd", *words], self._folder / f"e{number}.log"
         )
 
     def start_all(self) -> None:
