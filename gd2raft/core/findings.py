@@ -267,7 +267,7 @@ CODES = (
         "HEAL_PENDING",
         Severity.INFO,
         "files wait to be healed: a copy or fragment missed changes while its brick was away",
-        "the self-heal daemon does it by itself: gd2 volume heal VOLUME info shows what is left",
+        "the self-heal daemon does it by itself, once all bricks run and unless it is switched off (`gd2 volume heal VOLUME enable`): gd2 volume heal VOLUME info shows what is left",
         "gd2 volume heal {volume} info summary",
     ),
     Code(

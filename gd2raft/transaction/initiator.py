@@ -145,7 +145,7 @@ class Initiator:
                 return ended
             if now >= deadline or (began and now - waiting_since > max(ELECTION_WAIT_S, 10.0)):
                 raise OutcomeUnknown(
-                    f"the outcome of {call.command} is unknown: {last}",
+                    f"the outcome of {call.command} is unknown: {str(last) or 'no answer in time'}",
                     hint="it is finished or undone by itself: look at the result once `gd2 transaction list` doesn't show it. Over REST, ask again with the same Idempotency-Key",
                 )
             await asyncio.sleep(RETRY_EVERY_S)

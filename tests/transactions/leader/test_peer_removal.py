@@ -39,7 +39,7 @@ async def test_a_caller_whose_time_is_up_is_told_that_the_outcome_is_unknown(
     pool: EnginePool,
 ) -> None:
     gate = Gate(pool)
-    with pytest.raises(OutcomeUnknown, match="outcome of volume-create is unknown"):
+    with pytest.raises(OutcomeUnknown, match=r"outcome of volume-create is unknown: \w"):
         await pool.run("volume-create", 2, timeout_s=0.1, key="k", **CREATE)
     gate.open()
     done = await pool.run("volume-create", 2, key="k", **CREATE)
