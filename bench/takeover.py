@@ -21,6 +21,7 @@ from bench.takeover_cluster import BASE_PORT, BRICKS, MAX_PORT, READY_S, Cluster
 from bench.takeover_kills import at_point
 from bench.volfile_compare import file_differences
 from gd2raft.process import installed
+from gd2raft.takeover import quotad_filter
 
 MARKS = "/var/lib/glusterd/vols/"
 """Where marker's time stamps (of geo-replication) are: below the folder of whoever runs the brick."""
@@ -34,17 +35,26 @@ def main(arguments: list[str]) -> int:
     parser.add_argument("--ipv6", action="store_true", help="machines have no IPv4")
     parser.add_argument("--kills", action="store_true", help="kill run and undo at every point")
     parser.add_argument("--at", type=int, help="of --kills: on this peer (default: the second)")
+    parser.add_argument(
+        "--detours",
+        action="store_true",
+        help="undo after a change on glusterd's side, and with a new peer",
+    )
     options = parser.parse_args(arguments)
     victim = options.at or min(2, options.peers)
     if not 1 <= victim <= options.peers:
         parser.error(f"--at is a peer from 1 to {options.peers}")
+    if options.detours and options.peers < 2:
+        parser.error("--detours needs at least 2 peers")
     with Cluster(options.peers, keep=options.keep, ipv6=options.ipv6) as cluster:
         trouble = []
-        for line in (
-            kills(cluster, victim)
-            if options.kills
-            else journey(cluster, make(cluster, options.volumes))
-        ):
+        if options.kills:
+            lines = kills(cluster, victim)
+        elif options.detours:
+            lines = detours(cluster)
+        else:
+            lines = journey(cluster, make(cluster, options.volumes))
+        for line in lines:
             print(line, flush=True)
             trouble.append(line)
     print(
@@ -58,6 +68,8 @@ def main(arguments: list[str]) -> int:
 def make(cluster: Cluster, more: int) -> list[str]:
     """Names of the volumes with a client."""
     size = len(cluster.peers)
+    if _is_11():
+        _protect_quotad(cluster)
     shapes: dict[str, tuple[list[str], int]] = {"spread": ([], size)}
     if size >= 3:
         shapes |= {
@@ -98,6 +110,15 @@ def make(cluster: Cluster, more: int) -> list[str]:
     return [*shapes, "far", "thin"]
 
 
+def _protect_quotad(cluster: Cluster) -> None:
+    """With two volumes, that of glusterd 11 crashes by itself, at times before the takeover. `over`
+    removes the filter again, so that the way back depends on the one that `undo` writes.
+    """
+    write = 'mkdir -p "${1%/*}"; printf %s "$2" > "$1"; chmod +x "$1"'
+    for peer, place in itertools.product(cluster.peers, quotad_filter.places()):
+        peer.run(["sh", "-ec", write, "write", place, quotad_filter.SCRIPT])
+
+
 def elsewhere(cluster: Cluster) -> None:
     """The volume `far`: with limits, without a brick on the first peer, by other names of peers."""
     places = [f"{alias(cluster.peers[1])}:{BRICKS}/far", f"{cluster.peers[2].address}:{BRICKS}/far"]
@@ -130,11 +151,13 @@ def over(cluster: Cluster, volumes: Sequence[str]) -> Iterator[str]:
     hook.write_text("#!/bin/sh\ntouch /run/hook-ran\n")
     hook.chmod(0o755)
     processes = _working(cluster)
-    before, files = printed(cluster, volumes, by_path=True), volfiles(cluster, volumes)
+    before, files = printed(cluster, volumes), volfiles(cluster, volumes)
     code: list[str] = []
     for peer in cluster.peers:
         began = time.monotonic()
         code = [cluster.take_over(peer, *code)]
+        if _is_11():
+            peer.run(["rm", "-f", *quotad_filter.places()])
         cluster.until_adopted(peer, *volumes)
         yield from _goes_on(cluster, f"{peer.name} over", began)
     yield from different(processes, _working(cluster))
@@ -204,6 +227,57 @@ def kills(cluster: Cluster, victim: int) -> Iterator[str]:
     yield from client.end()
 
 
+def detours(cluster: Cluster) -> Iterator[str]:
+    """Two ways back on which a glusterd meets copies of a volume that it has never had."""
+    first, new = cluster.peers[0], cluster.outside
+    cluster.volume("rep", ["replica", "2"], 2)
+    cluster.gluster("volume", "quota", "rep", "enable")
+    cluster.gluster("volume", "quota", "rep", "limit-usage", "/", "1GB")
+    client = cluster.mount("rep")
+
+    cluster.take_over(first)
+    cluster.until_adopted(first, "rep")
+    cluster.gluster("volume", "set", "rep", "performance.cache-size", "77MB", at=1)
+    yield from _back_with_the_same_bricks(cluster, [first], "rep")
+
+    for peer in cluster.peers:  # as `snapshot config` would, which needs LVM
+        info = peer.folder / "lib/vols/rep/info"
+        info.write_text(info.read_text().replace("hard-limit=256", "hard-limit=9"))
+    code: list[str] = []
+    cluster.start_gd2raft(new)
+    for peer in cluster.peers:
+        code = [cluster.take_over(peer, *code)]
+        cluster.until_adopted(peer, "rep")
+    cluster.take_over(cluster.peers[-1])  # returns when the pool knows
+    cluster.gluster("peer", "probe", new.name)
+    cluster.peers.append(new)
+    cluster.gluster(
+        "volume", "add-brick", "rep", "replica", "3", f"{new.name}:{BRICKS}/rep", "force"
+    )
+    cluster.gluster("volume", "create", "new", f"{new.name}:{BRICKS}/new", "force")
+    cluster.gluster("volume", "start", "new")
+    yield from _back_with_the_same_bricks(cluster, cluster.peers[::-1], "rep", "new")
+    yield from client.end()
+
+
+def _back_with_the_same_bricks(
+    cluster: Cluster, peers: Sequence[Host], *volumes: str
+) -> Iterator[str]:
+    def told(at: int) -> list[str]:
+        lines = cluster.gluster("volume", "info", at=at).splitlines()
+        return sorted(line for line in lines if line != "nfs.disable: on")
+
+    began, bricks, before = time.monotonic(), cluster.processes(), told(1)
+    for peer in peers:
+        cluster.go_back(peer)
+    cluster.until_connected()
+    for peer in peers:
+        cluster.until_adopted(peer, *volumes)
+        yield from _lines(f"volume info on {peer.name}", before, told(peer.number - 1))
+    yield from _goes_on(cluster, f"{', '.join(peer.name for peer in peers)} back", began)
+    yield from different(bricks, cluster.processes())
+
+
 def _goes_on(cluster: Cluster, what: str, began: float) -> Iterator[str]:
     took = time.monotonic() - began
     yield from (f"{c.name} stands: {c.errors}" for c in cluster.clients if not c.goes_on())
@@ -213,9 +287,7 @@ def _goes_on(cluster: Cluster, what: str, began: float) -> Iterator[str]:
     )
 
 
-def printed(
-    cluster: Cluster, volumes: Sequence[str], *, by_path: bool = False
-) -> dict[str, list[str]]:
+def printed(cluster: Cluster, volumes: Sequence[str]) -> dict[str, list[str]]:
     """Lines by command. glusterd lists services as their peers happen to answer: those are sorted."""
     commands = ["volume info", "volume get all all", *(f"volume get {v} all" for v in volumes)]
     found = {command: cluster.gluster(*command.split()).splitlines() for command in commands}
@@ -230,9 +302,7 @@ def printed(
         found[f"volume status {volume}"] = sorted(
             lines, key=lambda line: line if "Daemon on" in line else ""
         )
-        # with a path quotad is not asked: glusterd 11's would crash before the takeover
-        paths = ["/"] if by_path else []
-        limits = cluster.gluster("volume", "quota", volume, "list", *paths, check=False)
+        limits = cluster.gluster("volume", "quota", volume, "list", check=False)
         found[f"volume quota {volume} list"] = re.findall(r"(?m)^/\S* +\S+", limits)
     return found
 

@@ -28,11 +28,16 @@ class Version(msgspec.Struct, frozen=True, array_like=True):
 
 
 class VolumeVersion(msgspec.Struct, frozen=True, array_like=True):
-    """`op_versions`: lines of the file `info` that count for its checksum, and follow from options."""
+    """`op_versions`: lines of the file `info` that count for its checksum, and follow from options.
+
+    `unusual`: its other lines that gd2raft has no use for, where they differ from those of a new
+    volume (None for a line that it lacks). None when an older daemon wrote the record.
+    """
 
     info: Version
     quota: Version
     op_versions: dict[str, str]
+    unusual: dict[str, str | None] | None = None
 
     @property
     def numbers(self) -> tuple[int, int]:

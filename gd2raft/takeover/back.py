@@ -29,7 +29,15 @@ from gd2raft.recovery import recover
 from gd2raft.recovery.recover import stopped
 from gd2raft.store.raft.errors import StorageError
 from gd2raft.takeover import folder as glusterd
-from gd2raft.takeover import glusterd_run, quorum, quotad_filter, services, settings, way_back
+from gd2raft.takeover import (
+    glusterd_run,
+    outdated,
+    quorum,
+    quotad_filter,
+    services,
+    settings,
+    way_back,
+)
 from gd2raft.takeover import journal as journals
 from gd2raft.takeover.journal import Journal, TakeoverRefused
 
@@ -53,6 +61,9 @@ def undo(config: Config) -> Journal:
     journal = journals.load(state) or _of_newcomer(state)
     if journal.phase == "finished":
         raise TakeoverRefused("the way back was given up by `gd2 takeover finish`")
+    theirs = outdated.of_another_glusterd(
+        Path(journal.workdir)
+    )  # while a daemon still answers here
     if not services.glusterd_runs():
         end_gd2raft(state)
         try:
@@ -65,6 +76,9 @@ def undo(config: Config) -> Journal:
     for name in (DECIDED, FROM_GLUSTERD, takeover_arrival.INVITATION):
         (state / name).unlink(missing_ok=True)
     if not services.glusterd_runs():
+        if theirs:
+            folder = Path(journal.workdir)
+            write(folder, outdated.files(glusterd.read(folder), theirs))
         services.start_glusterd(journal.command)
     if journal.quorum and quorum.restore(journal.quorum):
         journal = journals.save(state, msgspec.structs.replace(journal, quorum=()))
@@ -178,7 +192,9 @@ def end_gd2raft(state: Path) -> None:
             os.kill(pid, signal.SIGTERM)
     while holders := list(daemons(state)):
         if time.monotonic() > deadline:
-            raise services.ServiceError(f"gd2raft (pid {holders[0]}) does not end")
+            raise services.ServiceError(
+                f"gd2raft (pid {holders[0]}) does not end: kill -9 {holders[0]}, and repeat"
+            )
         time.sleep(POLL_S)
 
 

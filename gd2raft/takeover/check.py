@@ -16,6 +16,7 @@ from gd2raft.takeover.records import TYPES, volume_of
 
 IN_CLUSTER = "Peer in Cluster"
 ON = ("on", "enable", "yes", "true", "1")
+RESTART = "kill glusterd alone, and start it again (on Debian its service ends the bricks too, unless it has KillMode=process)"
 HERE = "this peer"
 NOT_COMPARED = (
     f"{server_quorum.TYPE} ",
@@ -110,7 +111,7 @@ def notices(facts: Facts) -> Iterator[Problem]:
         yield Problem(
             "unknown-options",
             f"options of volumes that are kept, but have no effect: {', '.join(facts.unknown_options)}",
-            "reset them first (gluster volume reset VOLUME OPTION), or keep glusterd if you depend on them",
+            "keep glusterd if you depend on them",
         )
     if facts.config.client_host:
         yield Problem(
@@ -139,7 +140,7 @@ def _of_copies(copies: Copies) -> Iterator[Problem]:
             yield Problem(
                 "volume-differs",
                 f"volume {name} on {', '.join(peers)} differs from that on {', '.join(most)}: {what}",
-                f"{newest}. Where it is older: copy vols/{name}/info from there, and restart glusterd",
+                f"{newest}. Where it is older: copy the folder vols/{name} from there; then {RESTART}",
             )
 
 
@@ -162,7 +163,8 @@ def _of_pool(facts: Facts, peer: str) -> Iterator[Problem]:
                 "volume-differs",
                 f"volume {name} differs from that on {peer}, which is over already: {', '.join(lines[:6])}",
                 f"change it back here (an option: gluster volume set or reset {name} OPTION; `all` for a global one), "
-                "and make the change when all peers are over",
+                "and make the change when all peers are over. Where glusterd refuses that (a new volume, a new user.* option): "
+                "gd2 takeover undo on the peers that are over, and begin again",
             )
 
 
@@ -293,14 +295,14 @@ def _of_volume(volume: GlusterdVolume) -> Iterator[Problem]:
         yield Problem(
             "damaged",
             f"the files of volume {name} in glusterd's folder are incomplete: {error}",
-            f"copy vols/{name} from a peer that is sound, and restart glusterd",
+            f"copy vols/{name} from a peer that is sound; then {RESTART}",
         )
 
 
 WAYS_OUT = {
     "rdma": "stop it, and: gluster volume set {0} config.transport tcp",
     "nfs": "export it with NFS-Ganesha, and: gluster volume set {0} nfs.disable on",
-    "nfs-ganesha": "export it in NFS-Ganesha's own configuration, and: gluster volume set {0} ganesha.enable off",
+    "nfs-ganesha": "export it in NFS-Ganesha's own configuration, and: gluster nfs-ganesha disable. If that is disabled already: end glusterd on all peers, and remove ganesha.enable from their vols/{0}/info",
     "uss": "gluster volume set {0} features.uss off",
 }
 REFUSED: tuple[tuple[str, Callable[[GlusterdVolume], bool], str], ...] = (

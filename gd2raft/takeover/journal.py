@@ -61,7 +61,9 @@ def load(state: Path) -> Journal | None:
     except FileNotFoundError:
         return None
     except (OSError, msgspec.MsgspecError) as error:
-        raise JournalError(f"{state / FILE} can't be read: {error}") from error
+        raise JournalError(
+            f"{state / FILE} can't be read: {error}; restore it from a backup"
+        ) from error
 
 
 def save(state: Path, journal: Journal) -> Journal:

@@ -40,7 +40,10 @@ def facts(config: Config) -> Facts:
         if peers
         else {},
         pool_copies=_copies([p.name for p in peers or () if p.over][:POOL_ASKED]),
-        geo_replication=tuple(sorted(p.name for p in workdir.glob("geo-replication/*_*_*"))),
+        # folders only: the files beside them are keys, which outlive their session
+        geo_replication=tuple(
+            sorted(p.name for p in workdir.glob("geo-replication/*_*_*") if p.is_dir())
+        ),
         rebalancing=tuple(filter(stock.rebalances, rebalanced)),
         healing=tuple(v.name for v in known.volumes if any(map(_heals, known.own_bricks(v)))),
         multiplexed=tuple(sorted(pid for pid, line in ours if "--brick-mux" in line.words)),

@@ -86,7 +86,9 @@ def run(config: Config, code: str) -> Over:
 def _start(config: Config) -> Over:
     identity = identities.load(config.state)
     if identity is None:
-        raise TakeoverRefused(f"{config.state / identities.FILE} is missing: gd2 takeover undo")
+        raise TakeoverRefused(
+            f"{config.state / identities.FILE} is missing: restore it from a backup"
+        )
     address = identity.address or join_address(socket.gethostname(), config.peer_port)
     code = joining.invite(config.state, msgspec.structs.replace(identity, address=address))
     started = services.start_gd2raft() or any(back.daemons(config.state))

@@ -166,4 +166,6 @@ def _run(*command: str) -> None:
     except (OSError, subprocess.TimeoutExpired) as error:
         raise ServiceError(f"{' '.join(command)}: {error}") from error
     if done.returncode:
-        raise ServiceError(f"{' '.join(command)} failed with exit status {done.returncode}")
+        raise ServiceError(
+            f"{' '.join(command)} failed with exit status {done.returncode}: mend what its log names (/var/log/glusterfs/glusterd.log, journalctl), and repeat"
+        )

@@ -7,7 +7,6 @@ import socket
 import tarfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import Literal
 
 import msgspec
 
@@ -17,11 +16,9 @@ from gd2raft.takeover import back, services, settings, stock
 from gd2raft.takeover import folder as glusterd
 from gd2raft.takeover import journal as journals
 from gd2raft.takeover.journal import TakeoverRefused
+from gd2raft.takeover.stock import Owner
 
 ARCHIVE = "glusterd.tar.gz"
-CONNECT_S = 3.0
-
-Owner = Literal["gd2raft", "glusterd", "no answer"]
 
 
 class PeerOwner(msgspec.Struct, frozen=True):
@@ -40,19 +37,9 @@ def owners(config: Config) -> list[PeerOwner]:
     ids = [peer["uuid"] for peer in known.peers.values()]
     names = [peer["hostname1"] for peer in known.peers.values()]
     with ThreadPoolExecutor(stock.AT_ONCE) as threads:
-        others = map(PeerOwner, ids, names, threads.map(_owner, ids, names))
+        others = map(PeerOwner, ids, names, threads.map(stock.owner, ids, names))
     here = PeerOwner(known.own["UUID"], socket.gethostname(), own)
     return [here, *sorted(others, key=lambda peer: peer.name)]
-
-
-def _owner(peer_id: str, name: str) -> Owner:
-    if stock.is_over(peer_id, name):
-        return "gd2raft"
-    try:
-        socket.create_connection((name, settings.port(settings.read())), CONNECT_S).close()
-    except OSError:
-        return "no answer"
-    return "glusterd"
 
 
 def finish(config: Config) -> Path:

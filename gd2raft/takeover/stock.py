@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import http.client
+import socket
 import subprocess
 import xml.etree.ElementTree as ET
 from concurrent.futures import ThreadPoolExecutor
+from typing import Literal
 
 from gd2raft.takeover import settings
 from gd2raft.takeover.check import OtherPeer
@@ -15,6 +17,8 @@ ANSWER_S, REMOTE_S, PING_S = 130.0, 20.0, 3.0
 AT_ONCE = 16
 REBALANCE_RUNS = ("1", "5")
 """Status of one that moves data, and of one that fixes the layout."""
+
+Owner = Literal["gd2raft", "glusterd", "no answer"]
 
 
 def gluster(*words: str, host: str = "") -> ET.Element:
@@ -80,6 +84,16 @@ def is_over(peer_id: str, name: str) -> bool:
         return False
     finally:
         connection.close()
+
+
+def owner(peer_id: str, name: str) -> Owner:
+    if is_over(peer_id, name):
+        return "gd2raft"
+    try:
+        socket.create_connection((name, settings.port(settings.read())), PING_S).close()
+    except OSError:
+        return "no answer"
+    return "glusterd"
 
 
 def names_of(peer_id: str, host: str) -> tuple[str, ...]:

@@ -14,7 +14,7 @@ from collections.abc import Iterable, Mapping
 
 import msgspec
 
-from gd2raft.core import model, quotas, takeover
+from gd2raft.core import glusterd_versions, model, quotas, takeover
 from gd2raft.core.glusterd_versions import Version, Versions, VolumeVersion, newest
 from gd2raft.core.server_quorum import TYPE as QUORUM_TYPE
 from gd2raft.takeover import rebalances
@@ -49,6 +49,7 @@ NEW_VOLUME: Values = {
     "snap-max-hard-limit": "256",
 }
 """What glusterd 10.3 writes for a volume of its own."""
+OP_VERSIONS = ("op-version", "client-op-version")
 NEW_BRICK: Values = {
     "listen-port": "0",
     "rdma.listen-port": "0",
@@ -119,9 +120,16 @@ def versions(known: GlusterdFolder, left: Mapping[str, bytes]) -> Versions:
         volumes[old.info["volume-id"]] = VolumeVersion(
             Version(int(old.info["version"]), _digest(essence(volume_of(old)))),
             Version(int(old.quota_sum.get("version", "0")), _digest(limited)),
-            {key: old.info[key] for key in ("op-version", "client-op-version") if key in old.info},
+            {key: old.info[key] for key in OP_VERSIONS if key in old.info},
+            _unusual(old),
         )
     return Versions(options=Version(number, _digest(options)), volumes=volumes)
+
+
+def _unusual(old: GlusterdVolume) -> dict[str, str | None]:
+    kept, new = (info(volume_of(old), before, ()) for before in (old.info, NEW_VOLUME))
+    keys = sorted((kept.keys() | new.keys()) - {"version", *OP_VERSIONS})
+    return {key: kept.get(key) for key in keys if kept.get(key) != new.get(key)}
 
 
 def _digest(content: object) -> str:
@@ -152,17 +160,20 @@ def _quota_sum(name: str, old: GlusterdVolume | None, last: VolumeVersion) -> Fi
 
 
 def whole_folder(view: model.View, peer_id: str) -> Files:
-    """For a peer that never had a glusterd. It lacks the keys that only the others have kept: with
-    version 0 of everything it takes their copies when they meet, and is not rejected.
+    """For a peer that never had a glusterd. It writes the same as the others. Where the pool has not
+    recorded what only their folders have, it writes version 0: then it is not rejected, but takes
+    their copy when they meet.
 
     Volumes without a brick here are left out, and fetched as after a probe: a glusterd that replaces
     a volume while it starts may lose track of its self-heal daemon.
     """
     nothing = GlusterdFolder(own={"UUID": peer_id}, peers={}, options={}, volumes=())
     found = files(view, nothing, {})
+    pool = model.read(view.reader, glusterd_versions.KEY, Versions)
     for volume in view.volumes():
-        name = f"vols/{volume.name}/info"
-        found[name] = text_of({**parse((found[name] or b"").decode()), "version": "0"}).encode()
+        if pool is None or (volume.id in pool.volumes and pool.volumes[volume.id].unusual is None):
+            name = f"vols/{volume.name}/info"
+            found[name] = text_of({**parse((found[name] or b"").decode()), "version": "0"}).encode()
     foreign = [f"vols/{v.name}" for v in view.volumes() if peer_id not in v.peer_ids()]
     below = tuple(f"{folder}/" for folder in foreign)
     return {name: data for name, data in found.items() if not name.startswith(below)}
@@ -196,7 +207,8 @@ def _volume(
     folder = f"vols/{volume.name}"
     bricks = {_file_of(b): b for b in (_brick(view, volume, brick) for brick in volume.bricks())}
     handed = msgspec.structs.replace(volume, options=takeover.options_for_glusterd(view, volume))
-    values = info(handed, old.info if old else NEW_VOLUME, bricks)
+    recorded = {k: v for k, v in {**NEW_VOLUME, **(last.unusual or {})}.items() if v is not None}
+    values = info(handed, old.info if old else recorded, bricks)
     values |= {**last.op_versions, "version": str(number)}
     values = {key: value for key, value in values.items() if not key.startswith(discarded)}
     before = old.bricks if old else {}

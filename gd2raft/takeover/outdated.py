@@ -1,0 +1,61 @@
+"""Volumes that were changed on other glusterds while this peer was gd2raft's.
+
+A glusterd that fetches a newer copy of a started volume restarts its bricks. If its own copy says
+"stopped" it has none to stop, and adopts the running ones by their pid files. So such a volume is
+handed back as stopped, with a version that loses against every other.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from pathlib import Path
+
+from gd2raft.takeover import folder, stock
+from gd2raft.takeover.check import NOT_COMPARED
+from gd2raft.takeover.folder import GlusterdFolder, GlusterdVolume
+from gd2raft.takeover.records import is_option, volume_of
+from gd2raft.takeover.way_back import Files
+
+STARTED, STOPPED = "1", "2"
+
+Copies = Mapping[str, frozenset[str]]
+"""By volume, as `stock.volumes` describes them."""
+
+
+def of_another_glusterd(workdir: Path) -> Copies:
+    """Empty when none runs, or this peer never had one."""
+    try:
+        peers = folder.read(workdir).peers.values()
+    except folder.FolderError:
+        return {}
+    for peer in peers:
+        if stock.owner(peer["uuid"], peer["hostname1"]) == "glusterd":
+            return stock.volumes(peer["hostname1"]) or {}
+    return {}
+
+
+def files(known: GlusterdFolder, theirs: Copies) -> Files:
+    found: Files = {}
+    for volume in known.volumes:
+        if known.own_bricks(volume) and _differs(
+            known, volume, theirs.get(volume.name, frozenset())
+        ):
+            values = {**volume.info, "status": STOPPED, "version": "0"}
+            found[f"vols/{volume.name}/info"] = folder.text_of(values).encode()
+    return found
+
+
+def _differs(known: GlusterdFolder, volume: GlusterdVolume, theirs: frozenset[str]) -> bool:
+    """Only of a volume that is started on both sides."""
+    same = {f"id {volume.info['volume-id']}", "Started"}
+    if volume.info["status"] != STARTED or not same <= theirs:
+        return False
+    own = volume_of(volume)
+    lines = [f"brick {n} {b.host}:{b.path}" for n, b in enumerate(own.bricks(), 1)]
+    lines += [f"{key} {value}" for key, value in {**own.options, **known.options}.items()]
+    return _compared(lines) != _compared(theirs)
+
+
+def _compared(lines: Iterable[str]) -> set[str]:
+    wanted = (line for line in lines if line.startswith("brick ") or is_option(line.split(" ")[0]))
+    return {line for line in wanted if not line.startswith(NOT_COMPARED)}
