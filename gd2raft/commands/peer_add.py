@@ -31,7 +31,8 @@ class FoundPeer(msgspec.Struct, frozen=True, kw_only=True):
 
     `refusal`: why it doesn't want to join ("" when it does). `other_addresses`: HOST:PORT that the
     address stood for: a second way to it, for those who don't know the name. `tls_key`: digest of the public key
-    that it showed, and will be known by. `instance`: of its process.
+    that it showed, and will be known by. `instance`: of its process. `awaited`: the command ends
+    when it has the pool's state, or warns; an older leader passes over this field, and always waits.
     """
 
     id: str
@@ -48,6 +49,7 @@ class FoundPeer(msgspec.Struct, frozen=True, kw_only=True):
     other_addresses: Annotated[tuple[str, ...], ADDED] = ()
     tls_key: Annotated[str, ADDED] = ""
     instance: Annotated[str, ADDED] = ""
+    awaited: Annotated[bool, ADDED] = True
 
     def record(self, zone: str, metadata: dict[str, str]) -> model.Peer:
         """As the pool will know it. `zone` "": the one that it names itself."""
@@ -84,6 +86,11 @@ class PeerAdd(Request, frozen=True, kw_only=True):
         check_metadata(self.metadata)
         check_addresses(self.addresses)
 
+    def not_awaited(self) -> PeerAdd:
+        """Ends with the commit. The newcomer holds what is asked of it until it can answer."""
+        found = self.found and msgspec.structs.replace(self.found, awaited=False)
+        return msgspec.structs.replace(self, found=found)
+
 
 def check_addresses(addresses: Sequence[str]) -> None:
     if not addresses:
@@ -111,7 +118,8 @@ def plan_add(view: View, request: PeerAdd, ids: Ids) -> Plan:
     check_found(view, view.peers(), found)
     joined = plan_join(view, [found.record(request.zone, request.metadata)], {"peer": found.id})
     used = invitations.used(view, request.invitation, found.hostname, ids.now)
-    return msgspec.structs.replace(joined, changes=(*joined.changes, *used))
+    after = joined.after if found.awaited else ()
+    return msgspec.structs.replace(joined, changes=(*joined.changes, *used), after=after)
 
 
 def plan_join(view: View, newcomers: Sequence[model.Peer], result: dict[str, Any]) -> Plan:

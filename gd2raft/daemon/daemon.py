@@ -294,6 +294,7 @@ class Daemon:
             on_close=pool.connection_closed,
             standing=pool,
             tls=lambda: pool.tls.listener,
+            ready=pool.switched,
         )
         self.connections = ConnectionPool(
             self.policy,

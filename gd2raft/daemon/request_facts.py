@@ -48,6 +48,7 @@ from gd2raft.peers.names import Names
 from gd2raft.peers.pool_membership import PoolMembership
 from gd2raft.peers.probe import Prober
 from gd2raft.store.interface import StoreError
+from gd2raft.transaction.initiator import QUORUM_GRACE_S, RETRY_EVERY_S
 from gd2raft.transaction.results import unavailable
 from gd2volgen.tables import option_table
 
@@ -114,7 +115,7 @@ class RequestFacts:
 
     async def found(self, request: PeerAdd | PeerReplace) -> Request:
         """Ask the address who answers there."""
-        self._check_quorum()
+        await self._check_quorum()
         possible = isinstance(request, PeerAdd) or enabled(self._pool.view(), "replace-tokens")
         if possible and not request.invitation:
             self._check_probing()
@@ -125,7 +126,7 @@ class RequestFacts:
 
     async def all_found(self, request: PeersAdd) -> Request:
         """Ask all addresses, some at a time."""
-        self._check_quorum()
+        await self._check_quorum()
         self._check_probing()
         few = asyncio.Semaphore(ASKED_AT_ONCE)
 
@@ -168,7 +169,12 @@ class RequestFacts:
                 code="needs-token",
             )
 
-    def _check_quorum(self) -> None:
+    async def _check_quorum(self) -> None:
+        """A peer that gets or loses its vote, as after a probe or detach, knows of none for a moment."""
+        now = asyncio.get_running_loop().time
+        deadline = now() + QUORUM_GRACE_S
+        while not self._pool.store.status().quorum and now() < deadline:  # noqa: ASYNC110
+            await asyncio.sleep(RETRY_EVERY_S)
         if not self._pool.store.status().quorum:
             raise Unavailable(
                 "no quorum: no peer can join now, nothing was changed",

@@ -161,6 +161,7 @@ class DaemonApi:
         return not (member.store.status().quorum and member.current)
 
     async def settled(self) -> None:
+        await self._pool.switched()
         member = self._pool.member
         if member.current:
             return
@@ -247,7 +248,10 @@ class DaemonApi:
 
     async def run(self, command: str, request: Request, context: RequestContext) -> Done:
         request.check_body()
+        await self._pool.switched()
         request = await self._facts.complete(request)
+        if isinstance(request, PeerAdd) and not context.shows_warnings:
+            request = request.not_awaited()
         await self._network.check(request)
         left = context.timeout_s - (asyncio.get_running_loop().time() - context.received)
         done = await self._pool.member.initiator.run(

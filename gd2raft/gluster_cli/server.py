@@ -70,6 +70,7 @@ class GlusterCli:
         )
         echo = values if command.echo else {}
         try:
+            await self._api.settled()
             await call.look_up_bricks()
             return Answer({**echo, **await command.run(call)})
         except Refusal as refusal:

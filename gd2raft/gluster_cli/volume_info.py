@@ -16,6 +16,13 @@ STATES = {
 TYPES = {"Distribute": "0", "Replicate": "2", "Disperse": "4"}
 COUNTS_SETS = 110000
 """From GlusterFS 11 on `dist_count` is the number of sets; before, of the bricks of one."""
+HIDDEN = (
+    "snap-max-hard-limit",
+    "snap-max-soft-limit",
+    "features.limit-usage",
+    "features.soft-limit",
+)
+"""Options that glusterd stores, but leaves out here."""
 ONE, NEXT = 2, 3
 """Flags: the volume that is named, or the one after it."""
 
@@ -27,7 +34,6 @@ async def volume_list(call: Call) -> Values:
 
 async def volume_info(call: Call) -> Values:
     """Of all volumes: `gluster` asks for one after the other, until there is none."""
-    await call.api.settled()
     view, name = call.view(), call.values.get("volname", "")
     if call.number("flags", ONE) == NEXT:
         following = view.reader.list(model.VOLUMES, after=model.VOLUMES + name, limit=1)
@@ -41,7 +47,9 @@ async def volume_info(call: Call) -> Values:
     listed = sorted(info.options, key=lambda key: order.index(key) if key in order else -1)
     options = {key: info.options[key] for key in listed}
     me = view.peer(call.api.peer_id)
-    return described(info, {**options, **view.global_options()}, me.op_version_max if me else 0)
+    options |= view.global_options()
+    shown = {key: value for key, value in options.items() if key not in HIDDEN}
+    return described(info, shown, me.op_version_max if me else 0)
 
 
 def described(info: VolumeInfo, options: dict[str, str], op_version: int) -> dict[str, str]:

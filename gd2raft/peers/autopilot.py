@@ -120,7 +120,7 @@ class Autopilot:
                 return
             log.info("adding a raft voter", peer=change.peer_id, why=change.why)
             await self._voting.add_voter(change.peer_id, timeout_s=CHANGE_TIMEOUT_S)
-        else:
+        elif not self._leaving:  # a detach shall not wait for it; `stays` wakes this again
             log.info("removing a raft voter", peer=change.peer_id, why=change.why)
             await self._voting.remove_voter(change.peer_id, timeout_s=CHANGE_TIMEOUT_S)
 

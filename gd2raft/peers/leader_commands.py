@@ -83,7 +83,7 @@ class LeaderCommands:
         return View(self._store, online=online, initiator=call.initiator, resolved=call.resolved)
 
     async def _answers(self, peer: model.Peer) -> bool:
-        return peer.id == self._membership.peer_id or await self._peers.answers(peer)
+        return peer.id == self._membership.peer_id or await self._peers.is_alive(peer)
 
     async def _without_vote(self, peer: model.Peer, call: CommandCall) -> Done:
         try:

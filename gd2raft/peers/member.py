@@ -317,6 +317,8 @@ class Member:
         # it was just probed, so it is there; its first lease may be a second on its way
         if leads and not first:
             self.liveness.joined(frozenset(came), now)
+            if came and len(self.members()) <= LARGE_POOL:  # who probed it waits to hear that
+                self.feed.tell_all()
         if leads:
             self.health_notices.wake()
             self.autopilot.wake()
@@ -477,6 +479,10 @@ class Member:
             chosen = [p for p in upstreams(me, self.known_voters(), members) if p != me] or sorted(
                 members - {me}
             )
+            # Its log stands still while it is made a voter; if the leader leaves just then, the log
+            # may name only voters that are gone.
+            told = self.online_peers.told_voters
+            chosen += [p for p in told if p not in (me, *chosen, *self.known_voters())]
         found = [Upstream(p, address) for p in chosen if (address := self.address_of(p))]
         seeds = () if found and me in members else self.identity.seeds
         return found + [Upstream("", address) for address in seeds]

@@ -5,6 +5,7 @@ What others ask of this one is in daemon/peer_rpc.py.
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Mapping, Sequence
 from typing import Any
 
@@ -32,7 +33,7 @@ from gd2raft.rpc.service import Method
 from gd2raft.store.interface import StoreError
 from gd2raft.transaction.messages import CommandCall, Done, NotLeader, StepCall
 
-ALIVE_S = 2.0
+ALIVE_S, ALIVE_AT_ONCE_S = 2.0, 0.1
 DISK_S = 1.0
 NOTICES_S = 1.0
 STEP_PATIENCE_S = 1.0
@@ -271,6 +272,14 @@ class PeerClient:
         except RpcError:
             return VolumeClients()
         return msgspec.json.decode(reply.payload, type=VolumeClients)
+
+    async def is_alive(self, peer: model.Peer) -> bool:
+        """As `answers`, but a connection that the peer has made will do: that saves a handshake."""
+        for connection in self._server.connections_from(peer.id)[:1]:
+            with contextlib.suppress(RpcError, OSError, TimeoutError):
+                await connection.call(methods.JOIN_ASK, methods.Empty(), timeout_s=ALIVE_AT_ONCE_S)
+                return True
+        return await self.answers(peer)
 
     async def answers(self, peer: model.Peer) -> bool:
         """Whether the peer's daemon is there now, asked on a connection of its own."""

@@ -7,6 +7,7 @@ a pool or is detached.
 
 from __future__ import annotations
 
+import asyncio
 import uuid
 from collections.abc import Sequence
 from pathlib import Path
@@ -41,6 +42,12 @@ class PoolMembership:
         self.other_secrets: tuple[str, ...] = ()  # taken too, while the secret changes
         self.tls: PeerTls
         self.member: Member
+        self.switching = asyncio.Lock()  # held while identity, tls and member are replaced
+
+    async def switched(self) -> None:
+        """Wait for the end of a switch to another pool, if one is under way."""
+        async with self.switching:
+            pass
 
     def load(self) -> None:
         """Read who this peer is, or make a new one. Raises IdentityError, OrphanedLog."""

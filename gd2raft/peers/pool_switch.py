@@ -66,8 +66,7 @@ class PoolSwitch:
         self._switched = switched
         self._spawn = spawn
         self._stop = stop
-        self._switching = asyncio.Lock()
-        self._leaving: asyncio.Task[None] | None = None  # the loop holds tasks only weakly
+        self._switches: set[asyncio.Task[None]] = set()  # the loop holds tasks only weakly
         self._hint: CommitHint | None = None
         self._hint_waits = False
 
@@ -255,36 +254,14 @@ class PoolSwitch:
             tls_key=self.pool.tls.key,
         )
 
-    async def switch(self, identity: Identity, secret: str | None) -> None:
-        """Become a member of another pool (or a pool of one), to the end even when the caller goes
-        away.
+    async def begin_switch(self, identity: Identity, secret: str | None) -> None:
+        """Become a member of another pool, or a pool of one. Raises IdentityError.
+
+        Returns once the identity is on the disk: nothing has changed before that, and there is no
+        way back after it. The rest follows; requests that come meanwhile wait for `pool.switched`.
         """
-        await asyncio.shield(asyncio.create_task(self._switch(identity, secret)))
-
-    async def leave(self) -> None:
-        """Be a pool of one again, with a new identity: the old one may have voted, and must never
-        vote again.
-        """
-        await self.switch(identities.new_identity(), None)
-
-    async def begin_leaving(self) -> None:
-        """As `leave`, but returns once the new identity is on the disk: there is no way back then."""
-        saved: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-        self._leaving = asyncio.create_task(self._switch(identities.new_identity(), None, saved))
-        await asyncio.wait([saved, self._leaving], return_when=asyncio.FIRST_COMPLETED)
-        if not saved.done():
-            self._leaving.result()
-
-    async def idle(self) -> None:
-        """Wait for the end of a switch that is under way."""
-        async with self._switching:
-            pass
-
-    async def _switch(
-        self, identity: Identity, secret: str | None, saved: asyncio.Future[None] | None = None
-    ) -> None:
-        """The identity file decides: before it is written, nothing has changed."""
-        async with self._switching:
+        await self.pool.switching.acquire()
+        try:
             self.pool.other_secrets = ()
             if secret is None:
                 self.pool.secret = identities.new_secret(self._state)
@@ -292,30 +269,50 @@ class PoolSwitch:
                 identities.save_secret(self._state, secret)
                 self.pool.secret = secret
             left, self.pool.identity = self.pool.identity, identities.save(self._state, identity)
-            if saved is not None:
-                saved.set_result(None)
-            await self._close_member(self.pool.member)
-            if self.pool.member.members() == {left.peer_id}:
-                await store_backend.forget(
-                    self.pool.member.store, identities.raft_folder(self._state, left.pool_id)
-                )
-            for connection in self._server.connections:
-                if not connection.join_mode:
-                    connection.abort("this peer has left the pool")
-            await self.pool.open_tls()
-            await self._surroundings.connections.reset("this peer is in another pool now")
-            try:
-                self.pool.member = await self._open_member()
-                await self.pool.member.start()
-                await self._found_pool()
-            except (
-                StoreError
-            ) as error:  # its etcd is out of reach; the identity is settled: the next start goes on
-                self._stop(f"this peer could not open the state of its new pool: {error}")
-                raise
-            identities.forget_other_pools(self._state, identity.pool_id)
-            self._switched()
-            log.info("switched to another pool", pool=identity.pool_id, role=identity.role)
+        except BaseException:
+            self.pool.switching.release()
+            raise
+        task = asyncio.create_task(self._finish_switch(left), name="switch pools")
+        self._switches.add(task)
+        task.add_done_callback(self._switches.discard)
+
+    async def begin_leaving(self) -> None:
+        """Be a pool of one again, with a new identity: the old one may have voted, and must never
+        vote again.
+        """
+        await self.begin_switch(identities.new_identity(), None)
+
+    async def leave(self) -> None:
+        """As `begin_leaving`, but returns when the new pool is open."""
+        await self.begin_leaving()
+        await self.pool.switched()
+
+    async def _finish_switch(self, left: Identity) -> None:
+        try:
+            await self._reopen(left)
+        except Exception as error:  # the identity is settled: the next start goes on
+            log.exception("switching to another pool failed")
+            self._stop(f"this peer could not open the state of its new pool: {error}")
+        finally:
+            self.pool.switching.release()
+
+    async def _reopen(self, left: Identity) -> None:
+        identity = self.pool.identity
+        await self._close_member(self.pool.member)
+        if self.pool.member.members() == {left.peer_id}:
+            await store_backend.forget(
+                self.pool.member.store, identities.raft_folder(self._state, left.pool_id)
+            )
+        for connection in self._server.connections:
+            if not connection.join_mode:
+                connection.abort("this peer has left the pool")
+        await self.pool.open_tls()
+        await self._surroundings.connections.reset("this peer is in another pool now")
+        await self.open()
+        await self.start()
+        identities.forget_other_pools(self._state, identity.pool_id)
+        self._switched()
+        log.info("switched to another pool", pool=identity.pool_id, role=identity.role)
 
     def _joined(self, index: int) -> None:
         """This peer has seen itself in the pool's state: it is a member now, for good."""
@@ -334,7 +331,7 @@ class PoolSwitch:
         member = self.pool.member
 
         async def leave() -> None:
-            await self.idle()  # it may have been told so, too
+            await self.pool.switched()  # it may have been told so, too
             if self.pool.member is member:
                 await self.leave()
 

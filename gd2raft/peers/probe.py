@@ -30,6 +30,8 @@ ASK_TIMEOUT_S = 5.0
 LOOKUP_S = 12.0
 """A resolver waits 5 s for each name server that is down."""
 WELCOME_EVERY_S = (0.05, 1.0)
+KEPT_S = 0.5
+"""So long the connection on which a newcomer was found waits for its invitation."""
 NEW_KEY = "new-key"
 """A daemon has changed its identity since the connection was made: dial again."""
 
@@ -55,6 +57,7 @@ class Prober:
         self._secret = secret
         self._store = store
         self._keys: dict[str, str] = {}  # by address, of those that were found there
+        self._kept: dict[str, Connection] = {}  # by address
         self._tokens: dict[str, bytes] = {}  # their secrets, by address of who joins with them
 
     async def find(self, addresses: Sequence[str]) -> FoundPeer:
@@ -74,6 +77,7 @@ class Prober:
                 await self._names.resolve(host, LOOKUP_S)  # dials fall back on what this finds
                 reply, connection = await self._asked(host, port, ASK_TIMEOUT_S)
                 self._keys[join_address(host, port)] = connection.link.key
+                self._keep(join_address(host, port), connection)
                 found = found_peer(host, port, reply, self._store, connection)
                 return msgspec.structs.replace(found, instance=connection.peer.instance)
             except LookupFailed as error:
@@ -89,12 +93,24 @@ class Prober:
 
     async def ask(self, host: str, port: int, timeout_s: float = ASK_TIMEOUT_S) -> methods.AskReply:
         """Who answers there. Raises RpcError, OSError, TimeoutError."""
-        return (await self._asked(host, port, timeout_s))[0]
+        reply, connection = await self._asked(host, port, timeout_s)
+        connection.drop("asked")
+        return reply
+
+    def _keep(self, address: str, connection: Connection) -> None:
+        def end() -> None:
+            if self._kept.get(address) is connection:
+                self._kept.pop(address).drop("asked")
+
+        if (older := self._kept.get(address)) is not None:
+            older.drop("asked")
+        self._kept[address] = connection
+        asyncio.get_running_loop().call_later(KEPT_S, end)
 
     async def _asked(
         self, host: str, port: int, timeout_s: float
     ) -> tuple[methods.AskReply, Connection]:
-        """The same, with the connection by which it was asked: closed, but it knows who that was."""
+        """The same, with the connection by which it was asked: the caller closes it."""
         try:
             return await self._ask_once(host, port, timeout_s)
         except RemoteError as error:
@@ -109,8 +125,9 @@ class Prober:
         try:
             reply = await connection.call(methods.JOIN_ASK, methods.Empty(), timeout_s=timeout_s)
             return reply, connection
-        finally:
+        except BaseException:
             connection.drop("asked")
+            raise
 
     @contextlib.contextmanager
     def knowing(self, address: str, secret: bytes) -> Iterator[None]:
@@ -157,7 +174,9 @@ class Prober:
     async def invite(self, address: str, invitation: methods.Invitation) -> None:
         """Raises StepFailed."""
         try:
-            connection = await self._dial(address)
+            connection = self._kept.pop(address, None)
+            if connection is None or connection.closed:
+                connection = await self._dial(address)
             try:
                 if connection.link.key != self._keys.pop(address, connection.link.key):
                     raise StepFailed(

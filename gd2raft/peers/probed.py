@@ -66,7 +66,7 @@ class Probed:
 
     async def on_ask(self, connection: Connection, request: object) -> methods.AskReply:
         """A probe may follow a detach at once, while this peer still makes its new key."""
-        await self._switch.idle()
+        await self._pool.switched()
         shown = hashlib.sha256(self._pool.tls.listener.certificate).digest()
         if connection.join_mode and connection.link.tls and connection.link.binding != shown:
             raise RpcRefusal(NEW_KEY, "it has left or joined a pool just now: try again")
@@ -110,7 +110,7 @@ class Probed:
                 seed_keys=tuple(invitation.seed_keys) or msgspec.UNSET,
                 address=invitation.address,
             )
-            await self._switch.switch(joined, invitation.secret.decode())
+            await self._switch.begin_switch(joined, invitation.secret.decode())
         return methods.Empty()
 
     async def on_renew(

@@ -12,7 +12,7 @@ import contextlib
 import errno
 import secrets
 import socket
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 
 import structlog
 
@@ -41,7 +41,7 @@ class RpcServer:
 
     `tls`: then TLS is spoken beside clear text, with the same handshake inside it; who may still
     speak clear text is for the policy to say. Asked for each connection: the peer may be in another
-    pool by now.
+    pool by now. `ready`: awaited before the handshake of each connection.
     """
 
     def __init__(
@@ -58,6 +58,7 @@ class RpcServer:
         on_close: OnClose | None = None,
         standing: Standing | None = None,
         tls: Callable[[], ListenerTls] | None = None,
+        ready: Callable[[], Awaitable[None]] | None = None,
     ) -> None:
         self._host = host
         self._port = port
@@ -66,6 +67,7 @@ class RpcServer:
         self._on_connection = on_connection
         self._on_close = on_close
         self._tls = tls
+        self._until_ready = ready
         self._listeners: list[socket.socket] = []
         self._muxes: list[PortMux] = []
         self._accepting: list[asyncio.Task[None]] = []
@@ -129,6 +131,8 @@ class RpcServer:
         )
 
     async def _adopt(self, sock: socket.socket) -> None:
+        if self._until_ready is not None:
+            await self._until_ready()
         with contextlib.suppress(OSError):  # it is gone already
             await asyncio.get_running_loop().connect_accepted_socket(self._accept, sock)
 
@@ -141,6 +145,8 @@ class RpcServer:
         except OSError:  # it is gone already
             sock.close()
             return
+        if self._until_ready is not None:
+            await self._until_ready()
         tls = self._tls()
         try:
             await asyncio.get_running_loop().connect_accepted_socket(

@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import xml.etree.ElementTree as ET
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from pathlib import Path
 
 import pytest
 from kit.peer import Peer, Ran
 from kit.pool import MakePool, Pool
 from kit.waiting import until
+
+from bench.glusterd_rpc import Glusterd
 
 pytestmark = pytest.mark.real
 
@@ -128,6 +131,22 @@ def test_peers_are_shown_and_what_isnt_there_is_said(pool: Pool) -> None:
     state = done(peer, "get-state", "odir", peer.folder, "file", "state.txt")
     assert str(peer.folder / "state.txt") in state
     assert (peer.folder / "state.txt").read_text().startswith(f"[Global]\nMYUUID: {peer.id}\n")
+
+
+def test_a_peer_can_be_used_in_the_moment_after_its_probe(make_pool: MakePool) -> None:
+    """By RPC, since `gluster` takes longer to start than the peer to join. A forked daemon would
+    have its certificate at once."""
+    first, new = make_pool(2).without_forks().start().peers
+    with closing(Glusterd(first.socket)) as here, closing(Glusterd(new.socket)) as there:
+        here.probe(new.address)
+        here.detach(new.address)
+        assert here.peers() == there.peers() == []
+        here.probe(new.address)
+        assert [peer["connected"] for peer in here.peers() + there.peers()] == ["1", "1"]
+        here.detach(new.address)
+        here.probe(new.address)
+        here.create_replicated("v", [first.brick("v"), new.brick("v")])
+        assert there.info("v")["brick_count"] == "2"
 
 
 def test_reads_go_over_tcp_and_changes_dont(pool: Pool) -> None:
