@@ -89,6 +89,7 @@ class RaftStore:
         self._was_leader = False
         # of the Raft core, when it was looked at last
         self._standing: tuple[int, bool, object] = (0, False, None)
+        self._deaf_until = 0.0  # to voters' messages, after its core was stopped
         self._hint = ("", 0, True)  # learner: leader, term, quorum, as the feed says
         self._tasks: dict[asyncio.Task[None], None] = {}
         self._closed = False
@@ -387,7 +388,7 @@ class RaftStore:
             return
         if self._voter is not None:
             self._voter.receive(peer, envelope.message)
-        elif isinstance(
+        elif self.now() >= self._deaf_until and isinstance(
             envelope.message,
             messages.Append | messages.Vote | messages.PreVote | messages.SnapshotChunk,
         ):
@@ -505,6 +506,8 @@ class RaftStore:
     def _become_learner(self) -> None:
         assert self._voter is not None and self._local.storage is not None
         self._hint = (self._voter.core.leader, self._voter.core.term, True)
+        # what is still on its way would start a core that no leader talks to
+        self._deaf_until = self.now() + self.settings.heartbeat_s
         self._voter.stop()
         self._voter = None
         self._local.storage.lazy_s = self.settings.learner_write_s
