@@ -302,7 +302,8 @@ def _of_volume(volume: GlusterdVolume) -> Iterator[Problem]:
 WAYS_OUT = {
     "rdma": "stop it, and: gluster volume set {0} config.transport tcp",
     "nfs": "export it with NFS-Ganesha, and: gluster volume set {0} nfs.disable on",
-    "nfs-ganesha": "export it in NFS-Ganesha's own configuration, and: gluster nfs-ganesha disable. If that is disabled already: end glusterd on all peers, and remove ganesha.enable from their vols/{0}/info",
+    "nfs-ganesha": "export it in NFS-Ganesha's own configuration, and: gluster nfs-ganesha disable. "
+    "If that is disabled already: end glusterd on all peers, and remove ganesha.enable from their vols/{0}/info",
     "uss": "gluster volume set {0} features.uss off",
 }
 REFUSED: tuple[tuple[str, Callable[[GlusterdVolume], bool], str], ...] = (
