@@ -1,6 +1,6 @@
 """The dashboard in a real browser, on real daemons: what somebody on duty does and sees.
 
-With GD2_PICTURES=FOLDER every scene is saved there: wide and light, and on a phone and dark.
+With GD2_PICTURES=FOLDER every scene is saved there: wide and on a phone, light and dark.
 """
 
 from __future__ import annotations
@@ -51,8 +51,9 @@ def test_a_night_on_duty(make_pool: MakePool) -> None:
 def scene(page: Page, name: str) -> None:
     """Users' text made no elements, and nothing is wider than a phone."""
     if folder := os.environ.get("GD2_PICTURES"):
-        page.picture(Path(folder, f"{name}-phone.png"), PHONE, "dark")
-        page.picture(Path(folder, f"{name}.png"))
+        for file, width in ((f"{name}-phone", PHONE), (name, WIDE)):
+            page.picture(Path(folder, f"{file}-dark.png"), width, "dark")
+            page.picture(Path(folder, f"{file}.png"), width)
     page.resize(PHONE)
     found = page.run("return [document.querySelector('b'), document.documentElement.scrollWidth]")
     assert found == [None, PHONE], name
@@ -131,7 +132,10 @@ def lose_a_brick(page: Page, pool: Pool) -> None:
     page.click("dialog button.primary")
     page.find(".note", "Muted until")
     scene(page, "code")
+    until(lambda: pool[0].get(f"/ui/history/{NAME}")["missing"], "the brick's figures are missed")
     page.browser.back()
+    page.find(".note", "No figures from")
+    scene(page, "no-figures")
     away.rename(folder)
     pool[0].must("POST", f"/v1/volumes/{NAME}/start", {"force-start-bricks": True})
     page.find(".head .status.ok", "serving")

@@ -31,7 +31,7 @@ class Sample(Shape, frozen=True, kw_only=True):
 
 class VolumeHistory(Shape, frozen=True, kw_only=True):
     """`profiled`: whether bricks count at all: `gd2 volume profile VOLUME start`. `missing`: so
-    many bricks told nothing, and are not in the sums.
+    many bricks have told nothing lately, and are not in the last sums.
     """
 
     profiled: bool
@@ -51,9 +51,11 @@ async def get_history(call: Call) -> Reply:
     for brick, recorded in told.items():
         for slot, load in recorded:
             slots[slot][brick] = Load(*load)
-    oldest = max(slots, default=0) - SLOTS_KEPT
+    newest = max(slots, default=0)
+    oldest = newest - SLOTS_KEPT
     samples = [sample(volume, slot, slots[slot]) for slot in sorted(slots) if slot > oldest]
-    missing = sum(not recorded for recorded in told.values())
+    # a peer may be about to record the newest slot
+    missing = len(told.keys() - slots[newest].keys() - slots[newest - 1].keys())
     return Reply(
         body=VolumeHistory(profiled=True, every_s=SLOT_S, samples=samples, missing=missing)
     )

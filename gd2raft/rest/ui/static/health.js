@@ -1,11 +1,11 @@
 // Findings, grouped by their code; and the page of a code: what it means, all that have it, muting.
 
-import { ask, get, part } from "./api.js";
+import { ask, get } from "./api.js";
 import { h } from "./dom.js";
 import { clock, count, duration, sentence } from "./format.js";
 import { all_findings, live } from "./live.js";
 import { may } from "./me.js";
-import { act, command, dialog, loading, pager, prose, status, table } from "./parts.js";
+import { act, command, dialog, linked, loading, pager, prose, status, table } from "./parts.js";
 
 const IN_A_GROUP = 3;
 const ON_A_PAGE = 30;
@@ -24,10 +24,15 @@ export function overall() {
   return all_findings().some((f) => f.severity === "error") ? "bad" : "warn";
 }
 
+// Without the peer's id, and on a volume's page without the volume.
+function what_of({ what, about }) {
+  const text = what.replace(` (${about["peer-id"]})`, "");
+  return location.hash.startsWith("#/volumes/") ? text.replace(`volume ${about.volume}: `, "") : text;
+}
+
 const instance = (found) =>
   h("div", { class: "instance" },
-    h("p", {}, sentence(found.what.replace(` (${found.about["peer-id"]})`, "")), " ",
-      found.about.volume && !location.hash.startsWith("#/volumes/") && h("a", { href: `#/volumes/${part(found.about.volume)}` }, "Show the volume")),
+    h("p", {}, linked(sentence(what_of(found)), found.about.volume)),
     (found["since-exact"] || found.severity !== "info") && h("time", { class: "quiet", datetime: found.since, title: clock(found.since) },
       `for ${duration((Date.now() - new Date(found.since)) / 1000)}${found["since-exact"] ? "" : " or longer"}`),
     found.command && command(found.command));
@@ -51,7 +56,7 @@ export function show(redraw) {
   const found = Map.groupBy(all_findings(), (f) => f.code);
   const code = codes.find((each) => each.code === wanted);
   if (code) return of_code(code, found.get(wanted) ?? [], redraw);
-  const rows = codes.map((each) => ({
+  const rows = codes.toSorted((a, b) => found.has(b.code) - found.has(a.code)).map((each) => ({
     key: each.code,
     cells: [found.has(each.code) ? badge(each) : link(each.code, status("", each.code)),
       h("span", { class: "whole" }, `${found.get(each.code)?.length ?? "none"}${mute_of(each) ? ", muted" : ""}`), prose(each.means.split(". ")[0])],

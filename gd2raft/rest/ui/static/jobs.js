@@ -4,7 +4,7 @@ import { all, part } from "./api.js";
 import { h } from "./dom.js";
 import { count, duration, size } from "./format.js";
 import { may } from "./me.js";
-import { act, bar, command, dialog, loading, status, table, when } from "./parts.js";
+import { act, bar, command, dialog, loading, status, table, volume_link, when } from "./parts.js";
 
 const COLOURS = { failed: "bad", unknown: "warn", completed: "ok", committed: "ok", stopped: "" };
 let jobs = null;
@@ -45,7 +45,7 @@ export const job_table = (list) =>
   table(["Volume", "Job", "State", "Progress", "Moved", "Begun"], list.map((job) => ({
     key: job.id,
     cells: [
-      h("a", { href: `#/volumes/${part(job.volume)}` }, job.volume),
+      volume_link(job.volume),
       h("span", { class: "whole" }, `${job.kind} ${job.option}`),
       [status(COLOURS[job.status] ?? "busy", job.status), job.failures > 0 && status("warn", count(job.failures, "failure")),
         (job.failures > 0 || job.status === "failed") && command(status_command(job))],

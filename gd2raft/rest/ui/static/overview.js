@@ -12,8 +12,8 @@ export const { load, every_ms } = jobs;
 
 const found = (code) => all_findings().filter((f) => f.code === code).length;
 
-const tile = (label, value, more, href) =>
-  h("a", { class: "tile", href }, h("span", { class: "label" }, label), h("strong", {}, value), h("span", { class: "quiet" }, more));
+const tile = (label, value, more, href, kind = "") =>
+  h("a", { class: `tile ${kind}`, href }, h("span", { class: "label" }, label), h("strong", {}, value), h("span", { class: "quiet" }, more));
 
 export function show() {
   const { muted, peers, volumes, started } = live.health;
@@ -24,8 +24,8 @@ export function show() {
   return [
     verdict(wrong, down),
     h("section", { class: "tiles", "aria-label": "At a glance" },
-      tile("Peers online", part_of(peers - offline, peers), offline ? `${offline} ${live.stale ? "not seen" : "offline"}` : "none offline", may("viewer", true) && "#/peers"),
-      tile("Volumes serving", volumes ? part_of(started - down - unknown, volumes) : "0", others.join(", ") || (volumes ? "all started" : "none yet"), "#/volumes"),
+      tile("Peers online", part_of(peers - offline, peers), offline ? `${offline} ${live.stale ? "not seen" : "offline"}` : "none offline", may("viewer", true) && "#/peers", offline ? "warn" : ""),
+      tile("Volumes serving", volumes ? part_of(started - down - unknown, volumes) : "0", others.join(", ") || (volumes ? "all started" : "none yet"), "#/volumes", down ? "bad" : unknown ? "warn" : ""),
       tile("Jobs running", String(running.length), running.length ? "moving data" : "no data is being moved", "#/jobs")),
     wrong.length > 0 && card("What to do", findings(wrong)),
     running.length > 0 && card("Running", jobs.job_table(running)),

@@ -1,11 +1,23 @@
 // What several pages are made of.
 
-import { ask } from "./api.js";
+import { ask, part } from "./api.js";
 import { h } from "./dom.js";
 import { ago, clock, percent, sentence, size } from "./format.js";
 import { look } from "./live.js";
 
 export const status = (kind, text) => h("span", { class: `status ${kind}` }, text);
+
+// A long name or path wraps between its words.
+export const wrapped = (text) => text.split(/(?<=\w[_/])/).map((piece, i) => [i > 0 && h("wbr"), piece]);
+
+export const volume_link = (name) => h("a", { class: "name", href: `#/volumes/${part(name)}` }, wrapped(name));
+
+// With the first mention of the volume as a link, except on its own page.
+export function linked(text, volume) {
+  const words = text.split(/([ :,]+)/);
+  const at = volume && !location.hash.startsWith("#/volumes/") ? words.indexOf(volume) : -1;
+  return at < 0 ? wrapped(text) : [wrapped(words.slice(0, at).join("")), volume_link(volume), wrapped(words.slice(at + 1).join(""))];
+}
 
 export function bar(part, whole, label, kind = "") {
   const share = percent(part, whole);
@@ -25,7 +37,7 @@ export const loading = () => h("p", { class: "empty" }, "Loading …");
 export const prose = (text) => `${sentence(text)}.`.split("`").map((piece, i) => (i % 2 ? h("code", {}, piece) : piece));
 
 // What to type.
-export const command = (text) => h("div", { class: "command" }, h("code", {}, text), copy(text));
+export const command = (text) => h("div", { class: "command" }, h("code", {}, wrapped(text)), copy(text));
 
 function copy(text) {
   return h("button", {
@@ -48,13 +60,21 @@ function select(text) {
   field.remove();
 }
 
+// What happened stands out from its details. Of a failure the cause comes first: the end may be cut off.
+function event_text({ text, data }) {
+  const [head, ...rest] = text.split(": ");
+  const all = rest.join(": "), cause = `, error ${data?.error}`;
+  const details = all.includes(cause) ? `${data.error}; ${all.replace(cause, "")}` : all;
+  return [wrapped(head), details && h("span", { class: "quiet" }, ": ", wrapped(details))];
+}
+
 export function events(list, empty = "No recent events.") {
   if (!list.length) return h("p", { class: "empty" }, empty);
   const kinds = { error: "bad", warning: "warn", info: "" };
   return h("ol", { class: "events", reversed: true }, list.map((e) =>
     h("li", { class: kinds[e.severity], "data-key": e.id },
       when(e.timestamp),
-      h("span", { class: "text" }, e.severity !== "info" && h("span", { class: "unseen" }, `${e.severity}: `), e.text),
+      h("span", { class: "text" }, e.severity !== "info" && h("span", { class: "unseen" }, `${e.severity}: `), event_text(e)),
       h("span", { class: "quiet", title: e.user && `request ${e["request-id"]}` }, e.user && `by ${e.user}`))));
 }
 
@@ -77,6 +97,7 @@ export function dialog({ title, text, fields = [], confirm, verb, danger = false
   const box = h("dialog", { onclose: () => box.remove(), "aria-label": title },
     h("form", {
       method: "dialog",
+      oninput: () => { if (said.matches(".wrong")) said.replaceChildren(); },
       onsubmit: async (event) => {
         event.preventDefault();
         button.disabled = true;
@@ -92,6 +113,7 @@ export function dialog({ title, text, fields = [], confirm, verb, danger = false
           if (error.hint) said.append(h("p", { class: "advice" }, prose(hint_for(event.target, error.hint))));
           button.disabled = false;
           if (!box.contains(document.activeElement)) button.focus(); // disabling it took the focus away
+          box.scrollTop = box.scrollHeight;
         }
       },
     },

@@ -27,10 +27,10 @@ export function show(redraw) {
   return [
     h("h1", {}, "Peers"),
     h("section", { class: "card" },
-      h("p", {}, away ? `${away} of ${count(peers.length, "peer")} ${live.stale ? "not seen" : "offline"}` : `${count(peers.length, "peer")}, all online`),
+      h("h2", {}, away ? `${away} of ${count(peers.length, "peer")} ${live.stale ? "not seen" : "offline"}` : `${count(peers.length, "peer")}, all online`),
       h("div", { class: peers.length > MANY ? "zones many" : "zones" }, [...zones].sort(([a], [b]) => by_name(a, b)).map(([zone, members]) =>
         h("figure", { "data-key": zone },
-          (zone || zones.size > 1) && h("figcaption", {}, zone || "No zone", " ", h("span", { class: "quiet" }, part_of(members.filter((p) => p.online).length, members.length))),
+          (zone || zones.size > 1) && h("figcaption", {}, zone || "No zone", " ", h("span", { class: "quiet whole" }, "· ", part_of(members.filter((p) => p.online).length, members.length))),
           h("div", { class: "squares", role: "img", "aria-label": `${members.filter((p) => p.online).length} of ${members.length} online` },
             members.map((p) => h("i", { class: p.online ? "ok" : "bad", title: `${p.name}: ${p.online ? "online" : "offline"}` }))))))),
     h("section", { class: "card" },

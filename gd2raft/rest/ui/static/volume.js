@@ -9,7 +9,7 @@ import { findings } from "./health.js";
 import { job_table, runs } from "./jobs.js";
 import { live } from "./live.js";
 import { may } from "./me.js";
-import { act, dialog, events, events_of, loading, space, status, table } from "./parts.js";
+import { act, dialog, events, events_of, loading, space, status, table, wrapped } from "./parts.js";
 import { findings_of, shape, state_of } from "./volumes.js";
 
 let name = "";
@@ -46,8 +46,8 @@ export function show() {
   const mine = findings_of(volume);
   const started = volume.state === "Started";
   return [
-    h("p", { class: "back" }, h("a", { href: "#/volumes" }, "All volumes")),
-    h("div", { class: "row head" }, h("h1", {}, name), status(...state_of(volume)), actions(volume)),
+    h("div", { class: "row" }, h("p", { class: "back" }, h("a", { href: "#/volumes" }, "All volumes")), actions(volume)),
+    h("div", { class: "row head" }, h("h1", {}, wrapped(name)), status(...state_of(volume))),
     h("section", { class: "tiles" },
       figure("Type", volume.type.toLowerCase(), shape(volume)),
       figure("Space", whole?.size?.capacity ? size(whole.size.free) + " free" : "–", whole && space(whole.size)),
@@ -80,18 +80,19 @@ const hosts_of = (clients) => [...new Set(clients.map((c) => c.hostname.replace(
 function brick_table(volume, bricks, heals) {
   const waiting = new Map(heals.map((b) => [b.info.id, b.entries]));
   const sets = new Map(volume.subvols.flatMap((s, i) => s.bricks.map((b) => [b.id, i + 1])));
+  const several = volume.subvols.length > 1;
   const rows = bricks.map((b) => ({
     key: b.info.id,
     cells: [
-      [h("strong", {}, b.info.host), `:${b.info.path}`, b.info.type === "arbiter" && h("span", { class: "quiet" }, " arbiter")],
+      [h("strong", {}, b.info.host), wrapped(`:${b.info.path}`), b.info.type === "arbiter" && h("span", { class: "quiet" }, " arbiter")],
       b.online ? status("ok", "online") : volume.state !== "Started" ? status("", "stopped") : b.known ? status("bad", "offline") : status("warn", "unknown"),
-      volume.subvols.length > 1 ? String(sets.get(b.info.id)) : "1",
+      ...(several ? [String(sets.get(b.info.id))] : []),
       space(b.size),
-      waiting.has(b.info.id) ? String(waiting.get(b.info.id) ?? "?") : "–",
+      waiting.get(b.info.id)?.toLocaleString("en") ?? "–",
       b.port ? h("span", { class: "whole" }, b.port) : "–",
     ],
   }));
-  return table(["Brick", "State", "Set", "Space", "To heal", "Port"], rows, "Its peers don't answer.");
+  return table(["Brick", "State", ...(several ? ["Set"] : []), "Space", "To heal", "Port"], rows, "Its peers don't answer.");
 }
 
 function busy(history) {
@@ -103,9 +104,9 @@ function busy(history) {
   if (history.samples.length < 2) return h("p", { class: "empty" }, "No figures yet. Bricks that run tell the first ones within a minute.");
   const of = (key) => history.samples.map((s) => [s.at, s[key]]);
   return [h("div", { class: "charts" },
-    chart("Throughput", [["read", of("read-bytes-s")], ["written", of("write-bytes-s")]], (v) => `${size(v)}/s`),
-    chart("Latency of a call", [["average", of("latency-us")]], (v) => (!v ? "–" : v < 1000 ? `${Math.round(v)} µs` : `${(v / 1000).toFixed(1)} ms`))),
-    history.missing > 0 && h("p", { class: "quiet" }, `No figures from ${count(history.missing, "brick")}.`)];
+    chart("Throughput", [["read", of("read-bytes-s")], ["written", of("write-bytes-s")]], (v) => `${size(v)}/s`, 2),
+    chart("Latency of a call", [["average", of("latency-us")]], (v) => (!v ? "–" : v < 1000 ? `${Math.round(v)} µs` : `${(v / 1000).toFixed(1)} ms`), 10)),
+    history.missing > 0 && h("p", { class: "note more" }, `No figures from ${count(history.missing, "brick")} at present: throughput may be higher than shown.`)];
 }
 
 function actions(volume) {

@@ -6,7 +6,7 @@ import { h } from "./dom.js";
 import { by_name, count } from "./format.js";
 import { all_findings, load_page } from "./live.js";
 import { may } from "./me.js";
-import { loading, pager, space, status, table } from "./parts.js";
+import { loading, pager, space, status, table, volume_link } from "./parts.js";
 
 const SHOWN = 25;
 let volumes = null;
@@ -69,7 +69,7 @@ export function show(redraw) {
       table(["Volume", "State", "Type", "Space", "Bricks"], shown.map((v) => ({
         key: v.id,
         cells: [
-          h("a", { href: `#/volumes/${part(v.name)}` }, h("strong", {}, v.name)),
+          h("strong", {}, volume_link(v.name)),
           status(...state_of(v)),
           [v.type.toLowerCase(), " ", h("span", { class: "quiet" }, shape(v))],
           space(sizes.get(v.name)?.size),
