@@ -188,7 +188,7 @@ CODES = (
     Code(
         "BRICK_FULL",
         Severity.WARNING,
-        "the disk of a brick is 90 % full or more. Its peer looks every 20 s",
+        "the disk of a brick is 90 % full or more",
         "delete files, or add bricks: gd2 volume add-brick, then gd2 volume rebalance VOLUME start",
         "gd2 volume status {volume} detail",
     ),

@@ -1,61 +1,36 @@
 """What files say of this peer's bricks: disks that are nearly full, files that wait to be healed,
 certificates that end.
 
-The kernel tells when a heal index or a certificate changes, and a timer when one begins to end
-soon. Free space is polled, and the rest with it. All reading is done in a thread. Without bricks
-it sleeps.
+The kernel tells when a disk is written to, or a heal index or a certificate changes, and a timer
+when one begins to end soon. All is polled too, for where the kernel doesn't tell. All reading is
+done in a thread. Without bricks it sleeps.
 """
 
 from __future__ import annotations
 
 import asyncio
-import itertools
+import contextlib
 import math
-import os
 import time
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from typing import NamedTuple
 
+from gd2raft.observe.brick_disk import INDEX, Disk, WatchedBrick, look_at, percent_if_full
+from gd2raft.process.fanotify import WriteWatch
 from gd2raft.process.inotify import FolderWatch
 from gd2raft.rpc.methods import Notice
-from gd2raft.tasks import wait_event
+from gd2raft.tasks import cancel_tasks, wait_event
 
 POLL_S = 20.0
 PAUSE_S = 0.2
+WRITTEN_S = 0.5
+"""Between two looks at what is being written."""
 SHARE_MAX = 0.05
-"""Of a core, while indexes change all the time."""
-FULL_SHARE = 0.90
-ROOM_SHARE = 0.88
-"""Below that it has space again: a disk at the edge isn't told of all the time."""
+"""Of a core, while disks or indexes change all the time."""
 SOON_S = 21 * 86400.0
-INDEX = ".glusterfs/indices/xattrop"
-INDEX_READ_MAX = 1000
 CertificateEnds = Callable[[Mapping[str, str]], float]
 """Options of a volume -> when its certificate here ends, epoch seconds, 0: it has none. Blocks."""
 Notices = Callable[[], Awaitable[Sequence[Notice]]]
 """What is wrong with this machine."""
-
-
-class WatchedBrick(NamedTuple):
-    """`online`: its index exists only once it has run. `lists_writes`: the index also names files
-    that are merely being written, as in a dispersed set that has all its bricks.
-    """
-
-    path: str
-    volume: str
-    options: Mapping[str, str]
-    online: bool
-    lists_writes: bool
-
-
-class Disk(NamedTuple):
-    """`percent`: how much is used; 0 unless it is nearly full. `due`: the first files of its index,
-    and from when each counts as waiting to be healed.
-    """
-
-    percent: int = 0
-    heals: bool = False
-    due: Mapping[str, float] = {}
 
 
 class DiskWatch:
@@ -72,15 +47,18 @@ class DiskWatch:
         self._ask_notices = notices
         self._on_change = on_change
         self._wake = asyncio.Event()
+        self._written = asyncio.Event()
 
     def watch(self, bricks: list[WatchedBrick]) -> None:
         if bricks != self._bricks:
             self._bricks = bricks
             self._wake.set()
+            self._written.set()
 
     async def run(self) -> None:
         await self._wake.wait()
         files, poll_at = FolderWatch(self._wake.set), 0.0
+        space = asyncio.create_task(self._watch_space(), name="space of bricks")
         try:
             while True:
                 self._wake.clear()
@@ -98,6 +76,32 @@ class DiskWatch:
                 await asyncio.sleep(now + max(PAUSE_S, cpu_s / SHARE_MAX) - time.monotonic())
         finally:
             files.close()
+            await cancel_tasks(space)
+
+    async def _watch_space(self) -> None:
+        """A write costs a statvfs; the whole look only follows when that has news."""
+        writes, cpu_s = WriteWatch(self._written.set), 0.0
+        try:
+            while True:
+                await self._written.wait()
+                await asyncio.sleep(max(WRITTEN_S, cpu_s / SHARE_MAX))
+                self._written.clear()
+                crossed, cpu_s = await asyncio.to_thread(self._look_at_space, writes)
+                if crossed:
+                    self._wake.set()
+        finally:
+            writes.close()
+
+    def _look_at_space(self, writes: WriteWatch) -> tuple[bool, float]:
+        """Blocks. Whether a disk has crossed the mark, and the processor time that it took."""
+        crossed, began = False, time.thread_time()
+        for brick in self._bricks:
+            # a brick at rest writes its health check there
+            writes.watch_once(brick.path, ignored=f"{brick.path}/.glusterfs")
+            before = self.disks.get(brick.path, Disk())
+            with contextlib.suppress(OSError):
+                crossed |= bool(percent_if_full(brick.path, before)) != bool(before.percent)
+        return crossed, time.thread_time() - began
 
     def _summary(self) -> object:
         return {p: (d.percent, d.heals) for p, d in self.disks.items()}, self.ending, self.notices
@@ -107,11 +111,10 @@ class DiskWatch:
         disks, due, now, began = {}, math.inf, time.monotonic(), time.thread_time()
         for brick in bricks:
             before = self.disks.get(brick.path, Disk())
-            if before.heals or not brick.lists_writes:
-                files.watch_once(f"{brick.path}/{INDEX}")
+            files.watch_once(f"{brick.path}/{INDEX}")
             disk = disks[brick.path] = look_at(brick, before, now)
-            if not (disk.heals or brick.lists_writes):
-                due = min([due, *disk.due.values()])
+            if disk.due and not disk.heals:  # the marks of a file change without the index
+                due = min(due, now + WRITTEN_S, *disk.due.values())
         self.disks = disks
         cpu_s = time.thread_time() - began  # without the import that the first certificate needs
         return min(due, self._look_at_certificates(files, bricks)), cpu_s
@@ -130,30 +133,3 @@ class DiskWatch:
                 ending[name] = f"it ends on {time.strftime('%Y-%m-%d', time.gmtime(ends))}"
         self.ending = ending
         return time.monotonic() + next_s
-
-
-def look_at(brick: WatchedBrick, before: Disk, now: float) -> Disk:
-    """A file waits to be healed when it stays in the index for longer than a write explains."""
-    try:
-        found = os.statvfs(brick.path)
-    except OSError:
-        return before._replace(due={})
-    share = 1 - found.f_bavail / max(1, found.f_blocks - found.f_bfree + found.f_bavail)
-    full = share >= (ROOM_SHARE if before.percent else FULL_SHARE)
-    comparable = 0 < len(before.due) < INDEX_READ_MAX  # no names are known after a restart
-    same_heal = before.heals and not (brick.lists_writes and comparable)
-    write_s = POLL_S - PAUSE_S if brick.lists_writes else PAUSE_S
-    latest = now if same_heal else now + write_s
-    due = {name: min(latest, before.due.get(name, latest)) for name in _index_of(brick.path)}
-    heals = any(at <= now for at in due.values())
-    return Disk(round(share * 100) if full else 0, heals, due)
-
-
-def _index_of(path: str) -> list[str]:
-    """Ids of files that replicas or fragments of this brick miss changes of, the first ones."""
-    try:
-        with os.scandir(f"{path}/{INDEX}") as entries:
-            names = (entry.name for entry in entries if not entry.name.startswith("xattrop-"))
-            return list(itertools.islice(names, INDEX_READ_MAX))
-    except OSError:
-        return []

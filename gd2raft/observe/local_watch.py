@@ -15,7 +15,8 @@ import msgspec
 from gd2raft.core import model
 from gd2raft.core.conditions import MACHINE, Condition, lost_bricks
 from gd2raft.membership import Membership
-from gd2raft.observe.disk_watch import CertificateEnds, Disk, DiskWatch, Notices, WatchedBrick
+from gd2raft.observe.brick_disk import Disk, WatchedBrick
+from gd2raft.observe.disk_watch import CertificateEnds, DiskWatch, Notices
 from gd2raft.observe.notebook import Notebook
 from gd2raft.process import ProcessManager
 from gd2raft.tasks import cancel_tasks

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import os
+import struct
 from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
 
-from gd2raft.observe import disk_watch
-from gd2raft.observe.disk_watch import INDEX, Disk, WatchedBrick, look_at
+from gd2raft.observe import brick_disk
+from gd2raft.observe.brick_disk import INDEX, Disk, WatchedBrick, look_at
 
 
 @pytest.mark.parametrize(("lists_writes", "heals"), [(False, "01110"), (True, "00100")])
@@ -27,6 +28,25 @@ def test_a_file_waits_to_be_healed_when_no_write_explains_it(
     assert told == heals
 
 
+@pytest.mark.skipif(os.geteuid() != 0, reason="trusted attributes need root")
+@pytest.mark.parametrize(
+    ("folder", "dirty", "heals"), [(False, 1, False), (False, 2, True), (True, 1, True)]
+)
+def test_a_fragment_waits_at_once_unless_its_marks_are_those_of_a_write(
+    tmp_path: Path, folder: bool, dirty: int, heals: bool
+) -> None:
+    brick, handle = (
+        WatchedBrick(str(tmp_path), "v", {}, True, True),
+        tmp_path / ".glusterfs/ab/cd/abcd",
+    )
+    (tmp_path / INDEX / "abcd").mkdir(parents=True)
+    (handle if folder else handle.parent).mkdir(parents=True)
+    handle.touch()
+    os.setxattr(handle, "trusted.ec.dirty", struct.pack(">qq", dirty, 1))
+    first = look_at(brick, Disk(), 0.0)
+    assert first.heals == look_at(brick, first, 3600.0).heals == heals, "however long the write is"
+
+
 def test_a_disk_is_nearly_full_from_90_percent_until_it_has_space_again(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -34,7 +54,7 @@ def test_a_disk_is_nearly_full_from_90_percent_until_it_has_space_again(
         free = round(1000 * (1 - share))
         disk = SimpleNamespace(f_blocks=1000, f_bfree=free, f_bavail=free)
         monkeypatch.setattr(
-            disk_watch, "os", SimpleNamespace(statvfs=lambda _: disk, scandir=os.scandir)
+            brick_disk, "os", SimpleNamespace(statvfs=lambda _: disk, scandir=os.scandir)
         )
 
     told, seen, brick = [], Disk(), WatchedBrick(str(tmp_path), "v", {}, True, False)
