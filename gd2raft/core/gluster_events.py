@@ -14,6 +14,7 @@ import re
 import zlib
 from collections import deque
 from collections.abc import Iterable
+from collections.abc import Set as AbstractSet
 from typing import NamedTuple
 
 from gd2raft.core import availability, conditions, events, model
@@ -128,6 +129,7 @@ class Settling:
         self._told_window = 0
         self._starting = False
         self._first_at = 0.0
+        self.doubtful: Taken | None = None  # the last word, if a "down" that a new graph explains
         self.heard_at = 0.0
         self.pending_since = 0.0  # of the first "down" that isn't explained yet
 
@@ -140,7 +142,7 @@ class Settling:
         if not self.pending:
             self._first_at = taken.event.at
         self._starting = starting or switching
-        self._latest = taken
+        self._latest, self.doubtful = taken, None
         self.heard_at = taken.event.at
         if taken.event.name in ENDS:
             if switching and not self._down:
@@ -151,6 +153,8 @@ class Settling:
             if not self._unexplained:
                 self.pending_since = self.heard_at
             self._unexplained += 1
+        else:
+            self.doubtful = taken
 
     def is_due(self, now: float, *, intact: bool) -> bool:
         """At once, but for a "down" of bricks that seem to run."""
@@ -162,6 +166,14 @@ class Settling:
         """What is to be told. `exited`: so many clients of the machine have just done so."""
         taken = self._up if intact and self._unexplained <= exited else self._latest
         self._latest, self._up, self._unexplained = None, None, 0
+        return self._if_news(taken)
+
+    def confirmed(self) -> Taken | None:
+        """What is to be told, now that the bricks say that they lack the client."""
+        taken, self.doubtful = self.doubtful, None
+        return self._if_news(taken)
+
+    def _if_news(self, taken: Taken | None) -> Taken | None:
         if taken is None or (taken.event.name in ENDS) != self._down:
             return None
         self._down = not self._down
@@ -185,14 +197,23 @@ def graph_changed_at(view: model.View, volume: str) -> float:
     return max((event.at for event in found if event.name.startswith(NEW_GRAPH)), default=0.0)
 
 
-def is_intact(view: model.View, subject: Subject) -> bool:
-    """False when the state of the bricks confirms a "down" of this subject."""
+def bricks_of(volume: model.Volume, subvolume: str) -> list[model.Brick]:
+    """`subvolume`: the name of an xlator, such as v-replicate-0."""
+    named = (s for n, s in enumerate(volume.subvols) if subvolume.endswith(f"-{n}"))
+    return [brick for subvol in named for brick in subvol.bricks]
+
+
+def is_intact(
+    view: model.View, subject: Subject, unreached: AbstractSet[str] = frozenset()
+) -> bool:
+    """False when the state of the bricks confirms a "down" of this subject. `unreached`: ids of
+    bricks that run, but lack it.
+    """
     volume = view.volume(subject.volume)
     if volume is None or volume.state is not model.VolumeState.STARTED:
         return subject.service  # which is stopped with the volume
-    named = [s for n, s in enumerate(volume.subvols) if subject.subvolume.endswith(f"-{n}")]
-    bricks = [brick for subvol in named for brick in subvol.bricks]
-    lost = conditions.lost_bricks(view, bricks)
+    bricks = bricks_of(volume, subject.subvolume)
+    lost = conditions.lost_bricks(view, bricks) | {b.id for b in bricks if b.id in unreached}
     if subject.down == "AFR_SUBVOLS_DOWN":
         return not lost or len(lost) < len(bricks)
     return availability.usable(volume, lost)

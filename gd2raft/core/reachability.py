@@ -128,6 +128,34 @@ def of_checks(view: model.View, failed: Mapping[Check, str]) -> Iterator[Finding
             yield Finding("BRICK_UNREACHABLE", what, About.BRICK, name, brick.peer_id, volume)
 
 
+def is_outside(view: model.View, host: str) -> bool:
+    """Whether it is the address of a machine that is no peer."""
+    return not is_loopback(host) and not view.find_peers(host)
+
+
+def unreached_bricks(
+    view: model.View, hosts: Iterable[str], reports: Sequence[VolumeClients]
+) -> dict[str, set[str]]:
+    """For each of these client machines, the ids of the running bricks that it is not connected to.
+
+    A brick may know it by another address. So it must have asked for the brick's port by this one,
+    or the brick must have fewer clients than are seen elsewhere.
+    """
+    bricks = {brick: seen for report in reports for brick, seen in report.bricks.items()}
+    lists = [*(seen.connected for seen in bricks.values()), *(each.mounted for each in reports)]
+    outside = {host for host in frozenset().union(*lists) if is_outside(view, host)}
+    most = max(len(each & outside) for each in lists)
+    fewer = {brick for brick, seen in bricks.items() if len(seen.connected & outside) < most}
+    return {
+        host: {
+            brick
+            for brick, seen in bricks.items()
+            if host not in seen.connected and (host in seen.asked or brick in fewer)
+        }
+        for host in hosts
+    }
+
+
 def of_clients(
     view: model.View, volume: model.Volume, reports: Sequence[VolumeClients]
 ) -> Iterator[Finding]:
@@ -139,7 +167,7 @@ def of_clients(
     """
 
     def outside(hosts: Iterable[str]) -> set[str]:
-        return {host for host in hosts if not is_loopback(host) and not view.find_peers(host)}
+        return {host for host in hosts if is_outside(view, host)}
 
     bricks = {brick: seen for report in reports for brick, seen in report.bricks.items()}
     connected = {brick: outside(seen.connected) for brick, seen in bricks.items()}

@@ -475,6 +475,7 @@ class Daemon:
             certificate_ends=tls_files.certificate_ends,
             notices=self.machine.notices,
             ask=self.queries.answer,
+            ask_clients=self.network.reports,
         )
         self.queries.asks[throughput.ASK] = self.observer.history.answer
 

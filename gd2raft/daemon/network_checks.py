@@ -102,7 +102,7 @@ class NetworkChecks:
         ):
             return
         peers = reachability.sample_volumes([volume], self._online()).get(volume.name, [])
-        if lost := await self._without_daemon(volume, await self._reports(peers, volume)):
+        if lost := await self._without_daemon(volume, await self.reports(peers, volume)):
             raise Refused(
                 f"{lost[0].what}: it would lose the volume",
                 hint=f"mount anew there; or go on without it: gd2 volume tls {volume.name} {request.tls} force",
@@ -252,7 +252,7 @@ class NetworkChecks:
         view, online = self._pool.view(), self._pool.online()
 
         async def of_volume(volume: model.Volume) -> Iterable[Finding]:
-            reports = await self._reports([p for p in volumes[volume.name] if p in online], volume)
+            reports = await self.reports([p for p in volumes[volume.name] if p in online], volume)
             cut_off = list(reachability.of_clients(view, volume, list(reports.values())))
             return cut_off + await self._without_daemon(volume, reports)
 
@@ -266,12 +266,10 @@ class NetworkChecks:
         view, online = self._pool.view(), self._pool.online()
         if len(online) > ASKED_MAX or not reachability.without_daemon(view, volume, reports):
             return []
-        others = await self._reports([peer for peer in online if peer not in reports], volume)
+        others = await self.reports([peer for peer in online if peer not in reports], volume)
         return reachability.without_daemon(view, volume, reports | others)
 
-    async def _reports(
-        self, peers: Sequence[str], volume: model.Volume
-    ) -> dict[str, VolumeClients]:
+    async def reports(self, peers: Sequence[str], volume: model.Volume) -> dict[str, VolumeClients]:
         told = await asyncio.gather(*(self._report(peer, volume) for peer in peers))
         return dict(zip(peers, told, strict=True))
 

@@ -17,7 +17,7 @@ from gd2raft.core.events import Listed
 from gd2raft.core.kv import ABSENT, Commit, Expect, Put, Versioned
 from gd2raft.core.webhooks import REACHED, Hook, Reached, Webhook, body_of, missed_event
 from gd2raft.membership import Membership
-from gd2raft.rest.webhooks import NotTaken, Sender
+from gd2raft.rest.webhooks import NotTaken, Sender, load_client
 from gd2raft.store.interface import StoreError
 from gd2raft.tasks import cancel_tasks, wait_event
 
@@ -47,6 +47,12 @@ class Delivery:
     async def close(self) -> None:
         await cancel_tasks(self._task)
         await self._follow([])
+
+    def prepare(self) -> None:
+        """A voter of a pool with webhooks may have to tell them of its leader's death."""
+        pool = self._membership
+        if pool.peer_id in pool.store.status().voters and webhooks.hooks(pool.view()):
+            load_client()
 
     def wake(self) -> None:
         self._wake.set()

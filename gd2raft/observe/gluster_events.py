@@ -27,6 +27,7 @@ from gd2raft.core.gluster_events import (
 )
 from gd2raft.membership import Membership
 from gd2raft.observe.notebook import Notebook
+from gd2raft.observe.outage_check import AskClients, OutageCheck
 from gd2raft.sunrpc.addresses import normalised
 from gd2raft.sunrpc.server import SunRpcServer
 from gd2raft.tasks import cancel_tasks
@@ -48,17 +49,20 @@ class GlusterEvents(asyncio.DatagramProtocol):
         membership: Membership,
         notebook: Notebook,
         sunrpc: SunRpcServer,
+        ask_clients: AskClients,
         host: str,
         port: int = PORT,
     ) -> None:
         self._membership = membership
         self._notebook = notebook
         self._sunrpc = sunrpc
+        self._outages = OutageCheck(membership, ask_clients, self._confirmed)
         self._place = (host or "0.0.0.0", port)
         self._known: dict[str, dict[str, float]] = {}  # machine -> group of volfile -> last connect
         self._timer: asyncio.TimerHandle | None = None
         self._known_at = self._second = 0.0
         self._taken = 0
+        self._dropped_at = 0.0  # epoch seconds
         self._began = time.monotonic()
         self._graph_changed: dict[str, float] = {}  # by volume, for the datagrams of one second
         self._settling: dict[Subject, Settling] = {}
@@ -88,6 +92,7 @@ class GlusterEvents(asyncio.DatagramProtocol):
             self._timer.cancel()
         if self._transport is not None:
             self._transport.close()
+        await self._outages.close()
 
     def datagram_received(self, data: bytes, addr: tuple[str | Any, int]) -> None:
         now = time.monotonic()
@@ -97,7 +102,10 @@ class GlusterEvents(asyncio.DatagramProtocol):
             self._taken = 0
         self._taken += 1
         host = normalised(str(addr[0]))
-        if self._taken > PER_SECOND_MAX or not self._believed(host, now):
+        if self._taken > PER_SECOND_MAX:
+            self._dropped_at = time.time()
+            return
+        if not self._believed(host, now):
             return
         if (taken := parse(data, self._membership.peer_id, time.time())) is None:
             return
@@ -113,7 +121,9 @@ class GlusterEvents(asyncio.DatagramProtocol):
         self._timer = self._timer or asyncio.get_running_loop().call_later(LOOK_S, self._look)
 
     def _first_heard(self, subject: Subject, *, new: bool) -> Settling:
-        """A mount that isn't `new` may have got a graph before it came to this daemon."""
+        """A mount that isn't `new` may have got a graph before it came to this daemon, or while
+        datagrams were dropped.
+        """
         volume, mount = subject.volume, (subject.host, f"client/{subject.volume}")
         if subject.service or mount[1] not in self._known[subject.host]:
             return Settling()
@@ -121,8 +131,10 @@ class GlusterEvents(asyncio.DatagramProtocol):
             return Settling(MOUNT_SWITCH_S)
         if volume not in self._graph_changed:
             self._graph_changed[volume] = graph_changed_at(self._membership.view(), volume)
-        mounts = sum((each.peer_host, each.group) == mount for each in self._sunrpc.clients())
-        return Settling(MOUNT_SWITCH_S, [self._graph_changed[volume]] * mounts)
+        changed = self._graph_changed[volume]
+        mounts = (each for each in self._sunrpc.clients() if (each.peer_host, each.group) == mount)
+        unheard = [changed for m in mounts if max(m.connected_at, self._dropped_at) > changed]
+        return Settling(MOUNT_SWITCH_S, unheard)
 
     def _may_switch(self, subject: Subject) -> bool:
         """Only of mounts is it known when they get a new graph."""
@@ -147,6 +159,12 @@ class GlusterEvents(asyncio.DatagramProtocol):
             exited = closed.count(subject.host, group, settling.pending_since - EXIT_S)
             if taken := settling.settled(exited=exited, intact=intact):
                 self._notebook.note_once(taken.key, taken.event)
+            elif settling.doubtful and not subject.service:
+                self._outages.suspect(subject)
+
+    def _confirmed(self, subject: Subject) -> None:
+        if (settling := self._settling.get(subject)) and (taken := settling.confirmed()):
+            self._notebook.note_once(taken.key, taken.event)
 
     def _believed(self, host: str, now: float) -> bool:
         if now - self._known_at >= SENDERS_S:

@@ -13,6 +13,7 @@ from gd2raft.observe.disk_watch import CertificateEnds, Notices
 from gd2raft.observe.gluster_events import GlusterEvents
 from gd2raft.observe.local_watch import LocalWatch
 from gd2raft.observe.notebook import Notebook
+from gd2raft.observe.outage_check import AskClients
 from gd2raft.observe.pool_watch import PoolWatch
 from gd2raft.process import ProcessManager
 from gd2raft.sunrpc.server import SunRpcServer
@@ -41,6 +42,7 @@ class Observer:
         certificate_ends: CertificateEnds,
         notices: Notices,
         ask: AskHere,
+        ask_clients: AskClients,
     ) -> None:
         self._membership = membership
         self._has_bricks: bool | None = None
@@ -49,7 +51,7 @@ class Observer:
         self.history = BrickHistory(membership, ask)
         self._delivery = Delivery(membership)
         self._pool = PoolWatch(membership, notebook, self._delivery.wake)
-        gluster = GlusterEvents(membership, notebook, sunrpc, host)
+        gluster = GlusterEvents(membership, notebook, sunrpc, ask_clients, host)
         self._parts = (notebook, self._local, self._pool, self._delivery, gluster, self.history)
 
     def start(self) -> None:
@@ -65,6 +67,7 @@ class Observer:
 
     def pool_changed(self) -> None:
         self._pool.changed()
+        self._delivery.prepare()
 
     def quorum_lost_at(self) -> float:
         """Epoch seconds; 0 when there is one, or this peer doesn't vote."""
@@ -87,6 +90,8 @@ class Observer:
             self.history.changed()
         if changes is None or (self._pool.leads and kinds & {model.EVENTS, webhooks.WEBHOOKS}):
             self._delivery.wake()
+        if changes is None or webhooks.WEBHOOKS in kinds:
+            self._delivery.prepare()
         if changes is None or (self._pool.leads and model.PEERS in kinds):
             self._pool.changed()
         if had_bricks and model.EVENTS in kinds:  # a condition begins and ends with one

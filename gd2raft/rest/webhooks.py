@@ -31,6 +31,11 @@ class NotTaken(Exception):
     """A receiver didn't take an event; the text says why."""
 
 
+def load_client() -> type[aiohttp.ClientSession]:
+    """Takes 0.1 s the first time: a daemon starts without it (daemon/lean_imports.py)."""
+    return aiohttp.ClientSession
+
+
 class Sender:
     """To one receiver: `async with Sender(webhook) as sender`."""
 
@@ -38,8 +43,7 @@ class Sender:
         self._webhook = webhook
 
     async def __aenter__(self) -> Sender:
-        # aiohttp's client is loaded here, when there is a webhook (daemon/lean_imports.py)
-        self._session = aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=SEND_S))
+        self._session = load_client()(timeout=aiohttp.ClientTimeout(total=SEND_S))
         return self
 
     async def __aexit__(self, *_: object) -> None:

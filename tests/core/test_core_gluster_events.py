@@ -86,6 +86,16 @@ def test_only_a_process_that_may_be_starting_is_waited_for(
     assert next(s for s in (0, 0.4, 4, 5) if settling.is_due(s, intact=intact)) == due_s
 
 
+@pytest.mark.parametrize(("said", "told"), [([109], True), ([109, 108], False)])
+def test_bricks_confirm_an_explained_down_unless_it_is_over(said: list[int], told: bool) -> None:
+    settling = Settling(900, unheard=[100.0])
+    for number in said:
+        settling.put(taken(f"1 {number} subvol=v-replicate-0"), switching=False)
+        assert settling.settled(exited=0, intact=True) is None
+    assert bool(settling.confirmed()) == told
+    assert settling.confirmed() is None
+
+
 def test_the_up_of_one_machine_says_nothing_of_another() -> None:
     up, down, other = (taken(f"1 {n} subvol=v1-replicate-0").event for n in (108, 109, 110))
     assert subject_of(up, "a") == subject_of(down, "a") != subject_of(down, "b")

@@ -4,6 +4,7 @@ was away, and a leader that dies, lose none.
 
 from __future__ import annotations
 
+import contextlib
 import json
 import os
 import socket
@@ -17,13 +18,15 @@ from typing import Any
 import jwt
 import pytest
 from kit.machine import tmpfs
+from kit.network import firewall, mounted
 from kit.peer import Peer
 from kit.pool import MakePool, Pool
 from kit.waiting import until
 
 from gd2raft.certificates.orders import Order, fill
 from gd2raft.gluster.tls_files import certificate_ends
-from gd2raft.observe.disk_watch import INDEX, SOON_S
+from gd2raft.observe.brick_disk import INDEX
+from gd2raft.observe.disk_watch import SOON_S
 from gd2raft.observe.pool_watch import ELECTION_S, LOOK_S
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
@@ -253,6 +256,52 @@ def test_heals_and_what_clients_notice_are_told_within_a_second(
     receiver.in_time("HEAL_DONE", index.stat().st_mtime)
 
 
+def test_a_client_that_is_cut_off_from_running_bricks_is_told_but_not_a_new_graph(
+    make_pool: MakePool,
+) -> None:
+    pool = make_pool(1, "namespaces", spare=1).start()
+    peer, client = pool[0], pool.spare[0]
+    pool.made("v", peers=(0, 0, 0), disperse=3)
+    pool.online("v")
+    ports = [brick["port"] for brick in pool.brick_status("v")]
+
+    def names() -> list[str]:
+        return [e["name"] for e in peer.get("/v1/events") if e["name"].startswith(("EC_", "HEAL_"))]
+
+    def connections(number: int) -> None:
+        def counted() -> bool:
+            found = peer.get("/v1/volumes/v/status/clients")
+            return json.dumps(found).count('"fuse"') == number
+
+        until(counted, f"the mount has {number} connections")
+
+    @contextlib.contextmanager
+    def cut_off(*closed: int) -> Iterator[None]:
+        listed = ", ".join(map(str, closed))
+        with firewall(client, f"tcp sport {{ {listed} }} tcp flags psh reject with tcp reset"):
+            client.run(["stat", "-f", client.folder / "mnt"])  # the answers end the connections
+            yield
+
+    with mounted(client, f"{peer.address}:/v") as path:
+        peer.gd2_done("volume", "set", "v", "performance.write-behind", "off")
+        connections(6)
+        until(lambda: (path / "whole").write_text("on all bricks"), "the new graph is used")
+        connections(3)
+        peer.kill()  # the next daemon can't know that the old graph has ended
+        peer.restart()
+        to_daemon = ["ss", "-Htn", "state", "established", "dport", "24007"]
+        until(lambda: client.run(to_daemon).stdout, "the mount is back")
+        with cut_off(ports[0]):
+            (path / "new").write_text("missed by a brick")
+            written_at = time.time()
+            until(lambda: "HEAL_PENDING" in names(), "the heal is told")
+            assert time.time() - written_at < 2 * a_second()
+        assert "EC_MIN_BRICKS_NOT_UP" not in names()
+        with cut_off(*ports[:2]):
+            until(lambda: "EC_MIN_BRICKS_NOT_UP" in names(), "the outage is told")
+        until(lambda: "EC_MIN_BRICKS_UP" in names(), "and its end")
+
+
 def test_a_full_disk_and_a_certificate_that_ends_are_told_and_so_is_their_repair(
     make_pool: MakePool,
 ) -> None:
@@ -284,13 +333,10 @@ def test_a_full_disk_and_a_certificate_that_ends_are_told_and_so_is_their_repair
         assert "CERTIFICATE_ENDS" in codes(peer)
         told("CERTIFICATE_RENEWED", certify(2 * SOON_S))
 
-        peer.kill()
-        peer.altered("import gd2raft.observe.disk_watch as w; w.POLL_S = 0.2")
-        peer.restart()
         filler = peer.machine.seen(disk) / "filler"
         filler.write_bytes(bytes(19 << 20))
-        until(lambda: "BRICK_FULL" in codes(peer), "the disk is found full")
-        assert "BRICK_NEARLY_FULL" in {e["name"] for e in peer.get("/v1/events")}
+        told("BRICK_NEARLY_FULL", time.time())
+        assert "BRICK_FULL" in codes(peer)
         filler.unlink()
         told("BRICK_HAS_SPACE", time.time())
         assert not codes(peer).keys() & {"BRICK_FULL", "CERTIFICATE_ENDS"}

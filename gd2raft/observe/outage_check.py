@@ -1,0 +1,75 @@
+"""Asks the bricks whether a client has really lost them.
+
+A mount says "down" when it ends the graph of an old volfile, in the same words as when it is cut
+off. Each "down" that was put down to an old graph is checked here.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+
+from gd2raft.core import model, reachability
+from gd2raft.core.gluster_events import Subject, bricks_of, is_intact
+from gd2raft.core.reachability import VolumeClients
+from gd2raft.membership import Membership
+from gd2raft.tasks import cancel_tasks
+
+AFTER_S = (0.0, 5.0, 50.0)
+"""At once; when the client has asked for the bricks' ports again; when they have given up a
+connection on which nothing arrives.
+"""
+PAUSE_S = 0.5
+SETS_MAX = 4
+"""Of a volume, each time: a new volfile makes every mount say "down" of every set."""
+AskClients = Callable[[Sequence[str], model.Volume], Awaitable[Mapping[str, VolumeClients]]]
+"""Ids of peers -> what each knows of the volume's clients."""
+
+
+class OutageCheck:
+    """`confirmed` is called for a subject that has too few bricks."""
+
+    def __init__(
+        self, membership: Membership, ask: AskClients, confirmed: Callable[[Subject], None]
+    ) -> None:
+        self._membership = membership
+        self._ask = ask
+        self._confirmed = confirmed
+        self._due: dict[Subject, list[float]] = {}
+        self._task: asyncio.Task[None] | None = None
+
+    def suspect(self, subject: Subject) -> None:
+        """Not a mount on a peer: bricks see that peer's services at the same address."""
+        if reachability.is_outside(self._membership.view(), subject.host):
+            self._due[subject] = [time.monotonic() + after_s for after_s in AFTER_S]
+            if self._task is None or self._task.done():
+                self._task = asyncio.create_task(self._run(), name="outage check")
+
+    async def close(self) -> None:
+        await cancel_tasks(self._task)
+
+    async def _run(self) -> None:
+        while self._due:
+            by_volume: dict[str, list[Subject]] = {}
+            for subject, times in self._due.items():
+                if times[0] <= time.monotonic():
+                    by_volume.setdefault(subject.volume, []).append(subject)
+                    del times[0]
+            self._due = {subject: times for subject, times in self._due.items() if times}
+            for name, subjects in by_volume.items():
+                if volume := self._membership.view().volume(name):
+                    await self._check(volume, subjects)
+            await asyncio.sleep(PAUSE_S)
+
+    async def _check(self, volume: model.Volume, subjects: Sequence[Subject]) -> None:
+        pool = self._membership
+        sets = list(dict.fromkeys(subject.subvolume for subject in subjects))[:SETS_MAX]
+        peers = {brick.peer_id for name in sets for brick in bricks_of(volume, name)}
+        reports = await self._ask(list(peers & pool.online() | {pool.peer_id}), volume)
+        view = pool.view()
+        hosts = {subject.host for subject in subjects} & reports[pool.peer_id].mounted
+        lacks = reachability.unreached_bricks(view, hosts, list(reports.values()))
+        for subject in subjects:
+            if lacks.get(subject.host) and not is_intact(view, subject, lacks[subject.host]):
+                self._confirmed(subject)
