@@ -174,6 +174,7 @@ class Watched(Experiments):
         """From SIGKILL to the webhook's PEER_DISCONNECT: the slowest of some learners; the leader."""
         learners = sorted(set(self.alive()) - self.feeders())
         victims = [*self.rng.sample(learners, min(len(learners), KILLED)), self.leader()]
+        self.feeders_first()  # and the receiver, which would wait behind all peers that the news wake
         with offline_hosts() as (url, told):
             self.crowd.ask(self.host, "POST", "/v1/events/webhook", {"url": url})
             took = []

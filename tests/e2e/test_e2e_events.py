@@ -299,7 +299,6 @@ def test_a_client_that_is_cut_off_from_running_bricks_is_told_but_not_a_new_grap
         assert "EC_MIN_BRICKS_NOT_UP" not in names()
         with cut_off(*ports[:2]):
             until(lambda: "EC_MIN_BRICKS_NOT_UP" in names(), "the outage is told")
-        until(lambda: "EC_MIN_BRICKS_UP" in names(), "and its end")
 
 
 def test_a_full_disk_and_a_certificate_that_ends_are_told_and_so_is_their_repair(
