@@ -24,8 +24,8 @@ from gd2raft.process.mount import SHARED_S
 
 LOOKS = 5
 """Questions are quick: so many of each in a round."""
-LEFT_S = 3.0
-"""A probe shall not pay for the new keys that follow a detach."""
+SETTLED_S = 3.0
+"""Neither a probe nor a detach shall pay for the new keys that follow the other."""
 ENDED = {"completed", "3", "7"}
 """Our word, and glusterd's numbers for a rebalance and a fix-layout."""
 NAMES = (
@@ -84,11 +84,19 @@ class EveryCommand(Round):
         if isinstance(side, ours.Gd2raft):
             side.reconnect()
         address = side.hosts[-1].address
+
+        def until_whole(size: int) -> None:
+            side.until_whole(size)
+            time.sleep(SETTLED_S)
+
         self._timed("peer detach", lambda: side.connection.detach(address))
-        side.until_whole(PEERS - 1)
-        time.sleep(LEFT_S)
+        until_whole(PEERS - 1)
         self._timed("peer probe", lambda: side.connection.probe(address))
-        side.until_whole(PEERS)
+        until_whole(PEERS)
+        self._type(typed.DETACH)
+        until_whole(PEERS - 1)
+        self._type(typed.PROBE)
+        until_whole(PEERS)
 
     def _give(self, name: str, order: Order, times: int = 1) -> object:
         answer: list[object] = []

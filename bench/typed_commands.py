@@ -77,7 +77,8 @@ BITROT = (
     "volume bitrot V signing-time 100",
     "volume bitrot V signer-threads 2",
 )
-ALL = (*PLAIN, *BALANCED, *HEAL, *SPLIT_BRAIN, *PROFILED, *QUOTA, *BITROT)
+DETACH, PROBE = "peer detach HOST", "peer probe HOST"
+ALL = (*PLAIN, *BALANCED, *HEAL, *SPLIT_BRAIN, *PROFILED, *QUOTA, *BITROT, DETACH, PROBE)
 
 
 def name_of(line: str) -> str:
