@@ -74,6 +74,18 @@ def test_a_volume_that_clients_can_not_use_is_never_healthy(rest: Rest):
     assert (told["healthy"], told["findings"], len(told["muted"])) == (False, [], 2)
 
 
+def test_a_brick_that_is_reset_is_offline_before_its_peer_says_so(rest: Rest):
+    brick = rest.create().json["subvols"][0]["bricks"][0]["id"]
+    assert rest.ask("POST", "/v1/volumes/v1/start").status == 200
+    rest.api.facts = {brick: BrickFacts(online=True)}
+    assert health(rest)["healthy"]
+    reset = {"peerid": PEER, "path": "/bricks/v1"}
+    assert rest.ask("POST", "/v1/volumes/v1/resetbrick/start", reset).status == 200
+    told = health(rest)
+    assert not told["healthy"]
+    assert "BRICK_OFFLINE" in [f["code"] for f in told["findings"]]
+
+
 def test_a_volume_on_offline_peers_is_not_called_healthy(rest: Rest):
     offline(rest)
     rest.api.facts, rest.api.pids = {}, {}
