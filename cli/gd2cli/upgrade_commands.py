@@ -13,6 +13,7 @@ if TYPE_CHECKING:
     from gd2cli.session import Session
 
 MODES = ("auto", "hold", "finish")
+UNKNOWN = "Versions:  not known to the peer that was asked; ask one that is upgraded (--endpoints)"
 
 
 def upgrade(session: Session, words: Parsed) -> None:
@@ -21,7 +22,7 @@ def upgrade(session: Session, words: Parsed) -> None:
             raise WordError(f"unknown word {mode!r}", f"it could be {', '.join(MODES)}")
         session.write("POST", "cluster", "upgrade", body={"mode": mode})
     answer = session.get("cluster", "status")
-    session.show(answer, lambda cluster: "\n".join(upgrade_lines(cluster, session.paint)))
+    session.show(answer, lambda found: "\n".join(upgrade_lines(found, session.paint)) or UNKNOWN)
 
 
 def upgrade_lines(cluster: dict[str, Any], paint: Paint, *, always: bool = True) -> list[str]:
