@@ -50,7 +50,11 @@ async def serve(
     def for_root(handoff: Handoff) -> Handoff:
         async def checked(sock: socket.socket) -> None:
             if (user := user_of(sock)) not in (0, os.geteuid()):
-                log.warning("only root may use this socket", path=path, user=user)
+                log.warning(
+                    "refused a `gluster` command: only root may use its socket",
+                    path=path,
+                    user=user,
+                )
                 sock.close()
                 return
             await handoff(sock)

@@ -78,7 +78,11 @@ class Passwords:
             if exposure.known_passwords(self._pool.view(), [name]):
                 await self._pool.run("volume-rekey", VolumeRekey(volume=name), REKEY_S)
         except CommandError as error:
-            log.warning("a volume keeps its password for now", volume=name, why=error.message)
+            log.warning(
+                "can't change the password of a volume, trying again",
+                volume=name,
+                why=error.message,
+            )
             return False
         return True
 

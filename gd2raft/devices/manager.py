@@ -376,7 +376,7 @@ class Storage:
                     )
                 except Exception:
                     log.exception(
-                        "looking at a device broke; trying again later", device=device.path
+                        "checking a device raised an error, trying again", device=device.path
                     )
 
     async def _look(self, device: Device) -> None:

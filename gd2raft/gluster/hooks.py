@@ -201,7 +201,9 @@ class Hooks:
                 await self._run(hook, "post", AFTER_SCRIPT_S, AFTER_ALL_S)
             except Exception:
                 log.exception(
-                    "running hook scripts broke", hook=hook.name("post"), volume=hook.volume
+                    "running hook scripts raised an error",
+                    hook=hook.name("post"),
+                    volume=hook.volume,
                 )
 
     async def _run(self, hook: Hook, when: When, script_s: float, all_s: float) -> None:

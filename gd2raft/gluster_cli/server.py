@@ -82,7 +82,9 @@ class GlusterCli:
             return Answer({**echo, **said.values}, said.ret, said.errno, str(said), settled)
         except Exception as error:
             log.error(
-                "a command failed by our fault", command=values.get("cmd-str"), exc_info=error
+                "internal error in a `gluster` command",
+                command=values.get("cmd-str"),
+                exc_info=error,
             )
             return Answer(echo, -1, FAILED, "internal error: the daemon's log has the details")
 

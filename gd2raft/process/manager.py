@@ -318,7 +318,12 @@ class ProcessManager:
             try:
                 self._on_change(key)
             except Exception as error:  # handed in; a supervisor must not die of it
-                self._log.error("on_change failed", key=key, cause=repr(error), exc_info=True)
+                self._log.error(
+                    "handling a change of a process's status raised an error",
+                    key=key,
+                    cause=repr(error),
+                    exc_info=True,
+                )
 
     def _done(self, key: str) -> None:
         self._supervisors.pop(key, None)

@@ -231,7 +231,10 @@ class Supervisor:
                 await self._next()
             except Exception as error:  # our bug; this process must not stay without its supervisor
                 self._shared.log.error(
-                    "supervisor failed", key=self.key, cause=repr(error), exc_info=True
+                    "supervising a process raised an error, trying again",
+                    key=self.key,
+                    cause=repr(error),
+                    exc_info=True,
                 )
                 self._last_error = repr(error)
                 await asyncio.sleep(1)
@@ -373,7 +376,11 @@ class Supervisor:
                     line.socket, line.brick_name, self._shared.timing.terminate_s
                 )
         except Exception as error:  # handed in: whatever it says, SIGTERM is next
-            self._shared.log.warning("terminate failed", key=self.key, cause=str(error))
+            self._shared.log.warning(
+                "the request to terminate a brick failed, sending SIGTERM",
+                key=self.key,
+                cause=str(error),
+            )
             return False
         return True
 

@@ -75,7 +75,7 @@ class Procedures:
             args = found.decode(Reader(call.args))
         except XdrError as error:
             self._log.warning(
-                "undecodable arguments",
+                "can't decode the arguments of a GlusterFS RPC",
                 procedure=found.name,
                 cause=str(error),
                 **connection.log_fields,
@@ -92,7 +92,7 @@ class Procedures:
             results = await program.answer(caller, call.procedure, call.args)
         except XdrError as error:
             self._log.warning(
-                "undecodable arguments",
+                "can't decode the arguments of a GlusterFS RPC",
                 procedure=f"{program.name} {call.procedure}",
                 cause=str(error),
                 **connection.log_fields,

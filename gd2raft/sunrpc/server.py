@@ -213,7 +213,10 @@ class SunRpcServer:
             Exception
         ) as error:  # one volfile that can't be made must not keep the others from theirs
             self._log.error(
-                "refresh failed", cause=repr(error), exc_info=True, connection=connection.info.id
+                "notifying a client of a changed volfile raised an error",
+                cause=repr(error),
+                exc_info=True,
+                connection=connection.info.id,
             )
             return False
         return True

@@ -149,7 +149,9 @@ class LeaderEngine:
                 and (error := task.exception()) is not None
                 and not isinstance(error, CommandError)
             ):
-                log.error("transaction broke", transaction=transaction_id, exc_info=error)
+                log.error(
+                    "internal error in a transaction", transaction=transaction_id, exc_info=error
+                )
 
         task.add_done_callback(ended)
         return task
@@ -574,7 +576,11 @@ class LeaderEngine:
             )
             finish = await self._drive(life, life.resume(revision))
         except CommandError as error:
-            log.warning("could not be resumed yet", transaction=record.id, why=str(error))
+            log.warning(
+                "can't resume an interrupted transaction, trying again",
+                transaction=record.id,
+                why=str(error),
+            )
             self._try_again(record.id, RETRY_S)
             return Done(revision, {})
         except Exception:

@@ -30,7 +30,9 @@ def broken_plans(command: Command[Any], request_id: str) -> Iterator[None]:
     except (CommandError, StoreError):
         raise
     except (Exception, SystemExit, KeyboardInterrupt) as error:
-        log.exception("a plan broke", command=command.name, request_id=request_id)
+        log.exception(
+            "internal error while planning a command", command=command.name, request_id=request_id
+        )
         what = (
             f"the plan of {command.name} broke, nothing was done: {type(error).__name__}: {error}"
         )

@@ -159,7 +159,7 @@ class UndoWorker:
         if self._told.get(transaction) != (kind, why):
             self._told[transaction] = (kind, why)
             log.warning(
-                "what a transaction left here can't be undone yet",
+                "can't undo the steps of a failed command yet",
                 transaction=transaction,
                 step=kind,
                 why=why,

@@ -137,7 +137,7 @@ class Queue:
                 ended = msgspec.structs.replace(operation, outcome=Outcome.DONE, location=location)
             except (Unavailable, OutcomeUnknown) as error:
                 self._log.warning(
-                    "an operation waits for the pool",
+                    "a heketi operation waits for the pool",
                     operation=operation.id,
                     kind=operation.kind,
                     cause=error.message,
@@ -170,7 +170,7 @@ class Queue:
                 await self._api.keep(key, ended, item.modified)
         except CommandError as error:
             self._log.warning(
-                "the end of an operation can't be written yet",
+                "the outcome of a heketi operation can't be stored yet",
                 operation=ended.id,
                 cause=error.message,
             )
@@ -218,7 +218,7 @@ class Queue:
         mine = msgspec.structs.replace(operation, driver=self._api.peer_id)
         await self._change(operation, mine)
         self._log.warning(
-            "an operation of a peer that is away is gone on with",
+            "taking over a heketi operation of an offline peer",
             operation=operation.id,
             kind=operation.kind,
         )
