@@ -49,17 +49,15 @@ def openapi(endpoints: Sequence[Endpoint], version: str) -> Json:
                 name: {"description": text, "schema": {"type": "string"}}
                 for name, text in ALWAYS.items()
             },
-            "securitySchemes": {
-                "jwt": {
-                    "type": "http",
-                    "scheme": "bearer",
-                    "bearerFormat": "JWT",
-                    "description": _AUTH,
-                }
-            },
+            "securitySchemes": security_schemes(_AUTH),
         },
         "security": [{"jwt": []}],
     }
+
+
+def security_schemes(description: str) -> Json:
+    jwt = {"type": "http", "scheme": "bearer", "bearerFormat": "JWT", "description": description}
+    return {"jwt": jwt}
 
 
 def _used(paths: Json, components: Json) -> Json:

@@ -11,7 +11,7 @@ from typing import Any
 import msgspec
 
 from gd2raft.rest.heketi.bodies import Body
-from gd2raft.rest.openapi import TEMPLATE
+from gd2raft.rest.openapi import TEMPLATE, security_schemes
 from gd2raft.rest.routes import Endpoint
 
 Json = dict[str, Any]
@@ -49,14 +49,7 @@ def document(endpoints: Sequence[Endpoint], version: str) -> Json:
                 name: _as_sent(schema, needed[name]) if name in needed else schema
                 for name, schema in components.items()
             },
-            "securitySchemes": {
-                "jwt": {
-                    "type": "http",
-                    "scheme": "bearer",
-                    "bearerFormat": "JWT",
-                    "description": _AUTH,
-                }
-            },
+            "securitySchemes": security_schemes(_AUTH),
         },
         "security": [{"jwt": []}],
     }
