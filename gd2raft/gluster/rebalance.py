@@ -38,7 +38,7 @@ ASK_S = 3.0
 STOP_AGAIN_S = 5.0
 FAILED_RUNS_MAX = 6
 """So often a process that says that it failed is started again, with the back-off of the process
-room: some 20 s in all. It fails when a brick can't be found at its start, as while a daemon
+supervisor: some 20 s in all. It fails when a brick can't be found at its start, as while a daemon
 restarts; a brick that stays away makes the job fail."""
 CLIENTS_LEARN_S = 5.0
 """So long after a volume got other bricks its rebalance begins, as glusterd's does (it sleeps
