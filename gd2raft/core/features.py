@@ -138,8 +138,8 @@ def waiting_for(cluster: model.Cluster, peers: Sequence[model.Peer], online: Set
     found += _some([f"peer {peer.name} is offline" for peer in away])
     if cluster.upgrade == "hold":
         found.append("it is held: gd2 cluster upgrade finish")
-    at = "now" if cluster.upgrade == "finish" else f"within {RAISE_AFTER_S:.0f} s"
-    return found or [f"all peers follow: it is finished {at}"]
+    at = "in a moment" if cluster.upgrade == "finish" else f"within {RAISE_AFTER_S:.0f} s"
+    return found or [f"all peers have the new version, the level rises {at}"]
 
 
 def upgrade_status(view: model.View, online: Set[str]) -> dict[str, Any]:

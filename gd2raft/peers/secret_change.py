@@ -68,7 +68,7 @@ class SecretChange:
         try:
             pool.save_secret()
         except IdentityError as error:
-            log.error("the file has the old secret until its disk is mended", why=str(error))
+            log.error("can't save the pool's new secret, trying again", why=str(error))
             self._spawn(self._save_later(new))
         self._changed()
         await asyncio.sleep(OLD_TAKEN_S)

@@ -43,10 +43,6 @@ H_CLOSED = "closed"
 H_TLS = "tls"
 H_TIMEOUT = "timeout"
 
-ROLE_VOTER = 1
-ROLE_LEARNER = 2
-ROLE_FRESH = 4  # a pool of one without volumes: may be probed
-
 
 class HelloInfo(Struct, frozen=True, array_like=True):
     """What a daemon says about itself after the proofs. Append-only.

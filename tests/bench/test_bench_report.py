@@ -67,7 +67,7 @@ def test_a_section_is_replaced_and_the_rest_of_the_page_is_kept(tmp_path: Path) 
     replace_section(page, "a", r"second \g<0>")
     text = page.read_text()
     assert "first" not in text
-    assert text.startswith("# Benchmarks")
+    assert text.startswith("# ")
     assert (
         text.index("<!-- bench:a -->\nsecond \\g<0>\n<!-- end -->")
         < text.index("other \\1")

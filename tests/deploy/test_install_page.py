@@ -23,7 +23,7 @@ sys.path.insert(0, str(ROOT / "tests" / "docs"))
 from docs_console import blocks
 
 PAGE = ROOT / "docs" / "install-bundle.md"
-UPGRADE, REMOVAL = "## Upgrade", "## Removal"
+UPGRADE, REMOVAL = "<!-- upgrade", "<!-- removal"
 DISK_BYTES = 1 << 30
 WAIT_S = 90.0
 NOT_TYPED = {

@@ -34,7 +34,7 @@ class Block(NamedTuple):
 
 
 def blocks(path: Path, after: str = "", before: str = "") -> list[Block]:
-    """The blocks of a file, or of its part between two headings; those in lists, too."""
+    """The blocks of a file, or of its part between two marks; those in lists, too."""
     text = path.read_text()
     start = text.index(after) if after else 0
     end = text.index(before, start + 1) if before else len(text)

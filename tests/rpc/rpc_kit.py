@@ -13,7 +13,7 @@ from typing import Any
 
 import msgspec
 
-from gd2raft.rpc import handshake, hello, wire
+from gd2raft.rpc import handshake, wire
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.dispatch import Endpoint
 from gd2raft.rpc.handshake import Handshake
@@ -45,9 +45,7 @@ BLOB = Method(300, "test.blob", Say, Say)
 def policy(
     peer_id: str = "peer-a", *, pool: str = POOL, key: bytes = KEY, **more: Any
 ) -> HelloPolicy:
-    info = HelloInfo(
-        peer_id, pool, 100000, "gd2raft test", hello.ROLE_VOTER, "127.14.0.1:24008", 100000
-    )
+    info = HelloInfo(peer_id, pool, 100000, "gd2raft test", 1, "127.14.0.1:24008", 100000)
     return HelloPolicy(
         own_info=lambda: info,
         key_for=lambda key_id: key if key_id == key_id_of(pool) else None,

@@ -131,7 +131,7 @@ class Election:
             await self._wait(min(LOOK_EVERY_S, lease.left_s))
         if self._lease is lease:
             log.warning(
-                "this peer leads no more",
+                "lost the leadership in etcd",
                 why="its lease was not renewed" if not lease.valid else "its key is gone from etcd",
             )
             await self._resign()

@@ -185,7 +185,7 @@ class EtcdStore:
 
     def _ended(self, task: asyncio.Task[None]) -> None:
         if not task.cancelled() and (error := task.exception()) is not None:
-            log.error("a part of the store broke", part=task.get_name(), exc_info=error)
+            log.error("a task of the etcd store failed", part=task.get_name(), exc_info=error)
             self._links.on_fatal(
                 error if isinstance(error, Exception) else RuntimeError(str(error))
             )
