@@ -41,7 +41,7 @@ def plan_rekey(view: View, request: ClientRekey, ids: Ids) -> Plan:
         return Plan(changes=(plan.put(view, KEY, authority if authority.renewing else begun),))
     check_commit(view, authority, force=request.force)
     old = list(volume_authority.clients(view.glance, authority, authority.generation))
-    renewed = plan.put(view, KEY, authority.renewed(secret))
+    renewed = plan.put(view, KEY, authority.renewed(secret, force=request.force))
     return Plan(changes=(renewed, *map(plan.delete, old[:DELETED_MAX])))
 
 

@@ -33,6 +33,7 @@ class Authority(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     `root`, `signer`: secrets that the keys follow from. "" is the key that 0.2.0 derives from
     `name` and the pool's key; that release recorded no clients, so such a root stays trusted.
     `generation`: of the root. `signer_known`: a peer has left during a renewal.
+    `forced`: the latest generation that was begun by force, which ends connections too.
     """
 
     name: str
@@ -42,6 +43,7 @@ class Authority(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     generation: int = 0
     renewing: bool = False
     signer_known: bool = False
+    forced: int = 0
 
     @property
     def for_clients(self) -> tuple[str, int]:
@@ -61,13 +63,14 @@ class Authority(model.Record, frozen=True, kw_only=True, omit_defaults=True):
             name=self.name, pool=self.pool, root=secret, signer=secret, generation=generation
         )
 
-    def renewed(self, secret: str) -> Authority:
+    def renewed(self, secret: str, *, force: bool = False) -> Authority:
         return Authority(
             name=self.name,
             pool=self.pool,
             root=self.signer,
             signer=secret if self.signer_known else self.signer,
             generation=self.generation + 1,
+            forced=self.generation + 1 if force else self.forced,
         )
 
 
@@ -102,6 +105,12 @@ def clients(view: model.View, authority: Authority, generation: int) -> dict[str
     return {
         key: c for key, c in every if (c.authority, c.generation) == (authority.name, generation)
     }
+
+
+def valid_names(view: model.View, authority: Authority) -> set[str]:
+    """Of the clients whose certificates bricks take, once a renewal has been committed."""
+    generations = {authority.generation, authority.for_clients[1]}
+    return {c.name for each in generations for c in clients(view, authority, each).values()}
 
 
 def not_renewed(view: model.View, authority: Authority) -> list[str]:

@@ -1,26 +1,31 @@
-"""Ends the connections that former peers have to this peer's bricks, once their keys are void.
+"""Ends the connections that former peers and revoked clients have to this peer's bricks, once their
+keys are void.
 
 A brick has no command for that, but drops whom a new volfile rejects. So the addresses are rejected
 for a moment. GlusterFS connects again after some seconds, and is then checked like any client.
 While a volume waits for its new password, they stay rejected (former_peers.shut_out).
+Of a revoked client the pool knows no address, so auth.ssl-allow leaves out its name for a moment.
 """
 
 from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
+from fnmatch import fnmatchcase
 from pathlib import Path
 
 import msgspec
 import structlog
 
-from gd2raft.core import client_addresses, former_peers, model
+from gd2raft.core import client_addresses, former_peers, model, volume_authority
 from gd2raft.core.client_addresses import REJECT
 from gd2raft.core.peer_access import is_squashed
 from gd2raft.core.volume_authority import pool_id
+from gd2raft.core.volume_tls import PEER_NAMES
 from gd2raft.durable_files import write_durably
 
 FILE = "former-connections.json"
+SSL_ALLOW = "auth.ssl-allow"
 
 log = structlog.get_logger("secret")
 
@@ -39,14 +44,20 @@ class FormerConnections:
         self._file = state / FILE
         self.waits = False
         self._ended: set[tuple[str, int, int]] = set()  # id and revisions, while others wait
+        self._revoked: set[tuple[str, int]] = set()  # the same with a generation
         self._listen = listen
         self._reconfigure = reconfigure
         self._rejected: dict[str, set[str]] = {}
+        self._only: dict[str, set[str]] = {}  # volume -> the names of clients that may stay
         # POOL/tls, or a squashed volume's id -> who left before this revision is dealt with
+        # AUTHORITY/clients -> who was revoked up to this generation is
         self._done: dict[str, int] | None = None
 
     def for_brick(self, view: model.View, volume: model.Volume) -> model.Volume:
         """The volume as its bricks are to have it at this moment."""
+        if (names := self._only.get(volume.name)) is not None:
+            only = staying(names, volume.options.get(SSL_ALLOW, "*"))
+            volume = msgspec.structs.replace(volume, options=volume.options | {SSL_ALLOW: only})
         rejected = former_peers.shut_out(view, volume).union(self._rejected.get(volume.name, ()))
         if not rejected:
             return volume
@@ -58,14 +69,20 @@ class FormerConnections:
     async def end(self, view: model.View, started: Sequence[model.Volume]) -> None:
         """`started`: the volumes with bricks here."""
         self.waits = False
-        if not started or not view.reader.list(former_peers.FORMER_PEERS, limit=1):
-            return
-        done = self._done = self._load() if self._done is None else self._done
+        if started:
+            peers_ended = await self._end_peers(view, started)
+            self.waits = not (await self._end_clients(view, started) and peers_ended)
+
+    async def _end_peers(self, view: model.View, started: Sequence[model.Volume]) -> bool:
+        """Whether nothing is left to do."""
+        if not view.reader.list(former_peers.FORMER_PEERS, limit=1):
+            return True
+        done = self._dealt_with()
         tls = f"{pool_id(view)}/tls"
         void_at = {volume.id: volume.rekeyed for volume in started if is_squashed(volume)}
         void_at[tls] = former_peers.certificates_void_at(view)
         if not (due := {key: at for key, at in void_at.items() if at > done.get(key, 0)}):
-            return
+            return True
         left = {key: former_peers.addresses(view, done.get(key, 0), at) for key, at in due.items()}
         self.waits, lacking = True, False
         for volume in started:
@@ -76,30 +93,73 @@ class FormerConnections:
                     self._ended.add(mark)
                 else:
                     lacking = True
-        self.waits = lacking
-        if lacking:
-            return
-        self._ended.clear()
+        if not lacking:
+            self._ended.clear()
+            await self._note(due)
+        return not lacking
+
+    async def _end_clients(self, view: model.View, started: Sequence[model.Volume]) -> bool:
+        """Whether nothing is left to do."""
+        authority = volume_authority.find(view)
+        if authority is None or not authority.forced:
+            return True
+        if self._dealt_with().get(key := f"{authority.name}/clients", 0) >= authority.forced:
+            return True
+        names = volume_authority.valid_names(view, authority)
+        self.waits, lacking = True, False
+        for volume in started:
+            mark = volume.id, authority.forced
+            if volume.tls == authority.name and mark not in self._revoked:
+                if self._listen(volume) and await self._for_a_moment(volume, self._only, names):
+                    log.info("bricks disconnect revoked clients", volume=volume.name)
+                    self._revoked.add(mark)
+                else:
+                    lacking = True
+        if not lacking:
+            self._revoked.clear()
+            await self._note({key: authority.forced})
+        return not lacking
+
+    async def _note(self, due: dict[str, int]) -> None:
+        done = self._dealt_with()
         done.update(due)
         try:
             await asyncio.to_thread(write_durably, self._file, msgspec.json.encode(done))
         except OSError as error:
-            log.warning("former peers are disconnected again at the next start", why=str(error))
+            log.warning("void connections are looked for again at the next start", why=str(error))
 
     async def _reject_once(self, volume: model.Volume, addresses: set[str]) -> bool:
         """Whether all bricks have heard of it."""
-        self._rejected[volume.name] = addresses
+        heard = await self._for_a_moment(volume, self._rejected, addresses)
+        log.info("bricks disconnect former peers", volume=volume.name, addresses=sorted(addresses))
+        return heard
+
+    async def _for_a_moment(
+        self, volume: model.Volume, in_volfiles: dict[str, set[str]], value: set[str]
+    ) -> bool:
+        in_volfiles[volume.name] = value
         try:
             await self._reconfigure(volume.name)
             heard = self._listen(volume)
         finally:
-            del self._rejected[volume.name]
+            del in_volfiles[volume.name]
         await self._reconfigure(volume.name)
-        log.info("bricks disconnect former peers", volume=volume.name, addresses=sorted(addresses))
         return heard
+
+    def _dealt_with(self) -> dict[str, int]:
+        if self._done is None:
+            self._done = self._load()
+        return self._done
 
     def _load(self) -> dict[str, int]:
         try:
             return msgspec.json.decode(self._file.read_bytes(), type=dict[str, int])
         except (OSError, msgspec.DecodeError):
             return {}
+
+
+def staying(names: set[str], allowed: str) -> str:
+    """An auth.ssl-allow with those of these names that `allowed` has. Volfiles add the peers."""
+    patterns = allowed.split(",")
+    kept = sorted(name for name in names if any(fnmatchcase(name, p) for p in patterns))
+    return ",".join(kept) or PEER_NAMES

@@ -200,3 +200,37 @@ def test_a_daemon_that_was_down_disconnects_the_leaver_when_it_is_back(make_pool
     assert writes(mount)
     away.start()
     until(lambda: not writes(mount), "its brick disconnects the mount", every=0.3)
+
+
+def test_a_revoked_client_loses_its_open_mount_and_others_keep_theirs(make_pool: MakePool) -> None:
+    pool = make_pool(3, "namespaces")
+    with client_machine(pool) as staying, client_machine(pool) as revoked:
+        (peer,) = pool.start().form().peers
+        pool.made("v", peers=(0,), started=False)
+        peer.must("POST", "/v1/volumes/v/tls", {"tls": "on"})
+        peer.must("POST", "/v1/volumes/v/start")
+        for machine, name in ((staying, "app1"), (revoked, "app2")):
+            certify(machine, peer, name)
+            (machine.folder / "mount").mkdir()
+            words = "mount", "-t", "glusterfs", f"{peer.address}:/v", machine.folder / "mount"
+            run_well(machine, words)
+        kept, lost = (machine.seen(machine.folder / "mount") for machine in (staying, revoked))
+        own = pool.mount("v").path
+
+        def connected() -> set[str]:
+            (brick,) = peer.get("/v1/volumes/v/status/clients")
+            return {client["hostname"] for client in brick["details"]["client"]}
+
+        until(lambda: all(map(writes, (kept, lost, own))), "all write")
+        others = {end for end in connected() if not end.startswith(f"{revoked.address}:")}
+        peer.gd2_done("client", "rekey", "start")
+        shutil.rmtree(staying.folder / "app1")
+        certify(staying, peer)
+        peer.gd2_done("client", "rekey", "commit", "force")
+        until(lambda: not writes(lost), "the brick disconnects it", every=0.3)
+        assert writes(kept) and writes(own)
+        assert len(others) == 2 and others <= connected(), "by the same connections"
+        certify(revoked, peer, "app3")
+        until(lambda: writes(lost), "with new files it is back", every=0.5)
+        for machine in (staying, revoked):
+            run_well(machine, ["umount", machine.folder / "mount"])

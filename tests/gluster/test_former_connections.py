@@ -1,0 +1,25 @@
+"""After a commit by force, bricks are told once which names of clients may stay."""
+
+from __future__ import annotations
+
+import pytest
+
+from gd2raft.core.volume_authority import Authority
+from gd2raft.core.volume_tls import PEER_NAMES
+from gd2raft.gluster.former_connections import staying
+
+pytestmark = pytest.mark.fast
+
+
+@pytest.mark.parametrize(
+    ("allowed", "expected"),
+    [("*", "app1,db1"), ("app*,web1", "app1"), ("web1", PEER_NAMES)],
+)
+def test_no_name_is_let_in_that_the_volume_leaves_out(allowed: str, expected: str) -> None:
+    assert staying({"db1", "app1"}, allowed) == expected
+
+
+def test_a_peer_that_sleeps_through_a_later_commit_still_hears_of_the_forced_one() -> None:
+    gentle = Authority(name="ab").renewed("1")
+    assert gentle.forced == 0
+    assert gentle.renewed("2", force=True).renewed("3").forced == 2
