@@ -19,11 +19,12 @@ from urllib.parse import quote, urlencode
 from gd2cli import to_https, token
 from gd2cli.problems import OutcomeUnknown, Problem, of_answer
 from gd2cli.settings import Settings
-from gd2cli.tls_problems import OLD_AUTHORITY, UNTRUSTED
+from gd2cli.tls_problems import CA_FILE, NO_CACERT, OLD_AUTHORITY, UNTRUSTED
 from gd2cli.wire import HANGS, Endpoint, Lost, NotSent, RawAnswer, Request, exchange, look_alive
 
 PREFIX = "/v1"
 NOBODY = "no peer answered"
+IN_CLEAR = "asked without TLS"
 READ_S = 35.0
 WRITE_S = 130.0
 """Longer than the server's own limit for a command: its answer says more than our silence."""
@@ -106,6 +107,7 @@ class _Attempt:
         self.key = str(uuid.uuid4())
         self.notes: list[tuple[str, str]] = []
         self.maybe_done = False
+        self.in_clear: dict[Endpoint, str] = {}  # asked without TLS because of this certificate
         self.waiting = client.endpoints()
 
     def run(self) -> Answer:
@@ -116,6 +118,7 @@ class _Attempt:
         if not 200 <= raw.status < 300:
             raise self._refused(endpoint, raw)
         self.client.raw_warnings = tuple(raw.headers.get_all("X-Gluster-Warning") or ())
+        self.client.raw_warnings += self._way_warnings(endpoint, raw)
         return raw.body
 
     def _heard(self) -> tuple[Endpoint, RawAnswer]:
@@ -162,6 +165,10 @@ class _Attempt:
             way, tls = to_https.way_for(self.path, endpoint, self.settings)
             if way.fallback and self.write and to_https.exposes(self.path, way):
                 raise NotSent("not asked: a secret would cross the network in clear")
+            https = way._replace(scheme="https").url
+            why = dict(self.notes).get(https, "")
+            if way.scheme == "http" and why.startswith(UNTRUSTED):
+                self.in_clear[endpoint] = f"{https}: {why}"
             return exchange(way, self._request(way), tls, deadline, patience_s)
         except NotSent as error:
             self._note(endpoint, error)
@@ -220,8 +227,7 @@ class _Attempt:
             tuple(raw.headers.get_all("X-Gluster-Warning") or ()),
             bool(raw.headers.get("X-Gluster-Stale")),
         )
-        if raw.old_authority:
-            warnings += (OLD_AUTHORITY,)
+        warnings += self._way_warnings(endpoint, raw)
         if stale:
             warnings += (
                 f"this is what {endpoint.url} knows, at revision {raw.headers.get('X-Gluster-Revision')}, and may be old: it sees no quorum, "
@@ -238,6 +244,11 @@ class _Attempt:
             )
         return Answer(raw.status, text, data, warnings, stale)
 
+    def _way_warnings(self, endpoint: Endpoint, raw: RawAnswer) -> tuple[str, ...]:
+        if endpoint in self.in_clear:
+            return (f"{IN_CLEAR}: {self.in_clear[endpoint]}",)
+        return (OLD_AUTHORITY,) if raw.old_authority else ()
+
     def _refused(self, endpoint: Endpoint, raw: RawAnswer) -> Problem:
         if 300 <= raw.status < 400:
             return Problem(
@@ -247,7 +258,7 @@ class _Attempt:
         _, data, _ = read_json(raw.body)
         request_id = raw.headers.get("X-Request-Id") or self.client.request_id
         source = self.settings.secret_source
-        return of_answer(
+        problem = of_answer(
             raw.status,
             data,
             where=endpoint.url,
@@ -255,6 +266,9 @@ class _Attempt:
             secret_source=source,
             write=self.write,
         )
+        if endpoint in self.in_clear:
+            problem.lines += ((IN_CLEAR, self.in_clear[endpoint]),)
+        return problem
 
     def _no_answer(self, unavailable: tuple[Endpoint, RawAnswer] | None) -> Problem:
         lines, trail = [*dict(self.notes).items()], [("request id", self.client.request_id)]
@@ -269,6 +283,8 @@ class _Attempt:
             hint = "the daemon there hangs: is it stopped, or its disk stuck? --endpoints (or GD2_ENDPOINTS) names other peers"
         if lines and all(text.startswith(UNTRUSTED) for _, text in lines):
             hint = "nothing was sent; bricks and clients are not affected"
+        if any(text.startswith(NO_CACERT) for _, text in lines):
+            hint = f"give --cacert a copy of {CA_FILE}"
         return Problem(NOBODY, hint=hint, lines=lines, trail=trail)
 
 

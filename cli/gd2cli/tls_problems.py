@@ -7,6 +7,7 @@ import ssl
 import time
 
 UNTRUSTED = "its certificate "
+NO_CACERT = "--cacert "
 CA_FILE = "tls/services/ca.pem from the state folder of a peer"
 OLD_AUTHORITY = (
     "the pool has a new certificate authority, and a detached machine may have the key of the one "

@@ -189,7 +189,7 @@ def _connection(endpoint: Endpoint, tls: Tls, timeout_s: float) -> http.client.H
             cafile=tls.cacert or None, cadata=tls.proved_ca or None
         )
     except (OSError, ValueError) as error:
-        raise NotSent(f"--cacert {tls.cacert}: {reason_of(error)}") from None
+        raise NotSent(f"{tls_problems.NO_CACERT}{tls.cacert}: {reason_of(error)}") from None
     if tls.pool_ca and not tls.cacert:
         with contextlib.suppress(OSError):
             context.load_verify_locations(tls.pool_ca)

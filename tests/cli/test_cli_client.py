@@ -341,6 +341,7 @@ def test_https_is_trusted_only_with_its_certificate_or_when_told_not_to_look(
     assert gd2("volume", "list", "--insecure", peers=peer).out == "v1\n"
     missing = gd2("volume", "list", "--cacert", "/nonexistent.pem", peers=peer)
     assert missing.code == 1 and "/nonexistent.pem" in missing.err
+    assert "what to do: give --cacert a copy of tls/services/ca.pem" in missing.err
 
 
 def test_http_where_https_is_wanted_is_a_failure(gd2, peer):
@@ -362,10 +363,29 @@ def test_a_daemon_without_https_is_asked_in_clear_but_is_sent_no_secret(gd2, pee
     monkeypatch.setattr(http.client.HTTPSConnection, "connect", turned_down)
     peer.answers["GET /v1/volumes"] = (200, [volume_info()])
     where = peer.url.removeprefix("http://")
-    assert gd2("volume", "list", "--insecure", peers=where).out == "v1\n"
+    assert gd2("volume", "list", "--insecure", peers=where) == (0, "v1\n", "")
     result = gd2("user", "add", "al", "role", "viewer", "--insecure", peers=where)
     assert result.code == 1 and "in clear" in result.err
     assert {seen.method for seen in peer.seen} == {"GET"}
+
+
+@pytest.mark.parametrize(
+    ("code", "why"),
+    [(9, "not valid yet"), (10, "has expired"), (62, "is not for"), (20, "not trusted here")],
+)
+def test_who_goes_on_in_clear_after_a_bad_certificate_is_told(gd2, peer, monkeypatch, code, why):
+    def untrusted(connection):
+        refused = ssl.SSLCertVerificationError()
+        refused.verify_code, refused.verify_message = code, "no"
+        raise refused
+
+    monkeypatch.setattr(http.client.HTTPSConnection, "connect", untrusted)
+    where = peer.url.removeprefix("http://")
+    for answer, exit_code in (((200, []), 0), ((403, error("no plain HTTP")), 1)):
+        peer.answers["GET /v1/volumes"] = answer
+        result = gd2("volume", "list", "--insecure", peers=where)
+        assert result.code == exit_code and why in result.err
+        assert f"asked without TLS: https://{where}: its certificate" in result.err
 
 
 def test_no_thread_outlives_its_exchange(peer, monkeypatch):
