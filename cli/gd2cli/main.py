@@ -103,7 +103,7 @@ def settings_of(given: dict[str, Any]) -> Settings:
         raise click.UsageError("give --secret or --secret-file, not both")
     if given["timeout"] != given["timeout"]:
         raise click.UsageError("--timeout is not a number")
-    tls = Tls(given["cacert"] or "", given["insecure"], settings.POOL_CA)
+    tls = Tls(given["cacert"] or "", given["insecure"], settings.pool_ca())
     try:
         endpoints = settings.read_endpoints(
             given["endpoints"] or settings.DEFAULT_ENDPOINT, settings.schemes(tls)

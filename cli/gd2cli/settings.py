@@ -18,6 +18,8 @@ DEFAULT_ENDPOINT = "127.0.0.1:24007"
 DEFAULT_SECRET_FILE = "/var/lib/gd2raft/auth"
 POOL_CA = "/var/lib/gd2raft/tls/services/ca.pem"
 """On a peer, for who may read it."""
+PUBLIC_CA = "/run/gd2raft/ca.pem"
+"""The same for its other users."""
 ENDPOINTS_MAX = 64
 SECRET_BYTES_MAX = 4096
 
@@ -44,6 +46,10 @@ class Settings(NamedTuple):
             with contextlib.suppress(Problem):
                 return _read(self.secret_file).strip() or self.secret
         return self.secret
+
+
+def pool_ca() -> str:
+    return POOL_CA if os.access(POOL_CA, os.R_OK) else PUBLIC_CA
 
 
 def schemes(tls: Tls) -> tuple[str, ...]:

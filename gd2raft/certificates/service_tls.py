@@ -3,7 +3,7 @@
 In the folder `tls/services` of the state folder: ca.pem, the certificate that clients trust (the
 same on all peers of the pool); own.pem, this peer's key and certificate, mode 0600, renewed by
 itself; and made.json, what that was made for. Without one there is no TLS on that port, and the
-rest goes on.
+rest goes on. Only root may enter the state folder, so the run folder has a copy of ca.pem.
 """
 
 from __future__ import annotations
@@ -50,11 +50,20 @@ class Shown(NamedTuple):
 
 
 class ServiceTls:
-    """`context`: None until there is a certificate. `clock`: seconds since 1970."""
+    """`context`: None until there is a certificate. `clock`: seconds since 1970.
+
+    `public`: a folder that every user of this machine may read.
+    """
 
     def __init__(
-        self, state: Path, shown: Callable[[], Shown], clock: Callable[[], float] = time.time
+        self,
+        state: Path,
+        shown: Callable[[], Shown],
+        clock: Callable[[], float] = time.time,
+        *,
+        public: Path | None = None,
     ) -> None:
+        self._public = public
         self._folder = state / FOLDER
         self._shown = shown
         self._clock = clock
@@ -109,6 +118,14 @@ class ServiceTls:
             context.minimum_version = ssl.TLSVersion.TLSv1_3
             context.load_cert_chain(self._folder / "own.pem")
             self.context = context
+            if self._public is not None:
+                self._publish(self._public / "ca.pem")
+
+    def _publish(self, copy: Path) -> None:
+        try:
+            write_durably(copy, (self._folder / "ca.pem").read_bytes(), 0o644)
+        except OSError as error:
+            log.warning("users other than root need --cacert", file=str(copy), why=str(error))
 
     def _is_good(self, shown: Shown) -> bool:
         try:

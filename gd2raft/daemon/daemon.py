@@ -112,7 +112,7 @@ class Daemon:
     def __init__(self, config: Config) -> None:
         self.config = config
         self.pool = PoolMembership(config)
-        self.service_tls = ServiceTls(config.state, self._shown)
+        self.service_tls = ServiceTls(config.state, self._shown, public=Path(config.rundir))
         self.traffic = Traffic()
         self._supervisor = supervisor()
         self._stop = asyncio.Event()

@@ -40,3 +40,17 @@ def test_a_certificate_is_renewed_in_time_and_for_another_pool_or_name(tmp_path:
     certificate()
     changed = x509.load_pem_x509_certificate((tmp_path / FOLDER / "ca.pem").read_bytes())
     assert changed.public_key() != authority.public_key(), "another secret, another authority"
+
+
+def test_every_user_of_a_peer_has_the_present_authority(tmp_path: Path) -> None:
+    shown = [Shown("pool", ("key", "secret"), "peer", ("node1",))]
+    own, copy = tmp_path / FOLDER / "ca.pem", tmp_path / "run" / "ca.pem"
+    tls = ServiceTls(tmp_path, lambda: shown[-1], public=copy.parent)
+    asyncio.run(tls.renew())
+    first = copy.read_text()
+    shown.append(shown[0]._replace(secrets=("key", "another secret")))
+    asyncio.run(tls.renew())
+    assert first != copy.read_text() == own.read_text()
+    copy.unlink()  # the machine starts again
+    asyncio.run(ServiceTls(tmp_path, lambda: shown[-1], public=copy.parent).renew())
+    assert copy.read_text() == own.read_text() and copy.stat().st_mode & 0o777 == 0o644

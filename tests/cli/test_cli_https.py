@@ -31,3 +31,12 @@ def test_a_long_command_follows_the_secret_in_its_file(tmp_path: Path) -> None:
     assert given.secret_now() == b"old"
     (tmp_path / "auth").write_text("new\n")
     assert given.secret_now() == b"new"
+
+
+def test_who_may_not_enter_the_state_folder_takes_the_authority_from_the_run_folder(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(settings, "POOL_CA", str(tmp_path / "ca.pem"))
+    assert settings.pool_ca() == "/run/gd2raft/ca.pem"
+    (tmp_path / "ca.pem").touch()
+    assert settings.pool_ca() == str(tmp_path / "ca.pem")
