@@ -304,7 +304,21 @@ class Connection(asyncio.BufferedProtocol):
                 return "ping"
             case wire.Pong():
                 return "ping"
+            case wire.Refused():
+                return self._take_refusal(frame)
         raise FrameError(f"a {type(frame).__name__} frame after the handshake")
+
+    def _take_refusal(self, frame: wire.Refused) -> str:
+        """The dialer judges the listener's hello when the listener is done with the handshake."""
+        log.warning(
+            "rpc connection refused by the other end",
+            peer=self.peer.peer_id,
+            remote=self.remote,
+            code=frame.code,
+            error=frame.message,
+        )
+        self.abort(f"the other end refuses this peer: {frame.message}")
+        return "unknown"
 
     def _take_answer(self, frame: wire.Reply | wire.Error) -> str:
         method, answer = self._waiting.get(frame.call_id, (None, None))

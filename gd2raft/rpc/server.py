@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import errno
+import functools
 import secrets
 import socket
 from collections.abc import Awaitable, Callable
@@ -32,6 +33,10 @@ from gd2raft.tasks import cancel_tasks
 log = structlog.get_logger("gd2raft.rpc")
 
 BACKLOG = 512
+HUNG_UP = (
+    "the other end hung up during the TLS handshake: it gave the dial up, "
+    "or does not take this peer's certificate, and then its log says why"
+)
 LOG_BURST = 20
 LOG_PER_S = 1.0
 
@@ -148,17 +153,20 @@ class RpcServer:
         if self._until_ready is not None:
             await self._until_ready()
         tls = self._tls()
+        opening = self._accept(tls.certificate, remote)
         try:
             await asyncio.get_running_loop().connect_accepted_socket(
-                lambda: self._accept(tls.certificate),
+                lambda: opening,
                 sock,
                 ssl=tls.context,
                 ssl_handshake_timeout=self._endpoint.limits.handshake_deadline_s,
             )
+        except (ConnectionResetError, BrokenPipeError):
+            opening.fail(HelloRefused(hello.H_CLOSED, HUNG_UP))
         except OSError as error:
-            self._log_refused(remote, tls_refused(error))
+            opening.fail(tls_refused(error))
 
-    def _accept(self, certificate: bytes | None = None) -> Opening:
+    def _accept(self, certificate: bytes | None = None, remote: str = "") -> Opening:
         if len(self._openings) >= self._endpoint.limits.handshakes_max:
             oldest = next(iter(self._openings))
             oldest.fail(HelloRefused(hello.H_TIMEOUT, "too many handshakes at once"), abort=True)
@@ -167,7 +175,7 @@ class RpcServer:
             self._handshake,
             self._endpoint.limits.handshake_deadline_s,
             self._ready,
-            self._failed,
+            functools.partial(self._failed, remote),
             certificate,
         )
         self._openings[opening] = None
@@ -194,9 +202,9 @@ class RpcServer:
             self._on_connection(connection)
         return connection
 
-    def _failed(self, opening: Opening, error: Exception) -> None:
+    def _failed(self, remote: str, opening: Opening, error: Exception) -> None:
         self._openings.pop(opening, None)
-        remote = (
+        remote = remote or (
             address_text(opening.transport.get_extra_info("peername")) if opening.transport else "?"
         )
         if not isinstance(error, HelloRefused):

@@ -16,6 +16,7 @@ from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from hypothesis import given
 from hypothesis import strategies as st
 from rpc_kit import ECHO, PROBE, RawPeer, Say, dialled, echo, policy, run, serving
+from structlog.testing import capture_logs
 from waiting import until
 
 from gd2raft.certificates import authority as ca
@@ -25,7 +26,7 @@ from gd2raft.rpc import errors
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.dispatch import Endpoint
 from gd2raft.rpc.errors import HelloRefused, RemoteError, RpcError
-from gd2raft.rpc.hello import H_TLS, H_WRONG_KEY, HelloInfo, JoinDial
+from gd2raft.rpc.hello import H_TLS, H_WRONG_KEY, HelloInfo, JoinDial, Refusal
 from gd2raft.rpc.limits import RpcLimits
 from gd2raft.rpc.link import Link, ListenerTls, key_digest
 from gd2raft.rpc.opening import dial
@@ -91,6 +92,39 @@ def test_a_certificate_of_another_pool_is_refused_and_both_ends_say_so(tmp_path:
             trusting.verify_mode = ssl.CERT_NONE
             with pytest.raises(HelloRefused, match="may not take this peer's certificate"):
                 await dial(server.address, policy(), Endpoint({}), tls=trusting)
+
+    run(main())
+
+
+def test_a_listener_that_the_dialer_refuses_logs_the_reason(tmp_path: Path) -> None:
+    async def main() -> None:
+        rules = policy("a", fits=lambda *_: Refusal("other-key", "restore its key"))
+        async with serving(tls=listening(tmp_path, issued("b"))) as server:
+            tls = dialling(tmp_path, issued("a"))
+            with capture_logs() as lines:
+                with pytest.raises(HelloRefused, match="restore its key"):
+                    await dial(server.address, rules, Endpoint({}), tls=tls)
+                await until(lambda: lines and not server.connections)
+            assert [(line["event"], line["code"], line["error"]) for line in lines] == [
+                ("rpc connection refused by the other end", "other-key", "restore its key")
+            ]
+
+    run(main())
+
+
+def test_a_dial_that_is_given_up_within_tls_is_one_line_with_its_address(tmp_path: Path) -> None:
+    async def main() -> None:
+        async with serving(tls=listening(tmp_path, issued())) as server:
+            with capture_logs() as lines:
+                raw = await RawPeer.open(server.address)
+                host, port = raw.writer.get_extra_info("sockname")[:2]
+                raw.writer.write(b"\x16\x03\x01")
+                await until(lambda: server.handshakes == 1)
+                await raw.close()
+                await until(lambda: lines and server.handshakes == 0)
+            assert [(line["remote"], line["code"]) for line in lines] == [
+                (f"{host}:{port}", "closed")
+            ]
 
     run(main())
 
