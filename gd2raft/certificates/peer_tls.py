@@ -2,9 +2,10 @@
 them.
 
 In the folder `tls` of the state folder, mode 0600: PEER-ID.key, and for each pool POOL-ID.pem, the
-certificate with that of the authority behind it. What is missing is made anew, but a key that the
-pool knows already has to be restored (peers/standing.py says so). These certificates have no date:
-who is a member stands in the pool's state, and a wrong clock must not part a peer from the others.
+certificate with that of the authority behind it. What is missing is made anew, and so is a
+certificate that is damaged or of another key; but a key that the pool knows already has to be
+restored (peers/standing.py says so). These certificates have no date: who is a member stands in the
+pool's state, and a wrong clock must not part a peer from the others.
 """
 
 from __future__ import annotations
@@ -48,17 +49,16 @@ async def open_tls(state: Path, peer_id: str, pool_id: str, pool_key: str) -> Pe
     """With what is there, or what is made now. Raises CannotIssue."""
     key_file, certificate_file = _files(state, peer_id, pool_id)
     try:
-        if not (key_file.exists() and certificate_file.exists()):
-            key = key_file.read_text() if key_file.exists() else ""
-            order = Order(
-                pool_id=pool_id, purpose="peers", secrets=(pool_key,), name=peer_id, key=key
-            )
-            _save(await issue(order), key_file, certificate_file)
+        with contextlib.suppress(FileNotFoundError, ssl.SSLError, ValueError):
+            return PeerTls(key_file, certificate_file)
+        key = key_file.read_text() if key_file.exists() else ""
+        order = Order(pool_id=pool_id, purpose="peers", secrets=(pool_key,), name=peer_id, key=key)
+        _save(await issue(order), key_file, certificate_file)
         return PeerTls(key_file, certificate_file)
-    except (OSError, ValueError) as error:  # an SSLError is an OSError
+    except (CannotIssue, OSError, ValueError) as error:  # an SSLError is an OSError
         raise CannotIssue(
-            f"this peer's key or certificate can't be used: {error}. Restore the folder {key_file.parent} from a backup; "
-            f"{certificate_file.name} may be deleted, and is made anew"
+            f"this peer's key or certificate can't be used: {error}. "
+            f"If {key_file} is damaged, restore it from a backup"
         ) from error
 
 
