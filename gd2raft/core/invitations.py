@@ -102,7 +102,7 @@ def check(invitation: Invitation | None, now: float) -> Invitation:
         minutes = (now - invitation.until) / 60
         raise Refused(
             f"the token ended {minutes:.0f} minutes ago" if minutes >= 1 else "the token has ended",
-            hint=HINT,
+            hint=f"{HINT}. If it is new, the clocks of the peers differ: set them first",
             code="token-ended",
         )
     return invitation

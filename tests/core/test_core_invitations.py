@@ -31,6 +31,12 @@ def test_each_way_of_being_no_good_has_its_message(
     assert check(FRESH, 999.0) is FRESH
 
 
+def test_a_token_that_has_ended_may_be_the_fault_of_a_clock() -> None:
+    with pytest.raises(CommandError) as refused:
+        check(FRESH, 7200.0)
+    assert "the clocks of the peers differ" in refused.value.hint
+
+
 def test_a_token_survives_a_broken_line_but_no_missing_part() -> None:
     token = Token(b"s" * invitations.SECRET_BYTES, b"a" * 32, ("10.0.0.1:24008", "node2:24008"))
     word = token.word()
