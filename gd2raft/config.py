@@ -177,6 +177,7 @@ def parser() -> argparse.ArgumentParser:
     made.add_argument("--config", metavar="FILE", help="configuration in TOML")
     for key, text in HELP.items():
         made.add_argument(f"--{key}", dest=key, metavar="VALUE", help=f"{text} [{default_of(key)}]")
+    made.add_argument("--join-needs-token", dest="joinneedstoken", help=argparse.SUPPRESS)
     for key in sorted(MEANINGLESS):
         made.add_argument(f"--{key}", nargs="?", const="", help=argparse.SUPPRESS)
     return made

@@ -44,3 +44,8 @@ def test_the_levels_of_glusterd2_mean_ours(tmp_path: Path) -> None:
         assert loaded(tmp_path / "a.toml", text.encode()).loglevel == meant
     with pytest.raises(ConfigError, match="possible are DEBUG"):
         loaded(tmp_path / "a.toml", b'loglevel = "loud"')
+
+
+def test_the_guard_of_joins_is_a_flag_in_both_spellings() -> None:
+    for flag in ("--join-needs-token", "--joinneedstoken"):
+        assert load([flag, "true"])[0].joinneedstoken is True
