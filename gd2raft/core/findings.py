@@ -186,6 +186,15 @@ CODES = (
         "gd2 volume start {volume} force",
     ),
     Code(
+        "SPLIT_BRAIN",
+        Severity.WARNING,
+        "copies of a file contradict each other: clients can't read it, and it is not healed by "
+        "itself. Found when a self-heal daemon or a client has reported the file (`AFR_SPLIT_BRAIN`), "
+        "for as long as a brick lists it as waiting to be healed",
+        "say which copy of each file is right: `gd2 volume heal VOLUME split-brain source-brick PEER:/path FILE`, or `latest-mtime FILE`, or `bigger-file FILE`. The other copy is overwritten",
+        "gd2 volume heal {volume} info split-brain",
+    ),
+    Code(
         "BRICK_FULL",
         Severity.WARNING,
         "the disk of a brick is 90 % full or more",
@@ -267,7 +276,7 @@ CODES = (
         "HEAL_PENDING",
         Severity.INFO,
         "files wait to be healed: a copy or fragment missed changes while its brick was away",
-        "the self-heal daemon does it by itself, once all bricks run and unless it is switched off (`gd2 volume heal VOLUME enable`): gd2 volume heal VOLUME info shows what is left",
+        "the self-heal daemon heals all but split-brains by itself, once all bricks run and unless it is switched off (`gd2 volume heal VOLUME enable`): `gd2 volume heal VOLUME info` shows what is left",
         "gd2 volume heal {volume} info summary",
     ),
     Code(

@@ -10,10 +10,11 @@ those of clients that come and go: each mount makes one for each brick.
 
 from __future__ import annotations
 
+import math
 import re
 import zlib
 from collections import deque
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from collections.abc import Set as AbstractSet
 from typing import NamedTuple
 
@@ -78,6 +79,7 @@ ENDS: dict[str, str] = {
 OF_THE_SENDER = re.compile(r"client|server_identifier|child-|usage")
 """Values that differ from one who notices the same thing to the next."""
 SUBVOLUME = re.compile(r"(.+)-(?:replicate|disperse|client|dht)(?:-\d+)?")
+GFID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 
 
 class Taken(NamedTuple):
@@ -106,6 +108,20 @@ def subject_of(event: Event, host: str) -> Subject | None:
     subvolume = event.data.get("subvol") or event.data.get("subvolume", "")
     service = event.data.get("client-pid", "").startswith("-")
     return Subject(host, service, event.volume, subvolume, down)
+
+
+def split_brains(view: model.View, since: Mapping[str, float]) -> dict[str, frozenset[str]]:
+    """For each of these volumes, the ids of the files that were reported since its time. Of a name
+    that stands for two files, the id is its folder's.
+    """
+    found: dict[str, set[str]] = {volume: set() for volume in since}
+    for key, item in view.reader.list(model.EVENTS) if since else ():
+        if b"AFR_SPLIT_BRAIN" not in item.value:  # cheaper than decoding them all
+            continue
+        event = model.load(key, item.value, Event)
+        if event.name == "AFR_SPLIT_BRAIN" and event.at >= since.get(event.volume, math.inf):
+            found[event.volume].update(GFID.findall(event.data.get("file", ""))[:1])
+    return {volume: frozenset(gfids) for volume, gfids in found.items()}
 
 
 class Settling:

@@ -77,6 +77,7 @@ def findings(view: model.View, seen: Seen, unreachable: Iterable[Finding] = ()) 
         *_of_transactions(view),
         *of_webhooks(view),
         *_of_conditions(view, said, seen),
+        *_of_split_brains(said),
         *_of_security(view),
     ]
     for volume in view.volumes():
@@ -122,9 +123,21 @@ def _of_conditions(view: model.View, said: Said, seen: Seen) -> Iterator[Finding
             yield Finding(code, what, About.VOLUME, volume, peer_id, volume, condition.since)
         elif code in ("BRICK_FULL", "HEAL_PENDING"):
             why = f": {condition.why}" if condition.why else ""
+            why = " lists files to heal" if code == "HEAL_PENDING" else why
             what = f"volume {volume}: brick {host}:{name}{why}"
             brick = f"{host}:{name}"
             yield Finding(code, what, About.BRICK, brick, peer_id, volume, condition.since)
+
+
+def _of_split_brains(said: Said) -> Iterator[Finding]:
+    """One for a volume: each copy's brick tells of the same files."""
+    since: dict[str, float] = {}
+    for found in said.values():
+        if found.code == "SPLIT_BRAIN":
+            since[found.volume] = min(found.since, since.get(found.volume, found.since))
+    for volume, at in sorted(since.items()):
+        what = f"volume {volume}: files whose copies contradict each other can't be read"
+        yield Finding("SPLIT_BRAIN", what, About.VOLUME, volume, volume=volume, since=at)
 
 
 def _of_pool(view: model.View, seen: Seen) -> Iterator[Finding]:

@@ -30,7 +30,8 @@ HEALING = -math.inf
 
 class WatchedBrick(NamedTuple):
     """`online`: its index exists only once it has run. `lists_writes`: the index also names files
-    that are merely being written, as in a dispersed set that has all its bricks.
+    that are merely being written, as in a dispersed set that has all its bricks. `reported`: ids
+    of files of its volume that are said to be in split-brain.
     """
 
     path: str
@@ -38,16 +39,18 @@ class WatchedBrick(NamedTuple):
     options: Mapping[str, str]
     online: bool
     lists_writes: bool
+    reported: frozenset[str] = frozenset()
 
 
 class Disk(NamedTuple):
     """`percent`: how much is used; 0 unless it is nearly full. `due`: the first files of its index,
-    and from when each counts as waiting to be healed.
+    and from when each counts as waiting to be healed. `split`: a reported one is in the index.
     """
 
     percent: int = 0
     heals: bool = False
     due: Mapping[str, float] = {}
+    split: bool = False
 
 
 def look_at(brick: WatchedBrick, before: Disk, now: float) -> Disk:
@@ -68,7 +71,8 @@ def look_at(brick: WatchedBrick, before: Disk, now: float) -> Disk:
             due[name] = HEALING
         else:  # it enters the index before the write changes its ctime
             due[name] = max(now + left_s, before.due.get(name, now + LOCK_S))
-    return Disk(percent, any(at <= now for at in due.values()), due)
+    split = any(os.path.lexists(f"{brick.path}/{INDEX}/{gfid}") for gfid in brick.reported)
+    return Disk(percent, any(at <= now for at in due.values()), due, split)
 
 
 def percent_if_full(path: str, before: Disk) -> int:

@@ -104,7 +104,8 @@ class DiskWatch:
         return crossed, time.thread_time() - began
 
     def _summary(self) -> object:
-        return {p: (d.percent, d.heals) for p, d in self.disks.items()}, self.ending, self.notices
+        disks = {path: (d.percent, d.heals, d.split) for path, d in self.disks.items()}
+        return disks, self.ending, self.notices
 
     def _look(self, files: FolderWatch, bricks: Sequence[WatchedBrick]) -> tuple[float, float]:
         """Blocks. When time alone changes what it found, and the processor time that it took."""

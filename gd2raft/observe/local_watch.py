@@ -1,5 +1,5 @@
 """What is wrong on this peer: bricks and services that should run and don't, disks that are nearly
-full, files that wait to be healed.
+full, files that wait to be healed or are in split-brain.
 
 Processes are looked at when one changes, files by disk_watch.py. Without bricks it sleeps.
 """
@@ -14,6 +14,7 @@ import msgspec
 
 from gd2raft.core import model
 from gd2raft.core.conditions import MACHINE, Condition, lost_bricks
+from gd2raft.core.gluster_events import split_brains
 from gd2raft.membership import Membership
 from gd2raft.observe.brick_disk import Disk, WatchedBrick
 from gd2raft.observe.disk_watch import CertificateEnds, DiskWatch, Notices
@@ -26,6 +27,8 @@ SHARE_MAX = 0.05
 LOOK_S = 2.0
 START_S = 5.0
 """A process that has not failed yet may take so long to come up."""
+REPORT_S = 5.0
+"""A split-brain may be dated so long before its heal: the clock is another peer's."""
 
 
 class LocalWatch:
@@ -60,8 +63,8 @@ class LocalWatch:
         self._wake.set()
 
     def conditions_changed(self) -> None:
-        """Those of other peers matter only to dispersed bricks."""
-        if self._dispersed:
+        """Those of other peers matter only to dispersed bricks; events, to bricks with heals."""
+        if self._dispersed or any(disk.heals for disk in self._files.disks.values()):
             self.changed()
 
     async def _run(self) -> None:
@@ -87,7 +90,10 @@ class LocalWatch:
             self._resume({brick.path for _, brick in bricks})
         elif time.monotonic() - self._first_look_at >= START_S:
             self._unchecked = {}
-        self._files.watch([self._watched(*each) for each in bricks])
+        reported = split_brains(self._membership.view(), self._heals_since(bricks))
+        self._files.watch(
+            [self._watched(v, brick, reported.get(v.name, frozenset())) for v, brick in bricks]
+        )
         for condition, wrong in self._all(bricks):
             self._unchecked.pop(condition.key, None)
             if wrong:
@@ -96,6 +102,20 @@ class LocalWatch:
                 well.add(condition.key)
         found += self._unchecked.values()
         self._notebook.conditions(self._membership.peer_id, found, well)
+
+    def _heals_since(self, bricks: list[tuple[model.Volume, model.Brick]]) -> dict[str, float]:
+        """By volume. What was reported before its heals began has been settled since."""
+        disks, since = self._files.disks, dict[str, float]()
+        noted = {
+            each.name: each.since
+            for each in self._notebook.found(self._membership.peer_id).found
+            if each.code == "HEAL_PENDING"
+        }
+        for volume, brick in bricks:
+            if disks.get(brick.path, Disk()).heals:
+                at = noted.get(brick.path, time.time()) - REPORT_S
+                since[volume.name] = min(at, since.get(volume.name, at))
+        return since
 
     def _resume(self, paths: set[str]) -> None:
         """What was wrong before this daemon started stays so until it is seen to be right."""
@@ -106,6 +126,8 @@ class LocalWatch:
                 self._unchecked[known.key] = known
             elif known.name in paths and known.code == "HEAL_PENDING":
                 disks[known.name] = disk._replace(heals=True)
+            elif known.name in paths and known.code == "SPLIT_BRAIN":
+                disks[known.name] = disk._replace(split=True)
             elif known.name in paths and known.code == "BRICK_FULL":
                 percent = known.why.partition(" ")[0]
                 disks[known.name] = disk._replace(percent=int(percent) if percent.isdigit() else 0)
@@ -132,6 +154,8 @@ class LocalWatch:
                 used = f"{disk.percent} % used"
                 yield msgspec.structs.replace(plain, code="BRICK_FULL", why=used), disk.percent > 0
                 yield msgspec.structs.replace(plain, code="HEAL_PENDING"), disk.heals
+                if disk.split:
+                    yield msgspec.structs.replace(plain, code="SPLIT_BRAIN"), True
         for notice in self._files.notices:
             yield Condition(code=notice.code, name=MACHINE, why=notice.what), True
         for name, ends in self._files.ending.items():
@@ -162,11 +186,13 @@ class LocalWatch:
         since = self._missed.setdefault(key, now)
         return was or bool(status.last_error) or now - since >= START_S
 
-    def _watched(self, volume: model.Volume, brick: model.Brick) -> WatchedBrick:
+    def _watched(
+        self, volume: model.Volume, brick: model.Brick, reported: frozenset[str]
+    ) -> WatchedBrick:
         lists_writes = volume.kind == "disperse" and not any(
             lost_bricks(self._membership.view(), subvol.bricks)
             for subvol in volume.subvols
             if brick in subvol.bricks
         )
         online = self._processes.status(brick.path).online
-        return WatchedBrick(brick.path, volume.name, volume.options, online, lists_writes)
+        return WatchedBrick(brick.path, volume.name, volume.options, online, lists_writes, reported)

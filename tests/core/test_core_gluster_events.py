@@ -4,7 +4,15 @@ from __future__ import annotations
 
 import pytest
 
-from gd2raft.core.gluster_events import DATAGRAM_BYTES_MAX, Settling, Taken, parse, subject_of
+from gd2raft.core import kv, model
+from gd2raft.core.gluster_events import (
+    DATAGRAM_BYTES_MAX,
+    Settling,
+    Taken,
+    parse,
+    split_brains,
+    subject_of,
+)
 
 pytestmark = pytest.mark.fast
 
@@ -108,3 +116,20 @@ def test_a_graph_from_before_a_restart_explains_one_down(downs: list[int], told:
     for at in downs:
         settling.put(taken("1 109 subvol=v-replicate-0", at), switching=False)
     assert bool(settling.settled(exited=0, intact=True)) == told
+
+
+def test_only_split_brains_since_a_volumes_heals_began_count() -> None:
+    old, file, folder, other = (f"{n * 8}-0000-4000-8000-{n * 12}" for n in "abcd")
+    puts = []
+    for at, volume, what in (
+        (100.0, "v1", f"type=data;file={old}"),
+        (200.0, "v1", f"type=data;file={file}"),
+        (300.0, "v1", f"type=gfid;file=<gfid:{folder}>/{old}>;count=2"),
+        (300.0, "v1", "type=data;file=../../etc"),
+        (300.0, "v2", f"type=data;file={other}"),
+    ):
+        found = taken(f"1 110 client-pid=-6; subvol={volume}-replicate-0;{what}", at)
+        puts.append(kv.Put(found.key, model.dump(found.event)))
+    state = kv.KeyValueState()
+    state.apply(kv.Operation(commit=kv.Commit(put=tuple(puts))))
+    assert split_brains(model.View(state), {"v1": 150.0}) == {"v1": {file, folder}}

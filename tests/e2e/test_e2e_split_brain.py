@@ -9,7 +9,9 @@ from kit.waiting import until
 pytestmark = pytest.mark.real
 
 
-def test_latest_mtime_keeps_the_copy_that_was_written_last(make_pool: MakePool) -> None:
+def test_health_tells_it_until_latest_mtime_keeps_the_copy_that_was_written_last(
+    make_pool: MakePool,
+) -> None:
     pool = make_pool(1).start()
     peer = pool[0]
     options = {"cluster.self-heal-daemon": "off", "server.allow-insecure": "off"}
@@ -32,5 +34,14 @@ def test_latest_mtime_keeps_the_copy_that_was_written_last(make_pool: MakePool) 
         until(lambda index=index: len(list(index.iterdir())) > 1, "the other copy is marked")
         (peer.bricks / "away").rename(away)
         peer.must("POST", "/v1/volumes/v/start", {"force-start-bricks": True})
+
+    def told() -> list[str]:
+        found = peer.get("/v1/health")["findings"]
+        return [f["command"] for f in found if f["code"] == "SPLIT_BRAIN"]
+
+    peer.gd2_done("volume", "heal", "v", "enable")
+    assert until(told, "health tells of it") == ["gd2 volume heal v info split-brain"]
+    assert not peer.get("/v1/health")["healthy"]
     peer.gd2_done("volume", "heal", "v", "split-brain", "latest-mtime", "/file")
     assert [(brick / "file").read_text() for brick in (first, second)] == ["both later"] * 2
+    until(lambda: not told(), "it is settled")

@@ -48,6 +48,7 @@ export function state_of(volume, findings) {
   const mine = findings_of(volume, findings).filter((f) => f.severity !== "info");
   if (mine.some((f) => f.severity === "error")) return ["bad", "unavailable"];
   if (mine.some((f) => f.code === "VOLUME_UNKNOWN")) return ["warn", "unknown"];
+  if (mine.some((f) => f.code === "SPLIT_BRAIN")) return ["warn", "split-brain"];
   if (mine.some((f) => !(f.code in INTACT))) return ["warn", "degraded"];
   return mine.length ? ["warn", INTACT[mine[0].code]] : ["ok", "serving"];
 }
