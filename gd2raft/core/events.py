@@ -51,6 +51,8 @@ KINDS: Mapping[str, Kind] = {
     "POOL_QUORUM_REGAINED": Kind(_I, "most voters can be reached again"),
     "BRICK_CONNECTED": Kind(_I, "brick {peer}:{brick} of volume {volume} is online"),
     "BRICK_DISCONNECTED": Kind(_W, "brick {peer}:{brick} of volume {volume} is offline"),
+    "BRICK_HANGS": Kind(_W, "brick {peer}:{brick} of volume {volume} hangs"),
+    "BRICK_WORKS": Kind(_I, "brick {peer}:{brick} of volume {volume} works again"),
     "BRICK_NEARLY_FULL": Kind(
         _W, "the disk of brick {peer}:{brick} of volume {volume} is nearly full"
     ),

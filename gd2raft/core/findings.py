@@ -186,6 +186,15 @@ CODES = (
         "gd2 volume start {volume} force",
     ),
     Code(
+        "BRICK_HANGS",
+        Severity.WARNING,
+        "the process of a brick is there, but has missed three of its own health checks: it is "
+        "stopped, or its file system is frozen. Clients wait for it, or go on without it. Found "
+        "after about two minutes; never with `storage.health-check-interval` 0",
+        "`gd2 volume status VOLUME` has its pid. In state T it is stopped: `kill -CONT PID`. In state D it waits for its disk: see `dmesg`, or `fsfreeze -u` if it was frozen. Otherwise `kill -9 PID`: it is started again",
+        "ssh {peer} ps -L -o pid,stat,wchan:30,comm -C glusterfsd",
+    ),
+    Code(
         "SPLIT_BRAIN",
         Severity.WARNING,
         "copies of a file contradict each other: clients can't read it, and it is not healed by "

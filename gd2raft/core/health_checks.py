@@ -21,6 +21,8 @@ from gd2raft.core.rest_options import plain_http
 from gd2raft.core.wording import counted
 
 _RANK = {code.name: rank for rank, code in enumerate(CODES)}
+_OF_BRICKS = {"BRICK_FULL": "", "BRICK_HANGS": " hangs", "HEAL_PENDING": " lists files to heal"}
+"""Conditions of one brick, and the words that follow its name."""
 
 
 class Notice(NamedTuple):
@@ -121,10 +123,9 @@ def _of_conditions(view: model.View, said: Said, seen: Seen) -> Iterator[Finding
         elif code == "CERTIFICATE_ENDS":
             what = f"the certificate of volume {volume} on peer {host}: {condition.why}"
             yield Finding(code, what, About.VOLUME, volume, peer_id, volume, condition.since)
-        elif code in ("BRICK_FULL", "HEAL_PENDING"):
+        elif code in _OF_BRICKS:
             why = f": {condition.why}" if condition.why else ""
-            why = " lists files to heal" if code == "HEAL_PENDING" else why
-            what = f"volume {volume}: brick {host}:{name}{why}"
+            what = f"volume {volume}: brick {host}:{name}{_OF_BRICKS[code]}{why}"
             brick = f"{host}:{name}"
             yield Finding(code, what, About.BRICK, brick, peer_id, volume, condition.since)
 

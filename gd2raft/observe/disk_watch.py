@@ -1,5 +1,5 @@
 """What files say of this peer's bricks: disks that are nearly full, files that wait to be healed,
-certificates that end.
+certificates that end, processes that hang.
 
 The kernel tells when a disk is written to, or a heal index or a certificate changes, and a timer
 when one begins to end soon. All is polled too, for where the kernel doesn't tell. All reading is
@@ -15,6 +15,7 @@ import time
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 
 from gd2raft.observe.brick_disk import INDEX, Disk, WatchedBrick, look_at, percent_if_full
+from gd2raft.observe.brick_pulse import Pulse, pulse_of
 from gd2raft.process.fanotify import WriteWatch
 from gd2raft.process.inotify import FolderWatch
 from gd2raft.rpc.methods import Notice
@@ -34,12 +35,13 @@ Notices = Callable[[], Awaitable[Sequence[Notice]]]
 
 
 class DiskWatch:
-    """`on_change` is called when `disks`, `ending` or `notices` say something new."""
+    """`on_change` is called when `disks`, `pulses`, `ending` or `notices` say something new."""
 
     def __init__(
         self, certificate_ends: CertificateEnds, notices: Notices, on_change: Callable[[], None]
     ) -> None:
         self.disks: dict[str, Disk] = {}
+        self.pulses: dict[str, Pulse] = {}
         self.ending: dict[str, str] = {}  # volume -> when its certificate ends, "" when not soon
         self.notices: Sequence[Notice] = ()
         self._bricks: list[WatchedBrick] = []
@@ -105,7 +107,8 @@ class DiskWatch:
 
     def _summary(self) -> object:
         disks = {path: (d.percent, d.heals, d.split) for path, d in self.disks.items()}
-        return disks, self.ending, self.notices
+        hanging = {path for path, pulse in self.pulses.items() if pulse.hangs}
+        return disks, hanging, self.ending, self.notices
 
     def _look(self, files: FolderWatch, bricks: Sequence[WatchedBrick]) -> tuple[float, float]:
         """Blocks. When time alone changes what it found, and the processor time that it took."""
@@ -117,6 +120,8 @@ class DiskWatch:
             if disk.due and not disk.heals:  # the marks of a file change without the index
                 due = min(due, now + WRITTEN_S, *disk.due.values())
         self.disks = disks
+        self.pulses = {b.path: pulse_of(b, self.pulses.get(b.path, Pulse()), now) for b in bricks}
+        due = min([due, *(pulse.due for pulse in self.pulses.values())])
         cpu_s = time.thread_time() - began  # without the import that the first certificate needs
         return min(due, self._look_at_certificates(files, bricks)), cpu_s
 

@@ -17,6 +17,7 @@ from gd2raft.core.conditions import MACHINE, Condition, lost_bricks
 from gd2raft.core.gluster_events import split_brains
 from gd2raft.membership import Membership
 from gd2raft.observe.brick_disk import Disk, WatchedBrick
+from gd2raft.observe.brick_pulse import Pulse
 from gd2raft.observe.disk_watch import CertificateEnds, DiskWatch, Notices
 from gd2raft.observe.notebook import Notebook
 from gd2raft.process import ProcessManager
@@ -126,6 +127,8 @@ class LocalWatch:
                 self._unchecked[known.key] = known
             elif known.name in paths and known.code == "HEAL_PENDING":
                 disks[known.name] = disk._replace(heals=True)
+            elif known.name in paths and known.code == "BRICK_HANGS":
+                self._files.pulses[known.name] = Pulse(hangs=True)
             elif known.name in paths and known.code == "SPLIT_BRAIN":
                 disks[known.name] = disk._replace(split=True)
             elif known.name in paths and known.code == "BRICK_FULL":
@@ -149,8 +152,10 @@ class LocalWatch:
                 why=self._processes.status(key).last_error,
             )
             yield down, self._is_down(key, was=down.key in noted)
+            plain = msgspec.structs.replace(down, why="")
+            if self._processes.status(key).online and (pulse := self._files.pulses.get(key)):
+                yield msgspec.structs.replace(plain, code="BRICK_HANGS"), pulse.hangs
             if (disk := self._files.disks.get(key)) is not None:
-                plain = msgspec.structs.replace(down, why="")
                 used = f"{disk.percent} % used"
                 yield msgspec.structs.replace(plain, code="BRICK_FULL", why=used), disk.percent > 0
                 yield msgspec.structs.replace(plain, code="HEAL_PENDING"), disk.heals

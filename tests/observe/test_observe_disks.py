@@ -11,6 +11,7 @@ import pytest
 
 from gd2raft.observe import brick_disk
 from gd2raft.observe.brick_disk import INDEX, Disk, WatchedBrick, look_at
+from gd2raft.observe.brick_pulse import FILE, OPTION, Pulse, pulse_of
 
 
 @pytest.mark.parametrize(("lists_writes", "heals"), [(False, "01110"), (True, "00100")])
@@ -63,3 +64,29 @@ def test_a_disk_is_nearly_full_from_90_percent_until_it_has_space_again(
         seen = look_at(brick, seen, 0.0)
         told.append(seen.percent > 0)
     assert told == [False, False, True, True, False, False]
+
+
+@pytest.mark.parametrize(
+    ("looks", "hangs"),
+    [
+        ([(0, 1, "30"), (94, 1, "30"), (95, 1, "30"), (200, 1, "30"), (201, 2, "30")], "00110"),
+        ([(0, 5, "30"), (90, 1, "30"), (180, 1, "30")], "000"),  # the clock was set back
+        ([(0, 1, "300"), (200, 1, "1"), (208, 1, "1"), (209, 1, "2")], "0011"),
+        ([(0, 1, "0"), (1000, 1, "0"), (1001, 1, "30")], "000"),
+        ([(0, None, "30"), (1000, None, "30")], "00"),
+    ],
+)
+def test_a_brick_hangs_from_its_third_missed_health_check_until_the_next(
+    tmp_path: Path, looks: list[tuple[int, int | None, str]], hangs: str
+) -> None:
+    (tmp_path / FILE).parent.mkdir()
+    told, pulse = "", Pulse()
+    for now, written, interval in looks:
+        if written:
+            (tmp_path / FILE).touch()
+            os.utime(tmp_path / FILE, (written, written))
+        brick = WatchedBrick(str(tmp_path), "v", {OPTION: interval}, True, False)
+        pulse = pulse_of(brick, pulse, now)
+        told += str(int(pulse.hangs))
+    assert told == hangs
+    assert not pulse_of(brick._replace(online=False), pulse, 9999).hangs

@@ -80,12 +80,13 @@ const hosts_of = (clients) => [...new Set(clients.map((c) => c.hostname.replace(
 function brick_table(volume, bricks, heals) {
   const waiting = new Map(heals.map((b) => [b.info.id, b.entries]));
   const sets = new Map(volume.subvols.flatMap((s, i) => s.bricks.map((b) => [b.id, i + 1])));
+  const hanging = new Set(findings_of(volume).filter((f) => f.code === "BRICK_HANGS").map((f) => f.about["peer-id"] + f.about.name.slice(f.about.name.indexOf(":/") + 1)));
   const several = volume.subvols.length > 1;
   const rows = bricks.map((b) => ({
     key: b.info.id,
     cells: [
       [h("strong", {}, b.info.host), wrapped(`:${b.info.path}`), b.info.type === "arbiter" && h("span", { class: "quiet" }, " arbiter")],
-      b.online ? status("ok", "online") : volume.state !== "Started" ? status("", "stopped") : b.known ? status("bad", "offline") : status("warn", "unknown"),
+      hanging.has(b.info["peer-id"] + b.info.path) ? status("bad", "hangs") : b.online ? status("ok", "online") : volume.state !== "Started" ? status("", "stopped") : b.known ? status("bad", "offline") : status("warn", "unknown"),
       ...(several ? [String(sets.get(b.info.id))] : []),
       space(b.size),
       waiting.get(b.info.id)?.toLocaleString("en") ?? "–",

@@ -1,0 +1,37 @@
+"""A real brick whose process is stopped."""
+
+from __future__ import annotations
+
+import os
+import signal
+
+import pytest
+from kit.pool import MakePool
+from kit.waiting import until
+
+from gd2raft.observe.brick_pulse import FILE, OPTION
+
+pytestmark = pytest.mark.real
+
+
+def test_a_brick_that_hangs_is_not_healthy_until_it_goes_on(make_pool: MakePool) -> None:
+    pool = make_pool(1)
+    peer = pool[0]
+    peer.altered("import gd2raft.observe.disk_watch as d; d.POLL_S = 1.0")
+    pool.start()
+    pool.made("v", peers=[0], options={OPTION: "1"})
+    pid = pool.online("v")[peer.brick("v")]
+    until((peer.brick_folder("v") / FILE).exists, "its first health check")
+
+    def told() -> list[str]:
+        found = peer.get("/v1/health")["findings"]
+        return [f["what"] for f in found if f["severity"] != "info"]
+
+    os.kill(pid, signal.SIGSTOP)
+    try:
+        assert until(told, "health tells of it") == [f"volume v: brick {peer.brick('v')} hangs"]
+    finally:
+        os.kill(pid, signal.SIGCONT)
+    until(lambda: not told(), "it goes on")
+    names = [event["name"] for event in peer.get("/v1/events")]
+    assert names[-2:] == ["BRICK_HANGS", "BRICK_WORKS"]
