@@ -17,9 +17,12 @@ from gd2cli.upgrade_commands import upgrade_lines
 from gd2cli.words import Grammar, Parsed, Word, WordError
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
     from gd2cli.session import Session
 
 FINDINGS_SHOWN_MAX = 30
+COMMANDS_SHOWN_MAX = 3
 STYLES = {"error": "bad", "warning": "warn"}
 CHANGES = ("mute", "unmute")
 
@@ -99,10 +102,15 @@ def health_text(data: dict[str, Any], paint: Paint) -> str:
         table(["Code", "What", "Since"], rows, paint),
     ]
     lines += [f"... and {more} more (--json shows all)"] if more > 0 else []
-    todo = {f["code"]: f["do"] for f in findings}
-    return "\n".join(
-        [*lines, *quiet, "", "What to do:", *(f"  {code}: {do}" for code, do in todo.items())]
-    )
+    return "\n".join([*lines, *quiet, "", "What to do:", *advice(findings)])
+
+
+def advice(findings: list[dict[str, Any]]) -> Iterator[str]:
+    """For each code what to do, then the first commands to type."""
+    for code, do in {f["code"]: f["do"] for f in findings}.items():
+        yield f"  {code}: {clean(do)}"
+        commands = {f["command"]: 0 for f in findings if f["code"] == code and f.get("command")}
+        yield from (f"    {clean(command)}" for command in list(commands)[:COMMANDS_SHOWN_MAX])
 
 
 def since(finding: dict[str, Any], now: float) -> str:

@@ -561,6 +561,14 @@ def test_health_shows_what_is_wrong_since_when_and_what_to_do_once_a_code(gd2, p
     assert json.loads(gd2("health", "--json", peers=peer).out) == health_of(*found)
 
 
+def test_health_names_the_first_commands_to_type_once_each(gd2, peer):
+    found = [finding("BRICK_OFFLINE", "a brick", command=f"start {v}") for v in "aabcd"]
+    peer.answers["GET /v1/health"] = (200, health_of(*found))
+    assert gd2("health", peers=peer).out.endswith(
+        "  BRICK_OFFLINE: mend BRICK_OFFLINE\n    start a\n    start b\n    start c\n"
+    )
+
+
 def test_notices_of_a_healthy_pool_go_to_standard_error(gd2, peer):
     notice = finding("PLAIN_HTTP", "it is open", severity="info")
     peer.answers["GET /v1/health"] = (200, health_of(notice) | {"healthy": True})
