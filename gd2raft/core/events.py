@@ -200,11 +200,14 @@ def _plain(event: Event) -> str:
     """
     >>> _plain(Event(name="VOLUME_SET", at=0.0, volume="v1", data={"volume": "v1", "options": "a=b"}))
     'volume set v1: options a=b'
+    >>> _plain(Event(name="VOLUME_START_FAILED", at=0.0, volume="v1"))
+    'volume start v1 failed'
     """
-    words = event.name.lower().replace("_", " ")
+    failed = " failed" if event.name.endswith("_FAILED") else ""
+    words = event.name.removesuffix("_FAILED").lower().replace("_", " ")
     subject = event.volume or event.data.get("host", "")
     more = [f"{key} {value}" for key, value in event.data.items() if value and value != subject]
-    return f"{words} {subject}".rstrip() + (f": {', '.join(more)}" if more else "")
+    return f"{words} {subject}".rstrip() + failed + (f": {', '.join(more)}" if more else "")
 
 
 def cut(data: Mapping[str, str]) -> dict[str, str]:
