@@ -49,6 +49,7 @@ class LocalWatch:
         self._notebook = notebook
         self._missed: dict[str, float] = {}  # key of a process -> since when it isn't online
         self._dispersed = False
+        self._reported: dict[str, frozenset[str]] = {}  # split-brains; they outlast their events
         self._first_look_at = 0.0
         self._unchecked: dict[str, Condition] = {}  # noted before this daemon started
         self._wake = asyncio.Event()
@@ -91,7 +92,12 @@ class LocalWatch:
             self._resume({brick.path for _, brick in bricks})
         elif time.monotonic() - self._first_look_at >= START_S:
             self._unchecked = {}
-        reported = split_brains(self._membership.view(), self._heals_since(bricks))
+        self._reported = reported = {
+            volume: gfids | self._reported.get(volume, gfids)
+            for volume, gfids in split_brains(
+                self._membership.view(), self._heals_since(bricks)
+            ).items()
+        }
         self._files.watch(
             [self._watched(v, brick, reported.get(v.name, frozenset())) for v, brick in bricks]
         )
