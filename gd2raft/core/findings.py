@@ -191,7 +191,8 @@ CODES = (
         "the process of a brick is there, but has missed three of its own health checks: it is "
         "stopped, or its file system is frozen. Clients wait for it, or go on without it. Found "
         "after about two minutes; never with `storage.health-check-interval` 0",
-        "`gd2 volume status VOLUME` has its pid. In state T it is stopped: `kill -CONT PID`. In state D it waits for its disk: see `dmesg`, or `fsfreeze -u` if it was frozen. Otherwise `kill -9 PID`: it is started again",
+        "`gd2 volume status VOLUME` has its pid. In state T it is stopped: `kill -CONT PID`. "
+        "In state D it waits for its disk: see `dmesg`, or `fsfreeze -u` if it was frozen. Otherwise `kill -9 PID`: it is started again",
         "ssh {peer} ps -L -o pid,stat,wchan:30,comm -C glusterfsd",
     ),
     Code(
@@ -285,7 +286,8 @@ CODES = (
         "HEAL_PENDING",
         Severity.INFO,
         "files wait to be healed: a copy or fragment missed changes while its brick was away",
-        "the self-heal daemon heals all but split-brains by itself, once all bricks run and unless it is switched off (`gd2 volume heal VOLUME enable`): `gd2 volume heal VOLUME info` shows what is left",
+        "the self-heal daemon heals all but split-brains by itself, once all bricks run and unless "
+        "it is switched off (`gd2 volume heal VOLUME enable`): `gd2 volume heal VOLUME info` shows what is left",
         "gd2 volume heal {volume} info summary",
     ),
     Code(
