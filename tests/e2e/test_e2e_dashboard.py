@@ -29,6 +29,10 @@ NOTE_WHEN_RED = """
     observer.disconnect();
   }).observe(document.body, { subtree: true, childList: true, attributes: true });
 """
+SPACE_USED = """
+  return import(new URL("parts.js", document.scripts[0].src)).then((m) =>
+    m.space({ capacity: 1000, used: 855, free: 95 }).firstChild.ariaLabel.split(":")[0]);
+"""
 HEAL_TOTAL = """
   const volume = { subvols: [[0, 1, 2], [3, 4, 5]].map((ids) => ({ bricks: ids.map((id) => ({ id })) })) };
   const heals = [5, null, 5, 2, 2, 0].map((entries, id) => ({ info: { id }, entries }));
@@ -93,6 +97,10 @@ def create(page: Page, pool: Pool) -> None:
     page.find(".events li", MARKUP)
     page.find(".verdict.ok")
     scene(page, "well")
+    assert page.run(SPACE_USED) == "90 %", "as df says it"
+    page.click("nav a", "Events")
+    page.find(".events time", time.strftime("%Y"))
+    scene(page, "events")
 
 
 def see_the_past(page: Page, pool: Pool) -> None:
@@ -188,6 +196,7 @@ def lose_the_quorum(page: Page, pool: Pool) -> None:
     scene(page, "no-quorum")
     page.click("nav a", "Peers")
     page.find("figcaption", MARKUP)
+    page.find("td", f"{pool[1].address} voter")
     scene(page, "peers")
     page.click("nav a", "Overview")
     pool[0].kill()

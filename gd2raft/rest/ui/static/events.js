@@ -1,6 +1,7 @@
 // Everything that has happened, as it comes.
 
 import { h } from "./dom.js";
+import { ago, clock } from "./format.js";
 import { live } from "./live.js";
 import { events, newest_first, pager } from "./parts.js";
 
@@ -8,6 +9,9 @@ let wanted = "";
 let page = 1;
 let least = "info";
 const RANK = { info: 0, warning: 1, error: 2 };
+
+// By the clock: "3 h ago" can't be compared with a log.
+const dated = (moment) => h("time", { datetime: moment, title: ago(moment) }, clock(moment));
 
 export function show(redraw) {
   const found = live.events.filter((e) => RANK[e.severity] >= RANK[least] && `${e.text} ${e.name} ${e.user} ${e["request-id"]}`.toLowerCase().includes(wanted.toLowerCase()));
@@ -19,6 +23,6 @@ export function show(redraw) {
         h("label", { class: "search" }, "Find", h("input", { type: "search", value: wanted, placeholder: "text, user or request id", oninput: (e) => { wanted = e.target.value; page = 1; redraw(); } })),
         h("label", {}, "Show", h("select", { onchange: (e) => { least = e.target.value; page = 1; redraw(); } },
           Object.entries({ info: "all", warning: "warnings and errors", error: "errors" }).map(([value, text]) => h("option", { value, selected: value === least }, text))))),
-      events(rows, `None of the last ${live.events.length} events matches.`), buttons),
+      events(rows, `None of the last ${live.events.length} events matches.`, dated), buttons),
   ];
 }

@@ -15,6 +15,7 @@ let wanted = "";
 let page = 1;
 
 const colour = (severity) => ({ error: "bad", warning: "warn" })[severity] ?? "busy";
+const word = ({ severity }) => (severity === "info" ? "notice" : severity);
 const link = (code, ...text) => h("a", { href: `#/health/${code}` }, text);
 const badge = ({ code, severity }) => link(code, status(colour(severity), code));
 
@@ -30,17 +31,18 @@ function what_of({ what, about }) {
   return location.hash.startsWith("#/volumes/") ? text.replace(`volume ${about.volume}: `, "") : text;
 }
 
-const instance = (found) =>
+// A command stands once, after the last of a row of findings that have it.
+const instance = (found, at, list) =>
   h("div", { class: "instance" },
     h("p", {}, linked(sentence(what_of(found)), found.about.volume)),
     (found["since-exact"] || found.severity !== "info") && h("time", { class: "quiet", datetime: found.since, title: clock(found.since) },
       `for ${duration((Date.now() - new Date(found.since)) / 1000)}${found["since-exact"] ? "" : " or longer"}`),
-    found.command && command(found.command));
+    found.command && found.command !== list[at + 1]?.command && command(found.command));
 
 export const findings = (list) =>
   h("ul", { class: "findings" }, [...Map.groupBy(list, (f) => f.code)].map(([code, group]) =>
     h("li", { class: "finding", "data-key": code },
-      badge(group[0]), h("span", { class: "quiet" }, ` ${group.length > 1 ? count(group.length, group[0].severity) : group[0].severity}`),
+      badge(group[0]), h("span", { class: "quiet" }, ` ${group.length > 1 ? count(group.length, word(group[0])) : word(group[0])}`),
       group.slice(0, IN_A_GROUP).map(instance),
       group.length > IN_A_GROUP && h("p", {}, link(code, `and ${group.length - IN_A_GROUP} more`)),
       h("p", { class: "advice" }, prose(group[0].do)))));
@@ -71,7 +73,7 @@ function of_code(code, found, redraw) {
   const mute = mute_of(code);
   return [
     h("p", { class: "back" }, link("", "All health checks")),
-    h("div", { class: "row head" }, h("h1", {}, code.code), status(colour(code.severity), code.severity),
+    h("div", { class: "row head" }, h("h1", {}, code.code), status(colour(code.severity), word(code)),
       may("operator", true) && h("button", { type: "button", class: "actions", onclick: () => dialog(muting(code, mute)) }, mute ? "Unmute" : "Mute")),
     mute && h("p", { class: "note" }, `Muted until ${mute.until ? clock(mute.until) : "it is unmuted"}.`),
     h("section", { class: "card" }, h("h2", {}, "What it means"), h("p", {}, prose(code.means)), h("h2", {}, "What to do"), h("p", {}, prose(code.do))),

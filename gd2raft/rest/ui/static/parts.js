@@ -27,8 +27,9 @@ export function bar(part, whole, label, kind = "") {
     h("span", { class: "quiet" }, label));
 }
 
+// As df and BRICK_FULL count: what is reserved for root is not there to be filled.
 export const space = (s) =>
-  s && s.capacity ? bar(s.used, s.capacity, `${size(s.used)} of ${size(s.capacity)}`) : "–";
+  s && s.capacity ? bar(s.used, s.used + s.free, `${size(s.used)} of ${size(s.capacity)}`) : "–";
 
 export const when = (moment) => (moment ? h("time", { datetime: moment, title: clock(moment) }, ago(moment)) : "");
 
@@ -68,12 +69,12 @@ function event_text({ text, data }) {
   return [wrapped(head), details && h("span", { class: "quiet" }, ": ", wrapped(details))];
 }
 
-export function events(list, empty = "No recent events.") {
+export function events(list, empty = "No recent events.", dated = when) {
   if (!list.length) return h("p", { class: "empty" }, empty);
   const kinds = { error: "bad", warning: "warn", info: "" };
   return h("ol", { class: "events", reversed: true }, list.map((e) =>
     h("li", { class: kinds[e.severity], "data-key": e.id },
-      when(e.timestamp),
+      dated(e.timestamp),
       h("span", { class: "text" }, e.severity !== "info" && h("span", { class: "unseen" }, `${e.severity}: `), event_text(e)),
       h("span", { class: "quiet", title: e.user && `request ${e["request-id"]}` }, e.user && `by ${e.user}`))));
 }

@@ -1,6 +1,6 @@
 // Peers by zone: a square for each, so that a thousand fit, and a list of those that are looked for.
 
-import { all } from "./api.js";
+import { all, get } from "./api.js";
 import { h } from "./dom.js";
 import { by_name, count, part_of } from "./format.js";
 import { all_findings, live } from "./live.js";
@@ -9,18 +9,21 @@ import { command, loading, pager, status, table } from "./parts.js";
 const SHOWN = 30;
 const MANY = 200;
 let peers = null;
+let voters = new Set();
 let wanted = "";
 let page = 1;
 
 export async function load() {
-  peers = (await all("/v1/peers")).sort((a, b) => by_name(a.name, b.name));
+  const [found, voting] = await Promise.all([all("/v1/peers"), get("/v1/cluster/voters")]);
+  voters = new Set(voting.data.voters);
+  peers = found.sort((a, b) => by_name(a.name, b.name));
 }
 
 export function show(redraw) {
   if (!peers) return loading();
   const commands = new Map(all_findings().filter((f) => f.code === "PEER_OFFLINE").map((f) => [f.about["peer-id"], f.command]));
   const zones = Map.groupBy(peers, (p) => (p.metadata._zone === p.id ? "" : p.metadata._zone));
-  const sorted = peers.toSorted((a, b) => a.online - b.online);
+  const sorted = peers.toSorted((a, b) => a.online - b.online || voters.has(b.id) - voters.has(a.id));
   const found = sorted.filter((p) => [p.name, p.id, ...p["peer-addresses"], p.metadata._zone].some((t) => t.toLowerCase().includes(wanted.toLowerCase())));
   const { rows, buttons } = pager(found, page, SHOWN, (to) => { page = to; redraw(); });
   const away = peers.filter((p) => !p.online).length;
@@ -38,7 +41,7 @@ export function show(redraw) {
       table(["Peer", "State", "Zone", "Address", "Id"], rows.map((p) => ({
         key: p.id,
         cells: [
-          h("strong", {}, p.name),
+          [h("strong", {}, p.name), voters.has(p.id) && [" ", h("span", { class: "quiet whole" }, "voter")]],
           p.online ? status("ok", "online") : [status("bad", live.stale ? "not seen" : "offline"), commands.has(p.id) && command(commands.get(p.id))],
           p.metadata._zone === p.id ? "–" : p.metadata._zone,
           p["peer-addresses"].join(", "),
