@@ -99,8 +99,8 @@ CODES = (
         "whose disk was wiped and which is a healthy pool of one now. The command that gives it "
         "the lost peer's place and bricks is named ([replace a "
         "peer](../operate/replace.md#a-peer)); with another join secret it has to get the pool's "
-        "first. The leader looks every 5 s, and its log says so once",
-        "see that it is the right machine, and what became of the old one; then replace the peer, as it says (docs/operate/replace.md)",
+        "first. Or the peer itself answers, with another key than the pool knows. The leader looks every 5 s, and its log says so once",
+        "see that it is the right machine, and what became of the old one; then do as it says (docs/operate/replace.md)",
         "gd2 peer status offline",
     ),
     Code(
@@ -291,6 +291,15 @@ CODES = (
         "gd2 volume heal {volume} info summary",
     ),
     Code(
+        "CLOCK_SKEW",
+        Severity.INFO,
+        "a peer's clock differs from most others by more than 30 s. The pool goes on, but tokens and "
+        "certificates may seem expired or not yet valid, and events are dated wrongly. In a large "
+        "pool the voters and a sample of the others are compared",
+        "set the clock of that peer, and keep it right by NTP",
+        "ssh {peer} timedatectl",
+    ),
+    Code(
         "MOUNT_FAILED",
         Severity.INFO,
         "in the last ten minutes a client fetched a volfile from a peer, and left without asking "
@@ -352,7 +361,7 @@ ASKED_MAX = 50
 """In a pool with more peers online, only the voters are asked for their notices."""
 ON_REQUEST = frozenset(
     {"DISK_FULL", "PEER_STRANGER", "LOG_LOST", "CLIENT_NO_DAEMON", "JOB_FAILING"}
-    | {"PEER_UNREACHABLE", "BRICK_UNREACHABLE", "CLIENT_CUT_OFF", "MOUNT_FAILED"}
+    | {"PEER_UNREACHABLE", "BRICK_UNREACHABLE", "CLIENT_CUT_OFF", "MOUNT_FAILED", "CLOCK_SKEW"}
 )
 """Found by asking other peers, which a scrape never does: metrics leave them out."""
 ALWAYS_TOLD = frozenset({"VOLUME_OFFLINE", "VOLUME_UNKNOWN", "TLS_UNUSABLE"})

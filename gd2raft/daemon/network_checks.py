@@ -25,7 +25,7 @@ from gd2raft.commands.volume_reset_brick_commit import VolumeResetBrickCommit
 from gd2raft.commands.volume_set import VolumeSet
 from gd2raft.commands.volume_start import VolumeStart
 from gd2raft.commands.volume_tls import VolumeTls, next_bricks
-from gd2raft.core import model, reachability
+from gd2raft.core import clock_skew, model, reachability
 from gd2raft.core.client_addresses import ALLOW, REJECT, host_names
 from gd2raft.core.findings import ASKED_MAX, Finding, brick_name
 from gd2raft.core.own_bricks import rejected_peers
@@ -76,6 +76,7 @@ class NetworkChecks:
         self._own_clients = own_clients
         self._failed: dict[Check, str] = {}
         self._troubled: dict[str, list[str]] = {}  # volume -> the peers that told of its clients
+        self._ahead: dict[str, float] = {}  # seconds, of the clocks of those that were asked
         self._next_sample = 0.0
         self._next_peer_checks = 0.0
         self._running: asyncio.Task[list[Finding]] | None = None
@@ -183,7 +184,19 @@ class NetworkChecks:
         troubled = list(dict.fromkeys(f.volume for f in of_clients))[: reachability.VOLUMES_MAX]
         self._troubled = {name: volumes[name] for name in troubled}
         failed = {check: why for check, why in self._failed.items() if self._is_possible(check)}
-        return [*reachability.of_checks(self._pool.view(), failed | of_offline), *of_clients]
+        unreached = reachability.of_checks(self._pool.view(), failed | of_offline)
+        return [*unreached, *of_clients, *await self._wrong_clocks()]
+
+    async def _wrong_clocks(self) -> list[Finding]:
+        """Where clocks differed, they are read again: each answer to checks tells the time."""
+        online = self._pool.online()
+        known = [peer for peer in self._ahead if peer in online][-reachability.GROUP_MAX :]
+        self._ahead = {peer: self._ahead[peer] for peer in known}
+        if all(abs(skew_s) <= clock_skew.SKEW_S for skew_s in self._ahead.values()):
+            return []
+        self._ahead = {}
+        await asyncio.gather(*(self._ask(peer, ()) for peer in known))
+        return clock_skew.findings(self._pool.view(), self._pool.peer_id, self._ahead)
 
     async def _ask_offline(self) -> dict[Check, str]:
         """A daemon that runs may be offline because it can't reach the leader."""
@@ -240,7 +253,11 @@ class NetworkChecks:
         if peer_id == self._pool.peer_id:
             problems = await self._problems(query)
         else:
-            problems = await self._peers.reach(peer_id, query, CHECK_S)
+            asked_at = time.time()
+            answer = await self._peers.reach(peer_id, query, CHECK_S)
+            problems = answer.problems
+            if answer.time_s:
+                self._ahead[peer_id] = clock_skew.ahead_s(answer.time_s, asked_at, time.time())
         return zip(checks, problems, strict=False)
 
     def _message(self, check: Check) -> methods.ReachCheck:
@@ -284,7 +301,7 @@ class NetworkChecks:
         return {methods.PEER_REACH: self.on_reach, methods.VOLUME_CLIENTS: self.on_clients}
 
     async def on_reach(self, _: Connection, query: methods.ReachQuery) -> methods.ReachAnswer:
-        return methods.ReachAnswer(await self._problems(query))
+        return methods.ReachAnswer(await self._problems(query), round(time.time()))
 
     async def on_clients(self, _: Connection, query: methods.VolumeQuery) -> methods.Answer:
         volume = self._pool.view().volume(query.volume)

@@ -2,9 +2,9 @@
 they are online or not.
 
 It looks who answers at the address of a peer that is not online: a machine that was installed
-anew runs a healthy pool of one there, and waits to be given its place. And it keeps what the log
-told of a peer that had lost what it had acknowledged, until that peer's daemon is started again.
-Soft state of this leadership. It must not know how a peer is replaced.
+anew runs a healthy pool of one there, and waits to be given its place; a peer that lost its key shows
+another. And it keeps what the log told of a peer that had lost what it had acknowledged, until that
+peer's daemon is started again. Soft state of this leadership. It must not know how a peer is replaced.
 """
 
 from __future__ import annotations
@@ -16,7 +16,9 @@ from typing import NamedTuple
 
 import structlog
 
+from gd2raft.core import model
 from gd2raft.peers.probe import parse_address
+from gd2raft.peers.standing import other_key
 from gd2raft.rpc import methods
 from gd2raft.rpc.errors import HelloRefused, RpcError
 from gd2raft.rpc.fields import NOTICES_MAX, cut
@@ -29,7 +31,7 @@ ASKED_MAX = 32
 PEER_STRANGER = "PEER_STRANGER"
 LOG_LOST = "LOG_LOST"
 
-Ask = Callable[[str, int, float], Awaitable[methods.AskReply]]
+Ask = Callable[[str, int, float], Awaitable[tuple[methods.AskReply, str]]]
 
 log = structlog.get_logger("health")
 
@@ -47,9 +49,9 @@ class LostLog(NamedTuple):
 
 class HealthNotices:
     """`missing`: address by id of the members that are offline, empty unless this peer leads; `ask`
-    asks an address who is there; `ours`: whether a pool id is that of this pool, or one that it has
-    gone on from; `instance_of`: the process of a voter that was heard last; `name_of`: of a member,
-    "" when it is none (any more)."""
+    asks an address who is there, with which key; `ours`: whether a pool id is that of this pool, or
+    one that it has gone on from; `instance_of`: the process of a voter that was heard last;
+    `record_of`: of a member, None when it is none (any more)."""
 
     def __init__(
         self,
@@ -57,13 +59,13 @@ class HealthNotices:
         ask: Ask,
         ours: Callable[[str], bool],
         instance_of: Callable[[str], str],
-        name_of: Callable[[str], str],
+        record_of: Callable[[str], model.Peer | None],
     ) -> None:
         self._missing = missing
         self._ask = ask
         self._ours = ours
         self._instance_of = instance_of
-        self._name_of = name_of
+        self._record_of = record_of
         self._other_services: dict[str, str] = {}
         self._lost: dict[str, LostLog] = {}
         self._turn = 0
@@ -127,6 +129,9 @@ class HealthNotices:
         ]
         return found[:NOTICES_MAX]
 
+    def _name_of(self, peer_id: str) -> str:
+        return record.name if (record := self._record_of(peer_id)) else ""
+
     def _lost_text(self, peer_id: str, lost: LostLog) -> str:
         return (
             f"peer {self._name_of(peer_id)} ({peer_id}) had lost entries {lost.has + 1} to {lost.had} of its log, which it had acknowledged: an old "
@@ -134,27 +139,37 @@ class HealthNotices:
         )
 
     async def _look_at(self, peer_id: str, address: str) -> None:
-        host, port = parse_address(address)
-        try:
-            reply = await self._ask(host, port, ASK_S)
-            text = "" if self._ours(reply.pool_id) else foreign_service(reply)
-        except HelloRefused as error:
-            text = OTHER_SECRET if error.code == H_WRONG_KEY else ""
-        except (RpcError, OSError, TimeoutError):
-            text = ""
-        name = self._name_of(peer_id)
-        if not text or not name or peer_id not in self._missing():
+        record = self._record_of(peer_id)
+        told = await self._found_at(record, address) if record else ""
+        if not told or peer_id not in self._missing():
             self._other_services.pop(peer_id, None)
             return
-        told = (
-            f"{address}, where peer {name} ({peer_id}) should be, answers as {text}{'' if text.endswith('?') else '.'} "
-            f"To give it that peer's place (with force, if its bricks are gone too): gd2 peer replace {name} {address}"
-        )
         if self._other_services.get(peer_id) != told:
             log.warning(
                 "another service answers at the address of an offline peer", peer=peer_id, what=told
             )
         self._other_services[peer_id] = told
+
+    async def _found_at(self, peer: model.Peer, address: str) -> str:
+        """Who is there in the peer's place, and the way out; "" for the peer itself, or nobody."""
+        try:
+            reply, key = await self._ask(*parse_address(address), ASK_S)
+        except HelloRefused as error:
+            return in_place_of(peer, address, OTHER_SECRET) if error.code == H_WRONG_KEY else ""
+        except (RpcError, OSError, TimeoutError):
+            return ""
+        if not self._ours(reply.pool_id):
+            return in_place_of(peer, address, foreign_service(reply))
+        if reply.peer_id == peer.id and key and peer.tls_key not in ("", key):
+            return other_key(peer, key)
+        return ""
+
+
+def in_place_of(peer: model.Peer, address: str, who: str) -> str:
+    return (
+        f"{address}, where peer {peer.name} ({peer.id}) should be, answers as {who}{'' if who.endswith('?') else '.'} "
+        f"To give it that peer's place (with force, if its bricks are gone too): gd2 peer replace {peer.name} {address}"
+    )
 
 
 OTHER_SECRET = "a daemon of another pool, with another join secret: was its disk wiped? Give it this pool's (joinsecretfile) and start it again first"

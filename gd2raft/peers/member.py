@@ -153,7 +153,7 @@ class Member:
             surroundings.prober.ask,
             identity.is_ours,
             transport.instance_of,
-            self._name_of,
+            lambda peer_id: self.view().peer(peer_id),
         )
         self.upgrade = PoolUpgrade(self, self._now)
         self.engine = LeaderEngine(
@@ -390,9 +390,6 @@ class Member:
     def notices(self) -> list[methods.Notice]:
         """What this peer has to say of others, while it leads."""
         return self.health_notices.notices() if self.leads() else []
-
-    def _name_of(self, peer_id: str) -> str:
-        return peer.name if (peer := self.view().peer(peer_id)) is not None else ""
 
     def candidates_for_vote(self) -> list[Candidate]:
         now = self._now()

@@ -253,15 +253,17 @@ class PeerClient:
         state = await self.state(peer_id, NOTICES_S)
         return state.notices if state else []
 
-    async def reach(self, peer_id: str, query: methods.ReachQuery, timeout_s: float) -> list[str]:
+    async def reach(
+        self, peer_id: str, query: methods.ReachQuery, timeout_s: float
+    ) -> methods.ReachAnswer:
         """Why each check fails on that peer; nothing when it can't be asked."""
         try:
             answer: methods.ReachAnswer = await self._call(
                 peer_id, methods.PEER_REACH, query, timeout_s
             )
         except RpcError:
-            return []
-        return answer.problems
+            return methods.ReachAnswer([])
+        return answer
 
     async def clients(self, peer_id: str, volume: str) -> VolumeClients:
         """What that peer knows of the volume's clients; nothing when it can't be asked."""

@@ -91,11 +91,11 @@ class Prober:
                 )
         raise Failed("; ".join(problems), hint=hint, code="unreachable")
 
-    async def ask(self, host: str, port: int, timeout_s: float = ASK_TIMEOUT_S) -> methods.AskReply:
-        """Who answers there. Raises RpcError, OSError, TimeoutError."""
+    async def ask(self, host: str, port: int, timeout_s: float) -> tuple[methods.AskReply, str]:
+        """Who answers there, and the digest of its key. Raises RpcError, OSError, TimeoutError."""
         reply, connection = await self._asked(host, port, timeout_s)
         connection.drop("asked")
-        return reply
+        return reply, connection.link.key
 
     def _keep(self, address: str, connection: Connection) -> None:
         def end() -> None:

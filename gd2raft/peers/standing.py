@@ -52,7 +52,7 @@ class Standing:
             return None
         if not link.tls:
             return Refusal(CLEAR_TEXT, _clear_text(record))
-        return Refusal(OTHER_KEY, _other_key(record, link.key))
+        return Refusal(OTHER_KEY, other_key(record, link.key))
 
     def _fits_invitation(self, link: Link) -> Verdict:
         """Until it has the state, a newcomer talks to the peers that its invitation named."""
@@ -134,9 +134,9 @@ def _clear_text(record: model.Peer) -> str:
     )
 
 
-def _other_key(record: model.Peer, key: str) -> str:
+def other_key(record: model.Peer, key: str) -> str:
     return (
         f"peer {record.hostname} ({record.id}) is known by the key {record.tls_key[:16]}..., but shows {key[:16]}...: "
-        "restore the folder `tls` of its state folder from a backup, or let the machine take its own place as a new peer: "
+        f"restore tls/{record.id}.key in its state folder from a backup and restart its daemon, or let the machine take its own place as a new peer: "
         f"move the state folder away there, start the daemon, and on another peer: gd2 peer replace {record.id} ADDRESS"
     )

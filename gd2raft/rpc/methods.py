@@ -360,9 +360,10 @@ class ReachQuery(Message, frozen=True, array_like=True):
 
 
 class ReachAnswer(Message, frozen=True, array_like=True):
-    """For each check why it failed, "" when it passed."""
+    """For each check why it failed, "" when it passed. `time_s`: since 1970; 0: not said."""
 
     problems: Annotated[list[Text], Meta(max_length=1024)]
+    time_s: Index = 0
 
 
 class JobQuery(Message, frozen=True, array_like=True):

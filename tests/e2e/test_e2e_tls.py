@@ -227,3 +227,35 @@ def test_port_24007_answers_https_and_glusterfs_within_tls(make_pool: MakePool) 
     assert refused.code and "use https://" in refused.err
     assert ran(*trusting, what="volume set all rest.plain-http on").returncode == 0
     peer.gd2_done("peer", "list")
+
+
+def test_health_names_a_wrong_clock_and_a_lost_key_until_they_are_mended(
+    make_pool: MakePool,
+) -> None:
+    pool = make_pool(3).start().form()
+    first = pool.leader()
+    odd = next(peer for peer in pool.peers if peer is not first)
+
+    def told(code: str) -> list[str]:
+        return [f["what"] for f in first.get("/v1/health")["findings"] if f["code"] == code]
+
+    assert not told("CLOCK_SKEW")
+    key_file = odd.state / "tls" / f"{odd.id}.key"
+    odd.kill()
+    key = key_file.read_bytes()
+    key_file.unlink()
+    odd.start().ready()
+    (what,) = until(lambda: told("PEER_STRANGER"), "the other key is told")
+    assert f"restore tls/{key_file.name}" in what
+
+    odd.kill()
+    key_file.write_bytes(key)
+    odd.altered("import time; time.time = lambda now=time.time: now() + 100 * 86400")
+    odd.start().ready()
+    skew = f"the clock of peer {odd} is 100 days ahead of that of peer {first}"
+    until(lambda: told("CLOCK_SKEW") == [skew] and not told("PEER_STRANGER"), "the clock is told")
+
+    odd.altered("")
+    odd.restart()
+    pool.whole()
+    assert not told("CLOCK_SKEW")

@@ -8,6 +8,7 @@ import asyncio
 
 import pytest
 
+from gd2raft.core import model
 from gd2raft.peers import health_notices
 from gd2raft.peers.health_notices import HealthNotices
 from gd2raft.rpc import methods
@@ -31,15 +32,22 @@ class Scene:
             self.ask,
             lambda pool: pool in ("ours", "before a recovery"),
             lambda peer: self.instances.get(peer, ""),
-            lambda peer: self.names.get(peer, ""),
+            self.record_of,
         )
 
-    async def ask(self, host: str, port: int, timeout_s: float) -> methods.AskReply:
+    def record_of(self, peer: str) -> model.Peer | None:
+        if (name := self.names.get(peer)) is None:
+            return None
+        return model.Peer(
+            id=peer, name=name, hostname=name, addresses=(), client_addresses=(), tls_key="known"
+        )
+
+    async def ask(self, host: str, port: int, timeout_s: float) -> tuple[methods.AskReply, str]:
         self.asked.append(f"{host}:{port}")
         answer = self.answers.get(host, DialFailed("nobody"))
         if isinstance(answer, Exception):
             raise answer
-        return answer
+        return answer, "known"
 
     def look(self) -> list[tuple[str, str]]:
         asyncio.run(self.health_notices.look())
@@ -105,6 +113,7 @@ def test_of_very_many_that_are_missed_some_are_asked_at_a_time_and_all_in_turn(
 ) -> None:
     monkeypatch.setattr(health_notices, "ASKED_MAX", 2)
     scene.missing = {f"p{n}": f"host{n}:24008" for n in range(5)}
+    scene.names = {peer: peer for peer in scene.missing}
     for _ in range(5):
         scene.look()
     assert sorted(scene.asked) == sorted(2 * list(scene.missing.values()))

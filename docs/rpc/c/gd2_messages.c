@@ -1309,6 +1309,12 @@ size_t gd2_write_reach_query(uint8_t *out, size_t room, struct gd2_reach_query *
 /* Left out: the default. `strict`: a known field after one that is left out, or an unknown one, is not this message. */
 static bool complete_reach_answer(struct gd2_reach_answer *m, bool strict)
 {
+	if (!m->time_s_present) {
+		if (strict && (m->unknown_count))
+			return false;
+		m->time_s = 0;
+		m->time_s_present = true;
+	}
 	for (size_t i = 0; i < m->problems.items_count; i++)
 		if (gd2_characters(&m->problems.items[i]) > 8192)
 			return false;

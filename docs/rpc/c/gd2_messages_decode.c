@@ -72,6 +72,7 @@ static bool decode_repeated_gd2_reach_check_addresses_items(zcbor_state_t *state
 static bool decode_gd2_reach_check_addresses(zcbor_state_t *state, struct gd2_reach_check_addresses *result);
 static bool decode_repeated_gd2_reach_answer_problems_items(zcbor_state_t *state, struct zcbor_string *result);
 static bool decode_gd2_reach_answer_problems(zcbor_state_t *state, struct gd2_reach_answer_problems *result);
+static bool decode_repeated_gd2_reach_answer_time_s(zcbor_state_t *state, uint64_t *result);
 static bool decode_gd2_frames_frames(zcbor_state_t *state, struct gd2_frames_frames *result);
 static bool decode_gd2_step_message_frames(zcbor_state_t *state, struct gd2_step_message_frames *result);
 static bool decode_gd2_peer_state_notices(zcbor_state_t *state, struct gd2_peer_state_notices *result);
@@ -798,6 +799,18 @@ static bool decode_gd2_reach_answer_problems(
 	return res;
 }
 
+static bool decode_repeated_gd2_reach_answer_time_s(
+		zcbor_state_t *state, uint64_t *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_uint64_decode(state, (&(*result))))
+	&& ((((*result) <= INT64_MAX)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
 static bool decode_gd2_frames_frames(
 		zcbor_state_t *state, struct gd2_frames_frames *result)
 {
@@ -912,6 +925,7 @@ static bool decode_gd2_reach_answer(
 	zcbor_log("%s\r\n", __func__);
 
 	bool res = (((zcbor_list_start_decode(state) && ((((decode_gd2_reach_answer_problems(state, (&(*result).problems))))
+	&& zcbor_present_decode(&((*result).time_s_present), (zcbor_decoder_t *)decode_repeated_gd2_reach_answer_time_s, state, (&(*result).time_s))
 	&& zcbor_multi_decode(0, 64, &(*result).unknown_count, (zcbor_decoder_t *)zcbor_any_skip, state, NULL, 0)) || (zcbor_list_map_end_force_decode(state), false)) && zcbor_list_end_decode(state))));
 
 	if (false) {
@@ -919,6 +933,7 @@ static bool decode_gd2_reach_answer(
 		 * A compiler error here means a bug in zcbor.
 		 */
 		zcbor_any_skip(state, NULL);
+		decode_repeated_gd2_reach_answer_time_s(state, (&(*result).time_s));
 	}
 
 	log_result(state, res, __func__);

@@ -72,6 +72,7 @@ static bool encode_repeated_gd2_reach_check_addresses_items(zcbor_state_t *state
 static bool encode_gd2_reach_check_addresses(zcbor_state_t *state, const struct gd2_reach_check_addresses *input);
 static bool encode_repeated_gd2_reach_answer_problems_items(zcbor_state_t *state, const struct zcbor_string *input);
 static bool encode_gd2_reach_answer_problems(zcbor_state_t *state, const struct gd2_reach_answer_problems *input);
+static bool encode_repeated_gd2_reach_answer_time_s(zcbor_state_t *state, const uint64_t *input);
 static bool encode_gd2_frames_frames(zcbor_state_t *state, const struct gd2_frames_frames *input);
 static bool encode_gd2_step_message_frames(zcbor_state_t *state, const struct gd2_step_message_frames *input);
 static bool encode_gd2_peer_state_notices(zcbor_state_t *state, const struct gd2_peer_state_notices *input);
@@ -693,6 +694,18 @@ static bool encode_gd2_reach_answer_problems(
 	return res;
 }
 
+static bool encode_repeated_gd2_reach_answer_time_s(
+		zcbor_state_t *state, const uint64_t *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = ((((((*input) <= INT64_MAX)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
+	&& (zcbor_uint64_encode(state, (&(*input))))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
 static bool encode_gd2_frames_frames(
 		zcbor_state_t *state, const struct gd2_frames_frames *input)
 {
@@ -764,8 +777,9 @@ static bool encode_gd2_reach_answer(
 {
 	zcbor_log("%s\r\n", __func__);
 
-	bool res = (((zcbor_list_start_encode(state, 65) && ((((encode_gd2_reach_answer_problems(state, (&(*input).problems))))
-	&& zcbor_multi_encode_minmax(0, 64, &(*input).unknown_count, (zcbor_encoder_t *)zcbor_nil_put, state, NULL, 0)) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 65))));
+	bool res = (((zcbor_list_start_encode(state, 66) && ((((encode_gd2_reach_answer_problems(state, (&(*input).problems))))
+	&& (!(*input).time_s_present || encode_repeated_gd2_reach_answer_time_s(state, (&(*input).time_s)))
+	&& zcbor_multi_encode_minmax(0, 64, &(*input).unknown_count, (zcbor_encoder_t *)zcbor_nil_put, state, NULL, 0)) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 66))));
 
 	log_result(state, res, __func__);
 	return res;

@@ -372,6 +372,8 @@ struct gd2_reach_answer_problems {
 
 struct gd2_reach_answer {
 	struct gd2_reach_answer_problems problems;
+	uint64_t time_s;
+	bool time_s_present;
 	size_t unknown_count;
 };
 
