@@ -12,6 +12,8 @@ from gd2cli.problems import clean
 
 STYLES = {"good": "32", "bad": "31", "warn": "33", "head": "1"}
 GAP = "  "
+ALIGNED_MAX = 100
+"""A wider cell pushes the rest of its own line aside, and widens no other."""
 
 
 class Paint:
@@ -52,10 +54,13 @@ def table(heads: Sequence[str], rows: Iterable[Sequence[Any]], paint: Paint) -> 
     >>> print(table(["Name", "Pid"], [["a", 1]], Paint(False)))
     Name  Pid
     a     1
+    >>> table(["What", "Since"], [["x" * 300, "1 h"], ["y", "2 h"]], Paint(False)).splitlines()[2]
+    'y     2 h'
     """
     body = [[cell if isinstance(cell, Cell) else Cell(shown(cell)) for cell in row] for row in rows]
     lines = [[Cell(h, "head") for h in heads], *body]
-    widths = [max(width(clean(line[i])) for line in lines) for i in range(len(heads))]
+    columns = ([width(clean(line[i])) for line in lines] for i in range(len(heads)))
+    widths = [max(each for each in column if each <= ALIGNED_MAX) for column in columns]
     return "\n".join(_line(line, widths, paint) for line in lines)
 
 
