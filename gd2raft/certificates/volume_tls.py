@@ -15,9 +15,10 @@ from typing import NamedTuple
 
 from gd2raft.certificates.issuing import CannotIssue, issue
 from gd2raft.certificates.orders import Issued, Order
-from gd2raft.core import model, volume_authority
+from gd2raft.core import volume_authority
 from gd2raft.core.volume_authority import Authority
 from gd2raft.durable_files import write_durably
+from gd2raft.membership import Membership
 
 FOLDER = Path("tls") / "volumes"
 MADE_FOR = "made-for"
@@ -52,16 +53,16 @@ class VolumeTls:
     def has(self, name: str) -> bool:
         return folder(self._state, name).exists()
 
-    async def ready(self, view: Callable[[], model.View], name: str) -> None:
+    async def ready(self, membership: Membership, name: str) -> None:
         """Make the files of this authority what the state says. Raises CannotIssue, OSError."""
         place = folder(self._state, name)
         async with self._lock:
-            authority = volume_authority.find(view())
+            authority = volume_authority.find(view := membership.view())
             if authority is None or authority.name != name:
                 authority = Authority(name=name)
             issuers = ""
             if authority.signer != authority.root:
-                known = volume_authority.clients(view(), authority, authority.generation)
+                known = volume_authority.clients(view, authority, authority.generation)
                 issuers = "".join(client.issuer for client in known.values())
             wanted = f"{authority.root} {authority.signer} {issuers}"
             digest = hashlib.sha256(wanted.encode()).hexdigest()

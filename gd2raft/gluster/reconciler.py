@@ -396,7 +396,7 @@ class Reconciler:
             self._wake.set()
         if reply is not None and (found := CERTIFICATES.search(reply.spec)):
             try:
-                await self.certificates.ready(self._membership.view, found[1])
+                await self.certificates.ready(self._membership, found[1])
             except (CannotIssue, OSError) as error:
                 log.error("no certificate for a volume", volfile=request.key, why=str(error))
                 if not self.certificates.has(found[1]):  # else clients go on with the old ones

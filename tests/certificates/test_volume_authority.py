@@ -6,6 +6,7 @@ import asyncio
 import contextlib
 import ssl
 from pathlib import Path
+from types import SimpleNamespace
 
 from msgspec.structs import replace
 
@@ -20,7 +21,9 @@ MEMBER = Member("pool", "key", "peer")
 
 def of_peer(state: Path, authority: Authority, member: Member = MEMBER) -> Path:
     view = model.View(Items({KEY: Versioned(model.dump(authority), 1, 1)}))
-    asyncio.run(VolumeTls(state, lambda: member).ready(lambda: view, authority.name))
+    asyncio.run(
+        VolumeTls(state, lambda: member).ready(SimpleNamespace(view=lambda: view), authority.name)
+    )
     return folder(state, authority.name)
 
 
@@ -89,7 +92,7 @@ def test_a_restore_shuts_out_peers_of_the_export_and_on_request_its_clients(tmp_
     view = model.View(state)
     for secret, revoke in (("2", False), ("3", True)):
         state.apply(Operation(commit=restored_access.changes(view, secret, secret, revoke=revoke)))
-        asyncio.run(tls.ready(lambda: view, "ab"))
+        asyncio.run(tls.ready(SimpleNamespace(view=lambda: view), "ab"))
         assert not accepts(brick, leaver)
         assert accepts(brick, client) != revoke
         assert restored_access.unconfirmed(view) == ([], [] if revoke else ["app"])
