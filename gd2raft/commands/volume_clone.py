@@ -194,6 +194,7 @@ def clone_of(
         },
         starts=0,
         running_tls={},
+        lifted=(),
         job="",
         origin=source.origin or source.name,
     )

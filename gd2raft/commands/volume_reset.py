@@ -5,7 +5,7 @@ from __future__ import annotations
 from gd2raft.commands import bitrot, lookup, op_versions, option_checks
 from gd2raft.commands.hooked import around
 from gd2raft.commands.volume_change import change_volume
-from gd2raft.core import model, options, quotas, volume_tls
+from gd2raft.core import lifted_lists, model, options, quotas, volume_tls
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 
 
@@ -33,7 +33,7 @@ def plan_reset(view: View, request: VolumeReset, ids: Ids) -> Plan:
         chosen = [key for key in chosen if key not in volume_tls.fixed_options(volume)]
     updated = volume_tls.with_options(view, volume, without(volume, set(chosen)))
     option_checks.check_usable(view, volume.options, updated.options)
-    return change_volume(view, updated, hook=around("reset", volume))
+    return change_volume(view, lifted_lists.noted(volume, updated), hook=around("reset", volume))
 
 
 def check_chosen(names: list[str], everything: bool) -> None:

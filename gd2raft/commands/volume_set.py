@@ -8,7 +8,7 @@ from gd2raft.commands import lookup, option_checks
 from gd2raft.commands.hooked import around, pairs
 from gd2raft.commands.volume_change import change_volume
 from gd2raft.commands.volume_create import with_options
-from gd2raft.core import model, volume_tls
+from gd2raft.core import lifted_lists, model, volume_tls
 from gd2raft.core.options import ADDRESS_FAMILY
 from gd2raft.core.plan import Command, Ids, NotFound, Plan, Refused, Request, Route, View
 
@@ -45,7 +45,7 @@ def plan_set(view: View, request: VolumeSet, ids: Ids) -> Plan:
         option_checks.check_family(changed, filter(None, map(view.peer, volume.peer_ids())))
     updated = volume_tls.with_options(view, volume, changed)
     hook = msgspec.structs.replace(around("set", volume), options=pairs(wanted))
-    return change_volume(view, updated, hook=hook)
+    return change_volume(view, lifted_lists.noted(volume, updated), hook=hook)
 
 
 def group_options(view: View, name: str) -> dict[str, str]:

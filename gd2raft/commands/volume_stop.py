@@ -36,6 +36,7 @@ def plan_stop(view: View, request: VolumeStop, ids: Ids) -> Plan:
         volume,
         state=model.VolumeState.STOPPED,
         running_tls={},
+        lifted=(),
         wait=True,
         hook=around("stop", volume),
     )

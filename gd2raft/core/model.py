@@ -233,6 +233,8 @@ class Volume(Record, frozen=True, kw_only=True, omit_defaults=True):
     # client.ssl and server.ssl as it runs, where `options` has other values for its next start
     running_tls: dict[str, str] = {}
     option_order: tuple[str, ...] = ()
+    # lists of clients that were taken off it since its start, and that bricks may still have
+    lifted: tuple[str, ...] = ()
 
     def pending_name(self, brick: Brick) -> str:
         """By which the other copies note what this brick lacks (trusted.afr.NAME). A clone's files

@@ -21,11 +21,12 @@ from gd2raft.commands.peers_add import PeersAdd
 from gd2raft.commands.volume_create import VolumeCreate
 from gd2raft.commands.volume_expand import VolumeExpand
 from gd2raft.commands.volume_replace_brick import VolumeReplaceBrick
+from gd2raft.commands.volume_reset import VolumeReset
 from gd2raft.commands.volume_reset_brick_commit import VolumeResetBrickCommit
 from gd2raft.commands.volume_set import VolumeSet
 from gd2raft.commands.volume_start import VolumeStart
 from gd2raft.commands.volume_tls import VolumeTls, next_bricks
-from gd2raft.core import clock_skew, model, reachability
+from gd2raft.core import clock_skew, lifted_lists, model, reachability
 from gd2raft.core.client_addresses import ALLOW, REJECT, host_names
 from gd2raft.core.findings import ASKED_MAX, Finding, brick_name
 from gd2raft.core.own_bricks import rejected_peers
@@ -112,8 +113,12 @@ class NetworkChecks:
 
     async def warnings(self, request: Request) -> list[str]:
         """For a command that has succeeded: what it has added, and can't be reached or written."""
-        if isinstance(request, VolumeSet | VolumeCreate):
+        if isinstance(request, VolumeCreate):
             return await self._of_client_lists(request)
+        if isinstance(request, VolumeSet):
+            return await self._of_client_lists(request) + self._of_lifted_lists(request.volume)
+        if isinstance(request, VolumeReset):
+            return self._of_lifted_lists(request.volume)
         if not (checks := self._checks_after(request)):
             return []
         failed, read_only = await asyncio.gather(self._run(checks), self._read_only(checks))
@@ -150,6 +155,10 @@ class NetworkChecks:
         ]
         rejected = rejected_peers(volume, filter(None, map(view.peer, volume.peer_ids())))
         return [*said, rejected] if rejected else said
+
+    def _of_lifted_lists(self, name: str) -> list[str]:
+        volume = self._pool.view().volume(name)
+        return [said] if volume and (said := lifted_lists.still_in_effect(volume)) else []
 
     def _checks_after(self, request: Request) -> list[Check]:
         """Bricks, the last ones of the volume, are tried by this peer alone."""

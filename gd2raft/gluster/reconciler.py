@@ -22,7 +22,7 @@ import structlog
 import gd2volgen
 from gd2raft.certificates import volume_tls
 from gd2raft.certificates.issuing import CannotIssue
-from gd2raft.core import model, peer_access
+from gd2raft.core import lifted_lists, model, peer_access
 from gd2raft.core.addresses import port_of
 from gd2raft.core.changes import Changes
 from gd2raft.gluster import caller_version, node_services, volume_clients
@@ -484,7 +484,7 @@ class Reconciler:
             ):
                 version = caller_version.of_brick(request, self._processes.status(brick.path).pid)
                 seen = peer_access.for_brick(view, volume, brick)
-                seen = self._former.for_brick(view, seen)
+                seen = lifted_lists.for_brick(view, self._former.for_brick(view, seen))
                 spec = gd2volgen.brick_volfile(describer.describe(seen, version), brick.index)
                 return GetspecReply(spec, {}, f"brick/{volume.name}")
         return None

@@ -6,7 +6,7 @@ import pytest
 from msgspec.structs import replace
 from pool_kit import Pool, host, peer_id, peer_record
 
-from gd2raft.core import exposure, former_peers, model, peer_access, secret_changes
+from gd2raft.core import exposure, former_peers, lifted_lists, model, peer_access, secret_changes
 from gd2raft.core.reachability import BrickClients, VolumeClients, of_clients
 
 pytestmark = pytest.mark.fast
@@ -79,3 +79,56 @@ def test_health_does_not_ask_to_let_a_leaver_in() -> None:
     bricks[min(bricks)] = BrickClients(1, leaver, leaver)
     (found,) = of_clients(view, volume, [VolumeClients(bricks)])
     assert found.code == "CLIENT_CUT_OFF", "a brick takes it, so it is a client"
+
+
+def started_with(pool: Pool, options: dict[str, str]) -> None:
+    pool.volume("v", "node1:/a")
+    pool.do("volume-set", None, volume="v", options=options)
+    pool.do("volume-start", None, volume="v")
+
+
+def of_bricks(pool: Pool) -> model.Volume:
+    volume = pool.view().volume("v")
+    assert volume is not None
+    return lifted_lists.for_brick(pool.view().glance, volume)
+
+
+@pytest.mark.parametrize(
+    ("options", "command", "change"),
+    [
+        ({"auth.reject": "10.0.0.9"}, "volume-reset", {"options": ["auth.reject"]}),
+        ({"auth.reject": "10.0.0.9"}, "volume-reset", {"all": True}),
+        # the networks around this one are rejected for it
+        ({"auth.allow": "fd00::/64"}, "volume-set", {"options": {"auth.allow": "fd00::/16"}}),
+    ],
+)
+def test_running_bricks_get_a_list_of_nobody_in_place_of_the_rejected(
+    options: dict[str, str], command: str, change: dict[str, object]
+) -> None:
+    pool = Pool()
+    started_with(pool, options)
+    pool.do(command, None, volume="v", **change)
+    pool.do("volume-set", None, volume="v", options={"user.note": "later"})
+    assert of_bricks(pool).options["auth.reject"] == "0.0.0.0"
+    pool.do("volume-stop", None, volume="v")
+    assert "auth.reject" not in of_bricks(pool).options
+
+
+def test_bricks_that_started_while_a_leaver_was_rejected_let_it_in_again() -> None:
+    pool = Pool()
+    started_with(pool, {"auth.allow": "10.0.0.9"})
+    assert "auth.reject" not in of_bricks(pool).options
+    pool.do("peer-remove", None, peer=peer_id(3))
+    assert of_bricks(pool).options["auth.reject"] == "0.0.0.0"
+
+
+def test_a_reset_list_of_names_is_said_to_stay_until_it_is_set_again() -> None:
+    pool = Pool()
+    started_with(pool, {"auth.ssl-allow": "app1"})
+    assert lifted_lists.still_in_effect(of_bricks(pool)) == ""
+    pool.do("volume-reset", None, volume="v", options=["auth.ssl-allow"])
+    assert "gd2 volume set v auth.ssl-allow '*'" in lifted_lists.still_in_effect(of_bricks(pool))
+    pool.do("volume-set", None, volume="v", options={"auth.allow": "10.0.0.9"})
+    assert "auth.allow doesn't count" in lifted_lists.still_in_effect(of_bricks(pool))
+    pool.do("volume-set", None, volume="v", options={"auth.ssl-allow": "*"})
+    assert lifted_lists.still_in_effect(of_bricks(pool)) == ""

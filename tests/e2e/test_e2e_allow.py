@@ -9,6 +9,7 @@ from collections.abc import Callable
 import pytest
 from kit.machine import Machine, run_well
 from kit.pool import MakePool, Pool
+from kit.waiting import until
 
 pytestmark = pytest.mark.real
 
@@ -62,3 +63,16 @@ def test_a_client_gets_in_from_the_addresses_that_are_meant(
     assert tries({"auth.allow": "10.77.7.0/255.255.255.0"}) == everywhere[:3]
     assert tries({"auth.allow": "/(10.77.8.0/30|10.77.8.4/30),/a(10.77.7.4)"}) == ["10.77.8.4"]
     assert tries({"auth.allow": "0.0.0.0/0", "auth.reject": "10.77.7.4/31"}) == everywhere[2:]
+
+
+def test_a_client_gets_in_once_the_list_that_the_brick_started_with_is_reset(
+    make_pool: MakePool,
+) -> None:
+    pool = make_pool(1, "namespaces", spare=1).start()
+    client = pool.spare[0]
+    pool.made("v", started=False)
+    pool[0].gd2_done("volume", "set", "v", "auth.reject", client.address)
+    pool[0].gd2_done("volume", "start", "v")
+    assert not writes(pool, client, client.address)
+    pool[0].gd2_done("volume", "reset", "v", "auth.reject")
+    until(lambda: writes(pool, client, client.address), "the client gets in")
