@@ -61,6 +61,10 @@ def check(value: str, rejects: bool = False) -> None:
 
     `rejects`: it is one of auth.reject, to which there are no exceptions.
     """
+    if excepted := re.search(r"![^,|()]*", value):  # beside `*` no other entry is looked at
+        raise AddressRefused(
+            f"has {excepted[0]!r}, but a list has no exceptions: put those who are to stay out in {REJECT}, or only those who may mount in {ALLOW}"
+        )
     _, exceptions = _written(value)
     if rejects and exceptions:
         raise AddressRefused(

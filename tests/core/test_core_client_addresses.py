@@ -183,6 +183,8 @@ def test_a_directory_has_clients_of_its_own() -> None:
         ("010.0.0.1", "no address"),
         ("10.0.0", "no address"),
         ("10.300.*", "no address"),
+        ("*,!10.0.0.4", "'!10.0.0.4', but a list has no exceptions"),
+        ("/a(*|!web)", "'!web', but a list has no exceptions"),
         ("fd00::", "ends in '::'"),
         ("fd00::/120", "ends in '::'"),
         ("fd000::*", "no address"),
