@@ -50,7 +50,7 @@ class Option(msgspec.Struct, frozen=True, rename="kebab", forbid_unknown_fields=
     max: int | float | None = None
     default: str = ""
     default_11: str | None = None
-    stored: Literal["", "seconds", "listed"] = ""
+    stored: Literal["", "seconds"] = ""
     value: str | None = None
     targets: tuple[str, ...] = ()
     scope: Literal["volume", "pool"] = "volume"
@@ -128,7 +128,7 @@ def validate(
     _check_text(option, value)
     if option.stored == "seconds":
         value = in_seconds(value)
-    elif option.stored == "listed":
+    elif option.type == "str":  # most xlators compare letter by letter
         value = next((word for word in option.values if word.lower() == value.lower()), value)
     try:
         check_value(option.type, value, option.values, option.min, option.max)

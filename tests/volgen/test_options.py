@@ -262,6 +262,20 @@ def test_a_word_that_is_not_on_the_list_is_refused_with_the_list() -> None:
     assert "round-robin, gfid-hash" in refusal("disperse.read-policy", "first", "disperse")
 
 
+@pytest.mark.parametrize(
+    ("name", "typed", "stored"),
+    [
+        ("cluster.quorum-type", "Auto", "auto"),
+        ("cluster.favorite-child-policy", "MTIME", "mtime"),
+        ("diagnostics.client-log-level", "warning", "WARNING"),
+    ],
+)
+def test_a_word_in_any_case_is_stored_as_glusterfs_spells_it(
+    name: str, typed: str, stored: str
+) -> None:
+    assert validate(TABLE.options[name], typed, "replicate") == stored
+
+
 def test_a_throttle_is_a_word_or_a_number() -> None:
     assert accepted("cluster.rebal-throttle", "lazy") and accepted("cluster.rebal-throttle", "LAZY")
     assert accepted("cluster.rebal-throttle", "2")
