@@ -60,7 +60,7 @@ def group_options(view: View, name: str) -> dict[str, str]:
         known = ", ".join(sorted(view.options.groups))
         raise NotFound(
             f"there is no group of options {name[:80]!r}",
-            hint=f"GlusterFS brings {known}",
+            hint=f"GlusterFS brings {known}; one of your own is a file in /var/lib/glusterd/groups (beside hooksdir) on the peer that is asked",
             code="group-not-found",
         )
     return model.load(key, item.value, model.OptionGroup).options
