@@ -101,8 +101,8 @@ def device(view: View, peer_text: str, text: str) -> devices.Device:
 
 def ambiguous(text: str, found: list[Peer]) -> Refused:
     return Refused(
-        f"{text[:300]} may mean {len(found)} peers: {', '.join(f'{p.hostname} ({p.id})' for p in found[:5])}",
-        hint="name it by its id",
+        f"{text[:300]} may mean {len(found)} peers: {', '.join(f'{p.name} ({p.id})' for p in found[:5])}",
+        hint="name it by its id, or by a name or address that only this machine has",
         code="peer-ambiguous",
     )
 

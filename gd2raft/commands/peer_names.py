@@ -13,7 +13,7 @@ import msgspec
 
 from gd2raft.commands.layout import check_host
 from gd2raft.core import model
-from gd2raft.core.addresses import canonical, given_names, ip_address, is_loopback
+from gd2raft.core.addresses import canonical, given_names, identifies, ip_address, is_loopback
 from gd2raft.core.features import enabled
 from gd2raft.core.plan import Conflict, View
 
@@ -56,6 +56,7 @@ def named_too(view: View, peer: model.Peer, found: FoundPeer) -> model.Peer:
                 hint="are DNS and /etc/hosts right on this peer?",
                 code="address-taken",
             )
+    _check_one_machine(view, peer, found.hostname)
     named = msgspec.structs.replace(
         peer,
         addresses=_first((*peer.addresses, found.address, *found.other_addresses)),
@@ -71,6 +72,18 @@ def named_too(view: View, peer: model.Peer, found: FoundPeer) -> model.Peer:
         other_names=_first((*peer.other_names, peer.hostname)),
         client_addresses=_first((found.client_address, *peer.client_addresses)),
     )
+
+
+def _check_one_machine(view: View, peer: model.Peer, name: str) -> None:
+    """A name for all servers in turn, as clients mount by, must not become that of bricks."""
+    for address in view.resolved.get(canonical(name), ()):
+        other = view.find_peer(address) if identifies(address) else None
+        if other is not None and other.id != peer.id:
+            raise Conflict(
+                f"{name} stands for several peers, {peer.name} and {other.name}, so it can't be the name of one",
+                hint="clients can mount by it as it is; probe a peer by a name that only it has",
+                code="address-taken",
+            )
 
 
 def _first(texts: Iterable[str]) -> tuple[str, ...]:

@@ -101,6 +101,8 @@ class RequestFacts:
         address family.
         """
         hosts, view = lookup.hosts_in(request), self._pool.view()
+        if isinstance(request, PeerAdd) and request.found and view.peer(request.found.id):
+            return await self._names.addresses([request.found.hostname])  # one more name of it
         if isinstance(request, VolumeCreate):
             return await self._names.addresses(h for h in hosts[:HOSTS_MAX] if not view.peer(h))
         return await self.look_up(hosts)

@@ -9,6 +9,7 @@ import pytest
 from pool_kit import Pool, World, broken, peer_id, peer_record, unreachable
 
 from gd2raft.commands import registry
+from gd2raft.commands.peer_add import plan_add
 from gd2raft.core import conditions, devices, model
 from gd2raft.core.phases import Leftover
 from gd2raft.core.plan import Change, Conflict, NotFound, Refused, make_commit
@@ -119,6 +120,17 @@ def test_a_name_takes_the_place_of_an_address_that_a_member_was_known_by() -> No
     assert peer is not None and (peer.name, peer.hostname) == ("node2", "node2")
     assert peer.client_addresses == ("node2:1", "10.8.0.2:1")
     assert pool.view().find_peer("10.8.0.2") == peer
+
+
+def test_a_name_of_round_robin_dns_is_given_to_no_member() -> None:
+    pool = known_by_address(level=2)
+    request = pool.request("peer-add", **add(pool, number=2, hostname="All"))
+    view = pool.view()
+    view.resolved = {"all": ("10.0.0.2", "10.0.0.3")}
+    with pytest.raises(Conflict, match="All stands for several peers, 10.8.0.2 and node3"):
+        plan_add(view, request, pool.ids())
+    view.resolved = {"all": ("10.0.0.2", "127.0.1.1", "10.9.9.9")}
+    assert plan_add(view, request, pool.ids()).result == {"peer": peer_id(2)}
 
 
 def test_a_name_of_another_member_is_not_given_to_a_second_one() -> None:
