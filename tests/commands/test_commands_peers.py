@@ -127,7 +127,7 @@ def test_a_name_of_round_robin_dns_is_given_to_no_member() -> None:
     request = pool.request("peer-add", **add(pool, number=2, hostname="All"))
     view = pool.view()
     view.resolved = {"all": ("10.0.0.2", "10.0.0.3")}
-    with pytest.raises(Conflict, match="All stands for several peers, 10.8.0.2 and node3"):
+    with pytest.raises(Conflict, match=r"All stands for several peers, 10\.8\.0\.2 and node3"):
         plan_add(view, request, pool.ids())
     view.resolved = {"all": ("10.0.0.2", "127.0.1.1", "10.9.9.9")}
     assert plan_add(view, request, pool.ids()).result == {"peer": peer_id(2)}

@@ -59,7 +59,7 @@ class Events:
 
     def restore(self, saved: Saved) -> None:
         values, self.api.pids, self.daemons = saved[0], dict(saved[1]), dict(saved[2])
-        self.api.peer_id = PEER
+        self.api.peer_id, self.api.dns = PEER, {}
         gone = tuple(key for key, _ in self.api.state.list("") if key not in values)
         self.api.apply(kv.Commit(put=tuple(kv.Put(*each) for each in values.items()), delete=gone))
 
@@ -75,6 +75,9 @@ class Events:
 
     def ask(self, host: str) -> None:
         self.api.peer_id = self.id_of(host)
+
+    def dns(self, name: str, *addresses: str) -> None:
+        self.api.dns[name] = addresses
 
     def daemon(self, host: str, lacks: str = "", **fields: Any) -> None:
         """What a probe finds there."""

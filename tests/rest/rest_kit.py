@@ -82,6 +82,7 @@ class MemoryApi:
         self.changed = asyncio.Event()
         self.peer_id = PEER
         self.find: Callable[[str], FoundPeer] = found_peer
+        self.dns: dict[str, tuple[str, ...]] = {}
         self.version = "1.2.3"
         self.option_table = option_table()
         self.log_level = "INFO"
@@ -223,6 +224,7 @@ class MemoryApi:
             self.state,
             online=frozenset(self.pids),
             options=self.option_table,
+            resolved=self.dns,
             initiator=self.peer_id,
         )
         made = commands()[command].plan(view, request, plan.Ids(lambda: str(uuid.uuid4()), 0.0))
