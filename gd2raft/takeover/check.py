@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Callable, Iterator
 
 import msgspec
@@ -18,15 +19,18 @@ IN_CLUSTER = "Peer in Cluster"
 ON = ("on", "enable", "yes", "true", "1")
 RESTART = "kill glusterd alone, and start it again (on Debian its service ends the bricks too, unless it has KillMode=process)"
 HERE = "this peer"
+ALLOW = "auth.allow "
+NOT_STORED = ("nfs.", f"old.{ALLOW}")
+"""glusterd 11 shows these only until it is restarted, so peers that agree may differ in them."""
 NOT_COMPARED = (
+    *NOT_STORED,
     f"{server_quorum.TYPE} ",
-    "nfs.",
     "snap-max-",
     "features.limit-usage ",
     "features.soft-limit ",
 )
-"""With the pool: the server quorum is off on the way; glusterd 11 shows nfs.*, but doesn't store
-it; the others glusterd stores, but doesn't show."""
+"""With the pool: the server quorum is off on the way; the last three glusterd stores, but doesn't
+show."""
 
 Copies = dict[str, dict[str, frozenset[str]]]
 """By peer and volume: what its glusterd says of it."""
@@ -128,7 +132,11 @@ def _of_copies(copies: Copies) -> Iterator[Problem]:
     for name in sorted({name for volumes in copies.values() for name in volumes}):
         holders: dict[frozenset[str], list[str]] = {}
         for peer, volumes in copies.items():
-            holders.setdefault(volumes.get(name, frozenset()), []).append(peer)
+            stored = (line for line in volumes.get(name, ()) if not line.startswith(NOT_STORED))
+            holders.setdefault(frozenset(stored), []).append(peer)
+        if problem := _of_allow_lists(name, list(holders)):
+            yield problem
+            continue
         (common, most), *others = sorted(holders.items(), key=lambda pair: -len(pair[1]))
         for copy, peers in others:
             what = ", ".join(sorted(copy ^ common)[:6]) if copy and common else "one side lacks it"
@@ -142,6 +150,22 @@ def _of_copies(copies: Copies) -> Iterator[Problem]:
                 f"volume {name} on {', '.join(peers)} differs from that on {', '.join(most)}: {what}",
                 f"{newest}. Where it is older: copy the folder vols/{name} from there; then {RESTART}",
             )
+
+
+def _of_allow_lists(name: str, copies: list[frozenset[str]]) -> Problem | None:
+    """Where they differ in nothing else. When bricks change, each glusterd 11 adds the other peers."""
+    differing = frozenset.union(*copies) - frozenset.intersection(*copies)
+    if not differing or not all(line.startswith(ALLOW) for line in differing):
+        return None
+    lists = sorted(line.removeprefix(ALLOW) for line in differing)
+    if len(lists) < len(copies):  # one has none, and lets everybody in
+        return None
+    everybody = ",".join(dict.fromkeys(host for hosts in lists for host in hosts.split(",")))
+    return Problem(
+        "volume-differs",
+        f"the peers differ in auth.allow of volume {name}: {'; '.join(lists[:6])}",
+        f"give all the same; this locks nobody out: gluster volume set {name} {ALLOW}{shlex.quote(everybody)}",
+    )
 
 
 def _of_pool(facts: Facts, peer: str) -> Iterator[Problem]:

@@ -87,3 +87,22 @@ def test_volumes_are_to_be_restarted_only_if_bricks_share_a_process(pids: tuple[
     known.options["cluster.brick-multiplex"] = "on"
     (problem,) = check.problems(check.Facts(folder=known, peers=(), multiplexed=pids))
     assert ("stop and start" in problem.hint) is bool(pids)
+
+
+@pytest.mark.parametrize("shown", ["nfs.disable on", "old.auth.allow 10.0.0.*"])
+def test_what_glusterd_11_forgets_at_a_restart_is_no_difference(shown: str) -> None:
+    restarted, older = {"v": frozenset({"Started"})}, {"v": frozenset({"Started", shown})}
+    facts = check.Facts(
+        folder=folder.read(RECORDED),
+        peers=(),
+        copies={check.HERE: older, "peer2": restarted},
+        pool_copies={"peer3": restarted},
+    )
+    assert check.problems(facts) == []
+
+
+def test_allow_lists_that_differ_are_mended_by_one_command_that_locks_nobody_out() -> None:
+    lists = {check.HERE: "10.*,b,c", "b": "10.*,a,c", "c": "10.*,a,b"}
+    copies = {p: {"v": frozenset({"Started", f"auth.allow {hosts}"})} for p, hosts in lists.items()}
+    (problem,) = check.problems(check.Facts(folder=folder.read(RECORDED), peers=(), copies=copies))
+    assert problem.hint.endswith("gluster volume set v auth.allow '10.*,a,b,c'")
