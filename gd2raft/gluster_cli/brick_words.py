@@ -39,12 +39,13 @@ def named(call: Call) -> list[tuple[str, str]]:
 
 
 def place(brick: str) -> tuple[str, str]:
-    """
-    >>> place("node1:/bricks/b")
+    """The path is as it is stored: without double or trailing slashes.
+
+    >>> place("node1:/bricks//b/")
     ('node1', '/bricks/b')
     """
     host, _, path = brick.partition(":/")
-    return host, f"/{path}"
+    return host, "/" + "/".join(filter(None, path.split("/")))
 
 
 def is_here(call: Call, host: str) -> bool:

@@ -32,6 +32,7 @@ USE_GET_ALL = (" " * 42).join(
         "get all` instead for global options",
     )
 )
+PROTECTED_STAY = "All unprotected fields were reset. To reset the protected fields, use 'force'."
 HELP, HELP_XML = "help", "help-xml"
 
 
@@ -184,4 +185,8 @@ async def reset_options(call: Call) -> Values:
         return {}
     body["force"] = call.number("force") == 1
     volume: VolumeInfo = await call.change("DELETE", OF_VOLUME, body, volume=name)
+    table = call.api.option_table.options
+    left = (table[option] for option in volume.options if option in table)
+    if key == ALL and not body["force"] and any(options.reset_keeps(o, False) for o in left):
+        raise Refusal(PROTECTED_STAY, 0, {"vol-id": volume.id}, ret=0)
     return {"vol-id": volume.id}

@@ -26,6 +26,7 @@ from gd2raft.sunrpc.xdr import Reader, Writer, XdrError
 pytestmark = pytest.mark.fast
 
 PEERS, CREATE, INFO, START, SET, STATUS, LIST, GET, SNAPSHOT = 3, 4, 5, 8, 12, 27, 33, 41, 39
+RESET = 20
 MAX = 1 << 20
 
 
@@ -199,6 +200,24 @@ def test_a_brick_that_is_down_keeps_its_row_and_one_that_is_unknown_has_none(
     assert (told["count"], told["brick-index-max"]) == ("1", "1")
     assert (told["brick0.path"], told["brick0.status"], told["brick0.pid"]) == ("/1", "0", "-1")
     assert "brick1.path" not in told
+
+
+def test_a_brick_is_found_however_its_slashes_are_typed(rest: Rest, gluster: Gluster) -> None:
+    first = rest.create("v1", "/b/1", "/b/2", force=True).json["subvols"][0]["bricks"][0]["id"]
+    rest.ask("POST", "/v1/volumes/v1/start", {})
+    rest.do(lambda: rest.api.facts.update({first: BrickFacts(online=False)}))
+    ret, _, _, told = gluster(STATUS, {"volname": "v1", "cmd": "1280", "brick": "node1:/b//1/"})
+    assert (ret, told["brick0.path"]) == (0, "/b/1")
+
+
+def test_a_reset_says_when_protected_options_stay(rest: Rest, gluster: Gluster) -> None:
+    rest.create("v1", force=True)
+    everything = {"volname": "v1", "key": "all"}
+    assert gluster(RESET, everything)[:3] == (0, 0, "")
+    gluster(SET, {"volname": "v1", "key1": "geo-replication.indexing", "value1": "on"})
+    said = "All unprotected fields were reset. To reset the protected fields, use 'force'."
+    assert gluster(RESET, everything)[:3] == (0, 0, said)
+    assert gluster(RESET, {**everything, "force": "1"})[:3] == (0, 0, "")
 
 
 def test_over_tcp_there_are_reads_only(rest: Rest, gluster: Gluster) -> None:
