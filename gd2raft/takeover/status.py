@@ -19,6 +19,8 @@ from gd2raft.takeover.journal import TakeoverRefused
 from gd2raft.takeover.stock import Owner
 
 ARCHIVE = "glusterd.tar.gz"
+SHARED_STORAGE = "glusterd/ss_brick"
+"""In the archive: the brick of the volume gluster_shared_storage, which clients go on writing to."""
 
 
 class PeerOwner(msgspec.Struct, frozen=True):
@@ -55,7 +57,7 @@ def finish(config: Config) -> Path:
         draft = state / f".{ARCHIVE}.new"
         with os.fdopen(_private(draft), "wb") as file:
             with tarfile.open(fileobj=file, mode="w:gz") as tar:
-                tar.add(journal.workdir, arcname="glusterd")
+                tar.add(journal.workdir, arcname="glusterd", filter=_unless_brick)
             file.flush()
             os.fsync(file.fileno())
         draft.replace(archive)
@@ -63,6 +65,10 @@ def finish(config: Config) -> Path:
     for name in (takeover_arrival.INVITATION, takeover_arrival.RECORDS):
         (state / name).unlink(missing_ok=True)
     return archive
+
+
+def _unless_brick(member: tarfile.TarInfo) -> tarfile.TarInfo | None:
+    return None if member.name == SHARED_STORAGE else member
 
 
 def _private(path: Path) -> int:

@@ -1,14 +1,15 @@
-"""Whose a peer is that has a glusterd.info, but was never taken over."""
+"""Whose a peer is that has a glusterd.info, but was never taken over; what `finish` keeps."""
 
 from __future__ import annotations
 
 import fcntl
+import tarfile
 from pathlib import Path
 
 import pytest
 
 from gd2raft.config import Config
-from gd2raft.takeover import services, settings, status
+from gd2raft.takeover import journal, services, settings, status
 
 
 def test_a_peer_that_began_with_gd2raft_is_not_called_glusterds(
@@ -22,3 +23,13 @@ def test_a_peer_that_began_with_gd2raft_is_not_called_glusterds(
     with (tmp_path / "lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         assert status.owners(config)[0].owner == "gd2raft"
+
+
+def test_the_archive_has_glusterds_files_and_not_the_brick_among_them(tmp_path: Path) -> None:
+    workdir = tmp_path / "glusterd"
+    (workdir / "ss_brick/data").mkdir(parents=True)
+    (workdir / "glusterd.info").write_text("UUID=a\n")
+    over = journal.Journal(phase="gd2raft", pool="p", workdir=str(workdir), volfile="")
+    journal.save(tmp_path, over)
+    with tarfile.open(status.finish(Config(localstatedir=str(tmp_path)))) as archive:
+        assert archive.getnames() == ["glusterd", "glusterd/glusterd.info"]
