@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator
 import msgspec
 
 from gd2raft.config import Config
-from gd2raft.core import model, server_quorum
+from gd2raft.core import model, quotas, server_quorum
 from gd2raft.takeover.folder import GlusterdFolder, GlusterdVolume
 from gd2raft.takeover.records import TYPES, volume_of
 
@@ -19,6 +19,7 @@ IN_CLUSTER = "Peer in Cluster"
 ON = ("on", "enable", "yes", "true", "1")
 RESTART = "kill glusterd alone, and start it again (on Debian its service ends the bricks too, unless it has KillMode=process)"
 HERE = "this peer"
+STARTED, QUOTAD = "1", "gluster/quotad"
 ALLOW = "auth.allow "
 NOT_STORED = ("nfs.", f"old.{ALLOW}")
 """glusterd 11 shows these only until it is restarted, so peers that agree may differ in them."""
@@ -58,7 +59,8 @@ class Facts(msgspec.Struct, frozen=True, kw_only=True):
     `geo_replication`: sessions. `rebalancing`, `healing`: volumes. `multiplexed`: pids of bricks
     that serve several. `port`: that glusterd listens on. `config`: that gd2raft is going to have;
     `cannot_listen`: why not on its address for peers. `quota_at_risk`: see quotad_filter.py.
-    `copies`: of glusterds; `pool_copies`: of some peers that are over.
+    `copies`: of glusterds; `pool_copies`: of some peers that are over. `running`: of this machine,
+    the paths of bricks and the volfile ids of other processes; None when nobody has looked.
     """
 
     folder: GlusterdFolder
@@ -76,6 +78,7 @@ class Facts(msgspec.Struct, frozen=True, kw_only=True):
     lost_settings: tuple[str, ...] = ()
     unknown_options: tuple[str, ...] = ()
     quota_at_risk: tuple[str, ...] = ()
+    running: frozenset[str] | None = None
 
 
 def problems(facts: Facts) -> list[Problem]:
@@ -90,6 +93,8 @@ def problems(facts: Facts) -> list[Problem]:
 
 def notices(facts: Facts) -> Iterator[Problem]:
     """What does not stand against it, but should be known before."""
+    if facts.running is not None:
+        yield from _of_processes(facts.folder, facts.running)
     for name in facts.healing:
         yield Problem(
             "heal",
@@ -122,6 +127,25 @@ def notices(facts: Facts) -> Iterator[Problem]:
             "bind-address",
             f"gd2raft will listen on {facts.config.clientaddress} only",
             f"tell gd2 where it is: export GD2_ENDPOINTS=http://{facts.config.clientaddress}",
+        )
+
+
+def _of_processes(folder: GlusterdFolder, running: frozenset[str]) -> Iterator[Problem]:
+    """glusterd stores nothing about `reset-brick start`: such a brick looks like one that died."""
+    started = [v for v in folder.volumes if v.info.get("status") == STARTED]
+    for volume in started:
+        if down := [path for path in folder.own_bricks(volume) if path not in running]:
+            yield Problem(
+                "brick-down",
+                f"bricks of volume {volume.name} don't run here, and gd2raft will start them: {', '.join(down)}",
+                f"if their disks are being worked on, end that first (gluster volume reset-brick {volume.name} ... commit)",
+            )
+    limited = [v.name for v in started if v.info.get(quotas.ON) in ON and folder.own_bricks(v)]
+    if limited and QUOTAD not in running:
+        yield Problem(
+            "quota-daemon-down",
+            f"the quota daemon doesn't run here: writes below the limits of {', '.join(limited)} fail",
+            f"gd2raft will start it; until then: gluster volume start {limited[0]} force",
         )
 
 
@@ -164,7 +188,8 @@ def _of_allow_lists(name: str, copies: list[frozenset[str]]) -> Problem | None:
     return Problem(
         "volume-differs",
         f"the peers differ in auth.allow of volume {name}: {'; '.join(lists[:6])}",
-        f"give all the same; this locks nobody out: gluster volume set {name} {ALLOW}{shlex.quote(everybody)}",
+        f"give all the same; this locks nobody out: gluster volume set {name} {ALLOW}{shlex.quote(everybody)}\n"
+        f"  then, on a peer that is rejected: {RESTART}",
     )
 
 

@@ -28,7 +28,10 @@ def facts(config: Config) -> Facts:
     workdir, config = settings.workdir(options), settings.applied(config, options)
     known = folder.read(workdir)
     peers = stock.other_peers() if services.glusterd_runs() else None
-    ours = [(pid, line) for pid, line in procfs.running() if line.pid_file.startswith(GLUSTER_RUN)]
+    processes = list(procfs.running())
+    ours = [(pid, line) for pid, line in processes if line.pid_file.startswith(GLUSTER_RUN)]
+    shared = tuple(sorted(pid for pid, line in ours if "--brick-mux" in line.words))
+    running = frozenset(line.brick_name or line.volfile_id for _, line in processes)
     rebalanced = [v.name for v in known.volumes if peers is not None and rebalances.id_of(v)]
     used = (config.state / identity.FILE).exists() and journal.load(config.state) is None
     names = {key for volume in known.volumes for key in volume.info if is_option(key)}
@@ -46,7 +49,7 @@ def facts(config: Config) -> Facts:
         ),
         rebalancing=tuple(filter(stock.rebalances, rebalanced)),
         healing=tuple(v.name for v in known.volumes if any(map(_heals, known.own_bricks(v)))),
-        multiplexed=tuple(sorted(pid for pid, line in ours if "--brick-mux" in line.words)),
+        multiplexed=shared,
         port=settings.port(options),
         config=config,
         state_in_use=used,
@@ -54,6 +57,7 @@ def facts(config: Config) -> Facts:
         lost_settings=tuple(name for name in options if name.startswith(settings.LOST)),
         unknown_options=tuple(sorted(itertools.filterfalse(is_user_option, unknown))),
         quota_at_risk=quotad_filter.at_risk(known),
+        running=None if shared else running,  # a shared process names its first brick only
     )
 
 

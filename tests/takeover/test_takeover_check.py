@@ -105,4 +105,19 @@ def test_allow_lists_that_differ_are_mended_by_one_command_that_locks_nobody_out
     lists = {check.HERE: "10.*,b,c", "b": "10.*,a,c", "c": "10.*,a,b"}
     copies = {p: {"v": frozenset({"Started", f"auth.allow {hosts}"})} for p, hosts in lists.items()}
     (problem,) = check.problems(check.Facts(folder=folder.read(RECORDED), peers=(), copies=copies))
-    assert problem.hint.endswith("gluster volume set v auth.allow '10.*,a,b,c'")
+    assert "gluster volume set v auth.allow '10.*,a,b,c'\n" in problem.hint
+
+
+def test_a_brick_and_a_quota_daemon_that_do_not_run_are_noted() -> None:
+    known = folder.read(RECORDED)
+    started = [volume for volume in known.volumes if volume.name != "stopped"]
+    everything = {"gluster/quotad", *(path for v in started for path in known.own_bricks(v))}
+
+    def noted(*dead: str) -> dict[str, str]:
+        facts = check.Facts(folder=known, peers=(), running=frozenset(everything - {*dead}))
+        return {notice.code: notice.message for notice in check.notices(facts)}
+
+    assert noted() == {}
+    told = noted("/bricks/rep", "gluster/quotad")
+    assert told.keys() == {"brick-down", "quota-daemon-down"}
+    assert told["brick-down"].endswith(": /bricks/rep") and " rep " in told["quota-daemon-down"]
