@@ -155,7 +155,8 @@ def status(config: Config, options: argparse.Namespace) -> Outcome:
     if owners >= {"gd2raft", "glusterd"}:
         lines.append(
             "\nUntil all peers are over (gd2 takeover run there), or back (gd2 takeover undo), changes of the "
-            "configuration are refused. I/O, healing and mounting go on."
+            "configuration are refused by gd2raft; glusterd would accept them, so make none there. "
+            "I/O, healing and mounting go on."
         )
     return 0, lines, {"peers": msgspec.to_builtins(peers)}
 
