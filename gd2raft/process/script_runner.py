@@ -25,7 +25,11 @@ SCRIPTS_MAX = 100
 """Of one operation; more are left out, and the log says so."""
 OUTPUT_BYTES_MAX = 2048
 """So much of what a script says gets into the log."""
-COPIES = ("~", ".rpmsave", ".rpmnew", ".dpkg-old", ".dpkg-new", ".dpkg-dist", ".dpkg-tmp")
+COPIES = (
+    *("~", ".bak", ".orig", ".save", ".rpmsave", ".rpmnew", ".rpmorig"),
+    *(".dpkg-old", ".dpkg-new", ".dpkg-dist", ".dpkg-tmp", ".dpkg-bak"),
+    *(".ucf-old", ".ucf-new", ".ucf-dist"),
+)
 """What editors and package managers leave next to a script, executable like it."""
 ELF = b"\x7fELF"
 END_S = 2.0
@@ -100,6 +104,7 @@ class Scripts:
         output = _Output()
         try:
             check_saved(path)
+            check_interpreter(path)
             process = await asyncio.create_subprocess_exec(
                 *program_of(path),
                 *words,
@@ -158,6 +163,15 @@ def check_saved(path: Path) -> None:
         raise ValueError(
             f"{path} has ends of lines as Windows saves them: sed -i 's/\\r$//; s/\\r/\\n/g' {name}"
         )
+
+
+def check_interpreter(path: Path) -> None:
+    """Raises ValueError when the program after `#!` is missing: the kernel would blame the script."""
+    line = _first_line(path)
+    words = line[2:].split() if line.startswith(b"#!") else []
+    if words and not os.path.exists(os.path.join(b"/", words[0])):
+        program = words[0].decode(errors="replace")
+        raise ValueError(f"{program}, which the first line of {path} names, is not installed")
 
 
 def _first_line(path: Path) -> bytes:

@@ -102,7 +102,8 @@ def test_a_script_that_windows_saved_is_told_with_what_mends_it(
 def test_only_executable_files_whose_names_begin_with_a_capital_s_run(scripts: Scripts) -> None:
     put(scripts, "S10runs")
     put(scripts, "S10runs~")
-    put(scripts, "S10runs.rpmsave")
+    for ending in ("rpmsave", "bak", "orig", "save", "ucf-dist"):
+        put(scripts, f"S10runs.{ending}")
     put(scripts, "S20plain", mode=0o644)
     put(scripts, "s30lower")
     put(scripts, "K01disabled")
@@ -122,7 +123,7 @@ def test_a_script_that_fails_is_noted_and_the_next_one_runs(scripts: Scripts, lo
         "exit 3",
         "no samba here",
     )
-    assert "No such file" in log.of(broken.name)["cause"]
+    assert "/no/such/interpreter, which" in log.of(broken.name)["cause"]
 
 
 def test_a_script_that_hangs_is_ended_with_all_that_it_started(
