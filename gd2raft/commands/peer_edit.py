@@ -19,7 +19,14 @@ from gd2raft.commands.layout import check_host
 from gd2raft.commands.peer_add import FoundPeer
 from gd2raft.commands.volume_create import check_metadata
 from gd2raft.core import model, plan
-from gd2raft.core.addresses import canonical, canonical_address, given_names, present_addresses
+from gd2raft.core.addresses import (
+    canonical,
+    canonical_address,
+    given_names,
+    ip_address,
+    present_addresses,
+    short,
+)
 from gd2raft.core.devices import State
 from gd2raft.core.plan import Command, Conflict, Ids, Plan, Request, Route, View
 from gd2raft.core.requests import FOUND
@@ -53,8 +60,14 @@ class PeerEdit(Request, frozen=True, kw_only=True):
         check_tags(self.tags or {})
 
 
+def meant(view: model.View, request: PeerEdit) -> model.Peer:
+    """One that has moved is also found by a name that only its bricks still bear."""
+    owner = view.find_owner(request.peer) if request.address else None
+    return owner or lookup.peer(view, request.peer)
+
+
 def plan_edit(view: View, request: PeerEdit, ids: Ids) -> Plan:
-    peer = lookup.peer(view, request.peer)
+    peer = meant(view, request)
     metadata = {**peer.metadata, **request.metadata}
     check_metadata(metadata)
     tags = peer.tags if request.tags is None else request.tags
@@ -82,7 +95,7 @@ def moves(view: View, peer: model.Peer, request: PeerEdit) -> dict[str, model.Pe
     assert found is not None and found.id == peer.id, (
         "the daemon asks the address before it asks for a plan"
     )
-    edited = {peer.id: moved(peer, found)}
+    edited = {peer.id: renamed(view, moved(peer, found), canonical(request.peer))}
     other = view.peer(trades.id) if trades is not None else None
     if other is not None and trades is not None:
         edited[other.id] = moved(other, trades)
@@ -103,6 +116,28 @@ def moved(peer: model.Peer, found: FoundPeer) -> model.Peer:
         addresses=(found.address, *found.other_addresses),
         client_addresses=(found.client_address,),
         former=tuple(kept[:FORMER_MAX]),
+    )
+
+
+def renamed(view: View, peer: model.Peer, old: str) -> model.Peer:
+    """From one name to another: what bears the old one follows, whatever the peer was probed by.
+
+    Not while the machine calls itself so: then the new name is one more, as on a second network.
+    """
+    has = {canonical(peer.hostname), *map(canonical, peer.own_names), *map(short, peer.own_names)}
+    if old in has or ip_address(old) is not None or ip_address(peer.hostname) is not None:
+        return peer
+    bricks = (b for volume in view.volumes() for b in volume.bricks() if b.peer_id == peer.id)
+    if old not in map(canonical, (*given_names(peer), *(brick.host for brick in bricks))):
+        return peer
+    former = (
+        peer.former if old in map(canonical, peer.former) else (*peer.former[: FORMER_MAX - 1], old)
+    )
+    return msgspec.structs.replace(
+        peer,
+        name=peer.hostname if canonical(peer.name) == old else peer.name,
+        other_names=tuple(name for name in peer.other_names if canonical(name) != old),
+        former=former,
     )
 
 

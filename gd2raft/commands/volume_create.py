@@ -16,7 +16,14 @@ from gd2raft.commands.hooked import around
 from gd2raft.commands.layout import shown
 from gd2raft.commands.step_kinds import PREPARE_BRICK, PrepareBrick
 from gd2raft.core import devices, model, options, plan
-from gd2raft.core.addresses import canonical, hosts_of, ip_address, is_loopback, only_ipv6
+from gd2raft.core.addresses import (
+    canonical,
+    hosts_of,
+    identifies,
+    ip_address,
+    is_loopback,
+    only_ipv6,
+)
 from gd2raft.core.features import enabled
 from gd2raft.core.heketi import STORAGE
 from gd2raft.core.kv import VALUE_BYTES_MAX
@@ -238,9 +245,24 @@ def resolve(view: View, brick: layout.BrickPlace) -> Placed:
             code="peer-not-found",
             http=400,
         )
+    if len(namesakes := called_so(view, found[0], brick.peer)) > 1:
+        raise lookup.ambiguous(f"{where}: {shown(brick.peer)}", namesakes)
     return Placed(
         found[0], normalise(brick.path), brick.arbiter, chosen_host(view, found[0], brick.peer)
     )
+
+
+def called_so(view: View, peer: model.Peer, text: str) -> list[model.Peer]:
+    """The machines with this host name, unless the peer was probed by it or it leads there: clones
+    of one image all have the name that the first of them goes by.
+    """
+    name = canonical(text)
+    if ip_address(name) is not None or name == canonical(peer.hostname):
+        return [peer]
+    ips = filter(identifies, view.resolved.get(name, ()))
+    if name not in map(canonical, peer.own_names) or peer in map(view.find_peer, ips):
+        return [peer]
+    return [other for other in view.peers() if name in map(canonical, other.own_names)]
 
 
 def chosen_host(view: View, peer: model.Peer, text: str) -> str:

@@ -16,7 +16,7 @@ import msgspec
 
 from gd2raft.commands import lookup, quota
 from gd2raft.commands.peer_add import FoundPeer, PeerAdd
-from gd2raft.commands.peer_edit import PeerEdit
+from gd2raft.commands.peer_edit import PeerEdit, meant
 from gd2raft.commands.peer_replace import PeerReplace
 from gd2raft.commands.peers_add import Newcomer, PeersAdd, all_of
 from gd2raft.commands.quota_limit import QuotaSetLimit
@@ -189,7 +189,7 @@ class RequestFacts:
             return request
         view = self._pool.view()
         view.resolved = await self.look_up([request.peer])
-        return await self._movers.placed(lookup.peer(view, request.peer), request)
+        return await self._movers.placed(meant(view, request), request)
 
     async def fit_for_clients(self, request: VolumeSet) -> Request:
         """Ask the bricks whether they and their clients can read the options."""

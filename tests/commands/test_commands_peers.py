@@ -473,6 +473,40 @@ def test_a_brick_that_is_there_is_found_by_a_former_name_until_another_peer_has_
     assert pool.view().find_owner("nobody") is None
 
 
+@pytest.mark.parametrize(
+    ("calls_itself", "new", "told"),
+    [
+        ("store2", "store2", "store2"),
+        ("node2.lan", "backend2", "node2"),
+        ("x", "10.9.9.9", "node2"),
+    ],
+)
+def test_bricks_follow_a_new_name_also_when_their_peer_was_probed_by_address(
+    calls_itself: str, new: str, told: str
+) -> None:
+    pool, key = Pool(), model.peer_key(peer_id(2))
+    by_address = {"name": "10.0.0.2", "hostname": "10.0.0.2"}
+    pool.store(key, peer_record(2, **by_address, own_names=("node2",)))
+    pool.do("volume-create", World(pool.state), name="v", bricks=["node2:/b/1"])
+    volume = pool.view().volume("v")
+    assert volume is not None
+    brick = msgspec.structs.replace(next(iter(volume.bricks())), host="node2")
+    subvol = msgspec.structs.replace(volume.subvols[0], bricks=(brick,))
+    pool.store(model.volume_key("v"), msgspec.structs.replace(volume, subvols=(subvol,)))
+    pool.store(key, peer_record(2, **by_address, own_names=(calls_itself,)))
+    pool.do("peer-edit", None, peer="Node2", address=new, found=at(2, new))
+    assert pool.view().brick_host(brick) == told
+
+
+def test_a_host_name_that_clones_share_places_no_brick() -> None:
+    pool = Pool()
+    for number, name in ((1, "debian"), (2, "10.0.0.2")):
+        record = peer_record(number, name=name, hostname=f"10.0.0.{number}", own_names=("debian",))
+        record = msgspec.structs.replace(record, other_names=(name,))
+        pool.store(model.peer_key(peer_id(number)), record)
+    assert refused(pool, "volume-create", name="v", bricks=["debian:/b/1"]).code == "peer-ambiguous"
+
+
 def test_a_new_brick_is_never_placed_by_a_former_name() -> None:
     pool = Pool()
     move(pool, 2, "moved")
