@@ -154,7 +154,12 @@ def check_node(body: NodeAdd) -> None:
     for name, hosts in (("manage", body.hostnames.manage), ("storage", body.hostnames.storage)):
         if not hosts:
             raise Invalid(f"hostnames: {name}: cannot be blank")
-        if len(hosts) > HOSTS_MAX or not all(HOST.fullmatch(host) for host in hosts):
+        for host in hosts:
+            if not HOST.fullmatch(host):
+                raise Invalid(
+                    f"hostnames: {name}: {host[:260]!a} is not a valid host name or address"
+                )
+        if len(hosts) > HOSTS_MAX:
             raise Invalid(
                 f"hostnames: {name}: at most {HOSTS_MAX} host names or addresses are possible"
             )

@@ -61,6 +61,8 @@ class Writes:
             raise Conflict(
                 f"Hostname {names[0]} is already used by node with id {hex_of(known.id)}"
             )
+        if len(peers := {p.id: n for n in names if (p := call.view().find_peer(n))}) > 1:
+            raise Conflict(f"Hostnames {' and '.join(peers.values())} belong to different peers")
         zone, metadata = str(body.zone), {schemas.MANAGE: manage}
         if identifies(storage := host_of(names[0])):
             metadata[STORAGE] = storage
