@@ -33,6 +33,8 @@ def plan_reset(view: View, request: VolumeReset, ids: Ids) -> Plan:
         chosen = [key for key in chosen if key not in volume_tls.fixed_options(volume)]
     updated = volume_tls.with_options(view, volume, without(volume, set(chosen)))
     option_checks.check_usable(view, volume.options, updated.options)
+    if updated.options.get(options.ADDRESS_FAMILY) != volume.options.get(options.ADDRESS_FAMILY):
+        option_checks.check_family(updated.options, filter(None, map(view.peer, volume.peer_ids())))
     return change_volume(view, lifted_lists.noted(volume, updated), hook=around("reset", volume))
 
 

@@ -18,6 +18,7 @@ from gd2raft.commands.peer_add import PeerAdd
 from gd2raft.commands.peer_edit import PeerEdit
 from gd2raft.commands.peer_replace import PeerReplace
 from gd2raft.commands.peers_add import PeersAdd
+from gd2raft.commands.step_kinds import FILL_REPLICA
 from gd2raft.commands.volume_create import VolumeCreate
 from gd2raft.commands.volume_expand import VolumeExpand
 from gd2raft.commands.volume_replace_brick import VolumeReplaceBrick
@@ -29,8 +30,9 @@ from gd2raft.commands.volume_tls import VolumeTls, next_bricks
 from gd2raft.core import clock_skew, lifted_lists, model, reachability
 from gd2raft.core.client_addresses import ALLOW, REJECT, host_names
 from gd2raft.core.findings import ASKED_MAX, Finding, brick_name
+from gd2raft.core.options import ADDRESS_FAMILY
 from gd2raft.core.own_bricks import rejected_peers
-from gd2raft.core.plan import Refused, Request
+from gd2raft.core.plan import Failed, Refused, Request
 from gd2raft.core.reachability import Check, VolumeClients
 from gd2raft.daemon.machine import Machine
 from gd2raft.gluster.machine_notices import READ_ONLY_BRICK
@@ -54,9 +56,21 @@ OFFLINE_MAX, OFFLINE_S = 4, 1.0
 """So many offline peers are given so long to show that their daemons run."""
 CONFIRM_S = 0.5
 """A client that is just mounting or unmounting lacks bricks for a moment."""
-START_BRICKS = (VolumeStart, VolumeExpand, VolumeReplaceBrick, VolumeResetBrickCommit)
+AFFECT_BRICKS = (
+    VolumeStart,
+    VolumeExpand,
+    VolumeReplaceBrick,
+    VolumeResetBrickCommit,
+    VolumeSet,
+    VolumeReset,
+)
 NAMES_MAX = 16
 """Of auth.allow and auth.reject, that are looked up."""
+
+
+def _names(request: VolumeCreate | VolumeSet | VolumeReset, option: str) -> bool:
+    """Whether the request has the option, by its full name or its short one."""
+    return not {option, option.partition(".")[2]}.isdisjoint(request.options)
 
 
 class NetworkChecks:
@@ -113,12 +127,19 @@ class NetworkChecks:
 
     async def warnings(self, request: Request) -> list[str]:
         """For a command that has succeeded: what it has added, and can't be reached or written."""
-        if isinstance(request, VolumeCreate):
-            return await self._of_client_lists(request)
-        if isinstance(request, VolumeSet):
-            return await self._of_client_lists(request) + self._of_lifted_lists(request.volume)
-        if isinstance(request, VolumeReset):
-            return self._of_lifted_lists(request.volume)
+        said = []
+        if isinstance(request, VolumeCreate | VolumeSet):
+            said += await self._of_client_lists(request)
+        if isinstance(request, VolumeSet | VolumeReset):
+            said += self._of_lifted_lists(request.volume)
+        return said + await self._unusable(request)
+
+    async def explain(self, request: Request, error: Failed) -> None:
+        """Self-heal can't fill a new brick that it doesn't reach: add that to the error."""
+        if error.fields.get("step") == FILL_REPLICA.name and (why := await self._unusable(request)):
+            error.hint = "; ".join(("mend this first: " + "; ".join(why), error.hint))
+
+    async def _unusable(self, request: Request) -> list[str]:
         if not (checks := self._checks_after(request)):
             return []
         failed, read_only = await asyncio.gather(self._run(checks), self._read_only(checks))
@@ -141,7 +162,7 @@ class NetworkChecks:
 
     async def _of_client_lists(self, request: VolumeSet | VolumeCreate) -> list[str]:
         """Where auth.allow and auth.reject won't do what was meant."""
-        given = [o for o in (ALLOW, REJECT) if request.options.keys() & {o, o.partition(".")[2]}]
+        given = [o for o in (ALLOW, REJECT) if _names(request, o)]
         view = self._pool.view()
         name = request.volume if isinstance(request, VolumeSet) else request.name
         if not given or (volume := view.volume(name)) is None:
@@ -167,7 +188,9 @@ class NetworkChecks:
             return reachability.probe_checks(view, [f.id for f in request.found], self._online())
         if isinstance(request, PeerAdd | PeerReplace | PeerEdit) and request.found is not None:
             return reachability.probe_checks(view, [request.found.id], self._online())
-        if isinstance(request, START_BRICKS) and (volume := view.volume(request.volume)):
+        if isinstance(request, VolumeSet | VolumeReset) and not _names(request, ADDRESS_FAMILY):
+            return []
+        if isinstance(request, AFFECT_BRICKS) and (volume := view.volume(request.volume)):
             bricks = list(volume.bricks())[-reachability.GROUP_MAX :]
             checks = (Check(self._pool.peer_id, "brick", b.id, volume.name) for b in bricks)
             return list(filter(self._is_possible, checks))

@@ -254,16 +254,20 @@ class DaemonApi:
             request = request.not_awaited()
         await self._network.check(request)
         left = context.timeout_s - (asyncio.get_running_loop().time() - context.received)
-        done = await self._pool.member.initiator.run(
-            command,
-            request,
-            request_id=context.request_id,
-            user=context.user,
-            timeout_s=max(0.1, left),
-            idempotency_key=context.idempotency_key,
-            expect=context.expect,
-            resolved=await self._facts.looked_up_hosts(request),
-        )
+        try:
+            done = await self._pool.member.initiator.run(
+                command,
+                request,
+                request_id=context.request_id,
+                user=context.user,
+                timeout_s=max(0.1, left),
+                idempotency_key=context.idempotency_key,
+                expect=context.expect,
+                resolved=await self._facts.looked_up_hosts(request),
+            )
+        except Failed as error:
+            await self._network.explain(request, error)
+            raise
         if isinstance(request, PeerAdd) and request.found is not None:
             await self._come_online({request.found.id})
         if isinstance(request, PeersAdd):

@@ -12,7 +12,7 @@ import os
 from collections.abc import Sequence
 
 from gd2raft.core import model
-from gd2raft.core.addresses import host_of, ip_address, join_address, port_of
+from gd2raft.core.addresses import host_of, ip_address, is_loopback, join_address, port_of
 from gd2raft.core.options import ADDRESS_FAMILY
 from gd2raft.core.reachability import find_brick
 from gd2raft.membership import Membership
@@ -90,10 +90,14 @@ class Reach:
         if volume is None or brick is None or (peer := view.peer(brick.peer_id)) is None:
             return ""
         host, family = view.brick_host(brick), volume.options.get(ADDRESS_FAMILY, "inet")
-        ips = [ip for ip in await self._addresses(peer, host) if (":" in ip) == (family == "inet6")]
+        found = await self._addresses(peer, host)
+        ips = [ip for ip in found if (":" in ip) == (family == "inet6")]
         if not ips:
             version = "IPv6" if family == "inet6" else "IPv4"
-            return f"{host} has no {version} address, and the volume's {ADDRESS_FAMILY} is {family}"
+            why = f"{host} has no {version} address, and the volume's {ADDRESS_FAMILY} is {family}"
+            if ip_address(host) is None and all(map(is_loopback, found)):
+                why += f" (in /etc/hosts there, put its {version} address in place of {found[0]})"
+            return why
         port = port_of(peer.client_addresses[0])
         # a brick logs each connection, and no firewall is between it and its own peer
         own = peer.id == self._membership.peer_id

@@ -10,7 +10,7 @@ import shutil
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from kit.heketi import Heketi
+from kit.heketi import Heketi, HeketiError
 from kit.machine import Namespaced, run_well
 from kit.network import (
     brick,
@@ -23,6 +23,7 @@ from kit.network import (
     probe,
     reaches_all,
     replicated,
+    warnings_of,
 )
 from kit.peer import BIN, PEER_PORT, REST_PORT
 from kit.pool import MakePool
@@ -102,6 +103,8 @@ def test_machines_with_ipv6_only_need_no_settings(make_pool: MakePool) -> None:
     bricks = [brick(peer, f"node{n}", "v") for n, peer in enumerate(pool.peers, 1)]
     gd2("volume", "create", "v", "replica", 2, *bricks, "force")
     gd2("volume", "start", "v")
+    with pytest.raises(AssertionError, match="no client would reach the bricks"):
+        gd2("volume", "reset", "v", "transport.address-family")
     with mounted(pool.spare[0], "node2:/v", "xlator-option=*.address-family=inet6") as path:
         reaches_all(path, "f", [peer.brick_folder("v") for peer in pool.peers])
 
@@ -121,6 +124,10 @@ def test_with_both_families_a_volume_has_that_of_its_names(make_pool: MakePool) 
     # bricks that name no host, as those placed by size, get the storage names of a topology
     heketi = Heketi([first], (first.state / "auth").read_text().strip())
     cluster = heketi.get("/clusters")["clusters"][0]
+    for storage, says in (("both1 ", "'both1 ' is not a valid"), ("both2", "different peers")):
+        hosts = {"manage": ["six1"], "storage": [storage]}
+        with pytest.raises(HeketiError, match=says):
+            heketi.do("POST", "/nodes", {"cluster": cluster, "zone": 1, "hostnames": hosts})
     for n in (1, 2):
         hosts = {"manage": [f"SIX{n}"], "storage": [f"both{n}"]}
         heketi.do("POST", "/nodes", {"cluster": cluster, "zone": n, "hostnames": hosts})
@@ -151,6 +158,27 @@ def test_with_both_families_a_volume_has_that_of_its_names(make_pool: MakePool) 
     assert f"{first.address} has no IPv6 address" in replicated(
         pool, "mix", (first.address, "six2")
     )
+
+
+def test_commands_say_when_a_name_lacks_the_address_family(make_pool: MakePool) -> None:
+    pool = defaults(make_pool(2, "namespaces"))
+    first, second = pool.peers
+    for number, peer in enumerate(pool.peers, 1):
+        ip(peer.machine, f"address add fd00::{number}/64 dev eth0 nodad")
+        knows(peer.machine, "127.0.1.1 node1", "fd00::2 six2")
+    run_well(first.machine, ["hostname", "node1"])
+    shorter = "import msgspec; from gd2raft.steps import replica_mark as r; r.FILL_REPLICA = msgspec.structs.replace(r.FILL_REPLICA, timeout_s=11)"
+    first.altered(shorter, after_imports=True)
+    pool.start().form()
+    bricks = (brick(first, "node1", name) for name in "ab")
+    first.gd2_done("volume", "create", "v", "replica", 2, *bricks, "force")
+    family = {"options": {"transport.address-family": "inet6"}}
+    first.gd2_done("volume", "start", "v")
+    said = warnings_of(first, "/v1/volumes/v/options", family)
+    assert "put its IPv6 address in place of 127.0.1.1" in said
+    first.gd2_done("volume", "reset", "v", "transport.address-family")
+    added = first.gd2("volume", "add-brick", "v", "replica", 3, brick(second, "six2", "v"), "force")
+    assert added.code == 1 and "six2 has no IPv4 address" in added.err, added
 
 
 def test_a_machine_is_found_by_an_alias_and_renamed_under_a_client(make_pool: MakePool) -> None:
