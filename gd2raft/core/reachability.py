@@ -22,6 +22,10 @@ NEWCOMERS_MAX, MEMBERS_MAX = 4, 6
 """Of a probe: so many newcomers and members try each other."""
 VOLUMES_MAX, VOLUME_PEERS_MAX, BRICK_CHECKS_MAX = 32, 32, 256
 NAMED_MAX = 5
+BY_ADDRESS = (
+    "let the client reach port 24007 of these addresses. Behind NAT, give the bricks names that "
+    "peers and clients each resolve in their own way: gd2 peer edit ADDRESS address NAME"
+)
 
 
 class Check(NamedTuple):
@@ -182,12 +186,13 @@ def of_clients(
             what = f"volume {volume.name}: brick {name} runs, but {why}"
             yield Finding("CLIENT_CUT_OFF", what, About.BRICK, name, brick.peer_id, volume.name)
     if failed := gave_up - former - most:
-        hosts = _listed({view.brick_host(brick) for brick in volume.bricks()})
+        hosts = {view.brick_host(brick) for brick in volume.bricks()}
         what = (
             f"volume {volume.name}: client {_listed(failed)} fetched the volfile and left without "
-            f"finding the bricks: it has to reach {hosts}"
+            f"finding the bricks: it has to reach {_listed(hosts)}"
         )
-        yield Finding("MOUNT_FAILED", what, About.VOLUME, volume.name, volume=volume.name)
+        do = BY_ADDRESS if all(map(ip_address, hosts)) else ""
+        yield Finding("MOUNT_FAILED", what, About.VOLUME, volume.name, volume=volume.name, do=do)
     elif bricks and (refused := former & gave_up.union(*mounted)):
         what = (
             f"volume {volume.name}: the former peer {_listed(refused)} fetched the volfile and is "

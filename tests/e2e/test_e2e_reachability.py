@@ -95,6 +95,23 @@ def test_a_client_behind_port_forwarding_is_told_names_and_health_says_what_it_l
         reaches_all(path, "f", [peer.brick_folder("v") for peer in pool.peers])
 
 
+def test_bricks_named_by_address_get_names_for_a_client_behind_nat(make_pool: MakePool) -> None:
+    pool = defaults(make_pool(2, "namespaces", spare=2), baseport=50000, maxport=50009)
+    first, (router, client) = pool.start().form()[0], pool.spare
+    forward_ports(router, pool)
+    ip(client, "address flush dev eth0", "address add 192.0.2.9/24 dev eth0")
+    knows(client, "192.0.2.1 peer1", "192.0.2.2 peer2")
+    replicated(pool, "v", [peer.address for peer in pool.peers])
+    with pytest.raises((AssertionError, OSError)), mounted(client, "peer1:/v") as path:
+        (path / "f").touch()
+    health_says(first, "MOUNT_FAILED", router.address)
+    assert "gd2 peer edit ADDRESS address NAME" in first.gd2("health").err
+    for number, peer in enumerate(pool.peers, 1):
+        first.gd2_done("peer", "edit", peer.address, "address", f"peer{number}")
+    with mounted(client, "peer1:/v") as path:
+        reaches_all(path, "f", [peer.brick_folder("v") for peer in pool.peers])
+
+
 def test_dns_that_is_slow_wrong_or_away_does_not_split_the_pool(make_pool: MakePool) -> None:
     pool = defaults(make_pool(3, "namespaces", spare=1))
     (first, second, third), client = pool.peers, pool.spare[0]
