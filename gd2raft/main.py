@@ -44,7 +44,11 @@ def main(arguments: list[str] | None = None) -> int:
     from gd2raft.daemon.daemon import Daemon
     from gd2raft.daemon.logs import set_up
     from gd2raft.daemon.start import CantStart
+    from gd2raft.takeover.first_start import refusal
 
+    if why := refusal(config):
+        print(f"gd2raft: {why}", file=sys.stderr)
+        return 2
     set_up(config.logdir, config.logfile, config.loglevel)
     log = structlog.get_logger("gd2raft")
     for warning in warnings:

@@ -1,0 +1,43 @@
+"""The daemon begins no pool of its own on a machine that is glusterd's."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from gd2raft.config import Config
+from gd2raft.takeover import first_start
+
+pytestmark = pytest.mark.fast
+
+VOLFILE, VOLUME = "glusterd.vol", "glusterd/vols/v/info"
+
+
+@pytest.mark.parametrize(
+    ("files", "usual_folder", "refused"),
+    [
+        ([VOLFILE, VOLUME], True, True),
+        ([VOLFILE, "glusterd/peers/0f3a"], True, True),
+        ([VOLFILE, "glusterd/glusterd.info"], True, False),
+        ([f"{VOLFILE}.unused", VOLUME], True, False),
+        ([VOLFILE, VOLUME, "state/peer.json"], True, False),
+        ([VOLFILE, VOLUME, "state/takeover.json"], True, False),
+        ([VOLFILE, VOLUME], False, False),
+    ],
+)
+def test_only_the_first_start_beside_a_glusterd_in_use_is_refused(
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    files: list[str],
+    usual_folder: bool,
+    refused: bool,
+) -> None:
+    for name in files:
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).touch()
+    config = Config(localstatedir=str(tmp_path / "state"))
+    if usual_folder:
+        monkeypatch.setattr(first_start, "default_of", lambda _: config.localstatedir)
+    said = first_start.refusal(config, tmp_path / VOLFILE, tmp_path / "glusterd")
+    assert "gd2 takeover check" in said if refused else said == ""
