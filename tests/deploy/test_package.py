@@ -119,6 +119,9 @@ def beside_glusterd(machine: SystemdMachine) -> None:
     said = machine.done(f"{INSTALL} ./now.deb")
     assert "gd2 takeover check" in said
     assert machine.type("systemctl is-active gd2raft").out.strip() == "inactive"
+    assert machine.type("systemctl enable --now gd2raft").code != 0
+    assert "glusterd has volumes" in machine.done("journalctl -u gd2raft -o cat")
+    machine.done("systemctl disable --now gd2raft")
     assert "can be taken over" in machine.done("gd2 takeover check")
     assert machine.done("pgrep gluster") == before
 
@@ -126,3 +129,6 @@ def beside_glusterd(machine: SystemdMachine) -> None:
     brick = machine.done(BRICKS)
     assert brick in before.splitlines()
     until(lambda: brick in machine.done("gd2 volume status w"), "adopted", WAIT_S)
+
+    machine.done("apt-get remove --yes gd2raft")
+    assert machine.done("find /etc/systemd/system -lname '*gd2raft*'") == ""
