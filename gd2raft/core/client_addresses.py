@@ -27,6 +27,8 @@ PATTERNS_MAX = 256
 GROUPS = 8
 """Of an address of IPv6, 16 bits each."""
 HOST_CHARS_MAX = 255
+EVERYBODY = frozenset({"all", "any", "anybody", "anyone", "anywhere", "everybody", "everyone"})
+"""What people write for `*`."""
 
 _LABEL = r"[A-Za-z0-9]([A-Za-z0-9-]*[A-Za-z0-9])?"
 _HOST = re.compile(rf"\.?{_LABEL}(\.{_LABEL})*")
@@ -64,6 +66,10 @@ def check(value: str, rejects: bool = False) -> None:
     if excepted := re.search(r"![^,|()]*", value):  # beside `*` no other entry is looked at
         raise AddressRefused(
             f"has {excepted[0]!r}, but a list has no exceptions: put those who are to stay out in {REJECT}, or only those who may mount in {ALLOW}"
+        )
+    if word := next((name for name in host_names(value) if name.lower() in EVERYBODY), None):
+        raise AddressRefused(
+            f"has {word!r}, which GlusterFS takes for the name of one host: for every client write '*'"
         )
     _, exceptions = _written(value)
     if rejects and exceptions:
@@ -148,8 +154,8 @@ def _lists_for_root(value: str, hosts: Collection[str]) -> bool:
 def host_names(value: str) -> list[str]:
     """The entries that bricks look up.
 
-    >>> host_names("/a(web1|10.0.0.1-9|10.*),/(all|::1|10.0.0.4)")
-    ['web1', 'all']
+    >>> host_names("/a(web1|10.0.0.1-9|10.*),/(db|::1|10.0.0.4)")
+    ['web1', 'db']
     """
     entries = re.split(r"[|,()]", value)
     return [e for e in entries if _HOST.fullmatch(e) and re.search("[A-Za-z]", e)]

@@ -193,11 +193,20 @@ def test_a_directory_has_clients_of_its_own() -> None:
         ("fd00::/64,fd00:0:0:1::/64", "can't tell from"),
         ("10.0.0.1,/a(10.0.0.2)", "for the whole volume"),
         ("/a(fd00::/64)", "for /a"),
+        ("all", "'all', which GlusterFS takes for the name of one host"),
+        ("10.0.0.1,ALL", r"for every client write '\*'"),
+        ("/a(web|any)", "'any'"),
     ],
 )
 def test_what_glusterfs_would_misread_is_refused_with_the_reason(value: str, why: str) -> None:
     with pytest.raises(AddressRefused, match=why):
         check(value)
+
+
+@pytest.mark.fast
+def test_a_stored_word_for_everybody_lets_in_no_more_than_it_did() -> None:
+    check("all.example.com,ally")
+    assert as_glusterfs_reads({"auth.allow": "all"}) == {"auth.allow": "all"}
 
 
 @pytest.mark.fast

@@ -43,7 +43,8 @@ def test_advice_leads_out(make_pool: MakePool) -> None:
     assert "name the clients in auth.allow" in warnings_of(peer, OPTIONS, rejecting)
     health_says(peer, "OPTIONS_UNUSABLE", "auth.reject shuts out")
     peer.must("DELETE", OPTIONS, {"options": ["auth.reject"]})
-    assert "no client" in warnings_of(peer, OPTIONS, {"options": {"auth.allow": "all"}})
+    assert "no client" in warnings_of(peer, OPTIONS, {"options": {"auth.allow": "web9"}})
+    assert "write '*'" in peer.call("POST", OPTIONS, {"options": {"auth.allow": "all"}}).message
     assert not warnings_of(peer, OPTIONS, {"options": {"auth.allow": "10.77.9.9"}})
     healthy(peer)
     with tmpfs(peer.machine, peer.run_folder / "mounts", "ro"):
