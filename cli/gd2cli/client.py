@@ -20,7 +20,18 @@ from gd2cli import to_https, token
 from gd2cli.problems import OutcomeUnknown, Problem, of_answer
 from gd2cli.settings import Settings
 from gd2cli.tls_problems import CA_FILE, NO_CACERT, OLD_AUTHORITY, UNTRUSTED
-from gd2cli.wire import HANGS, Endpoint, Lost, NotSent, RawAnswer, Request, exchange, look_alive
+from gd2cli.wire import (
+    CLOSED,
+    HANGS,
+    RESET,
+    Endpoint,
+    Lost,
+    NotSent,
+    RawAnswer,
+    Request,
+    exchange,
+    look_alive,
+)
 
 PREFIX = "/v1"
 NOBODY = "no peer answered"
@@ -279,6 +290,8 @@ class _Attempt:
         if unavailable is not None:
             return self._refused(*unavailable)
         hint = "is gd2raft running there? --endpoints (or GD2_ENDPOINTS) names other peers"
+        if any(text in (RESET, CLOSED) for _, text in lines):
+            hint += "; if glusterd has that port, `gd2 takeover check` there says how to move its volumes"
         if any(text == HANGS for _, text in lines):
             hint = "the daemon there hangs: is it stopped, or its disk stuck? --endpoints (or GD2_ENDPOINTS) names other peers"
         if lines and all(text.startswith(UNTRUSTED) for _, text in lines):

@@ -152,6 +152,8 @@ def exchange(
         connection.close()
 
 
+RESET = "the connection was reset"
+CLOSED = "the connection was closed without an answer"
 HANGS = "it takes connections and answers nothing (asked whether it is there)"
 PING = Request("GET", "/ping", {"User-Agent": "gd2", "Connection": "close"}, None)
 
@@ -223,7 +225,7 @@ def _converse(
         if answer.length and len(body) <= ANSWER_BYTES_MAX:
             raise Lost("the connection broke off in the middle of the answer")
     except http.client.RemoteDisconnected:
-        raise _lost("the connection was closed without an answer", deadline) from None
+        raise _lost(CLOSED, deadline) from None
     except http.client.BadStatusLine as error:
         line = str(error.args[0])
         if not line.startswith("HTTP/"[: len(line)]):
@@ -301,7 +303,7 @@ def reason_of(error: BaseException) -> str:
     if isinstance(error, ConnectionRefusedError):
         return "connection refused: nothing listens there"
     if isinstance(error, ConnectionResetError | BrokenPipeError):
-        return "the connection was reset"
+        return RESET
     if isinstance(error, socket.gaierror):
         return f"the name can't be resolved: {error.strerror}"
     if isinstance(error, OSError) and error.strerror:

@@ -156,6 +156,12 @@ def test_a_refusal_is_final(gd2, make_peer):
     assert second.seen == []
 
 
+def test_a_port_that_resets_the_connection_may_be_that_of_glusterd(gd2, make_peer):
+    peer = make_peer()
+    peer.answers["GET /v1/volumes"] = RESET
+    assert "if glusterd has that port" in gd2("volume", "list", peers=[peer]).err
+
+
 def test_a_lost_answer_is_asked_for_elsewhere_as_the_same_command(gd2, make_peer):
     first, second = make_peer(), make_peer()
     first.answers[START], second.answers[START] = RESET, (200, volume_info())
