@@ -80,7 +80,7 @@ def check_unserved(path: str, running: Iterable[RunningBrick]) -> None:
         if brick_paths.meet(mine, brick_paths.names(f"/proc/{process.pid}/root{process.brick}")):
             raise StepFailed(
                 f"brick path {path} is in use: glusterfsd with pid {process.pid} serves {process.brick} ({process.volfile_id})",
-                hint="use another folder; or stop that volume first, also when it is another daemon's or glusterd's",
+                hint=f"use another folder; or stop that volume first, also when it is another daemon's or glusterd's. If no daemon knows it any more, as after a purge: kill {process.pid}",
             )
 
 

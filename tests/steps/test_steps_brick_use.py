@@ -63,7 +63,7 @@ def test_a_folder_that_a_running_glusterfsd_serves_is_refused_even_with_force(
         f"is in use: glusterfsd with pid {os.getpid()} serves {place.bricks / used} (w.host.bricks-b1)"
         in str(error)
     )
-    assert "another folder" in error.hint
+    assert "another folder" in error.hint and f"kill {os.getpid()}" in error.hint
 
 
 def test_a_folder_that_is_served_under_another_name_is_refused_too(place: Place) -> None:
