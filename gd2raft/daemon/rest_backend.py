@@ -20,13 +20,14 @@ from gd2raft.commands.peer_add import PeerAdd
 from gd2raft.commands.peer_remove import PeerRemove
 from gd2raft.commands.peer_replace import PeerReplace
 from gd2raft.commands.peers_add import PeersAdd
+from gd2raft.commands.volume_create import VolumeCreate
 from gd2raft.commands.volume_reset import VolumeReset
 from gd2raft.commands.volume_set import VolumeSet
 from gd2raft.config import Config
 from gd2raft.core import export_secrets, exposure, jobs, model, volume_tls
 from gd2raft.core.findings import ALWAYS_TOLD, ASKED_MAX, Finding
 from gd2raft.core.kv import ABSENT, Commit, Event, Expect, Put
-from gd2raft.core.options import OptionTable
+from gd2raft.core.options import OptionTable, idle_nfs_options
 from gd2raft.core.plan import (
     REGAIN_QUORUM,
     Failed,
@@ -279,6 +280,11 @@ class DaemonApi:
             return msgspec.structs.replace(done, warnings=(*done.warnings, counts))
         if unreachable := await self._network.warnings(request):
             done = msgspec.structs.replace(done, warnings=(*done.warnings, *unreachable))
+        if isinstance(request, VolumeSet | VolumeCreate):
+            name = request.volume if isinstance(request, VolumeSet) else request.name
+            volume = self.view().volume(name)
+            if volume is not None and (idle := idle_nfs_options(request.options, volume.options)):
+                done = msgspec.structs.replace(done, warnings=(*done.warnings, idle))
         if isinstance(request, VolumeSet | VolumeReset):
             volume = self.view().volume(request.volume)
             if volume is not None and (pending := volume_tls.pending(volume)):

@@ -45,6 +45,8 @@ def test_advice_leads_out(make_pool: MakePool) -> None:
     peer.must("DELETE", OPTIONS, {"options": ["auth.reject"]})
     assert "no client" in warnings_of(peer, OPTIONS, {"options": {"auth.allow": "web9"}})
     assert "write '*'" in peer.call("POST", OPTIONS, {"options": {"auth.allow": "all"}}).message
+    assert "no NFS server" in warnings_of(peer, OPTIONS, {"options": {"nfs.disable": "off"}})
+    assert not warnings_of(peer, OPTIONS, {"options": {"nfs.disable": "on"}})
     assert not warnings_of(peer, OPTIONS, {"options": {"auth.allow": "10.77.9.9"}})
     healthy(peer)
     with tmpfs(peer.machine, peer.run_folder / "mounts", "ro"):
