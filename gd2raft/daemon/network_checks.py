@@ -27,7 +27,7 @@ from gd2raft.commands.volume_reset_brick_commit import VolumeResetBrickCommit
 from gd2raft.commands.volume_set import VolumeSet
 from gd2raft.commands.volume_start import VolumeStart
 from gd2raft.commands.volume_tls import VolumeTls, next_bricks
-from gd2raft.core import clock_skew, lifted_lists, model, reachability
+from gd2raft.core import clock_skew, model, reachability
 from gd2raft.core.client_addresses import ALLOW, REJECT, host_names
 from gd2raft.core.findings import ASKED_MAX, Finding, brick_name
 from gd2raft.core.options import ADDRESS_FAMILY
@@ -130,8 +130,6 @@ class NetworkChecks:
         said = []
         if isinstance(request, VolumeCreate | VolumeSet):
             said += await self._of_client_lists(request)
-        if isinstance(request, VolumeSet | VolumeReset):
-            said += self._of_lifted_lists(request.volume)
         return said + await self._unusable(request)
 
     async def explain(self, request: Request, error: Failed) -> None:
@@ -176,10 +174,6 @@ class NetworkChecks:
         ]
         rejected = rejected_peers(volume, filter(None, map(view.peer, volume.peer_ids())))
         return [*said, rejected] if rejected else said
-
-    def _of_lifted_lists(self, name: str) -> list[str]:
-        volume = self._pool.view().volume(name)
-        return [said] if volume and (said := lifted_lists.still_in_effect(volume)) else []
 
     def _checks_after(self, request: Request) -> list[Check]:
         """Bricks, the last ones of the volume, are tried by this peer alone."""

@@ -14,20 +14,14 @@ import msgspec
 from gd2raft import __version__
 from gd2raft.certificates import service_tls
 from gd2raft.certificates.issuing import CannotIssue
-from gd2raft.commands.cluster_rekey import ClusterRekey
-from gd2raft.commands.health_mute import HealthMute
 from gd2raft.commands.peer_add import PeerAdd
-from gd2raft.commands.peer_remove import PeerRemove
 from gd2raft.commands.peer_replace import PeerReplace
 from gd2raft.commands.peers_add import PeersAdd
-from gd2raft.commands.volume_create import VolumeCreate
-from gd2raft.commands.volume_reset import VolumeReset
-from gd2raft.commands.volume_set import VolumeSet
 from gd2raft.config import Config
-from gd2raft.core import export_secrets, exposure, jobs, model, volume_tls
-from gd2raft.core.findings import ALWAYS_TOLD, ASKED_MAX, Finding
+from gd2raft.core import export_secrets, jobs, model
+from gd2raft.core.findings import ASKED_MAX, Finding
 from gd2raft.core.kv import ABSENT, Commit, Event, Expect, Put
-from gd2raft.core.options import OptionTable, idle_nfs_options
+from gd2raft.core.options import OptionTable
 from gd2raft.core.plan import (
     REGAIN_QUORUM,
     Failed,
@@ -38,6 +32,7 @@ from gd2raft.core.plan import (
     Unavailable,
 )
 from gd2raft.core.volume_authority import Authority
+from gd2raft.daemon import command_warnings
 from gd2raft.daemon.machine import Machine
 from gd2raft.daemon.network_checks import NetworkChecks
 from gd2raft.daemon.request_facts import RequestFacts
@@ -275,27 +270,8 @@ class DaemonApi:
             await self._come_online({found.id for found in request.found})
         if not context.shows_warnings:
             return done
-        if isinstance(request, HealthMute) and request.code in ALWAYS_TOLD:
-            counts = f"{request.code} still counts: a pool isn't healthy while clients may be unable to use a volume"
-            return msgspec.structs.replace(done, warnings=(*done.warnings, counts))
-        if unreachable := await self._network.warnings(request):
-            done = msgspec.structs.replace(done, warnings=(*done.warnings, *unreachable))
-        if isinstance(request, VolumeSet | VolumeCreate):
-            name = request.volume if isinstance(request, VolumeSet) else request.name
-            volume = self.view().volume(name)
-            if volume is not None and (idle := idle_nfs_options(request.options, volume.options)):
-                done = msgspec.structs.replace(done, warnings=(*done.warnings, idle))
-        if isinstance(request, VolumeSet | VolumeReset):
-            volume = self.view().volume(request.volume)
-            if volume is not None and (pending := volume_tls.pending(volume)):
-                return msgspec.structs.replace(done, warnings=(*done.warnings, pending))
-        if isinstance(request, PeerRemove | PeerReplace | ClusterRekey):
-            kept = isinstance(request, PeerReplace) or (
-                isinstance(request, PeerRemove) and request.keep_secret
-            )
-            said = exposure.warnings(self.view(), kept=kept)
-            return msgspec.structs.replace(done, warnings=(*done.warnings, *said))
-        return done
+        said = await self._network.warnings(request) + command_warnings.after(self.view(), request)
+        return msgspec.structs.replace(done, warnings=(*done.warnings, *said))
 
     async def _come_online(self, peer_ids: Set[str]) -> None:
         """Who has just joined shall not be listed as offline: its first lease is on its way."""
