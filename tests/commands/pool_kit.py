@@ -78,8 +78,8 @@ class Pool:
     def get(self, key: str) -> Versioned | None:
         return self.state.get(key)
 
-    def list(self, prefix: str) -> list[tuple[str, Versioned]]:
-        return self.state.list(prefix)
+    def list(self, prefix: str, **page: Any) -> list[tuple[str, Versioned]]:
+        return self.state.list(prefix, **page)
 
     def watch(self, prefix: str = "", from_revision: int | None = None) -> HistoryWatch:
         return self.history.watch(prefix, from_revision)

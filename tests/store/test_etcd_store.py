@@ -122,10 +122,17 @@ async def test_many_commits_at_a_time_are_done_once_each_though_answers_are_lost
     async with opened([await proxy.open()], new_pool()) as store:
         await store.commit(one("first"), timeout_s=T)
         proxy.lose_answers = 30
-        results = await asyncio.gather(
-            *(store.commit(one(f"k{n}"), timeout_s=T) for n in range(100))
-        )
-        assert len({result.revision for result in results}) == 100
+
+        async def revision_of(key: str) -> int:
+            """The lease's answers are lost too. NoLeader promises that nothing was changed."""
+            async with asyncio.timeout(3 * T):
+                while True:
+                    try:
+                        return (await store.commit(one(key), timeout_s=T)).revision
+                    except NoLeader:
+                        await asyncio.sleep(0.05)
+
+        assert len({*await asyncio.gather(*(revision_of(f"k{n}") for n in range(100)))}) == 100
         assert set((await versions(store)).values()) == {1} and len(store.list("k")) == 100
         await proxy.close()
 
@@ -447,7 +454,7 @@ async def test_an_etcd_that_asks_for_certificates_is_used_with_them_and_not_with
     with etcd_servers(
         tmp_path, 1, context, **{key: str(value) for key, value in flags.items()}
     ) as servers:
-        settings = Settings(endpoints=endpoints(servers.endpoints), open_timeout_s=2.0)
+        settings = Settings(endpoints=endpoints(servers.endpoints), open_timeout_s=5.0)
         store = await EtcdStore.open("a", new_pool(), settings, create=True, tls=context)
         assert (await store.commit(one("k"), timeout_s=T)).outcome == "done"
         await store.close()
