@@ -54,7 +54,7 @@ def write_docs() -> None:
         "## Many peers", "",
         *_about(kept),
         "- Real daemons on this one machine, forked from one process; a replica 3 volume with real bricks. Voters, hosts and the client run before the others, as on machines of their own.",
-        "- Messages for a join are those of all peers in that time: in the runs with 1000 and 2000 also of peers that changed their upstream after the forming.",
+        "- Messages for a join are those of all peers in that time: in the run with 2000 also of peers that changed their upstream after the forming.",
         "- Raw results: docs/plots/peers-N.json. Repeat: `./dev bench peers --peers N --write-docs`; the table from the kept results: `--report`.",
         "- How it is arranged and why: [many peers](design/many-peers.md).",
         "", report.markdown(_table(kept, ROWS)), "", *(_beside(rivals) if rivals else []), "![Many peers](plots/peers.svg)",
