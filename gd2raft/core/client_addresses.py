@@ -22,6 +22,7 @@ from typing import NamedTuple
 
 ALLOW, REJECT = "auth.allow", "auth.reject"
 LOOPBACK = "127.0.0.1"
+SSL_ALLOW = "auth.ssl-allow"
 PATTERNS_MAX = 256
 """For one network. Each is compared with each new client, and logged by the brick."""
 GROUPS = 8

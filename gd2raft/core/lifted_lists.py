@@ -10,9 +10,8 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from gd2raft.core import former_peers, model
-from gd2raft.core.client_addresses import ALLOW, REJECT, as_glusterfs_reads
+from gd2raft.core.client_addresses import ALLOW, REJECT, SSL_ALLOW, as_glusterfs_reads
 
-SSL_ALLOW = "auth.ssl-allow"
 NOBODY = "0.0.0.0"
 
 

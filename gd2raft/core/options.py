@@ -338,7 +338,7 @@ def _instead(option: Option) -> str:
     """How the same is said with what a volfile can carry."""
     if option.name.endswith("-regex"):
         return "; write it without quotes, with [.] for \\. and [[:space:]] for a space"
-    if option.name == "auth.ssl-allow":
+    if option.name == client_addresses.SSL_ALLOW:
         return "; put commas between names, and [[:space:]] for a space in one"
     return "; put commas between addresses" if option.type == "address-list" else ""
 

@@ -16,7 +16,7 @@ from msgspec.structs import replace
 
 from gd2raft.core import client_addresses, model, own_bricks, volume_tls
 from gd2raft.core.addresses import hosts_of, ip_address, is_loopback
-from gd2raft.core.client_addresses import ALLOW, LOOPBACK
+from gd2raft.core.client_addresses import ALLOW, LOOPBACK, SSL_ALLOW
 from gd2raft.core.option_values import truth
 
 
@@ -33,7 +33,7 @@ def for_brick(view: model.View, volume: model.Volume, brick: model.Brick) -> mod
     allow = volume.options.get(ALLOW, "*")
     if allow == "*" or volume_tls.spoken(volume, brick) != "on":
         return volume
-    if not volume.tls or "auth.ssl-allow" in volume.options:  # which admits by name alone
+    if not volume.tls or SSL_ALLOW in volume.options:  # which admits by name alone
         return volume
     lacking = dict.fromkeys(s for s in _sources(view, volume) if not _admits(allow, s))
     allow = client_addresses.with_addresses(allow, lacking)

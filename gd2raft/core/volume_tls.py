@@ -12,6 +12,7 @@ from typing import Literal
 import msgspec
 
 from gd2raft.core import model
+from gd2raft.core.client_addresses import SSL_ALLOW
 from gd2raft.core.features import enabled
 from gd2raft.core.option_values import truth
 from gd2raft.core.plan import Refused
@@ -74,9 +75,9 @@ def pending(volume: model.Volume) -> str:
 def for_volfiles(volume: model.Volume) -> Mapping[str, str]:
     """Its options: a list of client machines must not shut out self-heal."""
     options = running(volume)
-    if not volume.tls or (allowed := options.get("auth.ssl-allow", "*")) == "*":
+    if not volume.tls or (allowed := options.get(SSL_ALLOW, "*")) == "*":
         return options
-    return {**options, "auth.ssl-allow": f"{allowed},{PEER_NAMES}"}
+    return {**options, SSL_ALLOW: f"{allowed},{PEER_NAMES}"}
 
 
 def _said(options: Mapping[str, str], name: str) -> str:
