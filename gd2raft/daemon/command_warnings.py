@@ -1,10 +1,11 @@
-"""What a user should know after a command that has succeeded, as far as the state tells it.
+"""What a user should know after a command that has succeeded, as far as this peer can tell.
 
 What takes asking other peers is in network_checks.py.
 """
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Iterator
 
 from gd2raft.commands.cluster_rekey import ClusterRekey
@@ -16,12 +17,37 @@ from gd2raft.commands.volume_create import VolumeCreate
 from gd2raft.commands.volume_reset import VolumeReset
 from gd2raft.commands.volume_set import VolumeSet
 from gd2raft.core import exposure, lifted_lists, model, volume_tls
+from gd2raft.core.client_addresses import ALLOW, REJECT, host_names
 from gd2raft.core.findings import ALWAYS_TOLD
 from gd2raft.core.option_values import truth
 from gd2raft.core.options import idle_nfs_options
+from gd2raft.core.own_bricks import rejected_peers
 from gd2raft.core.plan import Request
+from gd2raft.peers.reach import Reach
 
 SHARED_STORAGE, MULTIPLEX = "cluster.enable-shared-storage", "cluster.brick-multiplex"
+NAMES_MAX = 16
+"""Of auth.allow and auth.reject, that are looked up."""
+
+
+def has_option(request: VolumeCreate | VolumeSet | VolumeReset, option: str) -> bool:
+    """By its full name or its short one."""
+    return not {option, option.partition(".")[2]}.isdisjoint(request.options)
+
+
+async def of_client_lists(view: model.View, request: Request, reach: Reach) -> list[str]:
+    """Where auth.allow and auth.reject won't do what was meant."""
+    if not isinstance(request, VolumeCreate | VolumeSet):
+        return []
+    given = [o for o in (ALLOW, REJECT) if has_option(request, o)]
+    name = request.volume if isinstance(request, VolumeSet) else request.name
+    if not given or (volume := view.volume(name)) is None:
+        return []
+    hosts = [host for option in given for host in host_names(volume.options.get(option, ""))]
+    problems = await asyncio.gather(*map(reach.name_problem, hosts[:NAMES_MAX]))
+    said = [f"{why}: until that is mended it matches no client" for why in problems if why]
+    rejected = rejected_peers(volume, filter(None, map(view.peer, volume.peer_ids())))
+    return [*said, rejected] if rejected else said
 
 
 def after(view: model.View, request: Request) -> list[str]:

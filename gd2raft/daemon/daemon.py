@@ -435,10 +435,11 @@ class Daemon:
             config, pool, self.prober, self.movers, self.queries, self.names, self.own_info.instance
         )
         self.machine = Machine(config, pool, self.processes)
+        reach = Reach(pool, self.connections, self.names)
         self.network = NetworkChecks(
             pool,
             self.peers,
-            Reach(pool, self.connections, self.names),
+            reach,
             self.machine,
             lambda volume: volume_clients(volume, pool.peer_id, self.processes, self.sunrpc),
         )
@@ -452,6 +453,7 @@ class Daemon:
             self.machine,
             self.tokens,
             self.network,
+            reach,
         )
         self.rest = RestServer(
             self.api,

@@ -19,7 +19,6 @@ from gd2raft.commands.peer_edit import PeerEdit
 from gd2raft.commands.peer_replace import PeerReplace
 from gd2raft.commands.peers_add import PeersAdd
 from gd2raft.commands.step_kinds import FILL_REPLICA
-from gd2raft.commands.volume_create import VolumeCreate
 from gd2raft.commands.volume_expand import VolumeExpand
 from gd2raft.commands.volume_replace_brick import VolumeReplaceBrick
 from gd2raft.commands.volume_reset import VolumeReset
@@ -27,14 +26,14 @@ from gd2raft.commands.volume_reset_brick_commit import VolumeResetBrickCommit
 from gd2raft.commands.volume_set import VolumeSet
 from gd2raft.commands.volume_start import VolumeStart
 from gd2raft.commands.volume_tls import VolumeTls, next_bricks
-from gd2raft.core import clock_skew, model, reachability
-from gd2raft.core.client_addresses import ALLOW, REJECT, host_names
+from gd2raft.core import model, reachability
 from gd2raft.core.findings import ASKED_MAX, Finding, brick_name
 from gd2raft.core.options import ADDRESS_FAMILY
-from gd2raft.core.own_bricks import rejected_peers
 from gd2raft.core.plan import Failed, Refused, Request
 from gd2raft.core.reachability import Check, VolumeClients
+from gd2raft.daemon.command_warnings import has_option
 from gd2raft.daemon.machine import Machine
+from gd2raft.daemon.peer_clocks import PeerClocks
 from gd2raft.gluster.machine_notices import READ_ONLY_BRICK
 from gd2raft.peers.peer_client import PeerClient
 from gd2raft.peers.pool_membership import PoolMembership
@@ -64,13 +63,6 @@ AFFECT_BRICKS = (
     VolumeSet,
     VolumeReset,
 )
-NAMES_MAX = 16
-"""Of auth.allow and auth.reject, that are looked up."""
-
-
-def _names(request: VolumeCreate | VolumeSet | VolumeReset, option: str) -> bool:
-    """Whether the request has the option, by its full name or its short one."""
-    return not {option, option.partition(".")[2]}.isdisjoint(request.options)
 
 
 class NetworkChecks:
@@ -91,7 +83,7 @@ class NetworkChecks:
         self._own_clients = own_clients
         self._failed: dict[Check, str] = {}
         self._troubled: dict[str, list[str]] = {}  # volume -> the peers that told of its clients
-        self._ahead: dict[str, float] = {}  # seconds, of the clocks of those that were asked
+        self._clocks = PeerClocks(pool, lambda peer_id: self._ask(peer_id, ()))
         self._next_sample = 0.0
         self._next_peer_checks = 0.0
         self._running: asyncio.Task[list[Finding]] | None = None
@@ -125,19 +117,13 @@ class NetworkChecks:
                 code="not-possible",
             )
 
-    async def warnings(self, request: Request) -> list[str]:
-        """For a command that has succeeded: what it has added, and can't be reached or written."""
-        said = []
-        if isinstance(request, VolumeCreate | VolumeSet):
-            said += await self._of_client_lists(request)
-        return said + await self._unusable(request)
-
     async def explain(self, request: Request, error: Failed) -> None:
         """Self-heal can't fill a new brick that it doesn't reach: add that to the error."""
-        if error.fields.get("step") == FILL_REPLICA.name and (why := await self._unusable(request)):
+        if error.fields.get("step") == FILL_REPLICA.name and (why := await self.warnings(request)):
             error.hint = "; ".join(("mend this first: " + "; ".join(why), error.hint))
 
-    async def _unusable(self, request: Request) -> list[str]:
+    async def warnings(self, request: Request) -> list[str]:
+        """After a command: what it has added, and can't be reached or written."""
         if not (checks := self._checks_after(request)):
             return []
         failed, read_only = await asyncio.gather(self._run(checks), self._read_only(checks))
@@ -158,23 +144,6 @@ class NetworkChecks:
             if any(READ_ONLY_BRICK.format(b.path) in notice.what for notice in told[b.peer_id])
         ]
 
-    async def _of_client_lists(self, request: VolumeSet | VolumeCreate) -> list[str]:
-        """Where auth.allow and auth.reject won't do what was meant."""
-        given = [o for o in (ALLOW, REJECT) if _names(request, o)]
-        view = self._pool.view()
-        name = request.volume if isinstance(request, VolumeSet) else request.name
-        if not given or (volume := view.volume(name)) is None:
-            return []
-        hosts = [host for option in given for host in host_names(volume.options.get(option, ""))]
-        problems = await asyncio.gather(*map(self._reach.name_problem, hosts[:NAMES_MAX]))
-        said = [
-            f"{problem}: until that is mended it matches no client"
-            for problem in problems
-            if problem
-        ]
-        rejected = rejected_peers(volume, filter(None, map(view.peer, volume.peer_ids())))
-        return [*said, rejected] if rejected else said
-
     def _checks_after(self, request: Request) -> list[Check]:
         """Bricks, the last ones of the volume, are tried by this peer alone."""
         view = self._pool.view()
@@ -182,7 +151,7 @@ class NetworkChecks:
             return reachability.probe_checks(view, [f.id for f in request.found], self._online())
         if isinstance(request, PeerAdd | PeerReplace | PeerEdit) and request.found is not None:
             return reachability.probe_checks(view, [request.found.id], self._online())
-        if isinstance(request, VolumeSet | VolumeReset) and not _names(request, ADDRESS_FAMILY):
+        if isinstance(request, VolumeSet | VolumeReset) and not has_option(request, ADDRESS_FAMILY):
             return []
         if isinstance(request, AFFECT_BRICKS) and (volume := view.volume(request.volume)):
             bricks = list(volume.bricks())[-reachability.GROUP_MAX :]
@@ -211,18 +180,7 @@ class NetworkChecks:
         self._troubled = {name: volumes[name] for name in troubled}
         failed = {check: why for check, why in self._failed.items() if self._is_possible(check)}
         unreached = reachability.of_checks(self._pool.view(), failed | of_offline)
-        return [*unreached, *of_clients, *await self._wrong_clocks()]
-
-    async def _wrong_clocks(self) -> list[Finding]:
-        """Where clocks differed, they are read again: each answer to checks tells the time."""
-        online = self._pool.online()
-        known = [peer for peer in self._ahead if peer in online][-reachability.GROUP_MAX :]
-        self._ahead = {peer: self._ahead[peer] for peer in known}
-        if all(abs(skew_s) <= clock_skew.SKEW_S for skew_s in self._ahead.values()):
-            return []
-        self._ahead = {}
-        await asyncio.gather(*(self._ask(peer, ()) for peer in known))
-        return clock_skew.findings(self._pool.view(), self._pool.peer_id, self._ahead)
+        return [*unreached, *of_clients, *await self._clocks.findings()]
 
     async def _ask_offline(self) -> dict[Check, str]:
         """A daemon that runs may be offline because it can't reach the leader."""
@@ -283,7 +241,7 @@ class NetworkChecks:
             answer = await self._peers.reach(peer_id, query, CHECK_S)
             problems = answer.problems
             if answer.time_s:
-                self._ahead[peer_id] = clock_skew.ahead_s(answer.time_s, asked_at, time.time())
+                self._clocks.heard(peer_id, answer.time_s, asked_at)
         return zip(checks, problems, strict=False)
 
     def _message(self, check: Check) -> methods.ReachCheck:

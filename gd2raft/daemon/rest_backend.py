@@ -1,4 +1,4 @@
-"""The daemon as REST sees it (rest.api.Api)."""
+"""The daemon as REST sees it (`Api` of rest/backend.py)."""
 
 from __future__ import annotations
 
@@ -43,6 +43,7 @@ from gd2raft.gluster.reconciler import Reconciler
 from gd2raft.peers.cluster_status import cluster_status
 from gd2raft.peers.peer_client import PeerClient
 from gd2raft.peers.pool_membership import PoolMembership
+from gd2raft.peers.reach import Reach
 from gd2raft.peers.token_join import TokenJoin
 from gd2raft.process import installed
 from gd2raft.replication.null_log import NoLog
@@ -66,8 +67,6 @@ ADD_PEER_S = 90.0
 
 
 class DaemonApi:
-    """See the module's docstring."""
-
     def __init__(
         self,
         config: Config,
@@ -79,6 +78,7 @@ class DaemonApi:
         machine: Machine,
         tokens: TokenJoin,
         network: NetworkChecks,
+        reach: Reach,
     ) -> None:
         self._config = config
         self._pool = pool
@@ -89,6 +89,7 @@ class DaemonApi:
         self._machine = machine
         self._tokens = tokens
         self._network = network
+        self._reach = reach
 
     @property
     def peer_id(self) -> str:
@@ -270,7 +271,8 @@ class DaemonApi:
             await self._come_online({found.id for found in request.found})
         if not context.shows_warnings:
             return done
-        said = await self._network.warnings(request) + command_warnings.after(self.view(), request)
+        said = await command_warnings.of_client_lists(self.view(), request, self._reach)
+        said += await self._network.warnings(request) + command_warnings.after(self.view(), request)
         return msgspec.structs.replace(done, warnings=(*done.warnings, *said))
 
     async def _come_online(self, peer_ids: Set[str]) -> None:

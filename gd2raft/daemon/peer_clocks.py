@@ -1,0 +1,37 @@
+"""How far the clocks of other peers are from ours: each answer to reach checks tells the time.
+
+core/clock_skew.py says whose clock is wrong.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Awaitable, Callable
+
+from gd2raft.core import clock_skew, reachability
+from gd2raft.core.findings import Finding
+from gd2raft.membership import Membership
+
+
+class PeerClocks:
+    """`ask(peer_id)` gets an answer from that peer, whose time is given to `heard`."""
+
+    def __init__(self, membership: Membership, ask: Callable[[str], Awaitable[object]]) -> None:
+        self._membership = membership
+        self._ask = ask
+        self._ahead_s: dict[str, float] = {}
+
+    def heard(self, peer_id: str, time_s: float, asked_at: float) -> None:
+        self._ahead_s[peer_id] = clock_skew.ahead_s(time_s, asked_at, time.time())
+
+    async def findings(self) -> list[Finding]:
+        """Where clocks differed, they are read again."""
+        online = self._membership.online()
+        known = [peer for peer in self._ahead_s if peer in online][-reachability.GROUP_MAX :]
+        self._ahead_s = {peer: self._ahead_s[peer] for peer in known}
+        if all(abs(skew_s) <= clock_skew.SKEW_S for skew_s in self._ahead_s.values()):
+            return []
+        self._ahead_s = {}
+        await asyncio.gather(*map(self._ask, known))
+        return clock_skew.findings(self._membership.view(), self._membership.peer_id, self._ahead_s)
