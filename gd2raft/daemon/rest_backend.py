@@ -15,6 +15,7 @@ from gd2raft import __version__
 from gd2raft.certificates import service_tls
 from gd2raft.certificates.issuing import CannotIssue
 from gd2raft.commands.peer_add import PeerAdd
+from gd2raft.commands.peer_remove import PeerRemove
 from gd2raft.commands.peer_replace import PeerReplace
 from gd2raft.commands.peers_add import PeersAdd
 from gd2raft.config import Config
@@ -33,6 +34,7 @@ from gd2raft.core.plan import (
 )
 from gd2raft.core.volume_authority import Authority
 from gd2raft.daemon import command_warnings
+from gd2raft.daemon.early_detach import EarlyDetach
 from gd2raft.daemon.machine import Machine
 from gd2raft.daemon.network_checks import NetworkChecks
 from gd2raft.daemon.request_facts import RequestFacts
@@ -89,6 +91,7 @@ class DaemonApi:
         self._machine = machine
         self._tokens = tokens
         self._network = network
+        self._early_detach = EarlyDetach()
         self._reach = reach
 
     @property
@@ -246,6 +249,15 @@ class DaemonApi:
     async def run(self, command: str, request: Request, context: RequestContext) -> Done:
         request.check_body()
         await self._pool.switched()
+        if isinstance(request, PeerAdd | PeersAdd | PeerReplace):
+            await self._early_detach.finished()
+        elif isinstance(request, PeerRemove) and not context.shows_warnings:
+            if len(found := self.view().find_peers(request.peer)) == 1:
+                detach = self._run(command, request, context)
+                return await self._early_detach.answer(self._pool.store, found[0].id, detach)
+        return await self._run(command, request, context)
+
+    async def _run(self, command: str, request: Request, context: RequestContext) -> Done:
         request = await self._facts.complete(request)
         if isinstance(request, PeerAdd) and not context.shows_warnings:
             request = request.not_awaited()

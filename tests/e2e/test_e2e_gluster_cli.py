@@ -140,7 +140,8 @@ def test_a_peer_can_be_used_in_the_moment_after_its_probe(make_pool: MakePool) -
     with closing(Glusterd(first.socket)) as here, closing(Glusterd(new.socket)) as there:
         here.probe(new.address)
         here.detach(new.address)
-        assert here.peers() == there.peers() == []
+        assert here.peers() == []
+        until(lambda: there.peers() == [], "the leaver is told")
         here.probe(new.address)
         assert [peer["connected"] for peer in here.peers() + there.peers()] == ["1", "1"]
         here.detach(new.address)
