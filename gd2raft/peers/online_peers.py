@@ -94,18 +94,18 @@ class OnlinePeers:
         seen = seen if inside is None else seen & inside
         online = seen if self._me in seen else seen | {self._me}
         if online is not self._last and online != self._last:
-            _log_transitions(self._last, online, leads=leads)
+            went = (self._last - online) & members()  # one that was detached is not down
+            _log_transitions(sorted(online - self._last), sorted(went), len(online), leads=leads)
             self._last = online
         return self._last
 
 
-def _log_transitions(before: frozenset[str], online: frozenset[str], *, leads: bool) -> None:
+def _log_transitions(came: list[str], went: list[str], online: int, *, leads: bool) -> None:
     """Transitions that matter to an operator become log lines: who leads sees each, the others
     count what they are told.
     """
-    came, went = sorted(online - before), sorted(before - online)
     if not leads and len(came) + len(went) > TRANSITIONS_LOGGED:
-        log.info("peers came up or went down", up=len(came), down=len(went), online=len(online))
+        log.info("peers came up or went down", up=len(came), down=len(went), online=online)
         return
     for peer_id in came:
         log.info("peer is up", peer=peer_id)

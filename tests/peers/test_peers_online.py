@@ -95,13 +95,13 @@ def test_many_who_come_at_once_are_one_line_but_on_the_leader(
     assert sum(line.get("up", 1) for line in logged) == count
 
 
-def test_a_peer_that_goes_is_a_warning() -> None:
+def test_a_peer_that_goes_is_a_warning_unless_it_was_detached() -> None:
     online_peers = OnlinePeers("me")
-    online_peers.hear(state(["a"]), 0.0)
+    online_peers.hear(state(["a", "detached"]), 0.0)
     seen(online_peers, 0.1)
-    online_peers.hear(state(None, [], ["a"]), 0.2)
+    online_peers.hear(state(None, [], ["a", "detached"]), 0.2)
     with capture_logs() as logged:
-        assert seen(online_peers, 0.3) == {"me"}
+        assert seen(online_peers, 0.3, members=("me", "a")) == {"me"}
     assert [(line["log_level"], line["event"], line["peer"]) for line in logged] == [
         ("warning", "peer is down", "a")
     ]
