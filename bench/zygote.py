@@ -78,6 +78,7 @@ def _load() -> None:
     from gd2raft.commands.registry import commands
     from gd2raft.daemon import daemon, logs  # noqa: F401
     from gd2raft.steps.registry import steps
+    from gd2raft.takeover import first_start  # noqa: F401
     from gd2volgen.tables import option_table
 
     commands()

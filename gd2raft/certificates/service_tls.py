@@ -123,7 +123,9 @@ class ServiceTls:
 
     def _publish(self, copy: Path) -> None:
         try:
-            write_durably(copy, (self._folder / "ca.pem").read_bytes(), 0o644)
+            authority = (self._folder / "ca.pem").read_bytes()
+            if not (copy.exists() and copy.read_bytes() == authority):
+                write_durably(copy, authority, 0o644)
         except OSError as error:
             log.warning("users other than root need --cacert", file=str(copy), why=str(error))
 

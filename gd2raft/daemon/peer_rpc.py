@@ -94,11 +94,8 @@ class PeerRpc:
         return later
 
     async def on_read(self, connection: Connection, request: methods.Forwarded) -> methods.Answer:
-        return methods.Answer(
-            await self._pool.member.log.handle_forward_read(
-                request.payload, request.timeout_ms / 1000
-            )
-        )
+        timeout_s = request.timeout_ms / 1000
+        return methods.Answer(await self._pool.member.reads.answer(request.payload, timeout_s))
 
     def on_follow(
         self, connection: Connection, request: methods.FollowRequest

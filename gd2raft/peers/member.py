@@ -18,7 +18,7 @@ import structlog
 
 from gd2raft.commands.registry import commands
 from gd2raft.core import features, model
-from gd2raft.core.changes import Changes
+from gd2raft.core.changes import Changes, kinds_of
 from gd2raft.core.kv import Commit, Event, Expect, Put, Versioned
 from gd2raft.core.membership import (
     FAN_OUT,
@@ -41,6 +41,7 @@ from gd2raft.peers.names import Names
 from gd2raft.peers.online_peers import OnlinePeers
 from gd2raft.peers.peer_client import PeerClient
 from gd2raft.peers.probe import Prober
+from gd2raft.peers.relayed_reads import RelayedReads
 from gd2raft.peers.standing import Standing
 from gd2raft.peers.store_backend import PoolStore
 from gd2raft.peers.upgrade import PoolUpgrade
@@ -69,6 +70,8 @@ from gd2raft.transaction.resume import Resumer
 from gd2raft.transaction.step_runner import StepRunner
 
 CURRENT_RETRY_S = 0.5
+OWN_KINDS = kinds_of((model.CLUSTER, model.PEERS, model.TRANSACTIONS))
+"""Of the keys whose changes a member acts on itself."""
 
 log = structlog.get_logger("member")
 
@@ -142,6 +145,7 @@ class Member:
         self.follower = Follower(
             self, self, self._dial, self._fetch_snapshot, chance=random.Random()
         )
+        self.reads = RelayedReads(self, self.log, self.follower, surroundings.peers)
         self.missed = Missed(
             self,
             lambda: (leader := store.status().leader, self.address_of(leader)),
@@ -228,6 +232,8 @@ class Member:
         """
         self.online_peers.validity.invalidate()
         self._around.changed(changes)
+        if changes is not None and OWN_KINDS.isdisjoint(changes.kinds):
+            return
         if changes is None or changes.under(model.CLUSTER) or changes.under(model.PEERS):
             self.upgrade.wake()
         if changes is None or changes.under(model.CLUSTER):

@@ -135,7 +135,7 @@ class PoolSwitch:
         links = Links(
             send=transport.send,
             forward=self._surroundings.peers.forward_operation,
-            forward_read=self._surroundings.peers.forward_read,
+            forward_read=lambda *asked: self.pool.member.reads.forward(*asked),
             on_committed=lambda entries: self._committed(entries, hint, opened),
             on_kept=lambda: self._kept(hint, opened),
             on_fatal=lambda error: self._stop(str(error)),

@@ -144,6 +144,11 @@ class Follower:
             self._telling.cancel()
         await cancel_tasks(self._task)
 
+    @property
+    def connection(self) -> Connection | None:
+        """To the upstream, while it is followed."""
+        return self._connection if self._held else None
+
     def wake(self) -> None:
         """Something changed (role, leader, membership, a connection that broke): look again."""
         self._wake.set()

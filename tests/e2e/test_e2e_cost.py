@@ -71,6 +71,22 @@ def test_a_learner_at_rest_shows_every_change_to_a_repeated_scrape(make_pool: Ma
         until(lambda: (value("quorum"), value("peers_online")) == (1, 2), "the leader is back")
 
 
+def test_a_learner_that_starts_asks_the_leader_through_its_upstream(make_pool: MakePool) -> None:
+    pool = make_pool(5).start().form()
+    leader, voters = pool.leader(), pool[0].get("/v1/cluster/status")["voters"]
+    learners = [peer for peer in pool.peers if peer.id not in voters]
+    relays = [peer for peer in pool.peers if peer.id in voters and peer is not leader]
+    for learner in learners:
+        learner.kill()
+    pool.made("v", peers=[pool.peers.index(leader)], by=pool.peers.index(leader), started=False)
+    before = sum(sent(peer)["store.read"] for peer in relays)
+    for learner in learners:  # each follows another voter, so one of them not the leader
+        learner.restart()
+        learner.ready()
+        assert learner.get("/v1/volumes/v")["name"] == "v"
+    until(lambda: sum(sent(peer)["store.read"] for peer in relays) > before, "a read is relayed")
+
+
 def test_a_command_sends_messages_only_to_the_peers_of_its_bricks(large: Pool) -> None:
     leader = large.leader()
     concerned = [p for p in large.peers if p is not leader][:3]
