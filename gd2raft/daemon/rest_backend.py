@@ -252,7 +252,8 @@ class DaemonApi:
         if isinstance(request, PeerAdd | PeersAdd | PeerReplace):
             await self._early_detach.finished()
         elif isinstance(request, PeerRemove) and not context.shows_warnings:
-            if len(found := self.view().find_peers(request.peer)) == 1:
+            found = self.view().find_peers(request.peer)
+            if len(found) == 1:
                 detach = self._run(command, request, context)
                 return await self._early_detach.answer(self._pool.store, found[0].id, detach)
         return await self._run(command, request, context)
