@@ -23,8 +23,10 @@ from gd2raft.rest.call import Call
 from gd2raft.rest.pages import paged
 from gd2raft.rest.plain_http import may_be_overheard
 from gd2raft.rest.reply import Reply
-from gd2raft.rest.routes import PAGED, VOLUME, Endpoint
+from gd2raft.rest.routes import PAGED, VOLUME, Endpoint, Routes
 from gd2raft.rest.schemas import Shape
+
+ROUTES = Routes()
 
 
 class Forbidden(CommandError):
@@ -221,25 +223,12 @@ def with_secret(call: Call, view: model.View, done: Done) -> tuple[UserInfo, str
     return user_info(view, user, secret), name, 0
 
 
+@ROUTES.add("GET /v1/users", "user-list", list[UserInfo], role="admin", parameters=PAGED)
 async def list_users(call: Call) -> Reply:
+    """Users beside the pool's own, and their roles."""
     view = call.view()
     page, headers = paged(call, users.all_users(view), lambda user: user.name)
     return Reply(body=[user_info(view, user) for user in page], headers=headers)
-
-
-def endpoints() -> list[Endpoint]:
-    return [
-        Endpoint(
-            name="user-list",
-            method="GET",
-            path="/v1/users",
-            handler=list_users,
-            reply=list[UserInfo],
-            summary="Users beside the pool's own, and their roles.",
-            role="admin",
-            parameters=PAGED,
-        )
-    ]
 
 
 def limits_of(api: Api, access: Access) -> Mapping[str, str]:

@@ -13,9 +13,10 @@ from gd2raft.rest import schemas
 from gd2raft.rest.backend import Answered
 from gd2raft.rest.call import Call
 from gd2raft.rest.reply import Reply
-from gd2raft.rest.routes import READ, TIMEOUT, Endpoint
+from gd2raft.rest.routes import READ, TIMEOUT, Routes
 
 ASK_S = 15.0
+ROUTES = Routes()
 
 
 class BadFile(schemas.Shape, frozen=True, kw_only=True):
@@ -63,7 +64,15 @@ class ScrubBegun(schemas.Shape, frozen=True, kw_only=True):
     problems: dict[str, str] = {}
 
 
+@ROUTES.add(
+    "GET /v1/volumes/{volume}/bitrot/scrubstatus",
+    "scrub-status",
+    ScrubStatus,
+    parameters=READ,
+    errors=(400, 404),
+)
 async def get_status(call: Call) -> Reply:
+    """What the last scrub has found, peer by peer."""
     view = call.view()
     volume = bitrot.bitrot_volume(View(view.reader), call.fields["volume"])
     found = await call.api.ask(volume, "scrub-status", {}, peers=volume.peer_ids(), timeout_s=ASK_S)
@@ -101,7 +110,16 @@ def node_of(peer_id: str, host: str, answered: Answered) -> ScrubNode:
     )
 
 
+@ROUTES.add(
+    "POST /v1/volumes/{volume}/bitrot/scrubondemand",
+    "scrub-ondemand",
+    ScrubBegun,
+    role="operator",
+    parameters=(TIMEOUT,),
+    errors=(400, 404, 500),
+)
 async def launch(call: Call) -> Reply:
+    """Scrub a volume now."""
     await call.body()
     volume = bitrot.bitrot_volume(View(call.view().reader), call.fields["volume"])
     found = await call.api.ask(
@@ -119,29 +137,3 @@ async def launch(call: Call) -> Reply:
             code="not-begun",
         )
     return Reply(body=ScrubBegun(begun=begun, problems=problems | refused))
-
-
-def endpoints() -> list[Endpoint]:
-    return [
-        Endpoint(
-            name="scrub-status",
-            method="GET",
-            path="/v1/volumes/{volume}/bitrot/scrubstatus",
-            handler=get_status,
-            summary="What the last scrub has found, peer by peer.",
-            reply=ScrubStatus,
-            parameters=READ,
-            errors=(400, 404),
-        ),
-        Endpoint(
-            name="scrub-ondemand",
-            role="operator",
-            method="POST",
-            path="/v1/volumes/{volume}/bitrot/scrubondemand",
-            handler=launch,
-            summary="Scrub a volume now.",
-            reply=ScrubBegun,
-            parameters=(TIMEOUT,),
-            errors=(400, 404, 500),
-        ),
-    ]

@@ -18,7 +18,9 @@ from gd2raft.rest.backend import SizeInfo
 from gd2raft.rest.call import Call
 from gd2raft.rest.pages import paged
 from gd2raft.rest.reply import Reply
-from gd2raft.rest.routes import PAGED, READ, Endpoint
+from gd2raft.rest.routes import PAGED, READ, Routes
+
+ROUTES = Routes()
 
 
 class DeviceBrick(schemas.Shape, frozen=True, kw_only=True):
@@ -76,19 +78,29 @@ class PlacementInfo(schemas.Shape, frozen=True, kw_only=True):
     sets: list[list[PlannedBrick]]
 
 
+@ROUTES.add("GET /v1/devices", "device-list", list[DeviceInfo], parameters=PAGED)
 async def list_devices(call: Call) -> Reply:
+    """All devices, with what is free of them and their bricks."""
     view = call.view()
     page, headers = paged(call, devices.all_devices(view), lambda device: device.id)
     return Reply(body=[device_info(view, device) for device in page], headers=headers)
 
 
+@ROUTES.add(
+    "GET /v1/devices/{peer}", "device-list-of", list[DeviceInfo], parameters=READ, errors=(400, 404)
+)
 async def list_of_peer(call: Call) -> Reply:
+    """The devices of a peer."""
     view = call.view()
     peer = lookup.peer(view, call.fields["peer"])
     return Reply(body=[device_info(view, device) for device in devices.of_peer(view, peer.id)])
 
 
+@ROUTES.add(
+    "GET /v1/devices/{peer}/{device}", "device-get", DeviceInfo, parameters=READ, errors=(400, 404)
+)
 async def get_device(call: Call) -> Reply:
+    """A device, by id or by its path (percent-encoded)."""
     view = call.view()
     return Reply(
         body=device_info(view, lookup.device(view, call.fields["peer"], call.fields["device"]))
@@ -129,8 +141,20 @@ def zone_of(peer: model.Peer | None, peer_id: str) -> str:
     return (peer.zone if peer is not None else "") or peer_id
 
 
+@ROUTES.add(
+    "POST /v1/placement",
+    "placement",
+    PlacementInfo,
+    role="viewer",
+    request=VolumeCreate,
+    not_in_body=("identity", "gid"),
+    parameters=READ,
+    errors=(400, 404, 409, 500),
+)
 async def plan_placement(call: Call) -> Reply:
-    """Plan a create as the leader would, on this peer's own state, and show it; everything that a
+    """Where the bricks of a volume would go: the request of a create, without making it.
+
+    Plan a create as the leader would, on this peer's own state, and show it; everything that a
     create is refused for is refused here.
     """
     request = body.to_request(VolumeCreate, body.decode_object(await call.body()))
@@ -174,50 +198,3 @@ def planned_bricks(view: model.View, bricks: Iterable[model.Brick]) -> Iterable[
             device=brick.device,
             device_path=device.path if device is not None else "",
         )
-
-
-def endpoints() -> list[Endpoint]:
-    return [
-        Endpoint(
-            name="device-list",
-            method="GET",
-            path="/v1/devices",
-            handler=list_devices,
-            summary="All devices, with what is free of them and their bricks.",
-            reply=list[DeviceInfo],
-            parameters=PAGED,
-        ),
-        Endpoint(
-            name="device-list-of",
-            method="GET",
-            path="/v1/devices/{peer}",
-            handler=list_of_peer,
-            summary="The devices of a peer.",
-            reply=list[DeviceInfo],
-            parameters=READ,
-            errors=(400, 404),
-        ),
-        Endpoint(
-            name="device-get",
-            method="GET",
-            path="/v1/devices/{peer}/{device}",
-            handler=get_device,
-            summary="A device, by id or by its path (percent-encoded).",
-            reply=DeviceInfo,
-            parameters=READ,
-            errors=(400, 404),
-        ),
-        Endpoint(
-            name="placement",
-            role="viewer",
-            method="POST",
-            path="/v1/placement",
-            handler=plan_placement,
-            summary="Where the bricks of a volume would go: the request of a create, without making it.",
-            reply=PlacementInfo,
-            request=VolumeCreate,
-            not_in_body=("identity", "gid"),
-            parameters=READ,
-            errors=(400, 404, 409, 500),
-        ),
-    ]

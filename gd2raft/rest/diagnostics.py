@@ -16,7 +16,7 @@ from gd2raft.rest import body, schemas
 from gd2raft.rest.backend import Answered
 from gd2raft.rest.call import Call
 from gd2raft.rest.reply import Reply
-from gd2raft.rest.routes import READ, TIMEOUT, Endpoint, Parameter
+from gd2raft.rest.routes import READ, TIMEOUT, Parameter, Routes
 from gd2raft.rest.self_heal import of_brick
 
 ASK_S = 15.0
@@ -24,6 +24,7 @@ SERVICES_S = 3.0
 TOP_S = 25.0
 STATUS = ("clients", "mem", "inode", "fd", "callpool")
 PROFILES = ("info", "info-incremental", "info-cumulative", "info-clear")
+PROFILE_OPTIONS = tuple(f"{option}{peek}" for option in PROFILES for peek in ("", "-peek"))
 TOPS = ("open", "read", "write", "opendir", "readdir", "read-perf", "write-perf", "clear")
 DUMPED = ("bricks", "shd", "quotad")
 SECTIONS = ("all", "mem", "iobuf", "callpool", "priv", "fd", "inode", "history")
@@ -41,6 +42,7 @@ BLOCK_BYTES = Parameter(
 BLOCKS = Parameter(
     "blocks", "With bs: so many blocks.", "integer", {"minimum": 0, "maximum": BLOCKS_MAX}
 )
+ROUTES = Routes()
 
 
 class BrickAnswer(schemas.Shape, frozen=True, kw_only=True):
@@ -92,13 +94,30 @@ class PeerDump(schemas.Shape, frozen=True, kw_only=True):
     error: str = ""
 
 
+@ROUTES.add(
+    "GET /v1/volumes/{volume}/status/{what}",
+    "volume-status-of",
+    list[BrickAnswer],
+    errors=(400, 404),
+    path_values={"what": STATUS},
+    parameters=READ,
+)
 async def get_status(call: Call) -> Reply:
+    """What bricks tell: clients, mem, inode, fd, callpool."""
     of = one_of("status", call.fields["what"], STATUS)
     volume = lookup.started_volume(call.view(), call.fields["volume"])
     return bricks_reply(call, volume, await ask(call, volume, "brick-status", {"of": of}))
 
 
+@ROUTES.add(
+    "GET /v1/volumes/{volume}/services",
+    "volume-services",
+    list[ServiceStatus],
+    parameters=READ,
+    errors=(404,),
+)
 async def get_services(call: Call) -> Reply:
+    """The daemons of a volume beside its bricks (self-heal and the like), asked of its peers."""
     view = call.view()
     volume = lookup.volume(view, call.fields["volume"])
     hosts = schemas.hosts_of_volume(view, volume)
@@ -128,7 +147,16 @@ def services_of(
     ]
 
 
+@ROUTES.add(
+    "GET /v1/volumes/{volume}/profile/{option}",
+    "profile-info",
+    list[BrickAnswer],
+    errors=(400, 404),
+    path_values={"option": PROFILE_OPTIONS},
+    parameters=READ,
+)
 async def get_profile(call: Call) -> Reply:
+    """Calls, latencies and sizes, brick by brick."""
     option = call.fields["option"]
     one_of("profile", option.removesuffix("-peek"), PROFILES)
     volume = lookup.started_volume(call.view(), call.fields["volume"])
@@ -144,7 +172,16 @@ async def get_profile(call: Call) -> Reply:
     return bricks_reply(call, volume, await ask(call, volume, "profile", {"option": option}))
 
 
+@ROUTES.add(
+    "GET /v1/volumes/{volume}/top/{of}",
+    "top",
+    list[BrickAnswer],
+    errors=(400, 404),
+    path_values={"of": TOPS},
+    parameters=(*READ, COUNT, BRICK, BLOCK_BYTES, BLOCKS),
+)
 async def get_top(call: Call) -> Reply:
+    """The busiest files of each brick; `clear` forgets them."""
     of = one_of("top", call.fields["of"], TOPS)
     volume = lookup.started_volume(call.view(), call.fields["volume"])
     numbers = {
@@ -174,7 +211,18 @@ _TOP_NUMBERS = (
 )
 
 
+@ROUTES.add(
+    "POST /v1/volumes/{volume}/statedump",
+    "volume-statedump",
+    list[PeerDump],
+    role="operator",
+    request=StatedumpRequest,
+    parameters=(TIMEOUT,),
+    not_in_body=("volume",),
+    errors=(400, 404, 500),
+)
 async def dump(call: Call) -> Reply:
+    """Let processes of a volume write down their state."""
     given = body.decode_object(await call.body())
     request = body.to_request(StatedumpRequest, {**given, "volume": call.fields["volume"]})
     volume = lookup.started_volume(call.view(), call.fields["volume"])
@@ -256,77 +304,3 @@ def one_of(what: str, given: str, known: tuple[str, ...]) -> str:
             f"{what} {given[:60]!r} is not known", hint=", ".join(known), code="bad-parameter"
         )
     return given
-
-
-def endpoints() -> list[Endpoint]:
-    def get(
-        path: str,
-        name: str,
-        handler: Any,
-        summary: str,
-        values: Mapping[str, tuple[str, ...]],
-        *parameters: Parameter,
-    ) -> Endpoint:
-        return Endpoint(
-            name=name,
-            method="GET",
-            path=path,
-            handler=handler,
-            summary=summary,
-            reply=list[BrickAnswer],
-            parameters=(*READ, *parameters),
-            path_values=values,
-            errors=(400, 404),
-        )
-
-    profiles = tuple(f"{option}{peek}" for option in PROFILES for peek in ("", "-peek"))
-    return [
-        get(
-            "/v1/volumes/{volume}/status/{what}",
-            "volume-status-of",
-            get_status,
-            "What bricks tell: clients, mem, inode, fd, callpool.",
-            {"what": STATUS},
-        ),
-        get(
-            "/v1/volumes/{volume}/profile/{option}",
-            "profile-info",
-            get_profile,
-            "Calls, latencies and sizes, brick by brick.",
-            {"option": profiles},
-        ),
-        get(
-            "/v1/volumes/{volume}/top/{of}",
-            "top",
-            get_top,
-            "The busiest files of each brick; `clear` forgets them.",
-            {"of": TOPS},
-            COUNT,
-            BRICK,
-            BLOCK_BYTES,
-            BLOCKS,
-        ),
-        Endpoint(
-            name="volume-services",
-            method="GET",
-            path="/v1/volumes/{volume}/services",
-            handler=get_services,
-            summary="The daemons of a volume beside its bricks (self-heal and the like), asked of its peers.",
-            reply=list[ServiceStatus],
-            parameters=READ,
-            errors=(404,),
-        ),
-        Endpoint(
-            name="volume-statedump",
-            role="operator",
-            method="POST",
-            path="/v1/volumes/{volume}/statedump",
-            handler=dump,
-            summary="Let processes of a volume write down their state.",
-            reply=list[PeerDump],
-            request=StatedumpRequest,
-            parameters=(TIMEOUT,),
-            not_in_body=("volume",),
-            errors=(400, 404, 500),
-        ),
-    ]

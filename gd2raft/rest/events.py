@@ -21,7 +21,7 @@ from gd2raft.core.kv import Event as Change
 from gd2raft.core.plan import Refused
 from gd2raft.rest.call import Call, link_next
 from gd2raft.rest.reply import Reply
-from gd2raft.rest.routes import CURSOR, READ, VOLUME, Endpoint, Parameter
+from gd2raft.rest.routes import CURSOR, READ, VOLUME, Parameter, Routes
 from gd2raft.rest.schemas import Shape
 from gd2raft.rest.watch import STREAM_TYPE, Watches
 
@@ -36,6 +36,7 @@ LIMIT = Parameter(
     {"minimum": 1, "maximum": 1000},
 )
 LIMIT_DEFAULT = 1000
+ROUTES = Routes()
 
 
 class EventInfo(Shape, frozen=True, kw_only=True):
@@ -92,7 +93,17 @@ class Events:
     def __init__(self, watches: Watches) -> None:
         self._watches = watches
 
+    @ROUTES.add(
+        "GET /v1/events",
+        "event-list",
+        list[EventInfo],
+        parameters=(*READ, SINCE, VOLUME, LIMIT, CURSOR),
+        errors=(400, 410, 429),
+    )
     async def list_events(self, call: Call) -> Reply:
+        """What changed, when, and who did it. With Accept: text/event-stream as a stream, which
+        Last-Event-ID resumes.
+        """
         if STREAM_TYPE.partition(";")[0] in call.headers.get("Accept", ""):
             return await self._stream(call)
         since = call.query.get("since", "")
@@ -122,20 +133,6 @@ class Events:
             return encoded(call, [e for e in wanted(call, before) if e.place.revision <= last])
 
         return self._watches.stream(call, model.EVENTS, start, begin, show)
-
-    def endpoints(self) -> list[Endpoint]:
-        return [
-            Endpoint(
-                name="event-list",
-                method="GET",
-                path="/v1/events",
-                handler=self.list_events,
-                reply=list[EventInfo],
-                summary="What changed, when, and who did it. With Accept: text/event-stream as a stream, which Last-Event-ID resumes.",
-                parameters=(*READ, SINCE, VOLUME, LIMIT, CURSOR),
-                errors=(400, 410, 429),
-            )
-        ]
 
 
 def wanted(call: Call, since: str | Place) -> list[Listed]:

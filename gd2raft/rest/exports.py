@@ -11,10 +11,11 @@ from gd2raft.core.plan import Refused
 from gd2raft.rest.call import Call
 from gd2raft.rest.plain_http import may_be_overheard
 from gd2raft.rest.reply import Reply, Sink
-from gd2raft.rest.routes import READ, Endpoint
+from gd2raft.rest.routes import READ, Routes
 
 FILE_TYPE = "application/octet-stream"
 AT_ONCE_MAX = 2
+ROUTES = Routes()
 
 
 class TooMany(Refused):
@@ -30,7 +31,18 @@ class Exports:
     def __init__(self) -> None:
         self.open = 0
 
+    @ROUTES.add(
+        "GET /v1/cluster/export",
+        "cluster-export",
+        role="admin",
+        media=FILE_TYPE,
+        parameters=READ,
+        errors=(400, 429),
+    )
     async def export(self, call: Call) -> Reply:
+        """The pool's whole state as a log snapshot file. It holds secrets, but not over plain HTTP
+        to another machine.
+        """
         if call.method == "HEAD":
             return Reply(body=b"", content_type=FILE_TYPE)
         if self.open >= AT_ONCE_MAX:
@@ -52,18 +64,3 @@ class Exports:
 
         headers = {"X-Gluster-Warning": WARNING} if overheard else {}
         return Reply(content_type=FILE_TYPE, stream=stream, close=True, headers=headers)
-
-    def endpoints(self) -> list[Endpoint]:
-        return [
-            Endpoint(
-                method="GET",
-                path="/v1/cluster/export",
-                name="cluster-export",
-                role="admin",
-                handler=self.export,
-                media=FILE_TYPE,
-                summary="The pool's whole state as a log snapshot file. It holds secrets, but not over plain HTTP to another machine.",
-                parameters=READ,
-                errors=(400, 429),
-            )
-        ]

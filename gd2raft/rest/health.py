@@ -16,11 +16,12 @@ from gd2raft.rest.call import Call
 from gd2raft.rest.jobs import all_jobs
 from gd2raft.rest.pages import paged_in_groups
 from gd2raft.rest.reply import Reply
-from gd2raft.rest.routes import PAGED, Endpoint
+from gd2raft.rest.routes import PAGED, Routes
 from gd2raft.rest.schemas import Shape
 
 SAY_THEMSELVES = 2
 """Feature level from which on daemons keep core.conditions."""
+ROUTES = Routes()
 
 
 class AboutInfo(Shape, frozen=True, kw_only=True):
@@ -93,7 +94,9 @@ class HealthRoutes:
         self._quorum_lost_at = quorum_lost_at
         self._first_seen: dict[str, float] = {}
 
+    @ROUTES.add("GET /v1/health", "health", Health, parameters=PAGED, scope="any")
     async def get(self, call: Call) -> Reply:
+        """What is wrong with the pool, since when, and what to do about it."""
         status = call.api.cluster_status()
         looking = look(call, status, self._quorum_lost_at())
         seen, unreachable = await asyncio.gather(looking, call.api.unreachable())
@@ -122,43 +125,21 @@ class HealthRoutes:
             ),
         )
 
-    def endpoints(self) -> list[Endpoint]:
-        return [
-            Endpoint(
-                name="health",
-                method="GET",
-                path="/v1/health",
-                handler=self.get,
-                reply=Health,
-                summary="What is wrong with the pool, since when, and what to do about it.",
-                parameters=PAGED,
-                scope="any",
-            ),
-            Endpoint(
-                name="health-codes",
-                method="GET",
-                path="/v1/health/codes",
-                handler=list_codes,
-                reply=list[CodeInfo],
-                summary="Every code of a finding: what it means, and what to do.",
-                scope="any",
-            ),
-        ]
-
-
-async def list_codes(call: Call) -> Reply:
-    return Reply(
-        body=[
-            CodeInfo(
-                code=code.name,
-                severity=code.severity,
-                means=re.sub(r"\[(.+?)\]\(.+?\)", r"\1", code.means),  # links within the manual
-                do=code.do,
-                always_counts=code.name in findings.ALWAYS_TOLD,
-            )
-            for code in findings.CODES
-        ]
-    )
+    @ROUTES.add("GET /v1/health/codes", "health-codes", list[CodeInfo], scope="any")
+    async def list_codes(self, call: Call) -> Reply:
+        """Every code of a finding: what it means, and what to do."""
+        return Reply(
+            body=[
+                CodeInfo(
+                    code=code.name,
+                    severity=code.severity,
+                    means=re.sub(r"\[(.+?)\]\(.+?\)", r"\1", code.means),  # links within the manual
+                    do=code.do,
+                    always_counts=code.name in findings.ALWAYS_TOLD,
+                )
+                for code in findings.CODES
+            ]
+        )
 
 
 def place_of(finding: Finding) -> tuple[int, str]:

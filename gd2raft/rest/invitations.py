@@ -18,7 +18,9 @@ from gd2raft.rest import accounts, body, schemas
 from gd2raft.rest.call import Call
 from gd2raft.rest.events import record_event
 from gd2raft.rest.reply import Reply
-from gd2raft.rest.routes import Endpoint
+from gd2raft.rest.routes import Routes
+
+ROUTES = Routes()
 
 
 class Invite(Request, frozen=True, kw_only=True):
@@ -48,8 +50,20 @@ class TokenInfo(schemas.Shape, frozen=True, kw_only=True):
     authority: str
 
 
+@ROUTES.add(
+    "POST /v1/cluster/invitations",
+    "cluster-invite",
+    TokenInfo,
+    status=201,
+    request=Invite,
+    errors=(400, 403, 404, 409, 503),
+    role="admin",
+)
 async def invite(call: Call) -> Reply:
-    """Written as a record: a command's request may be kept and shown."""
+    """A token with which one new machine can join the pool within an hour.
+
+    Written as a record: a command's request may be kept and shown.
+    """
     accounts.check_private(call)
     request = body.to_request(Invite, body.decode_object(await call.body()))
     if request.host:
@@ -105,38 +119,19 @@ def _addresses(view: model.View, call: Call) -> tuple[str, ...]:
     return tuple(found)
 
 
+@ROUTES.add(
+    "POST /v1/cluster/join",
+    "cluster-join",
+    schemas.PeerInfo,
+    request=Join,
+    errors=(400, 409, 500, 504),
+    command="cluster-join",
+    role="admin",
+)
 async def join(call: Call) -> Reply:
+    """Asked of a new machine: join the pool that made the token."""
     request = body.to_request(Join, body.decode_object(await call.body()))
     await call.api.join(request.token)
     joined = call.view().peer(call.api.peer_id)
     assert joined is not None, "it has seen itself in the pool"
     return Reply(body=schemas.peer_info(joined, call.api.online()))
-
-
-def endpoints() -> list[Endpoint]:
-    return [
-        Endpoint(
-            name="cluster-invite",
-            method="POST",
-            path="/v1/cluster/invitations",
-            handler=invite,
-            summary="A token with which one new machine can join the pool within an hour.",
-            status=201,
-            request=Invite,
-            reply=TokenInfo,
-            errors=(400, 403, 404, 409, 503),
-            role="admin",
-        ),
-        Endpoint(
-            name="cluster-join",
-            method="POST",
-            path="/v1/cluster/join",
-            handler=join,
-            summary="Asked of a new machine: join the pool that made the token.",
-            request=Join,
-            reply=schemas.PeerInfo,
-            errors=(400, 409, 500, 504),
-            command="cluster-join",
-            role="admin",
-        ),
-    ]

@@ -11,7 +11,10 @@ from gd2raft.core import jobs, model
 from gd2raft.core.plan import NotFound, Refused
 from gd2raft.rest.call import Call
 from gd2raft.rest.reply import Reply
+from gd2raft.rest.routes import READ, WAIT, Routes
 from gd2raft.rest.schemas import Shape
+
+ROUTES = Routes(parameters=READ)
 
 
 class JobPart(Shape, frozen=True, kw_only=True):
@@ -113,7 +116,11 @@ def all_jobs(view: model.View) -> list[jobs.Job]:
     return [model.load(key, item.value, jobs.Job) for key, item in view.reader.list(jobs.JOBS)]
 
 
+@ROUTES.add(
+    "GET /v1/jobs/{job}", "job-get", JobInfo, parameters=(*READ, WAIT), scope="any", errors=(404,)
+)
 async def get_job(call: Call) -> Reply:
+    """One job, with its progress asked of its peers."""
     job = await ended(call, call.fields["job"])
     volume = call.view().volume(job.volume)
     if call.access.volume and (volume is None or not call.access.sees(volume.id)):
@@ -142,7 +149,9 @@ async def ended(call: Call, job_id: str) -> jobs.Job:
             await call.api.wait_revision(revision + 1, left)
 
 
+@ROUTES.add("GET /v1/volumes/{volume}/rebalance", "rebalance-status", JobInfo, errors=(400, 404))
 async def get_rebalance(call: Call) -> Reply:
+    """How far a rebalance is, asked of its peers."""
     view = call.view()
     volume = lookup.volume(view, call.fields["volume"])
     job = jobs.of_volume(view, volume)
@@ -155,7 +164,11 @@ async def get_rebalance(call: Call) -> Reply:
     return await _live(call, job)
 
 
+@ROUTES.add(
+    "GET /v1/volumes/{volume}/remove-brick", "remove-brick-status", JobInfo, errors=(400, 404)
+)
 async def get_remove_brick(call: Call) -> Reply:
+    """How far the bricks that are to be removed are emptied."""
     view = call.view()
     volume = lookup.volume(view, call.fields["volume"])
     job = jobs.of_volume(view, volume)

@@ -14,13 +14,14 @@ from gd2raft.rest import body, schemas
 from gd2raft.rest.call import Call
 from gd2raft.rest.diagnostics import ask, is_brick
 from gd2raft.rest.reply import Reply
-from gd2raft.rest.routes import TIMEOUT, Endpoint
+from gd2raft.rest.routes import TIMEOUT, Routes
 from gd2raft.rest.self_heal import of_brick
 
 CLEAR_S = 25.0
 KEY_BYTES_MAX = 255
 """Of the name of an extended attribute, which is how GlusterFS is told."""
 RANGE = re.compile(r"\d{1,19},\d{1,19}-\d{1,19}")
+ROUTES = Routes()
 
 
 class LockState(StrEnum):
@@ -95,7 +96,18 @@ class RotatedLog(schemas.Shape, frozen=True, kw_only=True):
     error: str = ""
 
 
+@ROUTES.add(
+    "POST /v1/volumes/{volume}/clear-locks",
+    "volume-clear-locks",
+    ClearedLocks,
+    role="operator",
+    request=ClearLocks,
+    parameters=(TIMEOUT,),
+    not_in_body=("volume",),
+    errors=(400, 404, 500),
+)
 async def clear_locks(call: Call) -> Reply:
+    """Give up locks that clients hold on a path, or wait for."""
     request = body.to_request(
         ClearLocks, {**body.decode_object(await call.body()), "volume": call.fields["volume"]}
     )
@@ -118,7 +130,18 @@ async def clear_locks(call: Call) -> Reply:
     return Reply(body=ClearedLocks(lines=found.value["lines"]))
 
 
+@ROUTES.add(
+    "POST /v1/volumes/{volume}/rotate-logs",
+    "volume-rotate-logs",
+    list[RotatedLog],
+    role="operator",
+    request=RotateLogs,
+    parameters=(TIMEOUT,),
+    not_in_body=("volume",),
+    errors=(400, 404),
+)
 async def rotate_logs(call: Call) -> Reply:
+    """Let the bricks of a volume begin new logs."""
     request = body.to_request(
         RotateLogs, {**body.decode_object(await call.body()), "volume": call.fields["volume"]}
     )
@@ -138,34 +161,3 @@ async def rotate_logs(call: Call) -> Reply:
             for i, k in found
         ]
     )
-
-
-def endpoints() -> list[Endpoint]:
-    return [
-        Endpoint(
-            name="volume-clear-locks",
-            role="operator",
-            method="POST",
-            path="/v1/volumes/{volume}/clear-locks",
-            handler=clear_locks,
-            summary="Give up locks that clients hold on a path, or wait for.",
-            reply=ClearedLocks,
-            request=ClearLocks,
-            parameters=(TIMEOUT,),
-            not_in_body=("volume",),
-            errors=(400, 404, 500),
-        ),
-        Endpoint(
-            name="volume-rotate-logs",
-            role="operator",
-            method="POST",
-            path="/v1/volumes/{volume}/rotate-logs",
-            handler=rotate_logs,
-            summary="Let the bricks of a volume begin new logs.",
-            reply=list[RotatedLog],
-            request=RotateLogs,
-            parameters=(TIMEOUT,),
-            not_in_body=("volume",),
-            errors=(400, 404),
-        ),
-    ]

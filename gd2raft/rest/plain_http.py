@@ -10,8 +10,10 @@ from gd2raft.core.plan import CommandError
 from gd2raft.core.rest_options import plain_http
 from gd2raft.rest.call import Call
 from gd2raft.rest.reply import Reply
-from gd2raft.rest.routes import Endpoint
+from gd2raft.rest.routes import Routes
 from gd2raft.rest.schemas import Shape
+
+ROUTES = Routes()
 
 
 class NeedsTls(CommandError):
@@ -29,27 +31,16 @@ class AuthorityInfo(Shape, frozen=True, kw_only=True):
     proofs: list[str]
 
 
+@ROUTES.add(
+    "GET /v1/cluster/authority", "cluster-authority", AuthorityInfo, role="admin", errors=(503,)
+)
 async def get_authority(call: Call) -> Reply:
+    """The certificate authority of HTTPS, proved by the pool's secret."""
     certificate = call.api.https_authority()
     proved = f"gd2raft authority\n{call.headers.get('Authorization', '')}\n{certificate}"
     secrets = (call.api.secret(), *call.api.other_secrets())
     proofs = [hmac.digest(key, proved.encode(errors="replace"), "sha256").hex() for key in secrets]
     return Reply(body=AuthorityInfo(certificate=certificate, proofs=proofs))
-
-
-def endpoints() -> list[Endpoint]:
-    return [
-        Endpoint(
-            name="cluster-authority",
-            method="GET",
-            path="/v1/cluster/authority",
-            role="admin",
-            handler=get_authority,
-            reply=AuthorityInfo,
-            summary="The certificate authority of HTTPS, proved by the pool's secret.",
-            errors=(503,),
-        )
-    ]
 
 
 def may_be_overheard(call: Call) -> bool:

@@ -17,11 +17,12 @@ from gd2raft.rest import schemas
 from gd2raft.rest.call import Call
 from gd2raft.rest.pages import paged
 from gd2raft.rest.reply import Reply
-from gd2raft.rest.routes import PAGED, Endpoint, Parameter
+from gd2raft.rest.routes import PAGED, Parameter, Routes
 
 ASK_S, COUNTING_S = 25.0, 3.0
 SHOWN_MAX = 3
 PATH = Parameter("path", "This directory only, whether it has a limit or not.")
+ROUTES = Routes()
 
 
 class LimitInfo(schemas.Shape, frozen=True, kw_only=True):
@@ -54,7 +55,15 @@ class QuotaInfo(schemas.Shape, frozen=True, kw_only=True):
     error: str = ""
 
 
+@ROUTES.add(
+    "GET /v1/quota/{volume}/limit",
+    "quota-list",
+    list[QuotaInfo],
+    parameters=(*PAGED, PATH),
+    errors=(400, 404, 500),
+)
 async def get_limits(call: Call) -> Reply:
+    """Directories with limits, and how much of them is used."""
     view = call.view()
     volume = quota.quota_volume(View(view.reader), call.fields["volume"])
     limits = {limit.id: limit for limit in quotas.limits(view, volume.name)}
@@ -131,18 +140,3 @@ def limit_info(volume: model.Volume, bound: Bound, used: int | None) -> LimitInf
         soft_exceeded=used >= soft,
         hard_exceeded=used >= bound.hard,
     )
-
-
-def endpoints() -> list[Endpoint]:
-    return [
-        Endpoint(
-            name="quota-list",
-            method="GET",
-            path="/v1/quota/{volume}/limit",
-            handler=get_limits,
-            summary="Directories with limits, and how much of them is used.",
-            reply=list[QuotaInfo],
-            parameters=(*PAGED, PATH),
-            errors=(400, 404, 500),
-        )
-    ]

@@ -16,10 +16,16 @@ from gd2raft.rest.call import Call
 from gd2raft.rest.command_routes import modified
 from gd2raft.rest.pages import from_cursor, paged, wants_page
 from gd2raft.rest.reply import Reply
-from gd2raft.rest.routes import KEY, ONLINE, PAGED, READ, VALUE, VOLUME, WAIT, Endpoint
+from gd2raft.rest.routes import KEY, ONLINE, PAGED, READ, VALUE, VOLUME, Routes
+
+ROUTES = Routes(parameters=READ)
 
 
+@ROUTES.add(
+    "GET /v1/peers", "peer-list", list[schemas.PeerInfo], parameters=(*PAGED, KEY, VALUE, ONLINE)
+)
 async def list_peers(call: Call) -> Reply:
+    """The peers of the pool."""
     view, online = call.view(), call.api.online()
     online_only = call.truth("online")
     peers = (
@@ -31,7 +37,9 @@ async def list_peers(call: Call) -> Reply:
     return Reply(body=[schemas.peer_info(p, online) for p in page], headers=headers)
 
 
+@ROUTES.add("GET /v1/peers/{peer}", "peer-get", schemas.PeerInfo, etag=True, errors=(404,))
 async def get_peer(call: Call) -> Reply:
+    """A peer, by id, name or address."""
     view = call.view()
     peer = lookup.peer(view, call.fields["peer"])
     return Reply(
@@ -39,7 +47,15 @@ async def get_peer(call: Call) -> Reply:
     )
 
 
+@ROUTES.add(
+    "GET /v1/volumes",
+    "volume-list",
+    list[schemas.VolumeInfo],
+    parameters=(*PAGED, KEY, VALUE),
+    scope="any",
+)
 async def list_volumes(call: Call) -> Reply:
+    """All volumes."""
     view = call.view()
     own = (v for v in from_cursor(call, model.VOLUMES, view.volume) if call.access.sees(v.id))
     volumes = (v for v in own if wanted(call, v.metadata))
@@ -48,7 +64,9 @@ async def list_volumes(call: Call) -> Reply:
     return Reply(body=infos, headers=headers)
 
 
+@ROUTES.add("GET /v1/volumes/{volume}", "volume-get", schemas.VolumeInfo, etag=True, errors=(404,))
 async def get_volume(call: Call) -> Reply:
+    """A volume, by name or id."""
     view = call.view()
     volume = lookup.volume(view, call.fields["volume"])
     return Reply(
@@ -57,7 +75,11 @@ async def get_volume(call: Call) -> Reply:
     )
 
 
+@ROUTES.add(
+    "GET /v1/volumes/{volume}/bricks", "volume-bricks", list[schemas.BrickStatus], errors=(404,)
+)
 async def get_bricks(call: Call) -> Reply:
+    """State of a volume's bricks, asked of their peers."""
     view = call.view()
     volume = lookup.volume(view, call.fields["volume"])
     hosts = schemas.hosts_of_volume(view, volume)
@@ -67,7 +89,11 @@ async def get_bricks(call: Call) -> Reply:
     )
 
 
+@ROUTES.add(
+    "GET /v1/volumes/{volume}/status", "volume-status", schemas.VolumeStatus, errors=(400, 404)
+)
 async def get_status(call: Call) -> Reply:
+    """Whether a volume serves, and its size."""
     view = call.view()
     volume = lookup.volume(view, call.fields["volume"])
     if volume.state is not model.VolumeState.STARTED:
@@ -84,29 +110,49 @@ async def get_status(call: Call) -> Reply:
     )
 
 
+@ROUTES.add(
+    "GET /v1/volumes/{volume}/description", "volume-description", dict[str, Any], errors=(404,)
+)
 async def get_description(call: Call) -> Reply:
+    """VOLUME.json for `gd2volgen render`: what this peer's volfiles are made from (credentials are
+    hidden).
+    """
     volume = lookup.volume(call.view(), call.fields["volume"])
     return Reply(body=dict(call.api.describe(volume)))
 
 
+@ROUTES.add(
+    "GET /v1/volumes/{volume}/options", "volume-options", list[schemas.OptionInfo], errors=(404,)
+)
 async def get_options(call: Call) -> Reply:
+    """Options of a volume, with defaults."""
     volume = lookup.volume(call.view(), call.fields["volume"])
     version = lookup.op_version(call.view())
     return Reply(body=options.volume_options(call.api.option_table, volume, version))
 
 
+@ROUTES.add(
+    "GET /v1/volumes/{volume}/options/{option}", "volume-option", schemas.OptionInfo, errors=(404,)
+)
 async def get_option(call: Call) -> Reply:
+    """One option of a volume."""
     volume = lookup.volume(call.view(), call.fields["volume"])
     version, name = lookup.op_version(call.view()), call.fields["option"]
     return Reply(body=options.volume_option(call.api.option_table, volume, version, name))
 
 
+@ROUTES.add("GET /v1/options", "option-help", list[schemas.OptionHelp], scope="any")
 async def get_option_help(call: Call) -> Reply:
+    """All options that can be set, with what they do."""
     return Reply(body=options.option_help(call.api.option_table))
 
 
+@ROUTES.add("GET /v1/volumes/options-group", "option-groups", list[schemas.OptionGroupInfo])
 async def list_option_groups(call: Call) -> Reply:
-    """What a volume gets by a name: a file of the machine before what GlusterFS brings."""
+    """Groups of options that a volume can be given at once.
+
+    What a volume gets by a name: a file of the machine before what GlusterFS brings.
+    """
     groups = {**call.api.option_table.groups, **await call.api.option_group_files()}
     builtin = [schemas.option_group(name, found, builtin=True) for name, found in groups.items()]
     stored = [
@@ -125,11 +171,15 @@ async def list_option_groups(call: Call) -> Reply:
     )
 
 
+@ROUTES.add("GET /v1/cluster/options", "cluster-options", list[schemas.GlobalOptionInfo])
 async def get_global_options(call: Call) -> Reply:
+    """Options of the whole pool."""
     return Reply(body=options.global_options(call.api.option_table, call.view()))
 
 
+@ROUTES.add("GET /v1/cluster/status", "cluster-status", schemas.ClusterStatus, parameters=PAGED)
 async def get_cluster_status(call: Call) -> Reply:
+    """Voters, leader, quorum: as this peer sees it."""
     full, notices = await asyncio.gather(call.api.full_disks(), call.api.notices())
     status = {**call.api.cluster_status(), "notices": notices}
     page, headers = paged(call, status.get("peers", []), lambda peer: peer["id"])
@@ -139,20 +189,35 @@ async def get_cluster_status(call: Call) -> Reply:
     return Reply(body=status, headers=headers)
 
 
+@ROUTES.add("GET /v1/cluster/voters", "cluster-voters-get", schemas.VotersInfo)
 async def get_voters(call: Call) -> Reply:
+    """How many peers shall vote, and who does."""
     return Reply(body=schemas.voters_info(call.view(), call.api.cluster_status()))
 
 
+@ROUTES.add(
+    "GET /v1/transactions", "transaction-list", list[transactions.TransactionInfo], parameters=PAGED
+)
 async def list_transactions(call: Call) -> Reply:
+    """Commands that haven't ended, or whose undo some peer still has to do."""
     page, headers = paged(call, transactions.all_transactions(call.view()), lambda t: t.id)
     return Reply(body=page, headers=headers)
 
 
+@ROUTES.add(
+    "GET /v1/transactions/{transaction}",
+    "transaction-get",
+    transactions.TransactionInfo,
+    errors=(404,),
+)
 async def get_transaction(call: Call) -> Reply:
+    """A command: whether and how it ended."""
     return Reply(body=transactions.one_transaction(call.view(), call.fields["transaction"]))
 
 
+@ROUTES.add("GET /v1/jobs", "job-list", list[jobs.JobInfo], parameters=(*PAGED, VOLUME))
 async def list_jobs(call: Call) -> Reply:
+    """The latest long work of each volume, with its progress asked of its peers."""
     wanted_of = call.query.get("volume")
     found = [job for job in jobs.all_jobs(call.view()) if wanted_of in (None, job.volume)]
     page, headers = paged(call, found, lambda job: job.id)
@@ -171,183 +236,3 @@ def wanted(call: Call, metadata: dict[str, str]) -> bool:
 
 def etag(view: model.View, key: str) -> dict[str, str]:
     return {"ETag": f'"{modified(view, key)}"'}
-
-
-def read_endpoints() -> list[Endpoint]:
-    def get(path: str, name: str, handler: Any, reply: Any, summary: str, **more: Any) -> Endpoint:
-        return Endpoint(
-            method="GET",
-            path=path,
-            name=name,
-            handler=handler,
-            reply=reply,
-            summary=summary,
-            **{"parameters": READ, **more},
-        )
-
-    missing: dict[str, object] = {"errors": (404,)}
-    page: dict[str, object] = {"parameters": (*PAGED, KEY, VALUE)}
-    return [
-        get(
-            "/v1/peers",
-            "peer-list",
-            list_peers,
-            list[schemas.PeerInfo],
-            "The peers of the pool.",
-            parameters=(*PAGED, KEY, VALUE, ONLINE),
-        ),
-        get(
-            "/v1/peers/{peer}",
-            "peer-get",
-            get_peer,
-            schemas.PeerInfo,
-            "A peer, by id, name or address.",
-            etag=True,
-            **missing,
-        ),
-        get(
-            "/v1/volumes",
-            "volume-list",
-            list_volumes,
-            list[schemas.VolumeInfo],
-            "All volumes.",
-            scope="any",
-            **page,
-        ),
-        get(
-            "/v1/volumes/{volume}",
-            "volume-get",
-            get_volume,
-            schemas.VolumeInfo,
-            "A volume, by name or id.",
-            etag=True,
-            **missing,
-        ),
-        get(
-            "/v1/volumes/{volume}/bricks",
-            "volume-bricks",
-            get_bricks,
-            list[schemas.BrickStatus],
-            "State of a volume's bricks, asked of their peers.",
-            **missing,
-        ),
-        get(
-            "/v1/volumes/{volume}/status",
-            "volume-status",
-            get_status,
-            schemas.VolumeStatus,
-            "Whether a volume serves, and its size.",
-            errors=(400, 404),
-        ),
-        get(
-            "/v1/volumes/{volume}/description",
-            "volume-description",
-            get_description,
-            dict[str, Any],
-            "VOLUME.json for `gd2volgen render`: what this peer's volfiles are made from (credentials are hidden).",
-            **missing,
-        ),
-        get(
-            "/v1/volumes/{volume}/options",
-            "volume-options",
-            get_options,
-            list[schemas.OptionInfo],
-            "Options of a volume, with defaults.",
-            **missing,
-        ),
-        get(
-            "/v1/volumes/{volume}/options/{option}",
-            "volume-option",
-            get_option,
-            schemas.OptionInfo,
-            "One option of a volume.",
-            **missing,
-        ),
-        get(
-            "/v1/volumes/options-group",
-            "option-groups",
-            list_option_groups,
-            list[schemas.OptionGroupInfo],
-            "Groups of options that a volume can be given at once.",
-        ),
-        get(
-            "/v1/options",
-            "option-help",
-            get_option_help,
-            list[schemas.OptionHelp],
-            "All options that can be set, with what they do.",
-            scope="any",
-        ),
-        get(
-            "/v1/cluster/options",
-            "cluster-options",
-            get_global_options,
-            list[schemas.GlobalOptionInfo],
-            "Options of the whole pool.",
-        ),
-        get(
-            "/v1/transactions",
-            "transaction-list",
-            list_transactions,
-            list[transactions.TransactionInfo],
-            "Commands that haven't ended, or whose undo some peer still has to do.",
-            parameters=PAGED,
-        ),
-        get(
-            "/v1/transactions/{transaction}",
-            "transaction-get",
-            get_transaction,
-            transactions.TransactionInfo,
-            "A command: whether and how it ended.",
-            **missing,
-        ),
-        get(
-            "/v1/jobs",
-            "job-list",
-            list_jobs,
-            list[jobs.JobInfo],
-            "The latest long work of each volume, with its progress asked of its peers.",
-            parameters=(*PAGED, VOLUME),
-        ),
-        get(
-            "/v1/jobs/{job}",
-            "job-get",
-            jobs.get_job,
-            jobs.JobInfo,
-            "One job, with its progress asked of its peers.",
-            scope="any",
-            parameters=(*READ, WAIT),
-            **missing,
-        ),
-        get(
-            "/v1/volumes/{volume}/rebalance",
-            "rebalance-status",
-            jobs.get_rebalance,
-            jobs.JobInfo,
-            "How far a rebalance is, asked of its peers.",
-            errors=(400, 404),
-        ),
-        get(
-            "/v1/volumes/{volume}/remove-brick",
-            "remove-brick-status",
-            jobs.get_remove_brick,
-            jobs.JobInfo,
-            "How far the bricks that are to be removed are emptied.",
-            errors=(400, 404),
-        ),
-        get(
-            "/v1/cluster/voters",
-            "cluster-voters-get",
-            get_voters,
-            schemas.VotersInfo,
-            "How many peers shall vote, and who does.",
-        ),
-        get(
-            "/v1/cluster/status",
-            "cluster-status",
-            get_cluster_status,
-            schemas.ClusterStatus,
-            "Voters, leader, quorum: as this peer sees it.",
-            parameters=PAGED,
-        ),
-    ]

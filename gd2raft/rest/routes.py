@@ -8,10 +8,12 @@ from __future__ import annotations
 import functools
 import re
 from collections.abc import Awaitable, Callable, Iterable, Mapping
-from typing import TYPE_CHECKING, Any
+from types import MethodType
+from typing import TYPE_CHECKING, Any, TypeVar
 from urllib.parse import unquote_to_bytes
 
 import msgspec
+from msgspec.structs import replace
 
 from gd2raft.core.plan import BadExtension, NotFound, Refused
 from gd2raft.core.users import Role, Scope
@@ -21,6 +23,7 @@ if TYPE_CHECKING:
     from gd2raft.rest.call import Call
 
 Handler = Callable[["Call"], Awaitable[Reply]]
+H = TypeVar("H", bound=Callable[..., Awaitable[Reply]])
 
 _BAD_ESCAPE = re.compile(r"%(?![0-9A-Fa-f]{2})")
 
@@ -43,7 +46,7 @@ _SECONDS_TO_600, _SECONDS_TO_300 = (
     r"^0{0,3}([1-9][0-9]?|[1-5][0-9]{2}|600)s?$",
     r"^0{0,3}([1-2]?[0-9]{1,2}|300)s?$",
 )
-"""The defaults of api.Limits in a pattern (a test compares them)."""
+"""The defaults of backend.Limits in a pattern (a test compares them)."""
 
 MIN_REVISION = Parameter(
     "min-revision",
@@ -132,6 +135,40 @@ class Endpoint(msgspec.Struct, frozen=True, kw_only=True):
         ('volume', 'name')
         """
         return fields_of(self.path)
+
+
+class Routes(list[Endpoint]):
+    """The routes of one file, each declared at its handler. The first paragraph of the handler's
+    docstring is the route's summary; `defaults` and `more` are fields of Endpoint.
+
+    >>> routes = Routes()
+    >>> @routes.add("GET /ping", "ping", public=True)
+    ... async def ping(call):
+    ...     "Whether the daemon answers."
+    >>> routes[0].path, routes[0].summary
+    ('/ping', 'Whether the daemon answers.')
+    """
+
+    def __init__(self, **defaults: Any) -> None:
+        super().__init__()
+        self._defaults = defaults
+
+    def add(self, route: str, name: str, reply: Any = None, **more: Any) -> Callable[[H], H]:
+        method, path = route.split()
+
+        def declare(handler: H) -> H:
+            summary = " ".join((handler.__doc__ or "").partition("\n\n")[0].split())
+            given = {"summary": summary, **self._defaults, **more}
+            self.append(
+                Endpoint(name=name, method=method, path=path, handler=handler, reply=reply, **given)
+            )
+            return handler
+
+        return declare
+
+    def of(self, owner: object) -> list[Endpoint]:
+        """Where the handlers are methods: bound to this object."""
+        return [replace(e, handler=MethodType(e.handler, owner)) for e in self]
 
 
 @functools.cache

@@ -18,7 +18,7 @@ from gd2raft.rest.backend import Answered
 from gd2raft.rest.call import Call
 from gd2raft.rest.pages import paged_in_groups
 from gd2raft.rest.reply import Reply
-from gd2raft.rest.routes import PAGED, READ, TIMEOUT, Endpoint, Parameter
+from gd2raft.rest.routes import PAGED, READ, TIMEOUT, Parameter, Routes
 
 ASK_S = 20.0
 TOOL_S = 24.0
@@ -41,6 +41,7 @@ TYPE = Parameter(
 )
 
 SETTLES = ("bigger-file", "latest-mtime", "source-brick")
+ROUTES = Routes()
 
 
 class HealEntry(schemas.Shape, frozen=True, kw_only=True):
@@ -133,7 +134,23 @@ def healable(call: Call) -> model.Volume:
     return volume
 
 
+@ROUTES.add(
+    "GET /v1/volumes/{volume}/{what}/heal-info",
+    "heal-info-of",
+    list[BrickHealInfo],
+    path_values={"what": tuple(filter(None, INFO_OPS))},
+    parameters=PAGED,
+    errors=(400, 404, 500),
+)
+@ROUTES.add(
+    "GET /v1/volumes/{volume}/heal-info",
+    "heal-info",
+    list[BrickHealInfo],
+    parameters=PAGED,
+    errors=(400, 404, 500),
+)
 async def get_info(call: Call) -> Reply:
+    """Entries that wait to be healed, brick by brick."""
     volume = healable(call)
     wanted = call.fields.get("what", "")
     if wanted not in INFO_OPS:
@@ -221,7 +238,15 @@ def brick_info(found: Mapping[str, Any], owners: Mapping[str, str]) -> BrickHeal
     )
 
 
+@ROUTES.add(
+    "GET /v1/volumes/{volume}/heal-count",
+    "heal-count",
+    list[HealCount],
+    parameters=READ,
+    errors=(400, 404),
+)
 async def get_count(call: Call) -> Reply:
+    """How many entries each brick has noted."""
     view = call.view()
     volume = healable(call)
     found = await call.api.ask(volume, "heal-count", {}, peers=volume.peer_ids(), timeout_s=ASK_S)
@@ -229,7 +254,15 @@ async def get_count(call: Call) -> Reply:
     return Reply(body=[heal_count(volume, b, hosts, of_brick(found, b)) for b in volume.bricks()])
 
 
+@ROUTES.add(
+    "GET /v1/volumes/{volume}/heal-statistics",
+    "heal-statistics",
+    list[HealStatistics],
+    parameters=READ,
+    errors=(400, 404),
+)
 async def get_statistics(call: Call) -> Reply:
+    """What the self-heal daemons have done lately, brick by brick."""
     volume = healable(call)
     found = await call.api.ask(
         volume, "heal-statistics", {}, peers=volume.peer_ids(), timeout_s=ASK_S
@@ -271,7 +304,16 @@ def heal_count(
     )
 
 
+@ROUTES.add(
+    "POST /v1/volumes/{volume}/heal",
+    "heal",
+    HealBegun,
+    role="operator",
+    parameters=(TYPE, TIMEOUT),
+    errors=(400, 404, 500),
+)
 async def launch(call: Call) -> Reply:
+    """Tell the self-heal daemons to begin."""
     await call.body()
     volume = healable(call)
     kind = call.query.get("type", "index")
@@ -316,7 +358,19 @@ def sets_of(volume: model.Volume, kind: str, online: Mapping[str, int]) -> dict[
     return found
 
 
+@ROUTES.add(
+    "POST /v1/volumes/{volume}/split-brain/{operation}",
+    "split-brain",
+    Settled,
+    role="operator",
+    request=SplitBrainRequest,
+    parameters=(TIMEOUT,),
+    not_in_body=("volume", "operation"),
+    path_values={"operation": SETTLES},
+    errors=(400, 404, 500),
+)
 async def settle(call: Call) -> Reply:
+    """Settle a split-brain: bigger-file, latest-mtime or source-brick."""
     given = body.decode_object(await call.body())
     request = body.to_request(
         SplitBrainRequest,
@@ -408,75 +462,3 @@ async def local(
             code="heal-tool",
         )
     return answered.value
-
-
-def endpoints() -> list[Endpoint]:
-    infos: dict[str, Any] = {
-        "handler": get_info,
-        "reply": list[BrickHealInfo],
-        "parameters": PAGED,
-        "errors": (400, 404, 500),
-    }
-    summary = "Entries that wait to be healed, brick by brick."
-    return [
-        Endpoint(
-            name="heal-info",
-            method="GET",
-            path="/v1/volumes/{volume}/heal-info",
-            summary=summary,
-            **infos,
-        ),
-        Endpoint(
-            name="heal-info-of",
-            method="GET",
-            path="/v1/volumes/{volume}/{what}/heal-info",
-            summary=summary,
-            path_values={"what": tuple(filter(None, INFO_OPS))},
-            **infos,
-        ),
-        Endpoint(
-            name="heal-count",
-            method="GET",
-            path="/v1/volumes/{volume}/heal-count",
-            handler=get_count,
-            summary="How many entries each brick has noted.",
-            reply=list[HealCount],
-            parameters=READ,
-            errors=(400, 404),
-        ),
-        Endpoint(
-            name="heal-statistics",
-            method="GET",
-            path="/v1/volumes/{volume}/heal-statistics",
-            handler=get_statistics,
-            summary="What the self-heal daemons have done lately, brick by brick.",
-            reply=list[HealStatistics],
-            parameters=READ,
-            errors=(400, 404),
-        ),
-        Endpoint(
-            name="heal",
-            role="operator",
-            method="POST",
-            path="/v1/volumes/{volume}/heal",
-            handler=launch,
-            summary="Tell the self-heal daemons to begin.",
-            reply=HealBegun,
-            parameters=(TYPE, TIMEOUT),
-            errors=(400, 404, 500),
-        ),
-        Endpoint(
-            name="split-brain",
-            role="operator",
-            method="POST",
-            path="/v1/volumes/{volume}/split-brain/{operation}",
-            handler=settle,
-            summary="Settle a split-brain: bigger-file, latest-mtime or source-brick.",
-            reply=Settled,
-            request=SplitBrainRequest,
-            parameters=(TIMEOUT,),
-            not_in_body=("volume", "operation"),
-            path_values={"operation": SETTLES},
-            errors=(400, 404, 500),
-        ),
-    ]

@@ -26,21 +26,25 @@ from gd2raft.rest import (
     bitrot,
     devices,
     diagnostics,
+    events,
     exports,
     health,
     invitations,
+    jobs,
     maintenance,
     plain_http,
     quota,
+    read_routes,
     self_heal,
+    system,
     upgrade,
     volume_tls,
+    watch,
     webhooks,
 )
 from gd2raft.rest.backend import Api, Limits, Log
 from gd2raft.rest.call import Call, base_headers, request_id
 from gd2raft.rest.command_routes import command_endpoints
-from gd2raft.rest.events import Events
 from gd2raft.rest.heketi.server import HeketiServer
 from gd2raft.rest.heketi.tokens import Keys
 from gd2raft.rest.http_call import HttpCall
@@ -48,14 +52,10 @@ from gd2raft.rest.local import LocalCall, LocalRequest
 from gd2raft.rest.metrics import Metrics, OfDaemon
 from gd2raft.rest.pages import with_pages
 from gd2raft.rest.protocol import HttpServer, Protocol
-from gd2raft.rest.read_routes import read_endpoints
 from gd2raft.rest.reply import Internal, Late, NotAllowed, Reply, error_reply
 from gd2raft.rest.routes import Endpoint, Router
 from gd2raft.rest.scrape import Scrape, is_scrape
-from gd2raft.rest.system import System
 from gd2raft.rest.ui import files, history, sessions
-from gd2raft.rest.ui.sessions import Sessions
-from gd2raft.rest.watch import Watches
 
 HANDLER_GRACE_S = 5.0
 """What a handler may take beyond the client's time-out before it is cut off: by then its own
@@ -96,31 +96,33 @@ class RestServer:
     async def start(self) -> None:
         self._http = HttpServer(self._respond, self.limits, self._respond_broken)
         self.metrics = Metrics(self.api, self._http.count, self._of_daemon)
-        self._watches = Watches()
+        self._watches = watch.Watches()
         outlets = exports.Exports()
         self._heketi = HeketiServer(self.api, self.log, outlets, self._heketi_keys)
-        system = System(lambda: self.endpoints, self._http.count, self.metrics, self._watches)
         endpoints = [
-            *read_endpoints(),
+            *read_routes.ROUTES,
+            *jobs.ROUTES,
             *command_endpoints(self._commands),
-            *self_heal.endpoints(),
-            *diagnostics.endpoints(),
-            *maintenance.endpoints(),
-            *upgrade.endpoints(),
-            *invitations.endpoints(),
-            *quota.endpoints(),
-            *bitrot.endpoints(),
-            *devices.endpoints(),
-            *outlets.endpoints(),
-            *Events(self._watches).endpoints(),
-            *self._health.endpoints(),
-            *webhooks.endpoints(),
-            *accounts.endpoints(),
-            *volume_tls.endpoints(),
-            *files.endpoints(),
-            *Sessions(self.auth_required).endpoints(),
-            *history.endpoints(),
-            *system.endpoints(),
+            *self_heal.ROUTES,
+            *diagnostics.ROUTES,
+            *maintenance.ROUTES,
+            *upgrade.ROUTES,
+            *invitations.ROUTES,
+            *quota.ROUTES,
+            *bitrot.ROUTES,
+            *devices.ROUTES,
+            *exports.ROUTES.of(outlets),
+            *events.ROUTES.of(events.Events(self._watches)),
+            *health.ROUTES.of(self._health),
+            *webhooks.ROUTES,
+            *accounts.ROUTES,
+            *volume_tls.ROUTES,
+            *plain_http.ROUTES,
+            *files.ROUTES,
+            *sessions.ROUTES.of(sessions.Sessions(self.auth_required)),
+            *history.ROUTES,
+            *system.ROUTES.of(system.System(lambda: self.endpoints, self.metrics, self._watches)),
+            *watch.ROUTES.of(self._watches),
             self._heketi.described(),
         ]
         self._router = Router(map(with_pages, endpoints))

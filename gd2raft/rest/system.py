@@ -16,8 +16,8 @@ from gd2raft.rest.call import Call
 from gd2raft.rest.metrics import Metrics
 from gd2raft.rest.openapi import openapi
 from gd2raft.rest.reply import Reply
-from gd2raft.rest.routes import CONSISTENCY, MIN_REVISION, Endpoint, Parameter
-from gd2raft.rest.watch import STREAM_TYPE, Watches
+from gd2raft.rest.routes import Endpoint, Routes
+from gd2raft.rest.watch import Watches
 
 KINDS = (
     model.CLUSTER,
@@ -29,34 +29,37 @@ KINDS = (
     model.TRANSACTIONS,
     model.RESULTS,
 )
+ROUTES = Routes()
 
 
 class System:
-    """`endpoints`: all of the server's, asked when they are needed; `connections`: how many are
-    open.
-    """
+    """`endpoints`: all of the server's, asked when they are needed."""
 
     def __init__(
         self,
         endpoints: Callable[[], tuple[Endpoint, ...]],
-        connections: Callable[[], int],
         metrics: Metrics,
         watches: Watches,
     ) -> None:
         self._endpoints = endpoints
-        self._connections = connections
         self._metrics = metrics
         self._watches = watches
         self._openapi: bytes = b""
         self._started = asyncio.get_running_loop().time()
 
+    @ROUTES.add("GET /version", "version", schemas.VersionInfo, scope="any")
     async def version(self, call: Call) -> Reply:
+        """Versions of daemon and API."""
         return Reply(body=schemas.VersionInfo(glusterd_version=call.api.version))
 
+    @ROUTES.add("GET /ping", "ping", schemas.Pong, public=True)
     async def ping(self, call: Call) -> Reply:
+        """Whether the daemon answers."""
         return Reply(body=schemas.Pong())
 
+    @ROUTES.add("GET /endpoints", "endpoints", list[schemas.EndpointInfo], public=True)
     async def list_endpoints(self, call: Call) -> Reply:
+        """All routes."""
         return Reply(
             body=[
                 schemas.EndpointInfo(
@@ -70,7 +73,9 @@ class System:
             ]
         )
 
+    @ROUTES.add("GET /statedump", "statedump", schemas.Statedump)
     async def statedump(self, call: Call) -> Reply:
+        """What this daemon holds, in numbers."""
         reader = call.view().reader
         counts = Counter({prefix.rstrip("/"): len(reader.list(prefix)) for prefix in KINDS})
         return Reply(
@@ -80,96 +85,33 @@ class System:
                 version=call.api.version,
                 revision=call.revision,
                 uptime_s=int(asyncio.get_running_loop().time() - self._started),
-                connections=self._connections(),
+                connections=self._metrics.connections(),
                 watches=self._watches.open,
                 keys=dict(counts),
                 cluster=dict(call.api.cluster_status()),
             )
         )
 
+    @ROUTES.add("GET /metrics", "metrics", public=True, media=TEXT_TYPE)
     async def metrics(self, call: Call) -> Reply:
+        """Counters for Prometheus."""
         return Reply(
             body=self._metrics.steady() + self._metrics.counters(),
             content_type=TEXT_TYPE,
         )
 
+    @ROUTES.add("GET /openapi.json", "openapi", dict[str, Any], scope="any")
     async def openapi(self, call: Call) -> Reply:
+        """This description."""
         self._openapi = self._openapi or msgspec.json.encode(
             openapi(self._endpoints(), call.api.version)
         )
         return Reply(body=self._openapi)
 
-    def endpoints(self) -> list[Endpoint]:
-        def get(path: str, handler: Any, reply: Any, summary: str, **more: Any) -> Endpoint:
-            name = path.rpartition("/")[2].removesuffix(".json")
-            return Endpoint(
-                method="GET",
-                path=path,
-                name=name,
-                handler=handler,
-                reply=reply,
-                summary=summary,
-                **more,
-            )
-
-        return [
-            get(
-                "/version",
-                self.version,
-                schemas.VersionInfo,
-                "Versions of daemon and API.",
-                scope="any",
-            ),
-            get("/ping", self.ping, schemas.Pong, "Whether the daemon answers.", public=True),
-            get(
-                "/endpoints",
-                self.list_endpoints,
-                list[schemas.EndpointInfo],
-                "All routes.",
-                public=True,
-            ),
-            get("/openapi.json", self.openapi, dict[str, Any], "This description.", scope="any"),
-            get(
-                "/metrics",
-                self.metrics,
-                None,
-                "Counters for Prometheus.",
-                public=True,
-                media=TEXT_TYPE,
-            ),
-            get(
-                "/statedump",
-                self.statedump,
-                schemas.Statedump,
-                "What this daemon holds, in numbers.",
-            ),
-            get(
-                "/v1/watch",
-                self._watches.watch,
-                None,
-                "Changes as server-sent events.",
-                media=STREAM_TYPE,
-                errors=(400, 410, 429),
-                parameters=(
-                    MIN_REVISION,
-                    CONSISTENCY,
-                    Parameter(
-                        "prefix",
-                        "Only what is stored under this: volumes/, peers/, bricks/, options/, locks/, cluster.",
-                    ),
-                    Parameter(
-                        "from-revision",
-                        "Changes after this revision; a Last-Event-ID header goes before it. Default: from now on.",
-                        "integer",
-                    ),
-                ),
-            ),
-        ]
-
 
 def type_name(type_: Any) -> str:
     """
-    >>> type_name(list[shapes.PeerInfo]), type_name(None)
+    >>> type_name(list[schemas.PeerInfo]), type_name(None)
     ('[PeerInfo]', '')
     """
     if type_ is None:

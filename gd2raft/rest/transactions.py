@@ -84,7 +84,7 @@ def leftovers(view: model.View) -> dict[str, list[tuple[str, Leftover]]]:
     found: dict[str, list[tuple[str, Leftover]]] = {}
     for key, item in view.reader.list(model.LEFTOVERS):
         if key.count("/") < 2:
-            continue  # the Raft core key of a peer's leftovers
+            continue  # the guard key of a peer's leftovers
         left = model.load(key, item.value, Leftover)
         found.setdefault(left.transaction, []).append((key.split("/")[1], left))
     return found

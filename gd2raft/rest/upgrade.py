@@ -15,9 +15,10 @@ from gd2raft.core.plan import Failed, Moved, Request
 from gd2raft.rest import body, schemas
 from gd2raft.rest.call import Call
 from gd2raft.rest.reply import Reply
-from gd2raft.rest.routes import Endpoint
+from gd2raft.rest.routes import Routes
 
 TRIES = 5
+ROUTES = Routes()
 
 
 class Mode(StrEnum):
@@ -46,14 +47,25 @@ class UpgradeInfo(schemas.Shape, frozen=True, kw_only=True):
     waiting_for: list[str]
 
 
+@ROUTES.add("GET /v1/cluster/upgrade", "cluster-upgrade-get", UpgradeInfo)
 async def get_upgrade(call: Call) -> Reply:
+    """Whether the pool uses all that its newest daemon can, and what that waits for."""
     found = features.upgrade_status(call.view(), call.api.online().keys())
     if not found:
         raise Failed("this peer doesn't know its pool yet", hint="try again", http=503)
     return Reply(body=msgspec.convert(found, UpgradeInfo))
 
 
+@ROUTES.add(
+    "POST /v1/cluster/upgrade",
+    "cluster-upgrade",
+    UpgradeInfo,
+    role="admin",
+    request=SetUpgrade,
+    errors=(400, 409, 503),
+)
 async def set_upgrade(call: Call) -> Reply:
+    """Hold the pool's feature level, so that peers can go back, or let it rise."""
     request = body.to_request(SetUpgrade, body.decode_object(await call.body()))
     for _ in range(TRIES):
         view = call.view()
@@ -67,27 +79,3 @@ async def set_upgrade(call: Call) -> Reply:
         except Moved:
             continue
     raise Moved("the pool's record is being changed by others", hint="try again", http=409)
-
-
-def endpoints() -> list[Endpoint]:
-    return [
-        Endpoint(
-            name="cluster-upgrade-get",
-            method="GET",
-            path="/v1/cluster/upgrade",
-            handler=get_upgrade,
-            summary="Whether the pool uses all that its newest daemon can, and what that waits for.",
-            reply=UpgradeInfo,
-        ),
-        Endpoint(
-            name="cluster-upgrade",
-            role="admin",
-            method="POST",
-            path="/v1/cluster/upgrade",
-            handler=set_upgrade,
-            summary="Hold the pool's feature level, so that peers can go back, or let it rise.",
-            reply=UpgradeInfo,
-            request=SetUpgrade,
-            errors=(400, 409, 503),
-        ),
-    ]

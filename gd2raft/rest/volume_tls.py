@@ -13,15 +13,16 @@ from gd2raft.commands import lookup
 from gd2raft.core import volume_authority
 from gd2raft.core.plan import Refused
 from gd2raft.core.volume_tls import PEER_NAMES, spoken
-from gd2raft.rest import accounts, plain_http
+from gd2raft.rest import accounts
 from gd2raft.rest.body import decode_object, to_request
 from gd2raft.rest.call import Call
 from gd2raft.rest.events import record_event
 from gd2raft.rest.reply import Reply
-from gd2raft.rest.routes import READ, Endpoint
+from gd2raft.rest.routes import READ, Routes
 from gd2raft.rest.schemas import Shape
 
 NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._@-]{0,63}")
+ROUTES = Routes()
 
 
 class BrickTls(Shape, frozen=True, kw_only=True):
@@ -53,7 +54,11 @@ class ClientCertificate(Shape, frozen=True, kw_only=True):
     authority: str
 
 
+@ROUTES.add(
+    "GET /v1/volumes/{volume}/tls", "volume-tls-get", VolumeTlsInfo, parameters=READ, errors=(404,)
+)
 async def get_tls(call: Call) -> Reply:
+    """Which bricks of a volume talk TLS."""
     view = call.view()
     volume = lookup.volume(view, call.fields["volume"])
     bricks = [
@@ -71,7 +76,16 @@ async def get_tls(call: Call) -> Reply:
     )
 
 
+@ROUTES.add(
+    "POST /v1/clients/certificate",
+    "client-certificate",
+    ClientCertificate,
+    role="admin",
+    request=CertificateWish,
+    errors=(400, 403, 500, 503),
+)
 async def make_certificate(call: Call) -> Reply:
+    """A new certificate with which a machine mounts volumes that talk TLS."""
     accounts.check_private(call)
     name = to_request(CertificateWish, decode_object(await call.body())).name
     if not NAME.fullmatch(name) or fnmatchcase(name, PEER_NAMES):
@@ -93,30 +107,3 @@ async def make_certificate(call: Call) -> Reply:
     return Reply(
         body=ClientCertificate(name=name, certificate=certificate, key=key, authority=authority)
     )
-
-
-def endpoints() -> list[Endpoint]:
-    return [
-        Endpoint(
-            name="volume-tls-get",
-            method="GET",
-            path="/v1/volumes/{volume}/tls",
-            handler=get_tls,
-            reply=VolumeTlsInfo,
-            summary="Which bricks of a volume talk TLS.",
-            parameters=READ,
-            errors=(404,),
-        ),
-        Endpoint(
-            name="client-certificate",
-            method="POST",
-            path="/v1/clients/certificate",
-            role="admin",
-            handler=make_certificate,
-            request=CertificateWish,
-            reply=ClientCertificate,
-            summary="A new certificate with which a machine mounts volumes that talk TLS.",
-            errors=(400, 403, 500, 503),
-        ),
-        *plain_http.endpoints(),
-    ]

@@ -22,13 +22,23 @@ from gd2raft.rest import accounts, auth, schemas
 from gd2raft.rest.backend import Watch
 from gd2raft.rest.call import Call
 from gd2raft.rest.reply import Internal, Reply, Sink, error_body
-from gd2raft.rest.routes import REVISION_MAX
+from gd2raft.rest.routes import READ, REVISION_MAX, Parameter, Routes
 from gd2raft.rest.ui import sessions
 
 STREAM_TYPE = "text/event-stream; charset=utf-8"
 Show = Callable[[Sequence[Event]], bytes]
 """Changes as server-sent events; nothing for those that the client doesn't see."""
 PREFIXES = (model.CLUSTER, model.PEERS, model.VOLUMES, model.BRICKS, "options/", model.LOCKS)
+PREFIX = Parameter(
+    "prefix",
+    "Only what is stored under this: volumes/, peers/, bricks/, options/, locks/, cluster.",
+)
+FROM_REVISION = Parameter(
+    "from-revision",
+    "Changes after this revision; a Last-Event-ID header goes before it. Default: from now on.",
+    "integer",
+)
+ROUTES = Routes()
 
 
 class WatchReply(schemas.Shape, frozen=True, kw_only=True):
@@ -58,7 +68,15 @@ class Watches:
     def end(self) -> None:
         self._ended.set()
 
+    @ROUTES.add(
+        "GET /v1/watch",
+        "watch",
+        media=STREAM_TYPE,
+        errors=(400, 410, 429),
+        parameters=(*READ, PREFIX, FROM_REVISION),
+    )
     async def watch(self, call: Call) -> Reply:
+        """Changes as server-sent events."""
         prefix = call.query.get("prefix", "")
         if not any(known.startswith(prefix) or prefix.startswith(known) for known in PREFIXES):
             raise Refused(
@@ -176,7 +194,7 @@ def show(call: Call, event: Event) -> WatchReply | None:
         if event.key.startswith(prefix) and (prefix.endswith("/") or event.key == prefix):
             name = event.key[len(prefix) :]
             if kind == "brick" and "/" not in name:
-                return None  # the Raft core key of a peer's bricks
+                return None  # the guard key of a peer's bricks
             return WatchReply(
                 revision=event.revision,
                 kind=kind,

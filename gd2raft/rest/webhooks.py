@@ -19,12 +19,13 @@ from gd2raft.core.webhooks import Webhook, body_of
 from gd2raft.rest import body
 from gd2raft.rest.call import Call
 from gd2raft.rest.reply import Reply
-from gd2raft.rest.routes import READ, Endpoint
+from gd2raft.rest.routes import READ, Routes
 
 SEND_S = 10.0
 TOKEN_S = 60
 TEST = "TEST"
 """Name of the event that a test sends, as gluster-eventsapi has it."""
+ROUTES = Routes()
 
 
 class NotTaken(Exception):
@@ -90,15 +91,27 @@ def token_for(webhook: Webhook, message: dict[str, Any]) -> str:
     return jwt.encode(claims, webhook.secret, algorithm="HS256")
 
 
+@ROUTES.add("GET /v1/events/webhook", "webhook-list", list[str], role="admin", parameters=READ)
 async def list_webhooks(call: Call) -> Reply:
+    """URLs that events are sent to."""
     return Reply(
         body=[hook.webhook.url for hook in webhooks.hooks(call.view())],
         warnings=[found.what for found in health_checks.of_webhooks(call.view())],
     )
 
 
+@ROUTES.add(
+    "POST /v1/events/webhook/test",
+    "webhook-test",
+    role="admin",
+    request=WebhookAdd,
+    errors=(400, 500),
+)
 async def test_webhook(call: Call) -> Reply:
-    """Sent by this peer; the leader sends the others."""
+    """Send a test event to a URL, from this peer.
+
+    Sent by this peer; the leader sends the others.
+    """
     request = body.to_request(WebhookAdd, body.decode_object(await call.body()))
     request.check_body()
     webhook = Webhook(url=request.url, token=request.token, secret=request.secret)
@@ -115,28 +128,3 @@ async def test_webhook(call: Call) -> Reply:
                 code="not-taken",
             ) from None
     return Reply()
-
-
-def endpoints() -> list[Endpoint]:
-    return [
-        Endpoint(
-            name="webhook-list",
-            role="admin",
-            method="GET",
-            path="/v1/events/webhook",
-            handler=list_webhooks,
-            reply=list[str],
-            summary="URLs that events are sent to.",
-            parameters=READ,
-        ),
-        Endpoint(
-            name="webhook-test",
-            role="admin",
-            method="POST",
-            path="/v1/events/webhook/test",
-            handler=test_webhook,
-            request=WebhookAdd,
-            summary="Send a test event to a URL, from this peer.",
-            errors=(400, 500),
-        ),
-    ]

@@ -13,62 +13,49 @@ from gd2raft.rest.heketi.maintenance import change_settings
 from gd2raft.rest.heketi.read_routes import check_cluster
 from gd2raft.rest.heketi.replies import json_reply
 from gd2raft.rest.reply import Reply
-from gd2raft.rest.routes import Endpoint
+from gd2raft.rest.routes import Routes
+
+ROUTES = Routes()
 
 
+@ROUTES.add(
+    "POST /clusters",
+    "cluster-create",
+    schemas.Cluster,
+    status=201,
+    request=ClusterCreate,
+    errors=(422, 503),
+)
 async def create(call: Call) -> Reply:
-    """Adopt the pool: 201, however often."""
+    """The pool, with these flags.
+
+    Adopt the pool: 201, however often.
+    """
     flags = parse(ClusterCreate, await call.body(any_type=True))
     await change_settings(call, file=flags.file, block=flags.block)
     return json_reply(schemas.cluster(call.view(), call.api.cluster_id(), call.api.peer_id), 201)
 
 
+@ROUTES.add(
+    "POST /clusters/{id}/flags", "cluster-flags", request=ClusterFlags, errors=(404, 422, 503)
+)
 async def set_flags(call: Call) -> Reply:
+    """Change the flags."""
     check_cluster(call)
     flags = parse(ClusterFlags, await call.body(any_type=True))
     await change_settings(call, file=flags.file, block=flags.block)
     return Reply()
 
 
+@ROUTES.add("DELETE /clusters/{id}", "cluster-delete", errors=(404, 409, 503))
 async def delete(call: Call) -> Reply:
-    """A pool without nodes forgets its flags; it stays, for it is this daemon's."""
+    """A pool without nodes forgets its flags.
+
+    A pool without nodes forgets its flags; it stays, for it is this daemon's.
+    """
     check_cluster(call)
     view = call.view()
     if schemas.nodes(view):
         raise Conflict("the cluster has nodes", hint="delete them first")
     await change_settings(call, file=True, block=False)
     return Reply()
-
-
-def endpoints() -> list[Endpoint]:
-    one = "/clusters/{id}"
-    return [
-        Endpoint(
-            method="POST",
-            path="/clusters",
-            name="cluster-create",
-            handler=create,
-            summary="The pool, with these flags.",
-            status=201,
-            reply=schemas.Cluster,
-            request=ClusterCreate,
-            errors=(422, 503),
-        ),
-        Endpoint(
-            method="POST",
-            path=f"{one}/flags",
-            name="cluster-flags",
-            handler=set_flags,
-            summary="Change the flags.",
-            request=ClusterFlags,
-            errors=(404, 422, 503),
-        ),
-        Endpoint(
-            method="DELETE",
-            path=one,
-            name="cluster-delete",
-            handler=delete,
-            summary="A pool without nodes forgets its flags.",
-            errors=(404, 409, 503),
-        ),
-    ]

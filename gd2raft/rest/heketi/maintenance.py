@@ -18,15 +18,18 @@ from gd2raft.rest.heketi import schemas
 from gd2raft.rest.heketi.bodies import ModeRequest, parse
 from gd2raft.rest.heketi.replies import Invalid, NotOffered, json_reply
 from gd2raft.rest.reply import Reply
-from gd2raft.rest.routes import Endpoint
+from gd2raft.rest.routes import Routes
 
 NO_BLOCK = "block volumes are not offered: gluster-block is no part of this daemon"
 KINDS = ("clusters", "nodes", "devices", "volumes", "bricks", "blockvolumes", "pendingoperations")
 TOLD_MAX = 1000
 """Inconsistencies that are written out."""
+ROUTES = Routes()
 
 
+@ROUTES.add("GET /db/dump", "db-dump", dict[str, Any])
 async def dump(call: Call) -> Reply:
+    """The state as heketi's tables."""
     return json_reply(tables(call))
 
 
@@ -61,8 +64,12 @@ def tables(call: Call) -> dict[str, Any]:
     }
 
 
+@ROUTES.add("GET /internal/state/examine/gluster", "examine", dict[str, Any])
 async def examine(call: Call) -> Reply:
-    """The state against what runs: `report` has every difference, in words."""
+    """The state against what runs.
+
+    The state against what runs: `report` has every difference, in words.
+    """
     view = call.view()
     drift = [text for _, text in inconsistencies(view)]
     online = call.api.online()
@@ -86,9 +93,12 @@ async def offline(call: Call, view: model.View, volume: model.Volume) -> AsyncIt
             yield f"brick {hex_of(brick.id)} of volume {volume.name} on {view.host(brick.peer_id)}:{brick.path} is offline: {why}"
 
 
+@ROUTES.add("GET /db/check", "db-check", dict[str, Any])
 async def check(call: Call) -> Reply:
-    """Whether the allocation records agree: every placed brick has its space, every space its brick, and no
-    device is given away twice.
+    """Whether the allocation records of devices and volumes agree.
+
+    Whether the allocation records agree: every placed brick has its space, every space its brick,
+    and no device is given away twice.
     """
     view = call.view()
     problems = inconsistencies(view)
@@ -157,11 +167,15 @@ def inconsistencies(view: model.View) -> list[tuple[str, str]]:
     return found
 
 
+@ROUTES.add("GET /admin", "mode", schemas.ModeBody)
 async def get_mode(call: Call) -> Reply:
+    """normal or read-only."""
     return json_reply(schemas.ModeBody(state=heketi.settings(call.view()).mode))
 
 
+@ROUTES.add("POST /admin", "mode-set", status=204, request=ModeRequest, errors=(409, 501))
 async def set_mode(call: Call) -> Reply:
+    """Let heketi's endpoints change nothing, or let them again."""
     wanted = parse(ModeRequest, await call.body(any_type=True)).state
     if wanted == "local-client":
         raise NotOffered(
@@ -181,99 +195,37 @@ async def change_settings(call: Call, **changes: Any) -> heketi.Settings:
     return changed
 
 
+@ROUTES.add("GET /internal/logging", "logging", schemas.LogLevels)
 async def get_logging(call: Call) -> Reply:
+    """Level of the daemon's log."""
     return json_reply(schemas.LogLevels(loglevel={"glusterfs": call.api.log_level.lower()}))
 
 
-def refused(text: str) -> Any:
+def not_offered(route: str, name: str, text: str) -> None:
+    @ROUTES.add(route, name, status=501, summary=f"Not offered: {text}.")
     async def handle(call: Call) -> Reply:
         raise NotOffered(text)
 
-    return handle
+
+not_offered(
+    "POST /internal/logging",
+    "logging-set",
+    "the level of the log is loglevel in the daemon's configuration",
+)
+not_offered("POST /blockvolumes", "blockvolume-create", NO_BLOCK)
+not_offered("DELETE /blockvolumes/{id}", "blockvolume-delete", NO_BLOCK)
+not_offered("POST /blockvolumes/{id}/expand", "blockvolume-expand", NO_BLOCK)
+not_offered("POST /volumes/{id}/block-restriction", "volume-block-restriction", NO_BLOCK)
 
 
-def endpoints(exports: Exports) -> list[Endpoint]:
+def backup_route(exports: Exports) -> Routes:
+    routes = Routes()
+
+    @routes.add("GET /backup/db", "db-backup", media=FILE_TYPE, errors=(429,))
     async def backup(call: Call) -> Reply:
+        """The pool's whole state, for gd2 cluster restore."""
         reply = await exports.export(call)
-        return msgspec.structs.replace(
-            reply,
-            headers={**reply.headers, "Content-Disposition": "attachment; filename=heketi.db"},
-        )
+        named = {"Content-Disposition": "attachment; filename=heketi.db"}
+        return msgspec.structs.replace(reply, headers={**reply.headers, **named})
 
-    def route(
-        method: str, path: str, name: str, handler: Any, summary: str, **more: Any
-    ) -> Endpoint:
-        return Endpoint(
-            method=method, path=path, name=name, handler=handler, summary=summary, **more
-        )
-
-    def not_offered(method: str, path: str, name: str, text: str) -> Endpoint:
-        return route(method, path, name, refused(text), f"Not offered: {text}.", status=501)
-
-    block = "/blockvolumes"
-    return [
-        route(
-            "GET",
-            "/db/dump",
-            "db-dump",
-            dump,
-            "The state as heketi's tables.",
-            reply=dict[str, Any],
-        ),
-        route(
-            "GET",
-            "/db/check",
-            "db-check",
-            check,
-            "Whether the allocation records of devices and volumes agree.",
-            reply=dict[str, Any],
-        ),
-        route(
-            "GET",
-            "/backup/db",
-            "db-backup",
-            backup,
-            "The pool's whole state, for gd2 cluster restore.",
-            media=FILE_TYPE,
-            errors=(429,),
-        ),
-        route("GET", "/admin", "mode", get_mode, "normal or read-only.", reply=schemas.ModeBody),
-        route(
-            "POST",
-            "/admin",
-            "mode-set",
-            set_mode,
-            "Let heketi's endpoints change nothing, or let them again.",
-            status=204,
-            request=ModeRequest,
-            errors=(409, 501),
-        ),
-        route(
-            "GET",
-            "/internal/logging",
-            "logging",
-            get_logging,
-            "Level of the daemon's log.",
-            reply=schemas.LogLevels,
-        ),
-        not_offered(
-            "POST",
-            "/internal/logging",
-            "logging-set",
-            "the level of the log is loglevel in the daemon's configuration",
-        ),
-        route(
-            "GET",
-            "/internal/state/examine/gluster",
-            "examine",
-            examine,
-            "The state against what runs.",
-            reply=dict[str, Any],
-        ),
-        not_offered("POST", block, "blockvolume-create", NO_BLOCK),
-        not_offered("DELETE", f"{block}/{{id}}", "blockvolume-delete", NO_BLOCK),
-        not_offered("POST", f"{block}/{{id}}/expand", "blockvolume-expand", NO_BLOCK),
-        not_offered(
-            "POST", "/volumes/{id}/block-restriction", "volume-block-restriction", NO_BLOCK
-        ),
-    ]
+    return routes

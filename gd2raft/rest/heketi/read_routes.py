@@ -6,7 +6,7 @@ From this peer's own state.
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import TypeVar
 
 from gd2raft.core import devices, heketi, model
 from gd2raft.core.devices import hex_of
@@ -15,20 +15,27 @@ from gd2raft.rest.call import Call
 from gd2raft.rest.heketi import schemas
 from gd2raft.rest.heketi.replies import TEXT_TYPE, id_not_found, json_reply
 from gd2raft.rest.reply import Reply
-from gd2raft.rest.routes import Endpoint
+from gd2raft.rest.routes import Routes
 
 T = TypeVar("T")
+ROUTES = Routes()
 
 
+@ROUTES.add("GET /hello", "hello", public=True, media=TEXT_TYPE)
 async def hello(call: Call) -> Reply:
+    """Whether the daemon answers."""
     return Reply(body=b"Hello from Heketi", content_type=TEXT_TYPE)
 
 
+@ROUTES.add("GET /clusters", "cluster-list", schemas.Clusters)
 async def list_clusters(call: Call) -> Reply:
+    """The pool: there is one."""
     return json_reply(schemas.Clusters(clusters=[hex_of(call.api.cluster_id())]))
 
 
+@ROUTES.add("GET /clusters/{id}", "cluster-info", schemas.Cluster, errors=(404, 503))
 async def get_cluster(call: Call) -> Reply:
+    """The pool, with its nodes and volumes."""
     check_cluster(call)
     return json_reply(schemas.cluster(call.view(), call.api.cluster_id(), call.api.peer_id))
 
@@ -38,36 +45,52 @@ def check_cluster(call: Call) -> None:
         raise id_not_found()
 
 
+@ROUTES.add("GET /nodes", "node-list", schemas.Nodes)
 async def list_nodes(call: Call) -> Reply:
+    """Ids of the pool's peers."""
     return json_reply(schemas.Nodes(nodes=schemas.node_ids(call.view(), call.api.peer_id)))
 
 
+@ROUTES.add("GET /nodes/{id}", "node-info", schemas.Node, errors=(404, 503))
 async def get_node(call: Call) -> Reply:
+    """A peer with its devices."""
     peer = await node_of(call)
     return json_reply(schemas.node(call.view(), peer, call.api.cluster_id()))
 
 
+@ROUTES.add("GET /devices/{id}", "device-info", schemas.Device, errors=(404, 503))
 async def get_device(call: Call) -> Reply:
+    """A device with its bricks."""
     return json_reply(schemas.device(call.view(), await device_of(call)))
 
 
+@ROUTES.add("GET /volumes", "volume-list", schemas.Volumes)
 async def list_volumes(call: Call) -> Reply:
+    """Ids of all volumes."""
     return json_reply(schemas.Volumes(volumes=schemas.volume_ids(call.view())))
 
 
+@ROUTES.add("GET /volumes/{id}", "volume-info", schemas.Volume, errors=(404, 503))
 async def get_volume(call: Call) -> Reply:
+    """A volume."""
     return json_reply(schemas.volume(call.view(), await volume_of(call), call.api.cluster_id()))
 
 
+@ROUTES.add("GET /blockvolumes", "blockvolume-list", schemas.BlockVolumes)
 async def list_blockvolumes(call: Call) -> Reply:
+    """Empty: there are no block volumes."""
     return json_reply(schemas.BlockVolumes())
 
 
+@ROUTES.add("GET /blockvolumes/{id}", "blockvolume-info", errors=(404,))
 async def no_blockvolume(call: Call) -> Reply:
+    """404: there are no block volumes."""
     raise id_not_found()
 
 
+@ROUTES.add("GET /operations", "operations", schemas.OperationCounts)
 async def get_operations(call: Call) -> Reply:
+    """How many operations there are."""
     found, online = heketi.operations(call.view()), call.api.online()
     going = [o for o in found if o.outcome is Outcome.PENDING]
     stale = sum(1 for o in going if o.driver not in online)
@@ -78,7 +101,9 @@ async def get_operations(call: Call) -> Reply:
     )
 
 
+@ROUTES.add("GET /operations/pending", "operation-list", schemas.PendingOperations)
 async def list_pending(call: Call) -> Reply:
+    """Operations that haven't ended."""
     online = call.api.online()
     going = [o for o in heketi.operations(call.view()) if o.outcome is Outcome.PENDING]
     return json_reply(
@@ -86,7 +111,9 @@ async def list_pending(call: Call) -> Reply:
     )
 
 
+@ROUTES.add("GET /operations/pending/{id}", "operation-info", schemas.PendingDetails, errors=(404,))
 async def get_pending(call: Call) -> Reply:
+    """One of them."""
     found = heketi.operation(call.view(), call.fields["id"].lower())
     if found is None or found.outcome is not Outcome.PENDING:
         raise id_not_found()
@@ -138,96 +165,3 @@ async def found_in(call: Call, find: Callable[[model.View], T | None]) -> T:
     if (found := find(call.view())) is None:
         raise id_not_found()
     return found
-
-
-def endpoints() -> list[Endpoint]:
-    def get(path: str, name: str, handler: Any, reply: Any, summary: str, **more: Any) -> Endpoint:
-        return Endpoint(
-            method="GET",
-            path=path,
-            name=name,
-            handler=handler,
-            reply=reply,
-            summary=summary,
-            **more,
-        )
-
-    missing: dict[str, object] = {"errors": (404, 503)}
-    return [
-        get(
-            "/hello",
-            "hello",
-            hello,
-            None,
-            "Whether the daemon answers.",
-            public=True,
-            media=TEXT_TYPE,
-        ),
-        get(
-            "/clusters", "cluster-list", list_clusters, schemas.Clusters, "The pool: there is one."
-        ),
-        get(
-            "/clusters/{id}",
-            "cluster-info",
-            get_cluster,
-            schemas.Cluster,
-            "The pool, with its nodes and volumes.",
-            **missing,
-        ),
-        get("/nodes", "node-list", list_nodes, schemas.Nodes, "Ids of the pool's peers."),
-        get(
-            "/nodes/{id}",
-            "node-info",
-            get_node,
-            schemas.Node,
-            "A peer with its devices.",
-            **missing,
-        ),
-        get(
-            "/devices/{id}",
-            "device-info",
-            get_device,
-            schemas.Device,
-            "A device with its bricks.",
-            **missing,
-        ),
-        get("/volumes", "volume-list", list_volumes, schemas.Volumes, "Ids of all volumes."),
-        get("/volumes/{id}", "volume-info", get_volume, schemas.Volume, "A volume.", **missing),
-        get(
-            "/blockvolumes",
-            "blockvolume-list",
-            list_blockvolumes,
-            schemas.BlockVolumes,
-            "Empty: there are no block volumes.",
-        ),
-        get(
-            "/blockvolumes/{id}",
-            "blockvolume-info",
-            no_blockvolume,
-            None,
-            "404: there are no block volumes.",
-            errors=(404,),
-        ),
-        get(
-            "/operations",
-            "operations",
-            get_operations,
-            schemas.OperationCounts,
-            "How many operations there are.",
-        ),
-        get(
-            "/operations/pending",
-            "operation-list",
-            list_pending,
-            schemas.PendingOperations,
-            "Operations that haven't ended.",
-        ),
-        get(
-            "/operations/pending/{id}",
-            "operation-info",
-            get_pending,
-            schemas.PendingDetails,
-            "One of them.",
-            errors=(404,),
-        ),
-    ]

@@ -17,13 +17,12 @@ from gd2raft.core.plan import CommandError, NotFound
 from gd2raft.rest.backend import Api, Log
 from gd2raft.rest.call import Call
 from gd2raft.rest.exports import Exports
-from gd2raft.rest.heketi import clusters, maintenance, read_routes, replies, tokens
+from gd2raft.rest.heketi import clusters, maintenance, read_routes, replies, tokens, write_routes
 from gd2raft.rest.heketi.openapi import document
 from gd2raft.rest.heketi.operations import KINDS
 from gd2raft.rest.heketi.queue import Queue
 from gd2raft.rest.heketi.tokens import Keys
 from gd2raft.rest.heketi.work import clock
-from gd2raft.rest.heketi.write_routes import Writes
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import Endpoint, Router
 
@@ -88,10 +87,11 @@ class HeketiServer:
         return Router(
             [
                 asked,
-                *read_routes.endpoints(),
-                *clusters.endpoints(),
-                *Writes(self.queue).endpoints(),
-                *maintenance.endpoints(self._exports),
+                *read_routes.ROUTES,
+                *clusters.ROUTES,
+                *write_routes.ROUTES.of(write_routes.Writes(self.queue)),
+                *maintenance.ROUTES,
+                *maintenance.backup_route(self._exports),
             ]
         )
 

@@ -6,7 +6,6 @@ A handler checks what can be told at once, and makes an operation of the rest.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any
 
 import msgspec
 
@@ -31,10 +30,11 @@ from gd2raft.rest.heketi.queue import Queue
 from gd2raft.rest.heketi.read_routes import device_of, found_in, node_of, volume_of
 from gd2raft.rest.heketi.replies import Invalid, json_reply
 from gd2raft.rest.reply import Reply
-from gd2raft.rest.routes import Endpoint
+from gd2raft.rest.routes import Routes
 
 STATE_S = 30.0
 DISKS, MEMORY = "/dev/", "/dev/shm/"
+ROUTES = Routes(status=202, errors=(409, 422, 429, 501))
 
 
 class Writes:
@@ -43,9 +43,12 @@ class Writes:
 
     # nodes
 
+    @ROUTES.add("POST /nodes", "node-add", request=requests.NodeAdd)
     async def add_node(self, call: Call) -> Reply:
-        """A peer of the pool that heketi's clients never added (the first one, at least) is
-        adopted: it gets zone and names.
+        """Let a peer join the pool, or name one that is in it.
+
+        A peer of the pool that heketi's clients never added (the first one, at least) is adopted:
+        it gets zone and names.
         """
         body = parse(requests.NodeAdd, await call.body(any_type=True))
         requests.check_node(body)
@@ -75,7 +78,9 @@ class Writes:
         }
         return await self._queue.submit(call, "node-add", request)
 
+    @ROUTES.add("DELETE /nodes/{id}", "node-delete")
     async def delete_node(self, call: Call) -> Reply:
+        """Let a peer without devices leave the pool; the only one forgets its name."""
         peer = await node_of(call)
         if found := devices.of_peer(call.view(), peer.id):
             raise Conflict(
@@ -86,13 +91,24 @@ class Writes:
             raise Conflict("a peer can't remove itself from the pool", hint="ask another peer")
         return await self._queue.submit(call, "node-delete", {"peer": peer.id})
 
+    @ROUTES.add("POST /nodes/{id}/state", "node-state", request=requests.StateChange)
     async def set_node_state(self, call: Call) -> Reply:
+        """failed: the bricks of its devices are moved away."""
         peer = await node_of(call)
         state = requests.check_state(parse(requests.StateChange, await call.body(any_type=True)))
         check_offline_first(State(peer.state), state, f"node {hex_of(peer.id)}")
         return await self._queue.submit(call, "node-state", {"peer": peer.id, "state": state.value})
 
+    @ROUTES.add(
+        "POST /nodes/{id}/tags",
+        "node-tags",
+        dict[str, str],
+        request=requests.TagsChange,
+        status=200,
+        errors=(409, 422),
+    )
     async def tag_node(self, call: Call) -> Reply:
+        """The tags of a node hold for its devices."""
         peer = await node_of(call)
         body = parse(requests.TagsChange, await call.body(any_type=True))
         requests.check_tags_change(body)
@@ -109,8 +125,11 @@ class Writes:
 
     # devices
 
+    @ROUTES.add("POST /devices", "device-add", request=requests.DeviceAddBody)
     async def add_device(self, call: Call) -> Reply:
-        """/dev/NAME is a disk for LVM; another path, and what is in /dev/shm, a folder for files on
+        """A disk (/dev/NAME), or a folder for files on loop devices.
+
+        /dev/NAME is a disk for LVM; another path, and what is in /dev/shm, a folder for files on
         loop devices.
         """
         body = parse(requests.DeviceAddBody, await call.body(any_type=True))
@@ -130,7 +149,9 @@ class Writes:
         request = DeviceAdd(peer=peer.id, device=body.name, provisioner=provisioner, tags=body.tags)
         return await self._queue.submit(call, "device-add", requests.as_data(request))
 
+    @ROUTES.add("DELETE /devices/{id}", "device-delete")
     async def delete_device(self, call: Call) -> Reply:
+        """Remove a failed device without bricks."""
         device = await device_of(call)
         data = await call.body(any_type=True)
         force = parse(requests.DeviceDelete, data).forceforget if data.strip() else False
@@ -147,7 +168,9 @@ class Writes:
             call, "device-delete", {"peer": device.peer_id, "device": device.id, "force": force}
         )
 
+    @ROUTES.add("POST /devices/{id}/state", "device-state", request=requests.StateChange)
     async def set_device_state(self, call: Call) -> Reply:
+        """failed: its bricks are moved away."""
         device = await device_of(call)
         state = requests.check_state(parse(requests.StateChange, await call.body(any_type=True)))
         check_offline_first(device.state, state, f"device {device.id}")
@@ -157,14 +180,27 @@ class Writes:
             {"peer": device.peer_id, "device": device.id, "state": state.value},
         )
 
+    @ROUTES.add("GET /devices/{id}/resync", "device-resync")
     async def resync_device(self, call: Call) -> Reply:
-        """The one GET that begins an operation."""
+        """Look again how large a device is.
+
+        The one GET that begins an operation.
+        """
         device = await device_of(call)
         return await self._queue.submit(
             call, "device-resync", {"peer": device.peer_id, "device": device.id}
         )
 
+    @ROUTES.add(
+        "POST /devices/{id}/tags",
+        "device-tags",
+        dict[str, str],
+        request=requests.TagsChange,
+        status=200,
+        errors=(409, 422),
+    )
     async def tag_device(self, call: Call) -> Reply:
+        """Tags by which volumes ask for devices."""
         device = await device_of(call)
         body = parse(requests.TagsChange, await call.body(any_type=True))
         requests.check_tags_change(body)
@@ -181,7 +217,9 @@ class Writes:
         after = devices.find(call.view(), device.id)
         return json_reply(after.tags if after is not None else {})
 
+    @ROUTES.add("POST /bricks/to-evict/{id}", "brick-evict")
     async def evict_brick(self, call: Call) -> Reply:
+        """Move a brick to another device."""
         volume, brick = await found_in(call, lambda view: brick_of(view, call.fields["id"]))
         request = VolumeReplaceBrick(
             volume=volume.name, src_peerid=brick.peer_id, src_brickpath=brick.path
@@ -190,7 +228,9 @@ class Writes:
 
     # volumes
 
+    @ROUTES.add("POST /volumes", "volume-create", request=requests.VolumeCreateBody)
     async def create_volume(self, call: Call) -> Reply:
+        """Make a volume by size, and start it."""
         body = parse(requests.VolumeCreateBody, await call.body(any_type=True))
         request = requests.volume_create(
             body, self._queue.new_uuid(call), hex_of(call.api.cluster_id())
@@ -203,7 +243,9 @@ class Writes:
             )
         return await self._queue.submit(call, "volume-create", requests.as_data(request))
 
+    @ROUTES.add("POST /volumes/{id}/expand", "volume-expand", request=requests.VolumeExpandBody)
     async def expand_volume(self, call: Call) -> Reply:
+        """So many GiB more."""
         volume = await volume_of(call)
         size = parse(requests.VolumeExpandBody, await call.body(any_type=True)).expand_size
         requests.check_size("expand_size", size)
@@ -212,13 +254,17 @@ class Writes:
             call, "volume-expand", {"volume": volume.id, "expand": requests.as_data(request)}
         )
 
+    @ROUTES.add("DELETE /volumes/{id}", "volume-delete")
     async def delete_volume(self, call: Call) -> Reply:
+        """Stop and delete a volume, with its data."""
         volume = await volume_of(call)
         return await self._queue.submit(
             call, "volume-delete", {"volume": volume.id, "name": volume.name}
         )
 
+    @ROUTES.add("POST /volumes/{id}/clone", "volume-clone", request=requests.CloneBody)
     async def clone_volume(self, call: Call) -> Reply:
+        """A copy of a volume, started."""
         source = await volume_of(call)
         body = parse(requests.CloneBody, await call.body(any_type=True))
         request = requests.volume_clone(body, source.name, self._queue.new_uuid(call))
@@ -228,139 +274,14 @@ class Writes:
 
     # operations
 
+    @ROUTES.add("POST /operations/pending/cleanup", "operation-cleanup")
     async def cleanup(self, call: Call) -> Reply:
+        """Nothing to do: it goes on by itself."""
         data = await call.body(any_type=True)
         body = parse(requests.Cleanup, data) if data.strip() else requests.Cleanup()
         if len(body.operations) > 32:
             raise Invalid("operations: at most 32 ids are possible")
         return await self._queue.submit(call, "cleanup", {})
-
-    def endpoints(self) -> list[Endpoint]:
-        def post(
-            path: str, name: str, handler: Any, request: Any, summary: str, **more: Any
-        ) -> Endpoint:
-            given: dict[str, Any] = {
-                "method": "POST",
-                "status": 202,
-                "errors": (409, 422, 429, 501),
-                **more,
-            }
-            return Endpoint(
-                path=path, name=name, handler=handler, request=request, summary=summary, **given
-            )
-
-        def delete(path: str, name: str, handler: Any, summary: str) -> Endpoint:
-            return post(path, name, handler, None, summary, method="DELETE")
-
-        node, device, volume = "/nodes/{id}", "/devices/{id}", "/volumes/{id}"
-        tags: dict[str, Any] = {"status": 200, "reply": dict[str, str], "errors": (409, 422)}
-        return [
-            post(
-                "/nodes",
-                "node-add",
-                self.add_node,
-                requests.NodeAdd,
-                "Let a peer join the pool, or name one that is in it.",
-            ),
-            delete(
-                node,
-                "node-delete",
-                self.delete_node,
-                "Let a peer without devices leave the pool; the only one forgets its name.",
-            ),
-            post(
-                f"{node}/state",
-                "node-state",
-                self.set_node_state,
-                requests.StateChange,
-                "failed: the bricks of its devices are moved away.",
-            ),
-            post(
-                f"{node}/tags",
-                "node-tags",
-                self.tag_node,
-                requests.TagsChange,
-                "The tags of a node hold for its devices.",
-                **tags,
-            ),
-            post(
-                "/devices",
-                "device-add",
-                self.add_device,
-                requests.DeviceAddBody,
-                "A disk (/dev/NAME), or a folder for files on loop devices.",
-            ),
-            delete(
-                device,
-                "device-delete",
-                self.delete_device,
-                "Remove a failed device without bricks.",
-            ),
-            post(
-                f"{device}/state",
-                "device-state",
-                self.set_device_state,
-                requests.StateChange,
-                "failed: its bricks are moved away.",
-            ),
-            post(
-                f"{device}/resync",
-                "device-resync",
-                self.resync_device,
-                None,
-                "Look again how large a device is.",
-                method="GET",
-            ),
-            post(
-                f"{device}/tags",
-                "device-tags",
-                self.tag_device,
-                requests.TagsChange,
-                "Tags by which volumes ask for devices.",
-                **tags,
-            ),
-            post(
-                "/bricks/to-evict/{id}",
-                "brick-evict",
-                self.evict_brick,
-                None,
-                "Move a brick to another device.",
-            ),
-            post(
-                "/volumes",
-                "volume-create",
-                self.create_volume,
-                requests.VolumeCreateBody,
-                "Make a volume by size, and start it.",
-            ),
-            post(
-                f"{volume}/expand",
-                "volume-expand",
-                self.expand_volume,
-                requests.VolumeExpandBody,
-                "So many GiB more.",
-            ),
-            delete(
-                volume,
-                "volume-delete",
-                self.delete_volume,
-                "Stop and delete a volume, with its data.",
-            ),
-            post(
-                f"{volume}/clone",
-                "volume-clone",
-                self.clone_volume,
-                requests.CloneBody,
-                "A copy of a volume, started.",
-            ),
-            post(
-                "/operations/pending/cleanup",
-                "operation-cleanup",
-                self.cleanup,
-                None,
-                "Nothing to do: it goes on by itself.",
-            ),
-        ]
 
 
 def check_offline_first(now: State, wanted: State, what: str) -> None:

@@ -10,7 +10,7 @@ from typing import NamedTuple
 from gd2raft.core.plan import NotFound
 from gd2raft.rest.call import Call
 from gd2raft.rest.reply import Reply
-from gd2raft.rest.routes import Endpoint
+from gd2raft.rest.routes import Routes
 
 TYPES = {
     "html": "text/html; charset=utf-8",
@@ -28,6 +28,7 @@ HEADERS = {
     "Cache-Control": "no-cache",
 }
 """no-cache: asked for again each time, by ETag, so that an upgraded daemon shows its own pages."""
+ROUTES = Routes()
 
 
 class File(NamedTuple):
@@ -36,11 +37,15 @@ class File(NamedTuple):
     etag: str
 
 
+@ROUTES.add("GET /ui", "dashboard", media=TYPES["html"], public=True)
 async def page(call: Call) -> Reply:
+    """The dashboard, for a browser."""
     return _reply(call, "index.html")
 
 
+@ROUTES.add("GET /ui/{file}", "dashboard-file", media="*/*", errors=(404,), public=True)
 async def file(call: Call) -> Reply:
+    """A file of the dashboard."""
     return _reply(call, call.fields["file"])
 
 
@@ -63,27 +68,3 @@ def files() -> dict[str, File]:
             etag = f'"{hashlib.sha256(body).hexdigest()[:16]}"'
             made[each.name] = File(body, TYPES[ending], etag)
     return made
-
-
-def endpoints() -> list[Endpoint]:
-    return [
-        Endpoint(
-            name="dashboard",
-            method="GET",
-            path="/ui",
-            handler=page,
-            media=TYPES["html"],
-            public=True,
-            summary="The dashboard, for a browser.",
-        ),
-        Endpoint(
-            name="dashboard-file",
-            method="GET",
-            path="/ui/{file}",
-            handler=file,
-            media="*/*",
-            errors=(404,),
-            public=True,
-            summary="A file of the dashboard.",
-        ),
-    ]

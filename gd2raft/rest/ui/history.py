@@ -12,11 +12,12 @@ from gd2raft.core import model, throughput
 from gd2raft.core.throughput import SLOT_S, SLOTS_KEPT, Load
 from gd2raft.rest.call import Call
 from gd2raft.rest.reply import Reply
-from gd2raft.rest.routes import Endpoint
+from gd2raft.rest.routes import Routes
 from gd2raft.rest.schemas import Shape
 from gd2raft.rest.self_heal import of_brick
 
 ASK_S = 10.0
+ROUTES = Routes()
 
 
 class Sample(Shape, frozen=True, kw_only=True):
@@ -40,7 +41,9 @@ class VolumeHistory(Shape, frozen=True, kw_only=True):
     missing: int = 0
 
 
+@ROUTES.add("GET /ui/history/{volume}", "volume-history", VolumeHistory, errors=(404,))
 async def get_history(call: Call) -> Reply:
+    """Throughput and latency of a profiled volume over the last hour."""
     volume = lookup.volume(call.view(), call.fields["volume"])
     if not throughput.is_profiled(volume):
         return Reply(body=VolumeHistory(profiled=False, every_s=SLOT_S, samples=[]))
@@ -70,17 +73,3 @@ def sample(volume: model.Volume, slot: int, bricks: dict[str, Load]) -> Sample:
         calls_s=load.calls,
         latency_us=load.busy_us / load.calls if load.calls else 0.0,
     )
-
-
-def endpoints() -> list[Endpoint]:
-    return [
-        Endpoint(
-            name="volume-history",
-            method="GET",
-            path="/ui/history/{volume}",
-            handler=get_history,
-            reply=VolumeHistory,
-            errors=(404,),
-            summary="Throughput and latency of a profiled volume over the last hour.",
-        )
-    ]

@@ -23,7 +23,7 @@ from gd2raft.rest import accounts, auth
 from gd2raft.rest.body import decode_object, to_request
 from gd2raft.rest.call import Call
 from gd2raft.rest.reply import Reply
-from gd2raft.rest.routes import Endpoint
+from gd2raft.rest.routes import Routes
 from gd2raft.rest.schemas import Shape
 
 COOKIE = "gd2raft"
@@ -31,6 +31,7 @@ AUDIENCE = "dashboard"
 SESSION_S = 12 * 3600
 PATH = "/ui/session"
 HINT = "log in at /ui"
+ROUTES = Routes()
 
 
 class LogIn(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -57,7 +58,11 @@ class Sessions:
     def __init__(self, auth_required: bool) -> None:
         self._needed = auth_required
 
+    @ROUTES.add(
+        "POST /ui/session", "log-in", SessionInfo, request=LogIn, errors=(401, 403), public=True
+    )
     async def log_in(self, call: Call) -> Reply:
+        """Log in to the dashboard: the answer sets a cookie."""
         check_same_origin(call.headers)
         wish = to_request(LogIn, decode_object(await call.body()))
         account = accounts.account_of(call.api, wish.user)
@@ -71,7 +76,9 @@ class Sessions:
         cookie = _cookie(wish.user, account.secret) + ("; Secure" if call.encrypted else "")
         return Reply(body=self._info(call), headers={"Set-Cookie": cookie})
 
+    @ROUTES.add("GET /ui/session", "session", SessionInfo, public=True)
     async def who(self, call: Call) -> Reply:
+        """Who is logged in to the dashboard; user is empty when nobody is."""
         if self._needed:
             with contextlib.suppress(auth.Unauthorized):
                 authenticate(call)
@@ -79,7 +86,9 @@ class Sessions:
             call.user = auth.ANYBODY
         return Reply(body=self._info(call))
 
+    @ROUTES.add("DELETE /ui/session", "log-out", status=204, role="viewer", scope="any")
     async def log_out(self, call: Call) -> Reply:
+        """Log out of the dashboard."""
         gone = f"{COOKIE}=; Path=/; Max-Age=0; HttpOnly; SameSite=Strict"
         return Reply(status=204, headers={"Set-Cookie": gone})
 
@@ -92,40 +101,6 @@ class Sessions:
             needed=self._needed,
             **(accounts.limits_of(call.api, call.access) if call.user else {}),
         )
-
-    def endpoints(self) -> list[Endpoint]:
-        return [
-            Endpoint(
-                name="session",
-                method="GET",
-                path=PATH,
-                handler=self.who,
-                reply=SessionInfo,
-                public=True,
-                summary="Who is logged in to the dashboard; user is empty when nobody is.",
-            ),
-            Endpoint(
-                name="log-in",
-                method="POST",
-                path=PATH,
-                handler=self.log_in,
-                request=LogIn,
-                reply=SessionInfo,
-                errors=(401, 403),
-                public=True,
-                summary="Log in to the dashboard: the answer sets a cookie.",
-            ),
-            Endpoint(
-                name="log-out",
-                method="DELETE",
-                path=PATH,
-                handler=self.log_out,
-                status=204,
-                role="viewer",
-                scope="any",
-                summary="Log out of the dashboard.",
-            ),
-        ]
 
 
 def authenticate(call: Call) -> bool:
