@@ -42,7 +42,7 @@ async def volume_info(call: Call) -> Values:
         name = following[0][0].removeprefix(model.VOLUMES)
     if (volume := view.volume(name)) is None:
         raise Refusal("Volume does not exist", NO_VOLUME, {"count": "0"})
-    info = schemas.volume_info(volume, schemas.hosts_of_volume(view, volume))
+    info = schemas.volume_info(view, volume)
     order = volume.option_order
     listed = sorted(info.options, key=lambda key: order.index(key) if key in order else -1)
     options = {key: info.options[key] for key in listed}

@@ -279,7 +279,7 @@ class Api(Protocol):
         peers: Sequence[str],
         timeout_s: float,
     ) -> Mapping[str, Answered]:
-        """Peer id -> answer of these peers to an ask of gd2raft/asks.
+        """Peer id -> answer of these peers to an ask of gluster/diagnostics.
 
         Never raises for what the world does.
         """

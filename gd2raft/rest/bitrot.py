@@ -10,12 +10,12 @@ from typing import Any
 from gd2raft.commands import bitrot
 from gd2raft.core.plan import Failed, Refused, View
 from gd2raft.rest import schemas
+from gd2raft.rest.asks import ask
 from gd2raft.rest.backend import Answered
 from gd2raft.rest.call import Call
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import READ, TIMEOUT, Routes
 
-ASK_S = 15.0
 ROUTES = Routes()
 
 
@@ -75,7 +75,7 @@ async def get_status(call: Call) -> Reply:
     """What the last scrub has found, peer by peer."""
     view = call.view()
     volume = bitrot.bitrot_volume(View(view.reader), call.fields["volume"])
-    found = await call.api.ask(volume, "scrub-status", {}, peers=volume.peer_ids(), timeout_s=ASK_S)
+    found = await ask(call, volume, "scrub-status", {})
     hosts = schemas.hosts_of_volume(view, volume)
     return Reply(
         body=ScrubStatus(
@@ -122,9 +122,7 @@ async def launch(call: Call) -> Reply:
     """Scrub a volume now."""
     await call.body()
     volume = bitrot.bitrot_volume(View(call.view().reader), call.fields["volume"])
-    found = await call.api.ask(
-        volume, "scrub-ondemand", {}, peers=volume.peer_ids(), timeout_s=ASK_S
-    )
+    found = await ask(call, volume, "scrub-ondemand", {})
     refused = {
         p: str(why) for p, answered in found.items() if (why := answered.value.get("refused", ""))
     }

@@ -17,6 +17,7 @@ from gd2raft.core import model
 from gd2raft.core.plan import Refused
 from gd2raft.core.users import EVERYTHING
 from gd2raft.rest.backend import Api, Limits
+from gd2raft.rest.body import Q, decode_object, to_request
 from gd2raft.rest.reply import Late
 from gd2raft.rest.routes import REVISION_MAX, Endpoint
 
@@ -193,6 +194,10 @@ class Call:
     async def body(self, *, any_type: bool = False) -> bytes:
         """`any_type`: whatever the client calls it. Raises WrongMediaType, TooBig, TooSlow."""
         raise NotImplementedError
+
+    async def parsed(self, type_: type[Q]) -> Q:
+        """The JSON body with the path's fields, as this type. Raises BadBody, and as `body`."""
+        return to_request(type_, decode_object(await self.body()) | self.fields)
 
     # other headers
 

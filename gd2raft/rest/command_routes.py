@@ -55,7 +55,7 @@ def endpoint_of(command: Command[Any]) -> Endpoint:
         handler=handle,
         summary=command.summary,
         status=route.status,
-        reply=_REPLIES[route.reply],
+        reply=_REPLIES[route.reply][0],
         request=command.request,
         not_in_body=(*in_path.values(), *internal),
         statuses=tuple({200, 202} - {route.status}) if route.reply == "job" else (),
@@ -129,9 +129,8 @@ async def reply_with_job(call: Call, command: Command[Any], done: Done) -> Reply
 def reply_to(call: Call, command: Command[Any], done: Done) -> Reply:
     route = command.route
     view = call.view()
-    thing, identity, etag = (
-        _THINGS_OF_REPLY[route.reply](call, view, done) if route.reply != "none" else (None, "", 0)
-    )
+    _, make = _REPLIES[route.reply]
+    thing, identity, etag = make(call, view, done) if make else (None, "", 0)
     headers = {"ETag": f'"{etag}"'} if etag else {}
     if route.status == 201 and identity:
         headers["Location"] = f"{call.raw_path}/{quote(identity, safe='')}"
@@ -147,7 +146,7 @@ def _volume(call: Call, view: model.View, done: Done) -> tuple[Any, str, int]:
     if volume is None:
         raise Gone(f"it was done at revision {done.revision}, but volume {name} is gone since")
     return (
-        schemas.volume_info(volume, schemas.hosts_of_volume(view, volume)),
+        schemas.volume_info(view, volume),
         name,
         modified(view, model.volume_key(name)),
     )
@@ -192,28 +191,20 @@ def _voters(call: Call, view: model.View, done: Done) -> tuple[Any, str, int]:
     return schemas.voters_info(view, call.api.cluster_status()), "", 0
 
 
-_THINGS_OF_REPLY: dict[str, Callable[[Call, model.View, Done], tuple[Any, str, int]]] = {
-    "volume": _volume,
-    "peer": _peer,
-    "peers": _peers,
-    "options": _options,
-    "transaction": _transaction,
-    "voters": _voters,
-    "device": _device,
-    "user": accounts.with_secret,
+_Make = Callable[[Call, model.View, Done], tuple[Any, str, int]]
+_REPLIES: dict[str, tuple[Any, _Make | None]] = {
+    "volume": (schemas.VolumeInfo, _volume),
+    "job": (jobs.JobInfo, None),  # reply_with_job
+    "peer": (schemas.PeerInfo, _peer),
+    "peers": (list[schemas.PeerInfo], _peers),
+    "options": (list[schemas.GlobalOptionInfo], _options),
+    "transaction": (transactions.TransactionInfo, _transaction),
+    "voters": (schemas.VotersInfo, _voters),
+    "device": (devices.DeviceInfo, _device),
+    "user": (accounts.UserInfo, accounts.with_secret),
+    "none": (None, None),
 }
-_REPLIES: dict[str, Any] = {
-    "volume": schemas.VolumeInfo,
-    "job": jobs.JobInfo,
-    "peer": schemas.PeerInfo,
-    "peers": list[schemas.PeerInfo],
-    "options": list[schemas.GlobalOptionInfo],
-    "transaction": transactions.TransactionInfo,
-    "voters": schemas.VotersInfo,
-    "device": devices.DeviceInfo,
-    "user": accounts.UserInfo,
-    "none": None,
-}
+"""`reply` of a route -> the type of its body, and what makes it."""
 
 
 # If-Match

@@ -13,7 +13,7 @@ from gd2raft.commands import lookup
 from gd2raft.commands.volume_create import VolumeCreate, plan_create
 from gd2raft.core import devices, model
 from gd2raft.core.plan import Ids, Plan, View
-from gd2raft.rest import body, schemas
+from gd2raft.rest import schemas
 from gd2raft.rest.backend import SizeInfo
 from gd2raft.rest.call import Call
 from gd2raft.rest.pages import paged
@@ -157,7 +157,7 @@ async def plan_placement(call: Call) -> Reply:
     Plan a create as the leader would, on this peer's own state, and show it; everything that a
     create is refused for is refused here.
     """
-    request = body.to_request(VolumeCreate, body.decode_object(await call.body()))
+    request = await call.parsed(VolumeCreate)
     reader = call.view().reader
     view = View(
         reader,

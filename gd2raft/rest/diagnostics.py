@@ -12,14 +12,13 @@ from gd2raft.commands import lookup
 from gd2raft.core import model
 from gd2raft.core.plan import Failed, Refused, Request
 from gd2raft.core.volume_services import expected
-from gd2raft.rest import body, schemas
+from gd2raft.rest import schemas
+from gd2raft.rest.asks import ask, by_brick, chosen_bricks
 from gd2raft.rest.backend import Answered
 from gd2raft.rest.call import Call
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import READ, TIMEOUT, Parameter, Routes
-from gd2raft.rest.self_heal import of_brick
 
-ASK_S = 15.0
 SERVICES_S = 3.0
 TOP_S = 25.0
 STATUS = ("clients", "mem", "inode", "fd", "callpool")
@@ -223,26 +222,20 @@ _TOP_NUMBERS = (
 )
 async def dump(call: Call) -> Reply:
     """Let processes of a volume write down their state."""
-    given = body.decode_object(await call.body())
-    request = body.to_request(StatedumpRequest, {**given, "volume": call.fields["volume"]})
+    request = await call.parsed(StatedumpRequest)
     volume = lookup.started_volume(call.view(), call.fields["volume"])
     what = [name for name in DUMPED if getattr(request, name)]
     if not what:
         raise Refused("nothing is chosen", hint="bricks, shd or quotad: true", code="bad-request")
     for section in request.sections:
         one_of("section", section, SECTIONS)
-    found = await ask(
-        call,
-        volume,
-        "statedump",
-        {"what": what, "sections": list(dict.fromkeys(request.sections))},
-        TOP_S,
-    )
+    arguments = {"what": what, "sections": list(dict.fromkeys(request.sections))}
+    found = await ask(call, volume, "statedump", arguments, TOP_S)
     dumps = [peer_dump(p, answered) for p, answered in found.items()]
     if not any(d.dumps for d in dumps):
         hint = f"gd2 volume status {volume.name}"
         if failed := next((answered for answered in found.values() if answered.error), None):
-            hint = failed.value.get("hint") or hint
+            hint = failed.hint(volume.name)
             raise Failed(f"no statedump was written: {failed.error}", hint=hint, code="no-dump")
         raise Refused(
             "no statedump was written: none of these processes runs", hint=hint, code="no-dump"
@@ -257,45 +250,14 @@ def peer_dump(peer_id: str, answered: Answered) -> PeerDump:
     return PeerDump(peer_id=peer_id, folder=answered.value["folder"], dumps=dumps)
 
 
-async def ask(
-    call: Call,
-    volume: model.Volume,
-    name: str,
-    arguments: Mapping[str, Any],
-    timeout_s: float = ASK_S,
-) -> Mapping[str, Answered]:
-    return await call.api.ask(volume, name, arguments, peers=volume.peer_ids(), timeout_s=timeout_s)
-
-
 def bricks_reply(
     call: Call, volume: model.Volume, found: Mapping[str, Answered], *, only: str = ""
 ) -> Reply:
-    hosts = schemas.hosts_of_volume(call.view(), volume)
-    bricks = [b for b in volume.bricks() if not only or is_brick(call, b, only)]
-    if not bricks:
-        raise Refused(
-            f"{only[:300]} is not a brick of volume {volume.name}",
-            hint=f"gd2 volume info {volume.name}",
-            code="no-such-brick",
-        )
-    return Reply(body=[brick_answer(volume, b, hosts, of_brick(found, b)) for b in bricks])
-
-
-def is_brick(call: Call, brick: model.Brick, text: str) -> bool:
-    host, _, path = text.partition(":/")
-    peer = call.view().find_owner(host.strip("[]"))
-    return peer is not None and (brick.peer_id, brick.path) == (peer.id, f"/{path}")
-
-
-def brick_answer(
-    volume: model.Volume, brick: model.Brick, hosts: Mapping[str, str], known: Mapping[str, Any]
-) -> BrickAnswer:
-    error = str(known.get("error", ""))
-    return BrickAnswer(
-        info=schemas.brick_info(volume, brick, hosts),
-        details={} if error else dict(known),
-        error=error,
-    )
+    answers = []
+    for info, known in by_brick(call, volume, found, chosen_bricks(call, volume, only)):
+        error = str(known.get("error", ""))
+        answers.append(BrickAnswer(info=info, details={} if error else known, error=error))
+    return Reply(body=answers)
 
 
 def one_of(what: str, given: str, known: tuple[str, ...]) -> str:

@@ -14,7 +14,7 @@ from gd2raft.core.features import enabled
 from gd2raft.core.invitations import Invitation, Token
 from gd2raft.core.peer_access import ip_addresses
 from gd2raft.core.plan import Refused, Request
-from gd2raft.rest import accounts, body, schemas
+from gd2raft.rest import accounts, schemas
 from gd2raft.rest.call import Call
 from gd2raft.rest.events import record_event
 from gd2raft.rest.reply import Reply
@@ -65,7 +65,7 @@ async def invite(call: Call) -> Reply:
     Written as a record: a command's request may be kept and shown.
     """
     accounts.check_private(call)
-    request = body.to_request(Invite, body.decode_object(await call.body()))
+    request = await call.parsed(Invite)
     if request.host:
         check_host(request.host)
     view, now = call.view(), time.time()
@@ -130,7 +130,7 @@ def _addresses(view: model.View, call: Call) -> tuple[str, ...]:
 )
 async def join(call: Call) -> Reply:
     """Asked of a new machine: join the pool that made the token."""
-    request = body.to_request(Join, body.decode_object(await call.body()))
+    request = await call.parsed(Join)
     await call.api.join(request.token)
     joined = call.view().peer(call.api.peer_id)
     assert joined is not None, "it has seen itself in the pool"

@@ -10,8 +10,9 @@ from gd2raft.commands import lookup, shrink
 from gd2raft.core import jobs, model
 from gd2raft.core.plan import NotFound, Refused
 from gd2raft.rest.call import Call
+from gd2raft.rest.pages import paged
 from gd2raft.rest.reply import Reply
-from gd2raft.rest.routes import READ, WAIT, Routes
+from gd2raft.rest.routes import PAGED, READ, VOLUME, WAIT, Routes
 from gd2raft.rest.schemas import Shape
 
 ROUTES = Routes(parameters=READ)
@@ -116,6 +117,15 @@ def all_jobs(view: model.View) -> list[jobs.Job]:
     return [model.load(key, item.value, jobs.Job) for key, item in view.reader.list(jobs.JOBS)]
 
 
+@ROUTES.add("GET /v1/jobs", "job-list", list[JobInfo], parameters=(*PAGED, VOLUME))
+async def list_jobs(call: Call) -> Reply:
+    """The latest long work of each volume, with its progress asked of its peers."""
+    wanted_of = call.query.get("volume")
+    found = [job for job in all_jobs(call.view()) if wanted_of in (None, job.volume)]
+    page, headers = paged(call, found, lambda job: job.id)
+    return Reply(body=await asyncio.gather(*(live(call, job) for job in page)), headers=headers)
+
+
 @ROUTES.add(
     "GET /v1/jobs/{job}", "job-get", JobInfo, parameters=(*READ, WAIT), scope="any", errors=(404,)
 )
@@ -125,7 +135,7 @@ async def get_job(call: Call) -> Reply:
     volume = call.view().volume(job.volume)
     if call.access.volume and (volume is None or not call.access.sees(volume.id)):
         raise _no_job(job.id)
-    return await _live(call, job)
+    return Reply(body=await live(call, job))
 
 
 def _no_job(job_id: str) -> NotFound:
@@ -161,7 +171,7 @@ async def get_rebalance(call: Call) -> Reply:
             hint=f"gd2 volume rebalance {volume.name} start",
             code="no-rebalance",
         )
-    return await _live(call, job)
+    return Reply(body=await live(call, job))
 
 
 @ROUTES.add(
@@ -178,12 +188,8 @@ async def get_remove_brick(call: Call) -> Reply:
             hint="there is nothing to show",
             code="no-remove-brick",
         )
-    return await _live(call, job)
+    return Reply(body=await live(call, job))
 
 
 async def live(call: Call, job: jobs.Job) -> JobInfo:
     return job_info(call.view(), job, await call.api.job_progress(job))
-
-
-async def _live(call: Call, job: jobs.Job) -> Reply:
-    return Reply(body=await live(call, job))

@@ -9,13 +9,12 @@ import re
 from enum import StrEnum
 
 from gd2raft.commands import lookup, quota
-from gd2raft.core.plan import Failed, NotFound, Refused, Request
-from gd2raft.rest import body, schemas
+from gd2raft.core.plan import NotFound, Refused, Request
+from gd2raft.rest import schemas
+from gd2raft.rest.asks import ask, ask_here, by_brick, chosen_bricks
 from gd2raft.rest.call import Call
-from gd2raft.rest.diagnostics import ask, is_brick
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import TIMEOUT, Routes
-from gd2raft.rest.self_heal import of_brick
 
 CLEAR_S = 25.0
 KEY_BYTES_MAX = 255
@@ -108,26 +107,18 @@ class RotatedLog(schemas.Shape, frozen=True, kw_only=True):
 )
 async def clear_locks(call: Call) -> Reply:
     """Give up locks that clients hold on a path, or wait for."""
-    request = body.to_request(
-        ClearLocks, {**body.decode_object(await call.body()), "volume": call.fields["volume"]}
-    )
+    request = await call.parsed(ClearLocks)
     path, key = quota.check_path(request.path), request.key()
     volume = lookup.started_volume(call.view(), request.volume)
-    me = call.api.peer_id
-    found = (
-        await call.api.ask(
-            volume, "clear-locks", {"path": path, "key": key}, peers=(me,), timeout_s=CLEAR_S
-        )
-    )[me]
-    if found.error:
-        raise Failed(found.error, hint=found.hint(volume.name), code="not-cleared")
-    if found.value.get("missing"):
+    arguments = {"path": path, "key": key}
+    found = await ask_here(call, volume, "clear-locks", arguments, CLEAR_S, "not-cleared")
+    if found.get("missing"):
         raise NotFound(
             f"there is no {path} in volume {volume.name}",
             hint="the path in the volume, not that of a mount",
             code="no-such-path",
         )
-    return Reply(body=ClearedLocks(lines=found.value["lines"]))
+    return Reply(body=ClearedLocks(lines=found["lines"]))
 
 
 @ROUTES.add(
@@ -142,22 +133,15 @@ async def clear_locks(call: Call) -> Reply:
 )
 async def rotate_logs(call: Call) -> Reply:
     """Let the bricks of a volume begin new logs."""
-    request = body.to_request(
-        RotateLogs, {**body.decode_object(await call.body()), "volume": call.fields["volume"]}
-    )
+    request = await call.parsed(RotateLogs)
     volume = lookup.started_volume(call.view(), request.volume)
-    bricks = [b for b in volume.bricks() if not request.brick or is_brick(call, b, request.brick)]
-    if not bricks:
-        what = f"{request.brick[:300]} is not a brick of volume {volume.name}"
-        raise Refused(what, hint=f"gd2 volume info {volume.name}", code="no-such-brick")
+    bricks = chosen_bricks(call, volume, request.brick)
     answered = await ask(call, volume, "rotate-logs", {"bricks": [b.id for b in bricks]})
-    hosts = schemas.hosts_of_volume(call.view(), volume)
-    found = [(schemas.brick_info(volume, b, hosts), of_brick(answered, b)) for b in bricks]
     return Reply(
         body=[
             RotatedLog(
                 info=i, log=k.get("log", ""), kept=k.get("kept", ""), error=k.get("error", "")
             )
-            for i, k in found
+            for i, k in by_brick(call, volume, answered, bricks)
         ]
     )

@@ -68,7 +68,7 @@ class Protocol(RequestHandler):
     def data_received(self, data: bytes) -> None:
         """Also: the head of a request must not trickle in for ever.
 
-        (Bodies have their own deadline, in call.py.)
+        (Bodies have their own deadline, in http_call.py.)
         """
         # `_repeat` is set only while nothing else has come, so a waiter means that it is idle
         repeated = data == self._head and self._waiter and not (self._paused or self._close)

@@ -11,9 +11,10 @@ from typing import Any
 
 from gd2raft.commands import quota
 from gd2raft.core import model, quotas
-from gd2raft.core.plan import Failed, NotFound, View
+from gd2raft.core.plan import NotFound, View
 from gd2raft.core.quotas import Bound, QuotaLimit
 from gd2raft.rest import schemas
+from gd2raft.rest.asks import ask, ask_here
 from gd2raft.rest.call import Call
 from gd2raft.rest.pages import paged
 from gd2raft.rest.reply import Reply
@@ -72,15 +73,11 @@ async def get_limits(call: Call) -> Reply:
     if not page and not path:
         return Reply(body=[])
     arguments = {"gfids": page, "path": path}
-    me = call.api.peer_id
-    answers, warnings = await asyncio.gather(
-        call.api.ask(volume, "quota-used", arguments, peers=(me,), timeout_s=ASK_S),
+    used, warnings = await asyncio.gather(
+        ask_here(call, volume, "quota-used", arguments, ASK_S, "not-mounted"),
         not_counted(call, volume),
     )
-    answered = answers[me]
-    if answered.error:
-        raise Failed(answered.error, hint=answered.hint(volume.name), code="not-mounted")
-    found = answered.value["directories"]
+    found = used["directories"]
     if path and not found:
         raise NotFound(
             f"there is no directory {path} in volume {volume.name}",
@@ -94,9 +91,7 @@ async def get_limits(call: Call) -> Reply:
 async def not_counted(call: Call, volume: model.Volume) -> list[str]:
     """Bricks whose files are not all counted yet, in words."""
     hosts = schemas.hosts_of_volume(call.view(), volume)
-    answers = await call.api.ask(
-        volume, "quota-counting", {}, peers=volume.peer_ids(), timeout_s=COUNTING_S
-    )
+    answers = await ask(call, volume, "quota-counting", {}, COUNTING_S)
     left = [
         f"{hosts.get(peer_id, peer_id)}:{path}"
         for peer_id, answered in answers.items()

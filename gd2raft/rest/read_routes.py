@@ -10,13 +10,12 @@ from typing import Any
 
 from gd2raft.commands import lookup
 from gd2raft.core import model
-from gd2raft.core.plan import Refused
-from gd2raft.rest import jobs, options, schemas, transactions
+from gd2raft.rest import options, schemas, transactions
 from gd2raft.rest.call import Call
 from gd2raft.rest.command_routes import modified
 from gd2raft.rest.pages import from_cursor, paged, wants_page
 from gd2raft.rest.reply import Reply
-from gd2raft.rest.routes import KEY, ONLINE, PAGED, READ, VALUE, VOLUME, Routes
+from gd2raft.rest.routes import KEY, ONLINE, PAGED, READ, VALUE, Routes
 
 ROUTES = Routes(parameters=READ)
 
@@ -60,7 +59,7 @@ async def list_volumes(call: Call) -> Reply:
     own = (v for v in from_cursor(call, model.VOLUMES, view.volume) if call.access.sees(v.id))
     volumes = (v for v in own if wanted(call, v.metadata))
     page, headers = paged(call, volumes, lambda v: v.name)
-    infos = [schemas.volume_info(v, schemas.hosts_of_volume(view, v)) for v in page]
+    infos = [schemas.volume_info(view, v) for v in page]
     return Reply(body=infos, headers=headers)
 
 
@@ -70,7 +69,7 @@ async def get_volume(call: Call) -> Reply:
     view = call.view()
     volume = lookup.volume(view, call.fields["volume"])
     return Reply(
-        body=schemas.volume_info(volume, schemas.hosts_of_volume(view, volume)),
+        body=schemas.volume_info(view, volume),
         headers=etag(view, model.volume_key(volume.name)),
     )
 
@@ -95,14 +94,8 @@ async def get_bricks(call: Call) -> Reply:
 async def get_status(call: Call) -> Reply:
     """Whether a volume serves, and its size."""
     view = call.view()
-    volume = lookup.volume(view, call.fields["volume"])
-    if volume.state is not model.VolumeState.STARTED:
-        raise Refused(
-            f"volume {volume.name} is not started",
-            hint=f"gd2 volume start {volume.name}",
-            code="not-started",
-        )
-    info = schemas.volume_info(volume, schemas.hosts_of_volume(view, volume))
+    volume = lookup.started_volume(view, call.fields["volume"])
+    info = schemas.volume_info(view, volume)
     facts = await call.api.brick_facts(volume)
     size = await call.api.volume_size(volume)
     return Reply(
@@ -213,17 +206,6 @@ async def list_transactions(call: Call) -> Reply:
 async def get_transaction(call: Call) -> Reply:
     """A command: whether and how it ended."""
     return Reply(body=transactions.one_transaction(call.view(), call.fields["transaction"]))
-
-
-@ROUTES.add("GET /v1/jobs", "job-list", list[jobs.JobInfo], parameters=(*PAGED, VOLUME))
-async def list_jobs(call: Call) -> Reply:
-    """The latest long work of each volume, with its progress asked of its peers."""
-    wanted_of = call.query.get("volume")
-    found = [job for job in jobs.all_jobs(call.view()) if wanted_of in (None, job.volume)]
-    page, headers = paged(call, found, lambda job: job.id)
-    return Reply(
-        body=await asyncio.gather(*(jobs.live(call, job) for job in page)), headers=headers
-    )
 
 
 def wanted(call: Call, metadata: dict[str, str]) -> bool:

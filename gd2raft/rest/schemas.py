@@ -312,7 +312,8 @@ def brick_status(
     )
 
 
-def volume_info(volume: model.Volume, hosts: Mapping[str, str]) -> VolumeInfo:
+def volume_info(view: model.View, volume: model.Volume) -> VolumeInfo:
+    hosts = hosts_of_volume(view, volume)
     subvols = [_subvolume_info(volume, i, subvol, hosts) for i, subvol in enumerate(volume.subvols)]
     first = subvols[0]
     distribute = first.type == "Distribute"

@@ -1,4 +1,4 @@
-"""Self-heal over REST: what waits to be healed, telling the daemons to begin, settling split-brain.
+"""Self-heal over REST: what waits to be healed, and telling the daemons to begin.
 
 Nothing here changes the state.
 """
@@ -12,9 +12,9 @@ import msgspec
 
 from gd2raft.commands import lookup
 from gd2raft.core import model
-from gd2raft.core.plan import Failed, Refused, Request
-from gd2raft.rest import body, schemas
-from gd2raft.rest.backend import Answered
+from gd2raft.core.plan import Failed, Refused
+from gd2raft.rest import schemas
+from gd2raft.rest.asks import ask, ask_here, by_brick, of_brick
 from gd2raft.rest.call import Call
 from gd2raft.rest.pages import paged_in_groups
 from gd2raft.rest.reply import Reply
@@ -40,7 +40,6 @@ TYPE = Parameter(
     bounds={"enum": ["index", "full"]},
 )
 
-SETTLES = ("bigger-file", "latest-mtime", "source-brick")
 ROUTES = Routes()
 
 
@@ -105,21 +104,11 @@ class HealBegun(schemas.Shape, frozen=True, kw_only=True):
     problems: dict[str, str] = {}
 
 
-class SplitBrainRequest(Request, frozen=True, kw_only=True):
-    """`filename`: path in the volume, or `gfid:...`.
-
-    `hostname`, `brickname`: of the brick to take it from (source-brick).
-    """
-
-    volume: str
-    operation: str
-    filename: str = ""
-    hostname: str = ""
-    brickname: str = ""
-
-
-class Settled(schemas.Shape, frozen=True, kw_only=True):
-    message: str
+async def glfsheal(
+    call: Call, volume: model.Volume, name: str, arguments: Mapping[str, Any]
+) -> dict[str, Any]:
+    """An ask that this peer answers by running GlusterFS's tool. Raises Failed."""
+    return await ask_here(call, volume, name, arguments, TOOL_S, "heal-tool")
 
 
 def healable(call: Call) -> model.Volume:
@@ -159,7 +148,7 @@ async def get_info(call: Call) -> Reply:
             hint="info, info-summary or split-brain-info",
             code="bad-parameter",
         )
-    found = await local(call, volume, "heal-info", {"of": INFO_OPS[wanted]})
+    found = await glfsheal(call, volume, "heal-info", {"of": INFO_OPS[wanted]})
     if not found.get("late"):
         return page_of_entries(call, volume, found["bricks"])
     bricks, silent = await completed(call, volume, {b["brick"]: b for b in found["bricks"]})
@@ -186,9 +175,7 @@ async def completed(
     """All bricks, with what each has noted itself where glfsheal had no answer; and the names of
     those.
     """
-    counts = await call.api.ask(
-        volume, "heal-count", {}, peers=volume.peer_ids(), timeout_s=COUNT_S
-    )
+    counts = await ask(call, volume, "heal-count", {}, COUNT_S)
     hosts = schemas.hosts_of_volume(call.view(), volume)
     stuck = next((name for name, brick in told.items() if not brick["status"]), "")
     bricks: list[Mapping[str, Any]] = []
@@ -247,11 +234,14 @@ def brick_info(found: Mapping[str, Any], owners: Mapping[str, str]) -> BrickHeal
 )
 async def get_count(call: Call) -> Reply:
     """How many entries each brick has noted."""
-    view = call.view()
     volume = healable(call)
-    found = await call.api.ask(volume, "heal-count", {}, peers=volume.peer_ids(), timeout_s=ASK_S)
-    hosts = schemas.hosts_of_volume(view, volume)
-    return Reply(body=[heal_count(volume, b, hosts, of_brick(found, b)) for b in volume.bricks()])
+    found = await ask(call, volume, "heal-count", {}, ASK_S)
+    return Reply(
+        body=[
+            HealCount(info=info, entries=known.get("entries"), error=known.get("error", ""))
+            for info, known in by_brick(call, volume, found, volume.bricks())
+        ]
+    )
 
 
 @ROUTES.add(
@@ -264,43 +254,16 @@ async def get_count(call: Call) -> Reply:
 async def get_statistics(call: Call) -> Reply:
     """What the self-heal daemons have done lately, brick by brick."""
     volume = healable(call)
-    found = await call.api.ask(
-        volume, "heal-statistics", {}, peers=volume.peer_ids(), timeout_s=ASK_S
-    )
-    hosts = schemas.hosts_of_volume(call.view(), volume)
+    found = await ask(call, volume, "heal-statistics", {}, ASK_S)
     return Reply(
-        body=[heal_statistics(volume, b, hosts, of_brick(found, b)) for b in volume.bricks()]
-    )
-
-
-def heal_statistics(
-    volume: model.Volume, brick: model.Brick, hosts: Mapping[str, str], known: Mapping[str, Any]
-) -> HealStatistics:
-    return HealStatistics(
-        info=schemas.brick_info(volume, brick, hosts),
-        crawls=msgspec.convert(known.get("crawls", []), list[Crawl], strict=False),
-        error=known.get("error", ""),
-    )
-
-
-def of_brick(found: Mapping[str, Answered], brick: model.Brick) -> dict[str, Any]:
-    """What was answered about a brick; {"error": ...} when nothing was."""
-    answered = found.get(brick.peer_id, Answered(error="its peer was not asked"))
-    if answered.error:
-        return {"error": answered.error}
-    known: dict[str, Any] = answered.value.get(
-        brick.id, {"error": "its peer doesn't know this brick yet"}
-    )
-    return known
-
-
-def heal_count(
-    volume: model.Volume, brick: model.Brick, hosts: Mapping[str, str], known: Mapping[str, Any]
-) -> HealCount:
-    return HealCount(
-        info=schemas.brick_info(volume, brick, hosts),
-        entries=known.get("entries"),
-        error=known.get("error", ""),
+        body=[
+            HealStatistics(
+                info=info,
+                crawls=msgspec.convert(known.get("crawls", []), list[Crawl], strict=False),
+                error=known.get("error", ""),
+            )
+            for info, known in by_brick(call, volume, found, volume.bricks())
+        ]
     )
 
 
@@ -356,109 +319,3 @@ def sets_of(volume: model.Volume, kind: str, online: Mapping[str, int]) -> dict[
         for peer_id in peers:
             found.setdefault(peer_id, []).append(number)
     return found
-
-
-@ROUTES.add(
-    "POST /v1/volumes/{volume}/split-brain/{operation}",
-    "split-brain",
-    Settled,
-    role="operator",
-    request=SplitBrainRequest,
-    parameters=(TIMEOUT,),
-    not_in_body=("volume", "operation"),
-    path_values={"operation": SETTLES},
-    errors=(400, 404, 500),
-)
-async def settle(call: Call) -> Reply:
-    """Settle a split-brain: bigger-file, latest-mtime or source-brick."""
-    given = body.decode_object(await call.body())
-    request = body.to_request(
-        SplitBrainRequest,
-        {**given, "volume": call.fields["volume"], "operation": call.fields["operation"]},
-    )
-    volume = healable(call)
-    if volume.kind != "replicate":
-        raise Refused("only replicate volumes have split-brain", code="not-replicate")
-    await call.look_up(request.hostname)
-    words = words_of(call, volume, request)
-    newest = await newest_copy(call, volume, request) if words[0] == "latest-mtime" else None
-    found = await local(call, volume, "heal-settle", {"words": words})
-    if newest is not None and not found["done"] and "No difference in mtime" in found["message"]:
-        found = await local(call, volume, "heal-settle", {"words": words_of(call, volume, newest)})
-    if not found["done"]:
-        raise Failed(
-            f"not healed: {found['message'][:1000]}",
-            hint=f"gd2 volume heal {volume.name} info split-brain lists the files; split-brain source-brick PEER:/path FILE says which copy is right",
-            code="not-healed",
-        )
-    return Reply(body=Settled(message=found["message"]))
-
-
-async def newest_copy(
-    call: Call, volume: model.Volume, request: SplitBrainRequest
-) -> SplitBrainRequest | None:
-    """The request with the brick that was written last as its source; None where that isn't sure.
-
-    To be asked before glfsheal runs: its lookup heals the attribute in which features.ctime keeps
-    the times, and then it finds them equal.
-    """
-    answers = await call.api.ask(
-        volume, "modified", {"file": request.filename}, peers=volume.peer_ids(), timeout_s=COUNT_S
-    )
-    times = {i: t for a in answers.values() if not a.error for i, t in a.value.items()}
-    sets = [s for s in volume.subvols if any(b.id in times for b in s.bricks)]
-    copies = [b for s in sets for b in s.bricks if b.type is not model.BrickType.ARBITER]
-    if len(sets) != 1 or any(b.id not in times for b in copies):
-        return None
-    *_, second, last = sorted(copies, key=lambda brick: times[brick.id])
-    if times[second.id] == times[last.id]:
-        return None
-    return msgspec.structs.replace(
-        request, operation="source-brick", hostname=last.peer_id, brickname=last.path
-    )
-
-
-def words_of(call: Call, volume: model.Volume, request: SplitBrainRequest) -> list[str]:
-    """glfsheal's words. Raises Refused."""
-    if request.operation in SETTLES[:2]:
-        if not request.filename:
-            raise Refused(
-                f"{request.operation} needs a file name",
-                hint="its path in the volume, or gfid:...",
-                code="bad-request",
-            )
-        return [request.operation, request.filename]
-    if request.operation not in SETTLES:
-        raise Refused(
-            f"split-brain {request.operation[:60]!r} is not known",
-            hint=", ".join(SETTLES),
-            code="bad-parameter",
-        )
-    peer = call.view().find_owner(request.hostname)
-    for brick in volume.bricks():
-        if peer is not None and (brick.peer_id, brick.path) == (peer.id, request.brickname):
-            return [
-                "source-brick",
-                f"{call.view().brick_host(brick)}:{brick.path}",
-                *([request.filename] if request.filename else []),
-            ]
-    raise Refused(
-        f"{request.hostname}:{request.brickname} is not a brick of volume {volume.name}",
-        hint=f"gd2 volume info {volume.name}",
-        code="no-such-brick",
-    )
-
-
-async def local(
-    call: Call, volume: model.Volume, ask: str, arguments: Mapping[str, Any]
-) -> dict[str, Any]:
-    """What this peer itself answers. Raises Failed."""
-    me = call.api.peer_id
-    answered = (await call.api.ask(volume, ask, arguments, peers=(me,), timeout_s=TOOL_S))[me]
-    if answered.error:
-        raise Failed(
-            answered.error,
-            hint=answered.hint(volume.name),
-            code="heal-tool",
-        )
-    return answered.value

@@ -36,6 +36,7 @@ from gd2raft.rest import (
     quota,
     read_routes,
     self_heal,
+    split_brain,
     system,
     upgrade,
     volume_tls,
@@ -45,6 +46,7 @@ from gd2raft.rest import (
 from gd2raft.rest.backend import Api, Limits, Log
 from gd2raft.rest.call import Call, base_headers, request_id
 from gd2raft.rest.command_routes import command_endpoints
+from gd2raft.rest.heketi import replies as heketi_replies
 from gd2raft.rest.heketi.server import HeketiServer
 from gd2raft.rest.heketi.tokens import Keys
 from gd2raft.rest.http_call import HttpCall
@@ -104,6 +106,7 @@ class RestServer:
             *jobs.ROUTES,
             *command_endpoints(self._commands),
             *self_heal.ROUTES,
+            *split_brain.ROUTES,
             *diagnostics.ROUTES,
             *maintenance.ROUTES,
             *upgrade.ROUTES,
@@ -174,25 +177,20 @@ class RestServer:
             hint="try again, or ask another peer",
             code="too-many-connections",
         )
+        reply, headers = self._without_request(error)
+        body = reply.encoded()
+        headers |= {"Connection": "close", "Content-Length": str(len(body))}
+        lines = "".join(f"{name}: {value}\r\n" for name, value in headers.items())
+        with contextlib.suppress(OSError):
+            sock.send(f"HTTP/1.1 {reply.status} Service Unavailable\r\n{lines}\r\n".encode() + body)
+        sock.close()
+
+    def _without_request(self, error: CommandError) -> tuple[Reply, dict[str, str]]:
+        """An error for a connection of which no request was read, and all its headers."""
         identity = request_id(None)
         reply = error_reply(error, identity)
-        body = reply.encoded()
-        headers = {
-            **base_headers(self.api, identity, self.api.revision()),
-            **reply.headers,
-            "Content-Type": reply.content_type,
-            "Connection": "close",
-        }
-        lines = [
-            f"HTTP/1.1 {reply.status} Service Unavailable",
-            *[f"{k}: {v}" for k, v in headers.items()],
-            f"Content-Length: {len(body)}",
-            "",
-            "",
-        ]
-        with contextlib.suppress(OSError):
-            sock.send("\r\n".join(lines).encode() + body)
-        sock.close()
+        headers = base_headers(self.api, identity, self.api.revision())
+        return reply, {**headers, **reply.headers, "Content-Type": reply.content_type}
 
     # a request
 
@@ -238,11 +236,9 @@ class RestServer:
             )
 
     def _error_reply(self, call: Call, error: CommandError) -> Reply:
-        return (
-            self._heketi.error_reply(error)
-            if self._heketi.owns(call.raw_path)
-            else error_reply(error, call.request_id)
-        )
+        if self._heketi.owns(call.raw_path):
+            return heketi_replies.error_reply(error)
+        return error_reply(error, call.request_id)
 
     async def _answer(self, call: Call) -> Reply:
         call.check()
@@ -327,16 +323,10 @@ class RestServer:
 
     def _respond_broken(self, request: web.BaseRequest, error: CommandError) -> web.StreamResponse:
         """For what wasn't even a request."""
-        identity = request_id(None)
-        reply = error_reply(error, identity)
-        headers = {
-            **base_headers(self.api, identity, self.api.revision()),
-            **reply.headers,
-            "Content-Type": reply.content_type,
-        }
+        reply, headers = self._without_request(error)
         self.log.info(
             "request",
-            request_id=identity,
+            request_id=headers["X-Request-Id"],
             user="",
             method="?",
             path="?",

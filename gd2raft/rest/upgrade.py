@@ -12,7 +12,7 @@ import msgspec
 
 from gd2raft.core import features, model
 from gd2raft.core.plan import Failed, Moved, Request
-from gd2raft.rest import body, schemas
+from gd2raft.rest import schemas
 from gd2raft.rest.call import Call
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import Routes
@@ -66,7 +66,7 @@ async def get_upgrade(call: Call) -> Reply:
 )
 async def set_upgrade(call: Call) -> Reply:
     """Hold the pool's feature level, so that peers can go back, or let it rise."""
-    request = body.to_request(SetUpgrade, body.decode_object(await call.body()))
+    request = await call.parsed(SetUpgrade)
     for _ in range(TRIES):
         view = call.view()
         item, cluster = view.reader.get(model.CLUSTER), view.cluster()

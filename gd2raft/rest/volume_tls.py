@@ -14,7 +14,6 @@ from gd2raft.core import volume_authority
 from gd2raft.core.plan import Refused
 from gd2raft.core.volume_tls import PEER_NAMES, spoken
 from gd2raft.rest import accounts
-from gd2raft.rest.body import decode_object, to_request
 from gd2raft.rest.call import Call
 from gd2raft.rest.events import record_event
 from gd2raft.rest.reply import Reply
@@ -87,7 +86,7 @@ async def get_tls(call: Call) -> Reply:
 async def make_certificate(call: Call) -> Reply:
     """A new certificate with which a machine mounts volumes that talk TLS."""
     accounts.check_private(call)
-    name = to_request(CertificateWish, decode_object(await call.body())).name
+    name = (await call.parsed(CertificateWish)).name
     if not NAME.fullmatch(name) or fnmatchcase(name, PEER_NAMES):
         raise Refused(
             f"{name[:80]!r} can't be the name in a certificate",

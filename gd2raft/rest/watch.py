@@ -9,7 +9,6 @@ of keys that this file doesn't know (transactions carry secrets) never get out.
 from __future__ import annotations
 
 import asyncio
-import contextlib
 from collections.abc import Callable, Sequence
 from typing import Any
 
@@ -24,6 +23,7 @@ from gd2raft.rest.call import Call
 from gd2raft.rest.reply import Internal, Reply, Sink, error_body
 from gd2raft.rest.routes import READ, REVISION_MAX, Parameter, Routes
 from gd2raft.rest.ui import sessions
+from gd2raft.tasks import cancel_tasks
 
 STREAM_TYPE = "text/event-stream; charset=utf-8"
 Show = Callable[[Sequence[Event]], bytes]
@@ -138,21 +138,13 @@ class Watches:
                 following = asyncio.ensure_future(watch.__anext__())
         except StopAsyncIteration:
             pass
-        except CommandError as error:
+        except (CommandError, model.BadRecord) as error:
+            told = error if isinstance(error, CommandError) else Internal(str(error))
             await sink.write(
-                _event("error", msgspec.json.encode(error_body(error, call.request_id)))
-            )
-        except model.BadRecord as error:
-            await sink.write(
-                _event(
-                    "error", msgspec.json.encode(error_body(Internal(str(error)), call.request_id))
-                )
+                _event("error", msgspec.json.encode(error_body(told, call.request_id)))
             )
         finally:
-            for task in (ended, gone, following):
-                task.cancel()
-                with contextlib.suppress(asyncio.CancelledError, Exception):
-                    await task
+            await cancel_tasks(ended, gone, following)
 
 
 async def _start(call: Call) -> int:
@@ -207,7 +199,7 @@ def show(call: Call, event: Event) -> WatchReply | None:
 def _volume(call: Call, event: Event) -> Any:
     assert event.value is not None
     volume = model.load(event.key, event.value, model.Volume)
-    return schemas.volume_info(volume, schemas.hosts_of_volume(call.api.view(), volume))
+    return schemas.volume_info(call.api.view(), volume)
 
 
 def _peer(call: Call, event: Event) -> Any:

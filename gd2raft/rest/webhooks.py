@@ -16,7 +16,6 @@ from gd2raft.core import health_checks, webhooks
 from gd2raft.core.events import Event, Listed, Place
 from gd2raft.core.plan import Failed
 from gd2raft.core.webhooks import Webhook, body_of
-from gd2raft.rest import body
 from gd2raft.rest.call import Call
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import READ, Routes
@@ -112,7 +111,7 @@ async def test_webhook(call: Call) -> Reply:
 
     Sent by this peer; the leader sends the others.
     """
-    request = body.to_request(WebhookAdd, body.decode_object(await call.body()))
+    request = await call.parsed(WebhookAdd)
     request.check_body()
     webhook = Webhook(url=request.url, token=request.token, secret=request.secret)
     event = Event(name=TEST, at=time.time(), peer_id=call.api.peer_id)

@@ -9,6 +9,7 @@ operation do no harm (work.py); the first one writes how it ended.
 from __future__ import annotations
 
 import asyncio
+import time
 import uuid
 from collections.abc import Mapping, Sequence
 from typing import Any
@@ -23,7 +24,7 @@ from gd2raft.core.plan import CommandError, Conflict, Moved, OutcomeUnknown, Una
 from gd2raft.rest.backend import Api, Log
 from gd2raft.rest.call import Call
 from gd2raft.rest.heketi.replies import Busy, id_not_found, text_reply, told
-from gd2raft.rest.heketi.work import Operate, Work, clock
+from gd2raft.rest.heketi.work import Operate, Work
 from gd2raft.rest.reply import Reply
 from gd2raft.tasks import cancel_tasks
 
@@ -76,7 +77,7 @@ class Queue:
             kind=kind,
             request=request,
             driver=self._api.peer_id,
-            started=clock(),
+            started=time.time(),
         )
         accepted = Reply(
             status=202, headers={"Location": f"/queue/{operation.id}", "X-Pending": "true"}
@@ -159,7 +160,7 @@ class Queue:
                     outcome=Outcome.FAILED,
                     error="internal error, the daemon's log has the details",
                 )
-            await self._write_end(msgspec.structs.replace(ended, ended=clock()))
+            await self._write_end(msgspec.structs.replace(ended, ended=time.time()))
 
     async def _write_end(self, ended: Operation) -> None:
         key = heketi.operation_key(ended.id)
@@ -211,7 +212,7 @@ class Queue:
             elif leads and operation.driver not in online:
                 await self._take_over(operation)
         if leads:
-            for operation in heketi.outlived(found, clock())[:FORGET_AT_ONCE_MAX]:
+            for operation in heketi.outlived(found, time.time())[:FORGET_AT_ONCE_MAX]:
                 await self._change(operation, None)
 
     async def _take_over(self, operation: Operation) -> None:

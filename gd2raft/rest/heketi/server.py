@@ -7,13 +7,15 @@ from __future__ import annotations
 import contextlib
 import functools
 import re
-from collections.abc import Callable, Sequence
+import time
+from collections.abc import Sequence
 from typing import Any
 
 import msgspec
 
 from gd2raft.core import heketi
 from gd2raft.core.plan import CommandError, NotFound
+from gd2raft.rest.auth import ANYBODY
 from gd2raft.rest.backend import Api, Log
 from gd2raft.rest.call import Call
 from gd2raft.rest.exports import Exports
@@ -22,7 +24,6 @@ from gd2raft.rest.heketi.openapi import document
 from gd2raft.rest.heketi.operations import KINDS
 from gd2raft.rest.heketi.queue import Queue
 from gd2raft.rest.heketi.tokens import Keys
-from gd2raft.rest.heketi.work import clock
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import Endpoint, Router
 
@@ -47,7 +48,6 @@ DOCUMENT = "/openapi-heketi.json"
 _SLASHES = re.compile(r"/+")
 """A server that is given to heketi's clients with a slash at its end makes two of the first one."""
 _ID = re.compile(r"[A-Fa-f0-9]+")
-ANYONE = "anonymous"
 
 
 class HeketiServer:
@@ -56,18 +56,9 @@ class HeketiServer:
     `keys` None: everybody may do everything.
     """
 
-    def __init__(
-        self,
-        api: Api,
-        log: Log,
-        exports: Exports,
-        keys: Keys | None,
-        *,
-        now: Callable[[], float] = clock,
-    ) -> None:
+    def __init__(self, api: Api, log: Log, exports: Exports, keys: Keys | None) -> None:
         self._api = api
         self._keys = keys
-        self._now = now
         self.queue = Queue(api, log, KINDS)
         self._document: bytes = b""
         self._exports = exports
@@ -110,7 +101,7 @@ class HeketiServer:
         await self.queue.close()
 
     async def answer(self, call: Call) -> Reply:
-        """Raises CommandError, for error_reply."""
+        """Raises CommandError, for replies.error_reply."""
         call.user = self._authenticated(call)
         path = _SLASHES.sub("/", call.raw_path).rstrip("/")
         try:
@@ -131,31 +122,21 @@ class HeketiServer:
 
     def _authenticated(self, call: Call) -> str:
         if self._keys is None or call.raw_path == "/hello":
-            return ANYONE
+            return ANYBODY
         for secret in self._api.other_secrets():
             with contextlib.suppress(CommandError):
                 return self._signed_with(secret, self._keys, call)
         return self._signed_with(self._api.secret(), self._keys, call)
 
     def _signed_with(self, secret: bytes, keys: tokens.Keys, call: Call) -> str:
-        return tokens.authenticate(
-            call.headers.get("Authorization"),
-            keys,
-            secret,
-            call.method,
-            call.raw_path,
-            self._now(),
-        )
+        header = call.headers.get("Authorization")
+        return tokens.authenticate(header, keys, secret, call.method, call.raw_path, time.time())
 
     def _check_mode(self, call: Call) -> None:
         if heketi.settings(call.view()).mode is heketi.Mode.READ_ONLY:
             raise replies.ReadOnly(
                 "heketi's endpoints are read-only", hint='POST {"state": "normal"} to /admin'
             )
-
-    @staticmethod
-    def error_reply(error: CommandError) -> Reply:
-        return replies.error_reply(error)
 
     # its description
 

@@ -9,7 +9,6 @@ they had.
 from __future__ import annotations
 
 import asyncio
-import time
 from collections.abc import Awaitable, Callable
 
 from gd2raft.core import model
@@ -61,8 +60,3 @@ class Work:
                 if loop.time() >= until:
                     raise
                 await asyncio.sleep(RETRY_EVERY_S)
-
-
-def clock() -> float:
-    """Epoch seconds."""
-    return time.time()

@@ -10,11 +10,11 @@ from collections import defaultdict
 from gd2raft.commands import lookup
 from gd2raft.core import model, throughput
 from gd2raft.core.throughput import SLOT_S, SLOTS_KEPT, Load
+from gd2raft.rest.asks import ask, of_brick
 from gd2raft.rest.call import Call
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import Routes
 from gd2raft.rest.schemas import Shape
-from gd2raft.rest.self_heal import of_brick
 
 ASK_S = 10.0
 ROUTES = Routes()
@@ -47,8 +47,7 @@ async def get_history(call: Call) -> Reply:
     volume = lookup.volume(call.view(), call.fields["volume"])
     if not throughput.is_profiled(volume):
         return Reply(body=VolumeHistory(profiled=False, every_s=SLOT_S, samples=[]))
-    peers = volume.peer_ids()
-    answers = await call.api.ask(volume, throughput.ASK, {}, peers=peers, timeout_s=ASK_S)
+    answers = await ask(call, volume, throughput.ASK, {}, ASK_S)
     told = {brick.id: of_brick(answers, brick).get("slots", ()) for brick in volume.bricks()}
     slots: dict[int, dict[str, Load]] = defaultdict(dict)
     for brick, recorded in told.items():

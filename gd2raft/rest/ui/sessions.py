@@ -20,7 +20,6 @@ import jwt
 import msgspec
 
 from gd2raft.rest import accounts, auth
-from gd2raft.rest.body import decode_object, to_request
 from gd2raft.rest.call import Call
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import Routes
@@ -64,7 +63,7 @@ class Sessions:
     async def log_in(self, call: Call) -> Reply:
         """Log in to the dashboard: the answer sets a cookie."""
         check_same_origin(call.headers)
-        wish = to_request(LogIn, decode_object(await call.body()))
+        wish = await call.parsed(LogIn)
         account = accounts.account_of(call.api, wish.user)
         if account is None or not account.has_secret(wish.secret.strip()):
             raise auth.Unauthorized(
