@@ -302,7 +302,6 @@ class Daemon:
             local_address=config.peer_host or None,
             traffic=self.traffic,
             explain=explain,
-            jitter=random.Random(),
             on_refused=self._refused,
             others=lambda at: (*pool.all_addresses(at), *self.names.remembered(at)),
             standing=pool,

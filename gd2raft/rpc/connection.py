@@ -58,7 +58,6 @@ class Connection(asyncio.BufferedProtocol):
             self._limits.join_frame_bytes_max if agreed.join else self._limits.frame_bytes_max
         )
         self._traffic = endpoint.traffic
-        self._tally = endpoint.traffic.peer(agreed.peer.peer_id)
         self._on_close = on_close
         self._loop = asyncio.get_running_loop()
         self._transport: asyncio.Transport | None = None
@@ -83,8 +82,7 @@ class Connection(asyncio.BufferedProtocol):
         self._may_write.set()
         self._arm_keepalive()
 
-    # -- for the rest of the daemon
-    # ------------------------------------------------------------------------------
+    # for the rest of the daemon
 
     @property
     def closed(self) -> bool:
@@ -154,12 +152,10 @@ class Connection(asyncio.BufferedProtocol):
         )
         pending = self._unsent()
         if pending is None or (pending and pending + len(data) > self._limits.notify_bytes_max):
-            for notice in notices:
-                self._traffic.drop(notice.name)
             return False
         if self._write(data, pending):
             for notice in notices:
-                self._traffic.sent(self._tally, notice.name, len(notice.frame))
+                self._traffic.sent(notice.name, len(notice.frame))
         return True
 
     async def wait_closed(self) -> None:
@@ -191,22 +187,20 @@ class Connection(asyncio.BufferedProtocol):
     def describe(self) -> str:
         return f"peer {self.peer.peer_id} at {self.remote}"
 
-    # -- for IncomingCalls
-    # -----------------------------------------------------------------------------------------------
+    # for IncomingCalls
 
     def send_frame(self, frame: wire.Frame, name: str) -> None:
         """Queue a frame, whatever waits already. FrameTooLarge. A closed connection swallows it."""
         data = wire.encode(frame, self._frame_bytes_max)
         if (pending := self._unsent()) is not None and self._write(data, pending):
-            self._traffic.sent(self._tally, name, len(data))
+            self._traffic.sent(name, len(data))
 
     async def writable(self) -> None:
         """Wait until the unsent bytes are few (or the connection is closed)."""
         while not self._may_write.is_set():
             await self._may_write.wait()
 
-    # -- for the event loop
-    # --------------------------------------------------------------------------------------
+    # for the event loop
 
     def get_buffer(self, sizehint: int) -> memoryview:
         """Without it uvloop's TLS maps and unmaps 256 KiB for every message."""
@@ -229,7 +223,7 @@ class Connection(asyncio.BufferedProtocol):
             self._arm_keepalive()
         try:
             for frame, size_bytes in self._decoder.feed(data):
-                self._traffic.received(self._tally, self._take(frame), size_bytes)
+                self._traffic.received(self._take(frame), size_bytes)
                 if self.close_reason:
                     return
         except FrameError as error:
@@ -260,8 +254,7 @@ class Connection(asyncio.BufferedProtocol):
         if self._on_close is not None:
             self._on_close(self)
 
-    # -- inside
-    # --------------------------------------------------------------------------------------------------
+    # inside
 
     async def _ask(
         self,

@@ -35,32 +35,20 @@ Handler = Callable[["Connection", Any], Awaitable[Any] | Any]
 Handlers = Mapping[Method[Any, Any], Handler]
 Work = Coroutine[Any, Any, Any]
 Explain = Callable[[Exception], RpcRefusal | None]
-IsMember = Callable[["Connection"], bool]
-Arrives = Callable[["Connection"], Awaitable[bool]]
-
-
-def _no_explanation(_: Exception) -> RpcRefusal | None:
-    return None
-
-
-def _everybody(_: Connection) -> bool:
-    return True
-
-
-def _every_guest(_: Connection, __: Method[Any, Any]) -> bool:
-    return True
-
-
-async def _nobody(_: Connection) -> bool:
-    return False
 
 
 class Standing(Protocol):
-    """Who is a member of the pool: see Endpoint."""
+    """Who is a member of the pool. Who isn't may only use methods for guests, as far as
+    `admits_guest`.
+    """
 
-    def is_member(self, connection: Connection, /) -> bool: ...
+    def is_member(self, connection: Connection, /) -> bool:
+        """Whether the other end is one now. Asked for every message, so it must be quick."""
+        ...
 
-    async def arrives(self, connection: Connection, /) -> bool: ...
+    async def arrives(self, connection: Connection, /) -> bool:
+        """The same for a call, which can wait until news of a newcomer are here."""
+        ...
 
     def admits_guest(self, connection: Connection, method: Method[Any, Any], /) -> bool: ...
 
@@ -102,19 +90,15 @@ class Served:
 class Endpoint:
     """What all connections of one server or pool share.
 
-    `explain` turns an exception of the daemon's own families into what the caller shall see; None
-    means 'internal'. `is_member`: whether the other end is one now; who isn't may only use methods
-    for guests, as far as `admits_guest`. Asked for every message, so it must be quick. `arrives`: the same for a call, which can wait
-    until news of a newcomer are here.
+    `explain` turns an exception of the daemon's own families into what the caller shall see; where
+    there is none, or it gives None, that is 'internal'. `standing` None: everybody is a member.
     """
 
     handlers: Handlers
     limits: RpcLimits = field(default_factory=RpcLimits)
     traffic: Traffic = field(default_factory=Traffic)
-    explain: Explain = _no_explanation
-    is_member: IsMember = _everybody
-    arrives: Arrives = _nobody
-    admits_guest: Callable[[Connection, Method[Any, Any]], bool] = _every_guest
+    explain: Explain | None = None
+    standing: Standing | None = None
 
     def __post_init__(self) -> None:
         self._table = ServiceTable()
@@ -126,26 +110,6 @@ class Endpoint:
         for method, handler in handlers.items():
             self._table.register(method)
             self.served[method.number] = Served(method, handler)
-
-    @classmethod
-    def build(
-        cls,
-        handlers: Handlers,
-        limits: RpcLimits | None,
-        traffic: Traffic | None,
-        explain: Explain | None,
-        standing: Standing | None = None,
-    ) -> Endpoint:
-        """With the defaults in place of None."""
-        return cls(
-            handlers,
-            limits or RpcLimits(),
-            traffic or Traffic(),
-            explain or _no_explanation,
-            standing.is_member if standing else _everybody,
-            standing.arrives if standing else _nobody,
-            standing.admits_guest if standing else _every_guest,
-        )
 
 
 class IncomingCalls:
@@ -215,7 +179,6 @@ class IncomingCalls:
                 self._start_stream(served.method, work)
             else:
                 work.close()
-                self._endpoint.traffic.drop(name)
         except Exception as error:
             self._log_failed_notify(name, error)
         return name
@@ -251,10 +214,12 @@ class IncomingCalls:
             raise RpcRefusal(errors.BAD_REQUEST, f"{method.name}: {error}") from None
 
     def _lacks_membership(self, method: Method[Any, Any]) -> bool:
+        standing = self._endpoint.standing
         return not (
-            self._connection.join_mode
-            or self._endpoint.is_member(self._connection)
-            or (method.guest and self._endpoint.admits_guest(self._connection, method))
+            standing is None
+            or self._connection.join_mode
+            or standing.is_member(self._connection)
+            or (method.guest and standing.admits_guest(self._connection, method))
         )
 
     def _no_member(self, method: Method[Any, Any]) -> RpcRefusal:
@@ -264,7 +229,8 @@ class IncomingCalls:
         )
 
     async def _once_member(self, served: Served, request: Any) -> Any:
-        if not await self._endpoint.arrives(self._connection):
+        standing = self._endpoint.standing
+        if standing is not None and not await standing.arrives(self._connection):
             raise self._no_member(served.method)
         reply = served.handler(self._connection, request)
         if isinstance(reply, Deferred):
@@ -339,7 +305,8 @@ class IncomingCalls:
         if isinstance(error, FrameTooLarge):
             log.error("rpc reply too large", method=name, error=str(error))
             return RpcRefusal(errors.TOO_LARGE, f"the reply of {name} is too large: {error}")
-        if (known := self._endpoint.explain(error)) is not None:
+        explain = self._endpoint.explain
+        if explain is not None and (known := explain(error)) is not None:
             return known
         log.error(
             "rpc handler failed",

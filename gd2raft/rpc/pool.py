@@ -70,17 +70,18 @@ class ConnectionPool:
         standing: Standing | None = None,
         tls: Callable[[], DialerTls] | None = None,
         clear_text: Callable[[], bool] = lambda: False,
-        jitter: random.Random | None = None,
         on_refused: Callable[[HelloRefused], None] = lambda error: None,
         others: Callable[[str], Sequence[str]] = lambda address: (),
     ) -> None:
         self._policy = policy
-        self._endpoint = Endpoint.build(handlers, limits, traffic, explain, standing)
+        self._endpoint = Endpoint(
+            handlers, limits or RpcLimits(), traffic or Traffic(), explain, standing
+        )
         self._limits = pool_limits or PoolLimits()
         self._local_address = local_address
         self._tls = tls
         self._clear_text = clear_text
-        self._jitter = jitter or random.Random()
+        self._jitter = random.Random()
         self._open: OrderedDict[str, Connection] = OrderedDict()  # the least recently used first
         self._used_at: dict[str, float] = {}
         self._dials: dict[str, asyncio.Task[Connection]] = {}

@@ -68,7 +68,9 @@ class RpcServer:
         self._host = host
         self._port = port
         self._policy = policy
-        self._endpoint = Endpoint.build(handlers, limits, traffic, explain, standing)
+        self._endpoint = Endpoint(
+            handlers, limits or RpcLimits(), traffic or Traffic(), explain, standing
+        )
         self._on_connection = on_connection
         self._on_close = on_close
         self._tls = tls

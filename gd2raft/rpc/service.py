@@ -117,14 +117,8 @@ class ServiceTable:
         self._by_number[method.number] = self._by_name[method.name] = method
         return method
 
-    def lookup(self, number: int) -> Method[Any, Any] | None:
-        return self._by_number.get(number)
-
     def __iter__(self) -> Iterator[Method[Any, Any]]:
         return iter(sorted(self._by_number.values(), key=lambda m: m.number))
-
-    def __len__(self) -> int:
-        return len(self._by_number)
 
 
 def check_message_type(message: type[Any]) -> None:

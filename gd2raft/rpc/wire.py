@@ -187,10 +187,6 @@ class Decoder:
         self._depth_max = depth_max
         self._buffer = bytearray()
 
-    @property
-    def buffered_bytes(self) -> int:
-        return len(self._buffer)
-
     def feed(self, data: bytes) -> Iterable[tuple[Frame, int]]:
         """Every frame that is complete now, with its size on the wire."""
         size = len(data) - LENGTH.size

@@ -8,7 +8,7 @@ import pytest
 from gd2raft.daemon.usage_metrics import Usage
 from gd2raft.peers.online_peers import OnlinePeers
 from gd2raft.rpc.methods import PoolState
-from gd2raft.rpc.traffic import Tally, Traffic
+from gd2raft.rpc.traffic import Traffic
 
 pytestmark = pytest.mark.fast
 
@@ -17,7 +17,7 @@ def test_every_message_is_counted_at_once_whether_its_method_was_busy_or_quiet()
     traffic = Traffic()
     kept = Usage(traffic)
     for size, method in enumerate("aaaAbabBcccaCbb"):
-        (traffic.sent if method.isupper() else traffic.received)(Tally(), method.lower(), size)
+        (traffic.sent if method.isupper() else traffic.received)(method.lower(), size)
         told, fresh = (u.text().partition(b"gd2raft_process")[0] for u in (kept, Usage(traffic)))
         assert told == fresh
 

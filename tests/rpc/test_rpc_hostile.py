@@ -245,7 +245,6 @@ def test_a_subscriber_that_does_not_read_loses_notifications_and_costs_bounded_m
             assert slow.pending_bytes <= limits.notify_bytes_max
             dropped = sent.count(False)
             assert dropped > 300
-            assert server.traffic.dropped[TELL.name] == dropped
             raw.writer.transport.resume_reading()  # type: ignore[attr-defined]
             got = 0
             while got < sent.count(True):

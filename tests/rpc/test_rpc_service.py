@@ -45,15 +45,12 @@ class IntKeys(msgspec.Struct, array_like=True):
     x: dict[int, str]
 
 
-def test_the_table_finds_methods_by_number_and_lists_them_in_order() -> None:
+def test_the_table_lists_methods_once_and_in_order() -> None:
     table = ServiceTable()
     assert table.register(TELL) is TELL
     table.register(ECHO)
     table.register(ECHO)
-    assert table.lookup(1) is ECHO
-    assert table.lookup(2) is None
     assert list(table) == [ECHO, TELL]
-    assert len(table) == 2
 
 
 @pytest.mark.parametrize(

@@ -58,7 +58,7 @@ def test_any_frames_survive_being_cut_anywhere(sent: list[Any], data: st.DataObj
     for start, end in zip([0, *cuts], [*cuts, len(stream)], strict=True):
         got += [frame for frame, _ in decoder.feed(stream[start:end])]
     assert got == sent
-    assert decoder.buffered_bytes == 0
+    assert len(decoder._buffer) == 0
 
 
 @fuzz
@@ -71,7 +71,7 @@ def test_random_bytes_give_frames_or_a_frame_error_and_nothing_else(
         for start in range(0, len(noise), step):
             for frame, _ in decoder.feed(noise[start : start + step]):
                 assert isinstance(frame, msgspec.Struct)
-            assert decoder.buffered_bytes < 128 + 4
+            assert len(decoder._buffer) < 128 + 4
     except FrameError:
         pass
 
