@@ -379,7 +379,7 @@ def leftovers_prefix(peer_id: str) -> str:
 
 
 def guard_of(key: str) -> str | None:
-    """The Raft core key that a change of `key` touches too; None when its prefix has none."""
+    """The guard key that a change of `key` touches too; None when its prefix has none."""
     if key.startswith(PEERS):
         return "peers"
     if key.startswith(VOLUMES):

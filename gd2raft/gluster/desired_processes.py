@@ -32,7 +32,7 @@ Basis = tuple[int, int]
 """Revisions at which the peers' names and the options of all volumes changed last."""
 
 Seen = tuple[model.PeerBricks | None, Versioned | None, Basis]
-"""What the parts follow from: this peer's bricks, the Raft core of all volumes, and the rest."""
+"""What the parts follow from: this peer's bricks, the guard key of all volumes, and the rest."""
 UNSEEN: Seen = None, None, (-1, -1)
 
 log = structlog.get_logger("gluster")

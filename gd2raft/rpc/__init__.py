@@ -1,12 +1,10 @@
 """Peer RPC: CBOR over TCP between daemons.
 
-    service.py     methods, declared as data, and their table      wire.py       frames, pure
-    hello.py       who is at the other end, and who may come in    handshake.py  proofs, pure
-    connection.py  one agreed connection: call, notify             dispatch.py   serving its calls
-    server.py      listening                                       opening.py    socket -> agreed
-    connection, dial
-    pool.py        connections by address, for calls to many peers
-    cbor.py  errors.py  limits.py  traffic.py
+    methods.py     all methods and their messages      service.py    what a method is
+    hello.py       who is there, and who may come in   handshake.py  proofs, pure
+    opening.py     from a socket to a connection       wire.py       frames, pure
+    connection.py  one connection: call, notify        dispatch.py   serving its calls
+    server.py      listening                           pool.py       connections by address
 
 Must not know: the store, REST, GlusterFS's own protocols. What it needs of them is handed in.
 """

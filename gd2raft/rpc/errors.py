@@ -2,10 +2,10 @@
 
     RpcError
       RpcRefusal        a handler refuses: goes to the caller as an ERROR frame (code, message,
-      fields)
+                        fields)
       RemoteError       the caller's view of it: the other peer answered with an ERROR frame
       HelloRefused      the two daemons could not agree to talk: wrong key, other pool, version, not
-      allowed to join
+                        allowed to join
       RpcFailed         the world did it: no answer in time, connection lost, nobody listens
         RpcTimeout, RpcClosed, DialFailed, ListenFailed, BadReply, Overloaded
       FrameError        bytes that are not a frame of ours; the connection that sent them is closed

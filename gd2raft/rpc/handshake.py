@@ -1,8 +1,8 @@
 """The handshake: two daemons prove to each other that they hold the same key, before anything else
 is decoded.
 
-    dialer    -> preface   48 bytes: magic "GD2R", protocol version u16, mode u8, status u8 (0), key
-    id 8, nonce 32
+    dialer    -> preface   48 bytes: magic "GD2R", protocol version u16, mode u8, status u8 (0),
+                           key id 8, nonce 32
     listener  -> preface   the same layout; a status other than 0 ends it
     dialer    -> proof     32 bytes
     listener  -> verdict   status u8 and its proof, 32 bytes (zeros if the status is not 0)

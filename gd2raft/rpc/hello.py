@@ -4,11 +4,9 @@ Two modes:
 * pool: both ends hold the pool key. The listener finds it by the key id, the first 8 bytes of
   sha256(pool_id).
 * join: a prober talks to a fresh daemon that shares no key with it yet. With a join secret
-  configured on the fresh
-  daemon, both ends must know it. Without one the key is a constant that everybody knows: TRUST ON
-  FIRST USE. Then the
-  proofs prove nothing, and it is `accept_join` alone that lets the first prober in and nobody after
-  it.
+  configured on the fresh daemon, both ends must know it. Without one the key is a constant that
+  everybody knows: TRUST ON FIRST USE. Then the proofs prove nothing, and it is `accept_join` alone
+  that lets the first prober in and nobody after it.
   With a token of `gd2 peer invite` both ends know its secret, and the key id names it: then the
   proofs hold on any network.
   A join connection can use only methods declared with join=True.
@@ -104,7 +102,7 @@ class HelloPolicy:
     own_info     what to say about ourselves now
     key_for      key id -> pool key, None for a pool that we don't know
     accept       may a daemon that proved the pool key talk to us (versions, a removed peer)? asked
-    on both ends
+                 on both ends
     fits         is that its public key, and may it still speak without TLS? asked on both ends
     accept_join  may this prober take us into its pool? asked on the listener only
     join_secret  the configured join secret of a listener, None for trust on first use

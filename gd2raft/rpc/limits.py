@@ -18,9 +18,8 @@ class RpcLimits:
 
     # both ends of a connection must agree on it, so it is one for the pool
     frame_bytes_max: int = 4 * MIB
-    join_frame_bytes_max: int = (
-        256 * KIB
-    )  # an unauthenticated caller may be at the other end: give little room
+    # small, since an unauthenticated caller may be at the other end
+    join_frame_bytes_max: int = 256 * KIB
     hello_bytes_max: int = 16 * KIB
     depth_max: int = 32  # nested CBOR containers, the frame's own array included
 

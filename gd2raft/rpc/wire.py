@@ -4,10 +4,9 @@ A frame is a 32-bit big-endian length and that many bytes of CBOR: one array who
 the kind.
 
     HELLO   [1, info, dialled]             after the proofs, each way; `dialled` is the address the
-    dialer used
+                                           dialer used
     REFUSED [2, code, message]             instead of HELLO: the connection ends
-    CALL    [3, call_id, method, deadline_ms, body]   deadline is relative: clocks of peers are not
-    compared
+    CALL    [3, call_id, method, deadline_ms, body]   relative: clocks of peers are not compared
     REPLY   [4, call_id, body]
     ERROR   [5, call_id, code, message, fields]
     NOTIFY  [6, method, body]
