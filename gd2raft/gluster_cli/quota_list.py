@@ -8,13 +8,12 @@ from __future__ import annotations
 
 import asyncio
 import os
-import uuid
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 
 import structlog
 
-from gd2raft.core import model
+from gd2raft.core import model, quota_conf
 from gd2raft.core.quotas import QuotaLimit
 from gd2raft.mount_table import is_mounted
 from gd2raft.process.mount import MountFailed, MountPlace
@@ -22,8 +21,6 @@ from gd2raft.process.mount import MountFailed, MountPlace
 RUN = Path("/var/run/gluster")
 WORKDIR = "/var/lib/glusterd"
 """Where scripts look for glusterd's files (hooks, groups), and `gluster` for quota.conf."""
-HEADER = b"GlusterFS Quota conf | version: v1.2\n"
-USAGE, OBJECTS = b"\1", b"\2"
 CLIENT_PID = -5
 """What glusterfs calls a client that may read limits."""
 MOUNT_S, READ_S, POLL_S = 12.0, 30.0, 0.02
@@ -105,18 +102,5 @@ class QuotaList:
 def write(path: Path, limits: list[QuotaLimit]) -> None:
     path.parent.mkdir(parents=True, exist_ok=True)
     new = path.with_suffix(".new")
-    new.write_bytes(HEADER + b"".join(entries(limits)))
+    new.write_bytes(quota_conf.HEADER + b"".join(quota_conf.entries(limits)))
     os.replace(new, path)
-
-
-def entries(limits: list[QuotaLimit]) -> list[bytes]:
-    """17 bytes for each limit: the gfid, and which kind.
-
-    >>> from gd2raft.core.quotas import Bound
-    >>> root = "00000000-0000-0000-0000-000000000001"
-    >>> entries([QuotaLimit(id=root, path="/", objects=Bound(hard=9))])[0][-2:]
-    b'\\x01\\x02'
-    """
-    kinds = [(limit, USAGE) for limit in limits if limit.usage]
-    kinds += [(limit, OBJECTS) for limit in limits if limit.objects]
-    return [uuid.UUID(limit.id).bytes + kind for limit, kind in kinds]

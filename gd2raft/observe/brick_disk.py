@@ -15,10 +15,11 @@ import time
 from collections.abc import Mapping
 from typing import NamedTuple
 
+from gd2raft.core.brick_layout import INDEX, handle_of, is_entry
+
 FULL_SHARE = 0.90
 SPACE_SHARE = 0.88
 """Below that it has space again: a disk at the edge isn't told of all the time."""
-INDEX = ".glusterfs/indices/xattrop"
 INDEX_READ_MAX = 1000
 CHANGE_S = 0.2
 """So long a change that reaches all bricks may keep a file in the index."""
@@ -89,7 +90,7 @@ def _write_explains_s(brick: WatchedBrick, gfid: str) -> float | None:
     down when it unlocks, if all bricks took part. So a count above 1 is left from a change that a
     brick missed. So is any count of a folder, unless clients are told to mark those in advance.
     """
-    handle = f"{brick.path}/.glusterfs/{gfid[:2]}/{gfid[2:4]}/{gfid}"
+    handle = f"{brick.path}/{handle_of(gfid)}"
     with contextlib.suppress(OSError, struct.error):
         found = os.stat(handle)
         dirty = max(struct.unpack(">qq", os.getxattr(handle, "trusted.ec.dirty")))
@@ -104,7 +105,7 @@ def _index_of(path: str) -> list[str]:
     """Ids of files that replicas or fragments of this brick miss changes of, the first ones."""
     try:
         with os.scandir(f"{path}/{INDEX}") as entries:
-            names = (entry.name for entry in entries if not entry.name.startswith("xattrop-"))
+            names = (entry.name for entry in entries if is_entry(entry.name))
             return list(itertools.islice(names, INDEX_READ_MAX))
     except OSError:
         return []

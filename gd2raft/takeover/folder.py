@@ -17,7 +17,6 @@ Values = dict[str, str]
 WORKDIR = "/var/lib/glusterd"
 UPGRADE = "glusterd.upgrade"
 """Without this file in its folder glusterd makes all volfiles anew when it starts."""
-QUOTA_HEADER = b"GlusterFS Quota conf | version: v1.2\n"
 
 
 class FolderError(Exception):

@@ -10,12 +10,12 @@ import uuid
 from pathlib import Path
 
 from gd2raft.commands.quota import OBJECTS, PREFIX, USAGE
-from gd2raft.core import model, quotas
+from gd2raft.core import model, quota_conf, quotas
+from gd2raft.core.brick_layout import handle_of
 from gd2raft.core.quotas import Bound, QuotaLimit
 from gd2raft.gluster.quota_crawl import FOLDER as CRAWLS
 from gd2raft.gluster.quota_crawl import Note, write_note
 from gd2raft.takeover.folder import GlusterdFolder, GlusterdVolume
-from gd2raft.takeover.way_back import quota_entries
 
 
 def records(folder: GlusterdFolder) -> dict[str, model.Record]:
@@ -31,7 +31,7 @@ def records(folder: GlusterdFolder) -> dict[str, model.Record]:
 
 
 def of(volume: GlusterdVolume, bricks: list[Path]) -> list[QuotaLimit]:
-    gfids = sorted({str(uuid.UUID(bytes=entry[:16])) for entry in quota_entries(volume.quota)})
+    gfids = sorted({str(uuid.UUID(bytes=entry[:16])) for entry in quota_conf.parse(volume.quota)})
     version = volume.info.get("quota-version", "0")
     found = (_limit(bricks, gfid, version) for gfid in gfids)
     return [limit for limit in found if limit is not None]
@@ -48,7 +48,7 @@ def counted(state: Path, folder: GlusterdFolder) -> None:
 
 def _limit(bricks: list[Path], gfid: str, version: str) -> QuotaLimit | None:
     for brick in bricks:
-        folder = brick / ".glusterfs" / gfid[:2] / gfid[2:4] / gfid
+        folder = brick / handle_of(gfid)
         if folder.is_dir():
             usage = _bound(folder, f"{PREFIX}{USAGE}.{version}")
             objects = _bound(folder, f"{PREFIX}{OBJECTS}.{version}")

@@ -9,6 +9,7 @@ import socket
 from concurrent.futures import ThreadPoolExecutor
 
 from gd2raft.config import Config
+from gd2raft.core.brick_layout import INDEX, is_entry
 from gd2raft.core.options import is_user_option
 from gd2raft.peers import identity
 from gd2raft.process import procfs
@@ -68,9 +69,9 @@ def _copies(hosts: list[str]) -> Copies:
 
 
 def _heals(brick: str) -> bool:
-    """Whether a brick here has noted files that another one lacks: links to its file xattrop-ID."""
-    with contextlib.suppress(OSError), os.scandir(f"{brick}/.glusterfs/indices/xattrop") as entries:
-        return any(not entry.name.startswith("xattrop") for entry in entries)
+    """Whether a brick here has noted files that another one lacks."""
+    with contextlib.suppress(OSError), os.scandir(f"{brick}/{INDEX}") as entries:
+        return any(is_entry(entry.name) for entry in entries)
     return False
 
 

@@ -9,17 +9,15 @@ knows stay as they were.
 from __future__ import annotations
 
 import hashlib
-import uuid
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 
 import msgspec
 
-from gd2raft.core import glusterd_versions, model, quotas, takeover
+from gd2raft.core import glusterd_versions, model, quota_conf, quotas, takeover
 from gd2raft.core.glusterd_versions import Version, Versions, VolumeVersion, newest
 from gd2raft.core.server_quorum import TYPE as QUORUM_TYPE
 from gd2raft.takeover import rebalances
 from gd2raft.takeover.folder import (
-    QUOTA_HEADER,
     GlusterdFolder,
     GlusterdVolume,
     Values,
@@ -59,7 +57,6 @@ NEW_BRICK: Values = {
 NOT_IN_11 = ("nfs.",)
 """Options that glusterd 11 drops when it stores a volume again, soon after its start. The checksum
 changes with that, and a glusterd that has done so rejects one that has not."""
-USAGE, OBJECTS = b"\x01", b"\x02"
 
 
 def files(view: model.View, known: GlusterdFolder, left: Mapping[str, bytes]) -> Files:
@@ -102,9 +99,9 @@ def files(view: model.View, known: GlusterdFolder, left: Mapping[str, bytes]) ->
             state = rebalances.node_state(view, volume, known.own["UUID"])
             found[f"{folder}/node_state.info"] = text_of(state).encode()
         there = old.quota if old else b""
-        quota = quota_conf(quotas.limits(view, volume.name), left.get(volume.name, there))
+        quota = _quota_conf(quotas.limits(view, volume.name), left.get(volume.name, there))
         if volume.options.get(quotas.ON) == "on":
-            quota = quota or QUOTA_HEADER
+            quota = quota or quota_conf.HEADER
         if quota != there:
             found[f"{folder}/quota.conf"] = quota
     return found
@@ -116,7 +113,7 @@ def versions(known: GlusterdFolder, left: Mapping[str, bytes]) -> Versions:
     number = int(options.pop(OPTIONS_VERSION, "0"))
     volumes = {}
     for old in known.volumes:
-        limited = sorted(quota_entries(left.get(old.name, old.quota)))
+        limited = sorted(quota_conf.parse(left.get(old.name, old.quota)))
         volumes[old.info["volume-id"]] = VolumeVersion(
             Version(int(old.info["version"]), _digest(essence(volume_of(old)))),
             Version(int(old.quota_sum.get("version", "0")), _digest(limited)),
@@ -304,21 +301,8 @@ def _brick(view: model.View, volume: model.Volume, brick: model.Brick) -> Values
     }
 
 
-def quota_conf(limits: Iterable[quotas.QuotaLimit], before: bytes) -> bytes:
-    """Which directories have a limit, a gfid and a kind each; as it was, when these are the same."""
-    entries = []
-    for limit in limits:
-        gfid = uuid.UUID(limit.id).bytes
-        entries += [gfid + USAGE] * (limit.usage is not None)
-        entries += [gfid + OBJECTS] * (limit.objects is not None)
-    if sorted(entries) == sorted(quota_entries(before)):
-        return before
-    return QUOTA_HEADER + b"".join(sorted(entries))
-
-
-def quota_entries(text: bytes) -> list[bytes]:
-    """Of 17 bytes each (16 in files of the version before, which has no kinds)."""
-    header, newline, body = text.partition(b"\n")
-    size = 17 if header + newline == QUOTA_HEADER else 16
-    found = [body[i : i + size] for i in range(0, len(body), size)]
-    return [entry if size == 17 else entry + USAGE for entry in found]
+def _quota_conf(limits: Sequence[quotas.QuotaLimit], before: bytes) -> bytes:
+    """As it was, when the same directories have limits."""
+    entries = sorted(quota_conf.entries(limits))
+    same = entries == sorted(quota_conf.parse(before))
+    return before if same else quota_conf.HEADER + b"".join(entries)

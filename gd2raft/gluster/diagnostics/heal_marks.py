@@ -17,9 +17,9 @@ import msgspec
 
 from gd2raft.commands.quota import ROOT_GFID
 from gd2raft.core import model
+from gd2raft.core.brick_layout import INDEX, handle_of, is_entry
 from gd2raft.core.heal_sources import Marks, Version
 from gd2raft.gluster.diagnostics.query import Answer, Here
-from gd2raft.gluster.diagnostics.self_heal import INDEX
 
 SEARCH_S, DISK_S = 4.0, 8.0
 INDEX_PASSES = 4
@@ -94,14 +94,14 @@ def _indexed(brick: str) -> Iterator[str]:
     for _ in range(INDEX_PASSES):
         with contextlib.suppress(FileNotFoundError), os.scandir(f"{brick}/{INDEX}") as entries:
             for entry in entries:
-                if entry.name not in seen and not entry.name.startswith("xattrop-"):
+                if entry.name not in seen and is_entry(entry.name):
                     seen.add(entry.name)
                     yield entry.name
 
 
 def _attribute(brick: str, gfid: str, name: str) -> bytes | None:
     """Empty if the file doesn't have it, None if there is no such file."""
-    handle = f"{brick}/.glusterfs/{gfid[:2]}/{gfid[2:4]}/{gfid}"
+    handle = f"{brick}/{handle_of(gfid)}"
     try:
         # A directory's handle is a symbolic link by way of its parent's, in a chain that may be
         # longer than the kernel follows. All other handles are hard links.

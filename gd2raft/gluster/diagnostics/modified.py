@@ -10,6 +10,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from gd2raft.core import model
+from gd2raft.core.brick_layout import handle_of
 from gd2raft.gluster.diagnostics.query import Answer, Here
 
 TIMES = "trusted.glusterfs.mdata"
@@ -21,8 +22,7 @@ async def times(here: Here, volume: model.Volume, arguments: Mapping[str, Any]) 
     """Brick id -> nanoseconds since 1970, of those that have `file`: a path, or gfid:ID."""
     file = str(arguments["file"])
     if file.startswith("gfid:"):
-        gfid = file.removeprefix("gfid:")
-        file = f".glusterfs/{gfid[:2]}/{gfid[2:4]}/{gfid}"
+        file = handle_of(file.removeprefix("gfid:"))
     found = {b.id: await asyncio.to_thread(_mtime, b.path, file) for b in here.bricks(volume)}
     return {brick: mtime for brick, mtime in found.items() if mtime is not None}
 

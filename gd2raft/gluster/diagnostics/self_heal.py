@@ -10,11 +10,11 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from gd2raft.core import model
+from gd2raft.core.brick_layout import INDEX, is_entry
 from gd2raft.gluster.diagnostics.query import Answer, AskFailed, Here
 from gd2raft.sunrpc.brickop import BrickOpClient, BrickOpFailed, HealOp
 from gd2raft.sunrpc.messages import BrickOpReply
 
-INDEX = ".glusterfs/indices/xattrop"
 COUNT_TIMEOUT_S = 8.0
 LAUNCH_TIMEOUT_S = 10.0
 STARTED = "Started"
@@ -38,13 +38,8 @@ async def count(here: Here, volume: model.Volume, arguments: Mapping[str, Any]) 
 
 
 def indexed(path: str) -> int:
-    """Entries of the index.
-
-    Each is a link named by a gfid; the file that they are links of has a name of its own.
-    """
-    return sum(
-        not entry.name.startswith("xattrop-") for entry in os.scandir(os.path.join(path, INDEX))
-    )
+    """How many entries the brick's index has."""
+    return sum(is_entry(entry.name) for entry in os.scandir(os.path.join(path, INDEX)))
 
 
 async def statistics(here: Here, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:

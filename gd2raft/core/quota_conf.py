@@ -1,0 +1,32 @@
+"""glusterd's file quota.conf: which directories of a volume have a limit. PURE."""
+
+from __future__ import annotations
+
+import uuid
+from collections.abc import Sequence
+
+from gd2raft.core.quotas import QuotaLimit
+
+HEADER = b"GlusterFS Quota conf | version: v1.2\n"
+USAGE, OBJECTS = b"\1", b"\2"
+
+
+def entries(limits: Sequence[QuotaLimit]) -> list[bytes]:
+    """17 bytes for each limit: the gfid, and which kind.
+
+    >>> from gd2raft.core.quotas import Bound
+    >>> root = "00000000-0000-0000-0000-000000000001"
+    >>> entries([QuotaLimit(id=root, path="/", objects=Bound(hard=9))])[0][-2:]
+    b'\\x01\\x02'
+    """
+    kinds = [(limit, USAGE) for limit in limits if limit.usage]
+    kinds += [(limit, OBJECTS) for limit in limits if limit.objects]
+    return [uuid.UUID(limit.id).bytes + kind for limit, kind in kinds]
+
+
+def parse(text: bytes) -> list[bytes]:
+    """The entries of a file. The version before has 16 bytes for each, without a kind."""
+    header, newline, body = text.partition(b"\n")
+    size = 17 if header + newline == HEADER else 16
+    found = [body[i : i + size] for i in range(0, len(body), size)]
+    return [entry if size == 17 else entry + USAGE for entry in found]
