@@ -1,16 +1,14 @@
 """This peer's part of jobs: its rebalance process, how far it is, and how it ended.
 
-The process tells how it ended (EVENT_NOTIFY) and then goes; that is kept in a file until the store
-has it, so that it outlives this daemon. A process that goes without a word is started again by the
-process supervisor and looks at everything anew: what it had moved is kept in the same file. It must not
-know volfiles nor who asks.
+The process tells how it ended (EVENT_NOTIFY) and then goes; that is kept in a note until the store
+has it. A process that goes without a word is started again by the process supervisor and looks at
+everything anew: what it had moved is kept in the same note. It must not know volfiles nor who asks.
 """
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
-import os
 import time
 from collections.abc import Callable, Mapping
 from pathlib import Path
@@ -21,12 +19,22 @@ import structlog
 from gd2raft.core import jobs, model
 from gd2raft.core.jobs import Job, Kind, Phase, Progress, Status
 from gd2raft.core.kv import Commit, Expect, Put
-from gd2raft.gluster import rebalance_log
 from gd2raft.gluster.brick_readiness import WAIT_S as BRICKS_WAIT_S
 from gd2raft.gluster.brick_readiness import BrickReadiness
+from gd2raft.gluster.rebalance_notes import Notes
+from gd2raft.gluster.rebalance_process import (
+    Run,
+    command,
+    commit_hash_of,
+    key_of,
+    lists_well,
+    progress_of,
+    spec_of,
+    volume_of,
+)
 from gd2raft.membership import Membership
-from gd2raft.process import ProcessManager, ServiceSpec, log_errors, procfs
-from gd2raft.sunrpc.brickop import BrickOp, BrickOpClient, BrickOpFailed
+from gd2raft.process import ProcessManager, ServiceSpec, log_errors
+from gd2raft.sunrpc.brickop import BrickOpFailed
 from gd2raft.tasks import cancel_tasks, wait_event
 
 STOP, ASK = "2", "3"
@@ -34,7 +42,6 @@ STOP, ASK = "2", "3"
 POLL_S = 5.0
 REPORT_TIMEOUT_S = 10.0
 RETRY_S = 0.2
-ASK_S = 3.0
 STOP_AGAIN_S = 5.0
 FAILED_RUNS_MAX = 6
 """So often a process that says that it failed is started again, with the back-off of the process
@@ -49,39 +56,7 @@ MISLED = (
 )
 NEVER_SEEN: tuple[tuple[str, ...], float] = ((), float("-inf"))
 EVENT_DEFRAG_STATUS = 0
-STATUSES = {
-    1: Status.RUNNING, 2: Status.STOPPED, 3: Status.COMPLETED, 4: Status.FAILED,
-    5: Status.RUNNING, 6: Status.STOPPED, 7: Status.COMPLETED, 8: Status.FAILED,
-}  # fmt: skip
-"""From 5 on: of a fix-layout."""
-
 log = structlog.get_logger("rebalance")
-
-
-class Note(msgspec.Struct, frozen=True):
-    """What this peer keeps of a job. `earlier`: moved by processes that died; `seen`, `pid`: of the
-    one that was asked last. `failed_runs`: processes that failed, or were misled; `misled`: the
-    latter."""
-
-    job: str
-    result: Progress | None = None
-    earlier: Progress = Progress(status=Status.RUNNING)
-    seen: Progress = Progress(status=Status.RUNNING)
-    pid: int = 0
-    failed_runs: int = 0
-    misled: int = 0
-
-
-class Run(msgspec.Struct):
-    """The process of a volume that runs, or ran last. `commit_hash`: of its command line, by which
-    an event tells whose end it is; `log_bytes`: how long its log was when it was seen first;
-    `judged`: it is known to list directories where all of them are."""
-
-    pid: int
-    commit_hash: str
-    log: str
-    log_bytes: int
-    judged: bool = False
 
 
 class Rebalances:
@@ -99,11 +74,10 @@ class Rebalances:
     ) -> None:
         self._membership = membership
         self._processes = processes
-        self._folder = folder
         self._host = host
         self._port = port
         self._changed = changed
-        self._notes: dict[str, Note] = {}
+        self._notes = Notes(folder)
         self._tasks: dict[str, asyncio.Task[None]] = {}
         self._wakes: dict[str, asyncio.Event] = {}
         # volume -> those that take files, and since when
@@ -127,7 +101,7 @@ class Rebalances:
         One that is to stop is left to end by itself.
         """
         job = self._mine(volume)
-        if job is None or self.result(job) is not None:
+        if job is None or self._stored(job) or self._notes.of(job).result:
             return None
         if self._processes.status(key_of(volume.name)).pid:
             return self._spec(job)
@@ -164,9 +138,7 @@ class Rebalances:
         bricks = tuple(brick.id for brick in volume.bricks() if brick.id not in emptied)
         if self._bricks.get(volume.name, NEVER_SEEN)[0] != bricks:
             self._bricks[volume.name] = bricks, time.monotonic()
-        if job is not None and self._membership.peer_id not in jobs.results(
-            self._membership.view(), job
-        ):
+        if job is not None and self._stored(job) is None:
             self._look_after(job)
 
     def forget(self, volume: str) -> None:
@@ -180,44 +152,20 @@ class Rebalances:
         return job if job is not None and self._membership.peer_id in job.peers else None
 
     def _spec(self, job: Job) -> ServiceSpec:
-        # With lookup-optimize a process marks each directory as settled when it has found what to
-        # move there, before it is moved. And one that comes upon a directory of which another has
-        # marked its own half writes a layout of its own, by what it finds there (not that of the
-        # other, which has moved its files): then clients miss files for good. glusterd leaves it
-        # on.
-        options = (
-            "use-readdirp=no",
-            "lookup-unhashed=yes",
-            "assert-no-child-down=yes",
-            "readdir-optimize=on",
-            "lookup-optimize=off",
-        )
-        own = (
-            f"rebalance-cmd={job.how.value}",
-            f"node-uuid={self._membership.peer_id}",
-            f"commit-hash={self._commit_hash(job)}",
-        )
-        return ServiceSpec(
-            name=key_of(job.volume),
-            process_name="rebalance",
-            host=self._host,
-            port_of_daemon=self._port,
-            log_file=f"{job.volume}-rebalance.log",
-            # Its log tells where it looks for directories, whatever clients are to log.
-            xlator_options=(
-                *(f"*dht.{option}" for option in (*options, *own)),
-                f"{job.volume}.log-level=INFO",
-            ),
-            once=True,
-        )
+        me = self._membership.peer_id
+        return spec_of(job, me, self._commit_hash(job), self._host, self._port)
 
     def _commit_hash(self, job: Job) -> int:
-        return jobs.commit_hash_again(job.commit_hash, self._note(job).misled)
+        return jobs.commit_hash_again(job.commit_hash, self._notes.of(job).misled)
 
-    def result(self, job: Job) -> Progress | None:
-        """How this peer's part ended, when it has."""
-        found = jobs.results(self._membership.view(), job).get(self._membership.peer_id)
-        return found if found is not None else self._note(job).result
+    def _stored(self, job: Job) -> Progress | None:
+        """How this peer's part ended, once the store has that."""
+        return jobs.results(self._membership.view(), job).get(self._membership.peer_id)
+
+    def _unreported(self, job_id: str) -> Job | None:
+        """The job, while it exists and the store lacks this peer's result."""
+        job = jobs.find(self._membership.view(), job_id)
+        return job if job is not None and self._stored(job) is None else None
 
     # what the process says
 
@@ -229,10 +177,7 @@ class Rebalances:
             if run is None or run.pid != pid:
                 log_file = self._processes.log_of(key)
                 run = self._runs[volume] = Run(pid, "", log_file, log_errors.size_of(log_file))
-            run.commit_hash = next(
-                (w.partition("commit-hash=")[2] for w in words_of(pid) if "dht.commit-hash=" in w),
-                "",
-            )
+            run.commit_hash = commit_hash_of(pid)
 
     def event(self, op: int, info: Mapping[str, str]) -> None:
         """EVENT_NOTIFY of a local process."""
@@ -248,7 +193,7 @@ class Rebalances:
         if told is None or told.status not in jobs.ENDED:
             log.warning("rebalance reported an unknown status", volume=name, info=dict(info))
             return
-        note = self._note(job)
+        note = self._notes.of(job)
         result = told.plus(note.earlier)
         if told.status is Status.FAILED and self._may_run_again(job):
             self._runs_again(job, result, misled=False)
@@ -262,21 +207,22 @@ class Rebalances:
         self._ended(job, result)
 
     def _may_run_again(self, job: Job) -> bool:
-        return job.phase is Phase.WANTED and self._note(job).failed_runs < FAILED_RUNS_MAX
+        return job.phase is Phase.WANTED and self._notes.of(job).failed_runs < FAILED_RUNS_MAX
 
     def _runs_again(self, job: Job, moved: Progress, *, misled: bool) -> None:
         """The process supervisor starts another, when the one that ran is gone."""
-        note, fresh = self._note(job), Progress(status=Status.RUNNING)
+        note, fresh = self._notes.of(job), Progress(status=Status.RUNNING)
         runs, misled_runs = note.failed_runs + 1, note.misled + misled
         log.info(
             "restarting rebalance: it listed directories on a brick that lacks some of them" if misled
             else "a rebalance process failed, it is tried again",
             volume=job.volume, failed_runs=runs,
         )  # fmt: skip
-        self._keep(
+        self._notes.keep(
+            job,
             msgspec.structs.replace(
                 note, earlier=moved, seen=fresh, pid=0, failed_runs=runs, misled=misled_runs
-            )
+            ),
         )
         if misled:
             self._changed(job.volume)
@@ -290,7 +236,7 @@ class Rebalances:
             files=result.files,
             failures=result.failures,
         )
-        self._keep(msgspec.structs.replace(self._note(job), result=result))
+        self._notes.keep(job, msgspec.structs.replace(self._notes.of(job), result=result))
         self._look_after(job)
         self._wakes[job.id].set()
         self._changed(job.volume)
@@ -314,13 +260,9 @@ class Rebalances:
         """Until the store has this peer's result: note what is moved, stop what is to stop, report
         the end.
         """
-        while (
-            job := jobs.find(self._membership.view(), job_id)
-        ) is not None and self._membership.peer_id not in jobs.results(
-            self._membership.view(), job
-        ):
+        while (job := self._unreported(job_id)) is not None:
             try:
-                if (result := self._note(job).result) is not None:
+                if (result := self._notes.of(job).result) is not None:
                     await self._report(job, result)
                     await asyncio.sleep(RETRY_S)
                     continue
@@ -330,9 +272,7 @@ class Rebalances:
                     continue
                 await self._ask(job)
                 await self._end_misled(job)
-            except (
-                Exception
-            ) as error:  # the store may be without a leader; nothing of this may be lost
+            except Exception as error:  # the store may be without a leader: nothing may be lost
                 log.warning(
                     "can't get the status of a rebalance, trying again",
                     volume=volume,
@@ -381,8 +321,8 @@ class Rebalances:
         """
         status = self._processes.status(key_of(job.volume))
         if not status.pid:
-            if self._note(job).result is None:
-                note = self._note(job)
+            if self._notes.of(job).result is None:
+                note = self._notes.of(job)
                 self._ended(
                     job,
                     msgspec.structs.replace(
@@ -410,33 +350,21 @@ class Rebalances:
         now = progress_of(reply)
         if now is None:
             return None
-        note = self._note(job)
+        note = self._notes.of(job)
         earlier = note.earlier if note.pid in (0, pid) else note.seen.plus(note.earlier)
         if (now, pid, earlier) != (note.seen, note.pid, note.earlier) and note.result is None:
-            self._keep(msgspec.structs.replace(note, earlier=earlier, seen=now, pid=pid))
+            self._notes.keep(job, msgspec.structs.replace(note, earlier=earlier, seen=now, pid=pid))
         return now.plus(earlier)
 
-    async def _command(self, volume: str, command: str) -> Mapping[str, str]:
-        client = BrickOpClient(self._processes.socket_of(key_of(volume)), timeout_s=ASK_S)
-        reply = await client.call(
-            BrickOp.XLATOR_DEFRAG, f"{volume}-dht", {"rebalance-command": command}
-        )
-        if reply.op_ret:
-            raise BrickOpFailed(
-                self._processes.socket_of(key_of(volume)),
-                BrickOp.XLATOR_DEFRAG,
-                reply.error or f"error {reply.op_errno}",
-            )
-        return reply.output
+    async def _command(self, volume: str, what: str) -> Mapping[str, str]:
+        return await command(self._processes.socket_of(key_of(volume)), volume, what)
 
     # what can be asked
 
     def _ended_part(self, job: Job) -> Progress | None:
-        if (
-            stored := jobs.results(self._membership.view(), job).get(self._membership.peer_id)
-        ) is not None:
+        if (stored := self._stored(job)) is not None:
             return stored
-        noted = self._note(job).result
+        noted = self._notes.of(job).result
         return (
             None
             if noted is None
@@ -457,7 +385,7 @@ class Rebalances:
         if (result := self._ended_part(job)) is not None:  # it ended while it was asked
             return result
         status = self._processes.status(key_of(job.volume))
-        note = self._note(job)
+        note = self._notes.of(job)
         why = "its process is not running"
         if status.pid:
             why = f"its process runs (pid {status.pid}) but has not answered yet"
@@ -480,109 +408,7 @@ class Rebalances:
         """
         deadline = asyncio.get_running_loop().time() + timeout_s
         while asyncio.get_running_loop().time() < deadline:
-            job = jobs.find(self._membership.view(), job_id)
-            if job is None or self._membership.peer_id in jobs.results(
-                self._membership.view(), job
-            ):
+            if self._unreported(job_id) is None:
                 return True
             await asyncio.sleep(0.1)
         return False
-
-    # the notes
-
-    def _note(self, job: Job) -> Note:
-        note = self._notes.get(job.volume)
-        if note is None or note.job != job.id:
-            note = self._notes[job.volume] = self._read(job) or Note(job.id)
-        return note
-
-    def _read(self, job: Job) -> Note | None:
-        try:
-            note = msgspec.json.decode(self._path(job.volume).read_bytes(), type=Note)
-        except (OSError, msgspec.MsgspecError):
-            return None  # then the process looks at everything again
-        return note if note.job == job.id else None
-
-    def _keep(self, note: Note) -> None:
-        volume = next((name for name, n in self._notes.items() if n.job == note.job), "")
-        self._notes[volume] = note
-        path = self._path(volume)
-        try:
-            path.parent.mkdir(parents=True, exist_ok=True)
-            draft = path.with_name(f".{path.name}.new")
-            draft.write_bytes(msgspec.json.encode(note))
-            os.replace(draft, path)
-        except OSError as error:
-            log.warning("can't note how far a rebalance is", path=str(path), cause=str(error))
-
-    def _path(self, volume: str) -> Path:
-        return self._folder / f"{volume}.json"
-
-
-def key_of(volume: str) -> str:
-    return f"rebalance/{volume}"
-
-
-def sets_of(volume: model.Volume) -> list[list[int]]:
-    """What distribute spreads files over, in its order: each by the indexes of its bricks."""
-    return [
-        indexes
-        for subvol in volume.subvols
-        for all_of_it in [[brick.index for brick in subvol.bricks]]
-        for indexes in (
-            [[index] for index in all_of_it]
-            if subvol.type is model.SubvolumeType.DISTRIBUTE
-            else [all_of_it]
-        )
-    ]
-
-
-def volume_of(key: str) -> str:
-    """The volume of a rebalance process's key; "" for any other process.
-
-    >>> volume_of("rebalance/v1"), volume_of("/bricks/b1")
-    ('v1', '')
-    """
-    kind, _, volume = key.partition("/")
-    return volume if kind == "rebalance" else ""
-
-
-def lists_well(run: Run, volume: model.Volume) -> bool | None:
-    """Whether the process lists directories where all of them are (rebalance_log).
-
-    None: its log doesn't say.
-    """
-    return rebalance_log.lists_the_first_set(
-        rebalance_log.part_of(run.log, run.log_bytes), run.pid, sets_of(volume)
-    )
-
-
-def words_of(pid: int) -> tuple[str, ...]:
-    line = procfs.command_line_of(pid)
-    return line.words if line is not None else ()
-
-
-def progress_of(counters: Mapping[str, str]) -> Progress | None:
-    """What glusterfs counts, as Progress; None when it makes no sense.
-
-    >>> progress_of({"status": "3", "files": "2", "size": "10", "lookups": "5", "failures": "0", "skipped": "0", "run-time": "1.5"}).files
-    2
-    """
-    try:
-        status = STATUSES[int(counters.get("status", ""))]
-        files, size, lookups, failures, skipped, run_time, time_left = (
-            max(0, int(float(counters.get(key) or 0)))
-            for key in ("files", "size", "lookups", "failures", "skipped", "run-time", "time-left")
-        )
-    except (ValueError, KeyError, OverflowError):
-        return None
-    return Progress(
-        status=status,
-        files=files,
-        size=size,
-        lookups=lookups,
-        failures=failures,
-        skipped=skipped,
-        run_time_s=run_time,
-        time_left_s=time_left,
-    )

@@ -32,7 +32,7 @@ from gd2raft.gluster.mount_readiness import MountReadiness
 from gd2raft.gluster.quota_crawl import FOLDER as CRAWL_NOTES
 from gd2raft.gluster.quota_crawl import Crawls
 from gd2raft.gluster.rebalance import Rebalances
-from gd2raft.gluster.rebalance import key_of as rebalance_key
+from gd2raft.gluster.rebalance_process import key_of as rebalance_key
 from gd2raft.gluster.server_quorum import ServerQuorum
 from gd2raft.gluster.volgen_input import Describer
 from gd2raft.membership import Membership

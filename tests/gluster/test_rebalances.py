@@ -18,8 +18,9 @@ from gd2raft.core import jobs, model
 from gd2raft.core.jobs import How, Job, Kind, Phase, Progress, Status
 from gd2raft.core.kv import Commit, KeyValueState, Operation, Versioned
 from gd2raft.core.plan import Change, make_commit
-from gd2raft.gluster import rebalance, rebalance_log
-from gd2raft.gluster.rebalance import Rebalances, progress_of
+from gd2raft.gluster import rebalance, rebalance_log, rebalance_process
+from gd2raft.gluster.rebalance import Rebalances
+from gd2raft.gluster.rebalance_process import progress_of
 from gd2raft.process import ProcessStatus
 from gd2raft.store.interface import NoLeader
 from gd2raft.sunrpc.brickop import BrickOp, BrickOpFailed
@@ -90,8 +91,8 @@ class Peer:
             started=0,
         )
         self.put(jobs.job_key("job-1"), self.job)
-        monkeypatch.setattr(rebalance, "words_of", lambda pid: self.words.get(pid, ()))
-        monkeypatch.setattr(rebalance, "BrickOpClient", lambda path, timeout_s: self)
+        monkeypatch.setattr(rebalance_process, "words_of", lambda pid: self.words.get(pid, ()))
+        monkeypatch.setattr(rebalance_process, "BrickOpClient", lambda path, timeout_s: self)
         monkeypatch.setattr(rebalance, "POLL_S", 0.01)
         monkeypatch.setattr(rebalance, "RETRY_S", 0.01)
         monkeypatch.setattr(rebalance, "STOP_AGAIN_S", 0.05)

@@ -1,0 +1,60 @@
+"""What this peer keeps of each volume's job in a file, so that it outlives the daemon."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+import msgspec
+import structlog
+
+from gd2raft.core.jobs import Job, Progress, Status
+
+log = structlog.get_logger("rebalance")
+
+
+class Note(msgspec.Struct, frozen=True):
+    """What this peer keeps of a job. `earlier`: moved by processes that died; `seen`, `pid`: of the
+    one that was asked last. `failed_runs`: processes that failed, or were misled; `misled`: the
+    latter."""
+
+    job: str
+    result: Progress | None = None
+    earlier: Progress = Progress(status=Status.RUNNING)
+    seen: Progress = Progress(status=Status.RUNNING)
+    pid: int = 0
+    failed_runs: int = 0
+    misled: int = 0
+
+
+class Notes:
+    def __init__(self, folder: Path) -> None:
+        self._folder = folder
+        self._notes: dict[str, Note] = {}  # by volume
+
+    def of(self, job: Job) -> Note:
+        note = self._notes.get(job.volume)
+        if note is None or note.job != job.id:
+            note = self._notes[job.volume] = self._read(job) or Note(job.id)
+        return note
+
+    def keep(self, job: Job, note: Note) -> None:
+        self._notes[job.volume] = note
+        path = self._path(job)
+        try:
+            path.parent.mkdir(parents=True, exist_ok=True)
+            draft = path.with_name(f".{path.name}.new")
+            draft.write_bytes(msgspec.json.encode(note))
+            os.replace(draft, path)
+        except OSError as error:
+            log.warning("can't note how far a rebalance is", path=str(path), cause=str(error))
+
+    def _read(self, job: Job) -> Note | None:
+        try:
+            note = msgspec.json.decode(self._path(job).read_bytes(), type=Note)
+        except (OSError, msgspec.MsgspecError):
+            return None  # then the process looks at everything again
+        return note if note.job == job.id else None
+
+    def _path(self, job: Job) -> Path:
+        return self._folder / f"{job.volume}.json"
