@@ -367,9 +367,7 @@ class Daemon:
         )
         self.volfiles = VolfileWatch(pool, lambda v: self.gluster.client_volfile(v, trusted=False))
         self.healing = HealTrigger(pool, self.processes)
-        self.queries = VolumeQueries(
-            pool, self.peers, self.gluster, self.processes, self.mounts, rundir
-        )
+        self.queries = VolumeQueries(pool, self.peers, self.gluster, self.processes, self.mounts)
 
     def _make_steps(self) -> None:
         """What runs the steps of transactions, and the devices that they work on."""
@@ -512,14 +510,12 @@ class Daemon:
             Listener.of(self.observer.on_events, *Observer.about),
         ]
         self._workers: list[Worker] = [
-            *(
-                self.gluster,
-                self.hooks,
-                self.quorum,
-                self.undo_worker,
-                self.evacuation,
-                self.observer,
-            )
+            self.gluster,
+            self.hooks,
+            self.quorum,
+            self.undo_worker,
+            self.evacuation,
+            self.observer,
         ]
         self._to_close = [
             *(self.names, self.rpc, self.connections, self.processes, self.switch, self.network),

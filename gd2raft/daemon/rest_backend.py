@@ -55,6 +55,7 @@ from gd2raft.store.interface import NoQuorum, StoreError
 from gd2raft.store.interface import OutcomeUnknown as StoreOutcomeUnknown
 from gd2raft.store.interface import Watch as StoreWatch
 from gd2raft.store.raft import snapshot
+from gd2raft.tasks import wait_event
 from gd2raft.transaction.messages import Done
 from gd2raft.transaction.wait_for_revision import ON_ITS_WAY_S, expected
 from gd2volgen.tables import option_table_of
@@ -134,9 +135,8 @@ class DaemonApi:
 
     async def join(self, token: str) -> None:
         await self._tokens.join(token)
-        with contextlib.suppress(TimeoutError):  # it has joined; the answer is marked as stale
-            async with asyncio.timeout(CATCH_UP_S):
-                await self._pool.member.became_current.wait()
+        # it has joined in any case; a late answer is marked as stale
+        await wait_event(self._pool.member.became_current, CATCH_UP_S)
 
     async def add_peer(self, request: PeerAdd | PeerReplace, user: str) -> None:
         """As if this user had asked for it. Raises CommandError."""
@@ -323,8 +323,7 @@ class DaemonApi:
         return volume_size(self.view(), volume, dict(await self.brick_facts(volume)))
 
     def describe(self, volume: model.Volume) -> Mapping[str, Any]:
-        shown: dict[str, Any] = self._gluster.description(volume)
-        return shown
+        return self._gluster.description(volume)
 
     async def ask(
         self,

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Mapping, Sequence
-from pathlib import Path
 from typing import Any
 
 import msgspec
@@ -34,8 +33,6 @@ HEAL_S = 10.0
 
 
 class VolumeQueries:
-    """See the module's docstring."""
-
     def __init__(
         self,
         pool: PoolMembership,
@@ -43,14 +40,12 @@ class VolumeQueries:
         gluster: Reconciler,
         processes: ProcessManager,
         mounts: MountPlace,
-        rundir: Path,
     ) -> None:
         self._pool = pool
         self._peers = peers
         self._gluster = gluster
         self._processes = processes
         self._mounts = mounts
-        self._rundir = rundir
         self.asks = dict(ASKS)
 
     async def ask(
@@ -139,7 +134,6 @@ class VolumeQueries:
             self._pool.peer_id,
             self._processes,
             self._gluster.client_volfile,
-            self._rundir,
             self._mounts,
             self._gluster.crawls.counted,
         )

@@ -29,8 +29,6 @@ log = structlog.get_logger("healing")
 
 
 class HealTrigger:
-    """See the module's docstring."""
-
     def __init__(self, membership: Membership, processes: ProcessManager) -> None:
         self._membership = membership
         self._processes = processes

@@ -21,7 +21,7 @@ from gd2raft.observe.brick_pulse import Pulse
 from gd2raft.observe.disk_watch import CertificateEnds, DiskWatch, Notices
 from gd2raft.observe.notebook import Notebook
 from gd2raft.process import ProcessManager
-from gd2raft.tasks import cancel_tasks
+from gd2raft.tasks import cancel_tasks, wait_event
 
 SHARE_MAX = 0.05
 """Of the daemon's time: a look goes through all its volumes, and each change asks for one."""
@@ -77,11 +77,7 @@ class LocalWatch:
             self._wake.clear()
             await asyncio.sleep(min(LOOK_S, (time.thread_time() - began) / SHARE_MAX))
             waits = self._missed or self._unchecked or not self._membership.current
-            try:
-                async with asyncio.timeout(LOOK_S if waits else None):
-                    await self._wake.wait()
-            except TimeoutError:
-                pass
+            await wait_event(self._wake, LOOK_S if waits else None)
 
     def _look(self) -> None:
         found, well = [], set()

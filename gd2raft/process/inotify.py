@@ -38,16 +38,9 @@ class FolderWatch:
         """
         if self._fd < 0:
             return False
-        return (
-            min(
-                (
-                    self._libc.inotify_add_watch(self._fd, os.fsencode(folder), _MASK)
-                    for folder in folders
-                ),
-                default=0,
-            )
-            >= 0
-        )
+        add = self._libc.inotify_add_watch
+        refused = [folder for folder in folders if add(self._fd, os.fsencode(folder), _MASK) < 0]
+        return not refused
 
     def watch_once(self, path: str) -> None:
         """Only the next change of a folder or file, so that a busy one costs one wake-up. May be

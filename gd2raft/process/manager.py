@@ -55,15 +55,21 @@ class ProcessManager:
     ) -> None:
         rundir = os.path.realpath(rundir)
         self._places = Places(rundir, os.path.realpath(logdir), short_rundir(rundir))
+        self.inherited = Inherited(self._places)
+        timing = timing or Timing()
         self._shared = Shared(
-            self._places, timing or Timing(), PortRange(base_port, max_port), log, clock, terminate
+            places=self._places,
+            inherited=self.inherited,
+            timing=timing,
+            ports=PortRange(base_port, max_port),
+            slots=asyncio.Semaphore(timing.starts_at_once),
+            log=log,
+            clock=clock,
+            terminate=terminate,
+            ports_taken=self._ports_of_others,
+            changed=self._changed,
+            done=self._done,
         )
-        self._shared.ports_taken, self._shared.changed, self._shared.done = (
-            self._ports_of_others,
-            self._changed,
-            self._done,
-        )
-        self.inherited = self._shared.inherited
         self._log = log
         self._on_change = on_change
         self.on_status: Callable[[], None] = lambda: None
@@ -87,13 +93,12 @@ class ProcessManager:
         loop = asyncio.get_running_loop()
         async with asyncio.timeout(_ADOPT_S):
             found = await loop.run_in_executor(
-                self._executor, _find_all, self._places, self._shared.inherited
+                self._executor, _find_all, self._places, self.inherited
             )
         for held, listens in found:
             key = held.line.key
-            if (
-                key in self._supervisors
-            ):  # a second one, of a volume that is gone: nobody will want it
+            # a second one, of a volume that is gone: nobody will want it
+            if key in self._supervisors:
                 key = f"{key}#{held.pid}"
             self._supervisor(key).attach(held, online=listens or not held.line.brick_name)
 
@@ -198,31 +203,17 @@ class ProcessManager:
 
         False: it isn't a process of ours that serves just this on that port, or isn't wanted.
         """
-        if (supervisor := self._supervisors.get(brick_path)) is None:
+        supervisor = self._supervisors.get(brick_path)
+        if supervisor is None:
             line = procfs.command_line_of(pid)
-            if (
-                line is None
-                or line.brick_name != brick_path
-                or not self._places.owns(line.pid_file)
-            ):
-                self._log.warning(
-                    "sign-in refused",
-                    brick=brick_path,
-                    port=port,
-                    pid=pid,
-                    cause="not a process of this daemon",
-                )
-                return False
-            supervisor = self._supervisor(line.key)
-        if supervisor.signed_in(brick_path, port, pid):
+            if line and line.brick_name == brick_path and self._places.owns(line.pid_file):
+                supervisor = self._supervisor(line.key)
+        if supervisor is not None and supervisor.signed_in(brick_path, port, pid):
             return True
-        self._log.warning(
-            "sign-in refused",
-            brick=brick_path,
-            port=port,
-            pid=pid,
-            cause="not the process that should serve it",
+        cause = (
+            "not the process that should serve it" if supervisor else "not a process of this daemon"
         )
+        self._log.warning("sign-in refused", brick=brick_path, port=port, pid=pid, cause=cause)
         return False
 
     def signed_out(self, brick_path: str) -> None:

@@ -16,6 +16,7 @@ import os
 import signal
 from collections.abc import Awaitable, Callable
 from concurrent.futures import Executor
+from dataclasses import dataclass
 
 from gd2raft.process import log_errors, procfs
 from gd2raft.process.backoff import Backoff
@@ -31,30 +32,24 @@ Terminate = Callable[[str, str, float], Awaitable[object]]
 _STARTS_BEFORE_A_PROBLEM = 2  # one start may lose a race for its port
 
 
+@dataclass(kw_only=True)
 class Shared:
-    """What all supervisors share."""
+    """What all supervisors share, and how they tell the manager: `changed(key, visibly)`,
+    `done(key)`. `ports_taken(key)`: those of the others.
+    """
 
-    def __init__(
-        self,
-        places: Places,
-        timing: Timing,
-        ports: PortRange,
-        log: Log,
-        clock: Callable[[], float],
-        terminate: Terminate,
-    ) -> None:
-        self.places = places
-        self.inherited = Inherited(places)
-        self.timing = timing
-        self.ports = ports
-        self.log = log
-        self.clock = clock
-        self.terminate = terminate
-        self.slots = asyncio.Semaphore(timing.starts_at_once)
-        self.executor: Executor | None = None
-        self.ports_taken: Callable[[str], set[int]] = lambda key: set()
-        self.changed: Callable[[str, bool], None] = lambda key, visibly: None
-        self.done: Callable[[str], None] = lambda key: None
+    places: Places
+    inherited: Inherited
+    timing: Timing
+    ports: PortRange
+    slots: asyncio.Semaphore
+    log: Log
+    clock: Callable[[], float]
+    terminate: Terminate
+    ports_taken: Callable[[str], set[int]]
+    changed: Callable[[str, bool], None]
+    done: Callable[[str], None]
+    executor: Executor | None = None
 
 
 class Supervisor:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Mapping
-from pathlib import Path
 from typing import Any
 
 import msgspec
@@ -34,7 +33,6 @@ class Here(msgspec.Struct, frozen=True):
     peer_id: str
     processes: ProcessManager
     volfile: Callable[[model.Volume], str]
-    rundir: Path
     mounts: MountPlace
     counted: Callable[[model.Volume, model.Brick], bool]
 
