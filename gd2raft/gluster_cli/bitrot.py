@@ -28,8 +28,7 @@ async def bitrot(call: Call) -> Values:
         name, key = NUMBERS[what]
         return await change(call, "bitrot/settings", {name: call.number(key)})
     if what == ON_DEMAND:
-        path = "/v1/volumes/{volume}/bitrot/scrubondemand"
-        await call.change("POST", path, volume=call.text("volname"))
+        await call.change("POST", "/v1/volumes/{volume}/bitrot/scrubondemand")
         return {}
     if what == STATUS:
         return await scrub_status(call)
@@ -38,8 +37,7 @@ async def bitrot(call: Call) -> Values:
 
 async def scrub_status(call: Call) -> Values:
     """This peer's first."""
-    path = "/v1/volumes/{volume}/bitrot/scrubstatus"
-    found: ScrubStatus = await call.get(path, volume=call.text("volname"))
+    found: ScrubStatus = await call.get("/v1/volumes/{volume}/bitrot/scrubstatus")
     me = call.api.peer_id
     order = [me, *(peer.id for peer in by_age(call.view()) if peer.id != me)]
     nodes = [node for node in found.nodes if node.node in call.api.online()]

@@ -90,7 +90,7 @@ class Call:
         """Values of NAME1, NAME2, ..."""
         return [self.text(f"{name}{n}") for n in range(first, first + count)]
 
-    # REST
+    # REST: {volume} in a path is the command's own, unless `fields` names another
 
     async def get(self, path: str, query: Mapping[str, str] | None = None, **fields: str) -> Any:
         """The body of a reply. Raises CommandError."""
@@ -119,6 +119,8 @@ class Call:
         query: Mapping[str, str],
         body: Mapping[str, Any] | None,
     ) -> Any:
+        if "{volume}" in path and "volume" not in fields:
+            fields = {**fields, "volume": self.text("volname")}
         self._requests += 1
         request = LocalRequest(
             method=method,

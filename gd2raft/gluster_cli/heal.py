@@ -40,8 +40,7 @@ def check_crawled(volume: model.Volume) -> None:
 
 def launch(kind: str) -> Callable[[Call], Awaitable[Values]]:
     async def run(call: Call) -> Values:
-        path = "/v1/volumes/{volume}/heal"
-        await call.change("POST", path, query={"type": kind}, volume=call.text("volname"))
+        await call.change("POST", "/v1/volumes/{volume}/heal", query={"type": kind})
         return {}
 
     return run
@@ -65,16 +64,14 @@ def granular(value: str) -> Callable[[Call], Awaitable[Values]]:
 
 
 async def count(call: Call) -> Values:
-    path = "/v1/volumes/{volume}/heal-count"
-    found: list[HealCount] = await call.get(path, volume=call.text("volname"))
+    found: list[HealCount] = await call.get("/v1/volumes/{volume}/heal-count")
     return await counted(call, found)
 
 
 async def count_of_set(call: Call) -> Values:
     """Of the replica set that a brick is in."""
     name = call.text("volname")
-    path = "/v1/volumes/{volume}/heal-count"
-    found: list[HealCount] = await call.get(path, volume=name)
+    found: list[HealCount] = await call.get("/v1/volumes/{volume}/heal-count", volume=name)
     host, path = call.text("per-replica-cmd-hostname"), call.text("per-replica-cmd-path")
     volume, owner = lookup.volume(call.view(), name), call.view().find_owner(host)
     wanted = (owner.id if owner else "", path)
@@ -86,8 +83,7 @@ async def count_of_set(call: Call) -> Values:
 
 
 async def counted(call: Call, found: list[HealCount]) -> Values:
-    path = "/v1/volumes/{volume}/bricks"
-    bricks: list[BrickStatus] = await call.get(path, volume=call.text("volname"))
+    bricks: list[BrickStatus] = await call.get("/v1/volumes/{volume}/bricks")
     online = {brick.info.id for brick in bricks if brick.online}
     rows: dict[str, str] = {"count": str(len(found))}
     for number, one in enumerate(found):
@@ -101,8 +97,7 @@ async def counted(call: Call, found: list[HealCount]) -> Values:
 
 async def statistics(call: Call) -> Values:
     """Crawls that the self-heal daemons have made."""
-    path = "/v1/volumes/{volume}/heal-statistics"
-    found: list[HealStatistics] = await call.get(path, volume=call.text("volname"))
+    found: list[HealStatistics] = await call.get("/v1/volumes/{volume}/heal-statistics")
     rows: dict[str, str] = {"count": str(len(found))}
     for number, one in enumerate(found):
         rows |= {f"{number}-hostname": one.info.host, f"{number}-path": one.info.path}

@@ -35,7 +35,7 @@ async def profile(call: Call) -> Values:
         raise Refusal(f"profile has no operation {what}")
     option = INFOS.get(call.number("info-op", 1), "info") + "-peek" * call.number("peek")
     path = "/v1/volumes/{volume}/profile/{option}"
-    found: list[BrickAnswer] = await call.get(path, volume=call.text("volname"), option=option)
+    found: list[BrickAnswer] = await call.get(path, option=option)
     found = [one for one in found if not one.error]  # glusterd leaves them out, too
     rows = {"count": str(len(found))}
     for number, one in enumerate(found, 1):
@@ -84,8 +84,7 @@ async def top(call: Call) -> Values:
         query["brick"] = brick
     if blocks := call.number("blk-cnt"):
         query |= {"bs": str(call.number("blk-size")), "blocks": str(blocks)}
-    path = "/v1/volumes/{volume}/top/{of}"
-    found: list[BrickAnswer] = await call.get(path, query, volume=call.text("volname"), of=what)
+    found: list[BrickAnswer] = await call.get("/v1/volumes/{volume}/top/{of}", query, of=what)
     found = [one for one in found if not one.error]
     rows = {"count": str(len(found))}
     for n, one in enumerate(found, 1):

@@ -29,7 +29,7 @@ async def quota(call: Call) -> Values:
 
 
 async def change(call: Call, method: str, path: str, body: Mapping[str, Any]) -> Values:
-    volume: VolumeInfo = await call.change(method, path, body, volume=call.text("volname"))
+    volume: VolumeInfo = await call.change(method, path, body)
     return {"vol-id": volume.id}
 
 

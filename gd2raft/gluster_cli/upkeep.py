@@ -7,28 +7,24 @@ from typing import Any
 from gd2raft.commands import lookup
 from gd2raft.gluster_cli.call import Call, Refusal
 from gd2raft.gluster_cli.wire import Values
+from gd2raft.rest.diagnostics import SECTIONS
 from gd2raft.rest.maintenance import ClearedLocks, RotatedLog
-
-SECTIONS = frozenset({"all", "mem", "iobuf", "callpool", "priv", "fd", "inode", "history"})
-OTHERS = frozenset({"quotad"})
 
 
 async def statedump(call: Call) -> Values:
     """Of the bricks, or of quotad; `options` are words with blanks between."""
     words = call.values.get("options", "").split()
-    if unknown := [word for word in words if word not in SECTIONS | OTHERS]:
+    if unknown := [word for word in words if word not in (*SECTIONS, "quotad")]:
         raise Refusal(f"statedump has no option {unknown[0]}")
     what = "quotad" if "quotad" in words else "bricks"
     body: dict[str, Any] = {what: True, "sections": [w for w in words if w in SECTIONS]}
-    path = "/v1/volumes/{volume}/statedump"
-    await call.change("POST", path, body, volume=call.text("volname"))
+    await call.change("POST", "/v1/volumes/{volume}/statedump", body)
     return {}
 
 
 async def log_rotate(call: Call) -> Values:
     body = {"brick": brick} if (brick := call.values.get("brick", "")) else {}
-    path = "/v1/volumes/{volume}/rotate-logs"
-    found: list[RotatedLog] = await call.change("POST", path, body, volume=call.text("volname"))
+    found: list[RotatedLog] = await call.change("POST", "/v1/volumes/{volume}/rotate-logs", body)
     if wrong := [one for one in found if one.error and one.info.peer_id in call.api.online()]:
         first = wrong[0]
         raise Refusal(f"{first.info.host}:{first.info.path}: {first.error}")
@@ -40,8 +36,7 @@ async def clear_locks(call: Call) -> Values:
     body = {"path": "/" + call.text("path").lstrip("/"), "kind": call.text("kind"), "type": kind}
     if only:
         body["basename" if kind == "entry" else "range"] = only
-    path = "/v1/volumes/{volume}/clear-locks"
-    found: ClearedLocks = await call.change("POST", path, body, volume=call.text("volname"))
+    found: ClearedLocks = await call.change("POST", "/v1/volumes/{volume}/clear-locks", body)
     return {"lk-summary": "\n".join(found.lines)}
 
 

@@ -139,8 +139,7 @@ async def barrier(call: Call) -> Values:
 
 async def change(call: Call, what: str, body: dict[str, Any]) -> Values:
     """POST /v1/volumes/VOLUME/`what`, whose reply is the volume."""
-    path = f"/v1/volumes/{{volume}}/{what}"
-    volume: VolumeInfo = await call.change("POST", path, body, volume=call.text("volname"))
+    volume: VolumeInfo = await call.change("POST", f"/v1/volumes/{{volume}}/{what}", body)
     return {"vol-id": volume.id}
 
 
