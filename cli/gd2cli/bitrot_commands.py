@@ -6,10 +6,10 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 from gd2cli.problems import clean
-from gd2cli.quota_commands import number
 from gd2cli.spec import Spec
-from gd2cli.tables import Paint, counted
-from gd2cli.words import Grammar, Parsed, WordError, suggestion
+from gd2cli.tables import Paint
+from gd2cli.volume_text import begun_text
+from gd2cli.words import Grammar, Parsed, WordError, action, number
 
 if TYPE_CHECKING:
     from gd2cli.session import Session
@@ -21,13 +21,7 @@ USAGE = (
 
 
 def bitrot(session: Session, words: Parsed) -> None:
-    name, rest = words.name(0), list(words.rest)
-    word = rest.pop(0) if rest else ""
-    if word not in ACTIONS:
-        raise WordError(
-            f"unexpected word {word!r}" if word else "a word is missing",
-            suggestion(word, list(ACTIONS)),
-        )
+    name, (word, rest) = words.name(0), action(words.rest, list(ACTIONS))
     takes = 0 if word in ("enable", "disable") else 1
     if len(rest) != takes:
         raise WordError(
@@ -56,18 +50,13 @@ def scrub(session: Session, name: str, word: str, value: str) -> None:
         )
     elif value == "ondemand":
         answer = session.write("POST", "volumes", name, "bitrot", "scrubondemand")
-        session.show(answer, lambda begun: begun_text(name, begun))
+        advice = f"what it finds: gd2 volume bitrot {name} scrub status"
+        session.show(answer, lambda done: begun_text(f"volume bitrot: {name}: scrub", done, advice))
     elif value in ("pause", "resume"):
         answer = session.write("POST", "volumes", name, "bitrot", "settings", body={"scrub": value})
         session.show(answer, lambda _: f"volume bitrot: {name}: scrub {value}d")
     else:
         raise WordError(f"unexpected word {value!r}", "pause, resume, status or ondemand")
-
-
-def begun_text(name: str, begun: dict[str, Any]) -> str:
-    lines = [f"volume bitrot: {name}: scrub has begun on {counted(len(begun['begun']), 'peer')}"]
-    lines += [f"not on {peer}: {why}" for peer, why in begun.get("problems", {}).items()]
-    return "\n".join([*map(clean, lines), f"what it finds: gd2 volume bitrot {name} scrub status"])
 
 
 def status_text(status: dict[str, Any], paint: Paint) -> str:

@@ -11,7 +11,7 @@ from gd2cli.repair_commands import ACCEPT_LOSS, accepted_loss
 from gd2cli.sizes import parse_size
 from gd2cli.spec import Spec
 from gd2cli.tables import Cell, Paint, size, table
-from gd2cli.volume_words import FLAGS, brick_problem
+from gd2cli.volume_words import FLAGS, brick_flags, brick_problem
 from gd2cli.words import Grammar, Parsed, Word, WordError
 
 if TYPE_CHECKING:
@@ -25,6 +25,7 @@ STYLES = {
     "stopped": "warn",
     "waiting": "warn",
 }
+MOVE_OLD = "\nnew files may go there; move old ones with: gd2 volume rebalance {} start"
 REMOVE_ACTIONS = ("start", "stop", "status", "commit", "force")
 REBALANCE_ACTIONS = ("start", "stop", "status")
 
@@ -53,13 +54,9 @@ def add_brick(session: Session, words: Parsed) -> None:
         )
     body: dict[str, Any] = {"bricks": list(words.rest), "force": words.flag("force")}
     body |= {word: words.count(word) for word in ("replica", "arbiter") if words.count(word)}
-    body["flags"] = {flag: True for flag in FLAGS if flag == "create-brick-dir" or words.flag(flag)}
+    body["flags"] = brick_flags(words)
     answer = session.write("POST", "volumes", name, "expand", body=body)
-    more = (
-        ""
-        if words.count("replica")
-        else f"\nnew files may go there; move old ones with: gd2 volume rebalance {name} start"
-    )
+    more = "" if words.count("replica") else MOVE_OLD.format(name)
     session.show(answer, lambda _: f"volume add-brick: {name}: success{more}")
 
 
@@ -70,7 +67,7 @@ def add_size(session: Session, name: str, words: Parsed) -> None:
     if words.count("distribute"):
         body["distribute"] = words.count("distribute")
     answer = session.write("POST", "volumes", name, "expand", body=body)
-    more = f"\nnew files may go there; move old ones with: gd2 volume rebalance {name} start"
+    more = MOVE_OLD.format(name)
     session.show(
         answer,
         lambda v: f"volume add-brick: {name}: success, it has {size(v['capacity'])} now{more}",
@@ -147,13 +144,7 @@ def rebalance(session: Session, words: Parsed) -> None:
     if action == "start":
         if words.flag("fix-layout") and words.flag("force"):
             raise WordError("fix-layout moves no files, so there is nothing to force")
-        body = {
-            "option": "fix-layout"
-            if words.flag("fix-layout")
-            else "force"
-            if words.flag("force")
-            else ""
-        }
+        body = {"option": next(filter(words.flag, ("fix-layout", "force")), "")}
     answer = session.write("POST", "volumes", name, "rebalance", action, body=body)
     hint = f"\nlook how far it is: gd2 volume rebalance {name} status" if action == "start" else ""
     session.show(

@@ -26,6 +26,7 @@ from gd2cli.wire import (
     RESET,
     Endpoint,
     Lost,
+    NoAnswer,
     NotSent,
     RawAnswer,
     Request,
@@ -193,7 +194,7 @@ class _Attempt:
                 again.append(endpoint)
         return None
 
-    def _note(self, endpoint: Endpoint, error: NotSent | Lost) -> None:
+    def _note(self, endpoint: Endpoint, error: NoAnswer) -> None:
         self.notes.append((endpoint.url, str(error)))
         if error.timed_out:
             self.client.silent.add(endpoint)

@@ -9,7 +9,7 @@ from gd2cli.problems import NOT_FOUND, Problem
 from gd2cli.sizes import parse_size
 from gd2cli.spec import Spec
 from gd2cli.tables import size
-from gd2cli.words import Grammar, Parsed, Word, WordError
+from gd2cli.words import Grammar, Parsed, Word, WordError, one_of, parse_tags
 
 if TYPE_CHECKING:
     from gd2cli.session import Session
@@ -117,27 +117,6 @@ def place_of(session: Session, text: str) -> tuple[str, str]:
     raise Problem(
         f"there is no device {text}", hint="gd2 device list shows the devices", exit_code=NOT_FOUND
     )
-
-
-def one_of(text: str, possible: tuple[str, ...], what: str) -> str:
-    if text not in possible:
-        raise WordError(f"{what} {text!r} is not known", "one of " + ", ".join(possible))
-    return text
-
-
-def parse_tags(text: str) -> dict[str, str]:
-    """Raises WordError.
-
-    >>> parse_tags("tier=gold,arbiter=disabled")
-    {'tier': 'gold', 'arbiter': 'disabled'}
-    """
-    found = {}
-    for part in filter(None, text.split(",")):
-        name, equals, value = part.partition("=")
-        if not equals or not name:
-            raise WordError(f"tag {part!r} is not NAME=VALUE", "for example tier=gold")
-        found[name] = value
-    return found
 
 
 TAGS_USAGE = "DEVICE set|update|delete [NAME=VALUE...]"

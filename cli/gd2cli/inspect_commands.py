@@ -16,7 +16,6 @@ from gd2cli.words import Grammar, Parsed, Word, WordError
 if TYPE_CHECKING:
     from gd2cli.session import Session
 
-STATUS = ("clients", "mem", "inode", "fd", "callpool")
 TOPS = ("open", "read", "write", "opendir", "readdir", "read-perf", "write-perf")
 DUMPED = ("shd", "quotad")
 SECTIONS = ("all", "mem", "iobuf", "callpool", "priv", "fd", "inode", "history")

@@ -1,7 +1,7 @@
 """`gd2`: the entry. Global options, exit codes, and what must never end in a traceback: a full
 disk, a closed pipe, Ctrl-C.
 
-It imports click and nothing else before it is known what is wanted.
+It imports click and our own small pure files, and nothing else before it is known what is wanted.
 """
 
 from __future__ import annotations
@@ -12,12 +12,14 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from gd2cli.hoist import hoist
+from gd2cli.problems import BROKEN_PIPE, FAILED, INTERRUPTED, USAGE, Problem
 from gd2cli.tree import RootGroup
+from gd2cli.words import WordError
 
 if TYPE_CHECKING:
     from gd2cli.settings import Settings
 
-FAILED, USAGE, INTERRUPTED, BROKEN_PIPE = 1, 2, 130, 141
 TIMEOUT_S_MAX = 3600.0
 
 HELP = """Manage a pool of GlusterFS peers: a client of the REST API that every gd2raft daemon serves.
@@ -158,9 +160,6 @@ def main(line: list[str] | None = None) -> int:
 
 
 def run(line: list[str]) -> int:
-    from gd2cli.problems import Problem
-    from gd2cli.words import WordError
-
     tree = command()
     try:
         code = tree.main(hoisted(line), prog_name="gd2", standalone_mode=False)
@@ -181,8 +180,6 @@ def run(line: list[str]) -> int:
 
 
 def hoisted(line: list[str]) -> list[str]:
-    from gd2cli.hoist import hoist
-
     options = [o for o in OPTIONS if isinstance(o, click.Option)]
     return hoist(line, {name: not o.is_flag for o in options for name in o.opts})
 

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 from gd2cli.problems import clean
 from gd2cli.spec import Spec
 from gd2cli.tables import Cell, Paint, size, table
-from gd2cli.words import Grammar, Parsed, WordError, suggestion
+from gd2cli.words import Grammar, Parsed, WordError, action, number
 
 if TYPE_CHECKING:
     from gd2cli.session import Session
@@ -26,13 +26,7 @@ SAMPLES = {
 
 
 def quota(session: Session, words: Parsed) -> None:
-    name, rest = words.name(0), list(words.rest)
-    word = rest.pop(0) if rest else ""
-    if word not in ACTIONS:
-        raise WordError(
-            f"unexpected word {word!r}" if word else "a word is missing",
-            suggestion(word, list(ACTIONS)),
-        )
+    name, (word, rest) = words.name(0), action(words.rest, list(ACTIONS))
     ACTIONS[word](session, name, word, rest)
 
 
@@ -185,12 +179,6 @@ def absolute(path: str) -> str:
             f"{path!r} is not an absolute path", "the path in the volume: / is its root"
         )
     return path
-
-
-def number(text: str, what: str) -> int:
-    if not (text.isascii() and text.isdigit() and len(text) <= 19):
-        raise WordError(f"{text!r} is not {what}")
-    return int(text)
 
 
 def inode_quota(session: Session, words: Parsed) -> None:

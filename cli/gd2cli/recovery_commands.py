@@ -98,7 +98,7 @@ def give_name(draft: str, path: str) -> None:
 
 
 def verify(session: Session, words: Parsed) -> None:
-    hand_over(session, "verify", words, words.name(0))
+    become_daemon(session, words, ["offline", "verify", words.name(0)])
 
 
 def restore(session: Session, words: Parsed) -> None:
@@ -112,15 +112,11 @@ def recover(session: Session, words: Parsed) -> None:
         raise WordError(f"unexpected word {work!r}", "possible here: show, begin, follow FILE")
     if (work == "follow") != bool(file):
         raise WordError("follow needs a FILE" if work == "follow" else f"{work} takes no FILE")
-    hand_over(session, work, words, file)
-
-
-def hand_over(session: Session, work: str, words: Parsed, file: str = "") -> NoReturn:
-    """Become the daemon's program for stopped peers."""
     become_daemon(session, words, ["offline", work, *([file] if file else [])])
 
 
 def become_daemon(session: Session, words: Parsed, work: list[str]) -> NoReturn:
+    """Hand the work over to the daemon's own program on this machine."""
     beside = os.path.join(os.path.dirname(os.path.abspath(sys.argv[0])), DAEMON)
     program = beside if os.access(beside, os.X_OK) else shutil.which(DAEMON)
     if program is None:

@@ -10,7 +10,7 @@ import time
 
 from gd2cli import token
 from gd2cli.settings import Settings
-from gd2cli.wire import Endpoint, Lost, NotSent, Request, Tls, connect, exchange
+from gd2cli.wire import Endpoint, NoAnswer, NotSent, Request, Tls, connect, exchange
 
 PATH = "/v1/cluster/authority"
 WITH_SECRETS = (
@@ -45,7 +45,7 @@ def way_for(path: str, endpoint: Endpoint, settings: Settings) -> tuple[Endpoint
             return given
         better = endpoint._replace(scheme="https"), Tls(proved_ca=shown["certificate"])
         connect(*better, deadline).close()
-    except (NotSent, Lost) as error:
+    except NoAnswer as error:
         if error.timed_out:
             raise NotSent(str(error), timed_out=True) from None
         return given

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 import click
 
+from gd2cli.problems import BROKEN_PIPE, Problem
 from gd2cli.words import Parsed, WordError, encodable, parse, suggestion, words_of
 
 if TYPE_CHECKING:
@@ -16,7 +17,6 @@ if TYPE_CHECKING:
 
     from gd2cli.spec import Spec
 
-BROKEN_PIPE = 141
 EPILOG = "Global options (gd2 --help) can be given here too. `--` ends options and words."
 
 
@@ -254,7 +254,6 @@ class WordsCommand(click.Command):
             raise click.exceptions.Exit(BROKEN_PIPE) from None
 
     def run(self, ctx: click.Context, words: Parsed) -> None:
-        from gd2cli.problems import Problem
         from gd2cli.session import Session
 
         try:

@@ -4,10 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from gd2cli.device_commands import one_of
 from gd2cli.spec import Spec
 from gd2cli.tables import table
-from gd2cli.words import Grammar, Parsed, Word
+from gd2cli.words import Grammar, Parsed, Word, one_of
 
 if TYPE_CHECKING:
     from gd2cli.session import Session

@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import Any
 
 from gd2cli.problems import clean
-from gd2cli.tables import Cell, Paint, size, table
+from gd2cli.tables import Cell, Paint, counted, size, table
 
 TYPES = {"Dist-Replicate": "Distributed-Replicate", "Dist-Disperse": "Distributed-Disperse"}
 STATE_STYLES = {"Started": "good", "Stopped": "warn"}
@@ -140,3 +140,10 @@ def disk_cells(brick: dict[str, Any]) -> list[Any]:
         size(space.get("capacity")),
         brick.get("mount-opts", ""),
     ]
+
+
+def begun_text(what: str, begun: dict[str, Any], advice: str) -> str:
+    """Of work that the services of a volume's peers were told to begin."""
+    lines = [f"{what} has begun on {counted(len(begun['begun']), 'peer')}"]
+    lines += [f"not on {peer}: {why}" for peer, why in begun.get("problems", {}).items()]
+    return "\n".join([*map(clean, lines), advice])

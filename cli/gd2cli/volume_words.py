@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import Any
 
 from gd2cli.sizes import parse_size
-from gd2cli.words import ALL, Grammar, Parsed, Word, WordError
+from gd2cli.words import ALL, Grammar, Parsed, Word, WordError, parse_tags
 
 FLAGS = ("create-brick-dir", "reuse-bricks", "allow-root-dir", "allow-mount-as-brick")
 SIZES = ("size", "max-brick-size", "average-file-size")
@@ -99,11 +99,13 @@ def create_body(parsed: Parsed) -> dict[str, Any]:
         body["transport"] = parsed.text("transport")
     if parsed.flag("force"):
         body["force"] = True
-    # Users of gluster expect that the brick's folder is made.
-    body["flags"] = {
-        flag: True for flag in FLAGS if flag == "create-brick-dir" or parsed.flag(flag)
-    }
+    body["flags"] = brick_flags(parsed)
     return body
+
+
+def brick_flags(parsed: Parsed) -> dict[str, bool]:
+    """Users of gluster expect that the brick's folder is made."""
+    return {flag: True for flag in FLAGS if flag == "create-brick-dir" or parsed.flag(flag)}
 
 
 def _by_size(parsed: Parsed) -> dict[str, Any]:
@@ -124,8 +126,6 @@ def _by_size(parsed: Parsed) -> dict[str, Any]:
     if factor := parsed.text("snapshot-factor"):
         body |= {"snapshot": True, "snapshot-reserve-factor": _factor(factor)}
     if tags := parsed.text("tags"):
-        from gd2cli.device_commands import parse_tags
-
         body["device-tags"] = parse_tags(tags)
     return body
 

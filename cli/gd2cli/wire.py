@@ -32,26 +32,24 @@ ANSWER_BYTES_MAX = 64 << 20
 SCHEMES = ("http", "https")
 
 
-class NotSent(Exception):
+class NoAnswer(Exception):
+    def __init__(self, reason: str, timed_out: bool = False) -> None:
+        super().__init__(reason)
+        self.timed_out = timed_out
+
+
+class NotSent(NoAnswer):
     """No connection, or no HTTP there: the peer did not get the request.
 
     `timed_out`: there was nothing to be heard at all.
     """
 
-    def __init__(self, reason: str, timed_out: bool = False) -> None:
-        super().__init__(reason)
-        self.timed_out = timed_out
 
-
-class Lost(Exception):
+class Lost(NoAnswer):
     """The request may have arrived, the answer did not.
 
     `timed_out`: the deadline passed, or the peer hangs.
     """
-
-    def __init__(self, reason: str, timed_out: bool = False) -> None:
-        super().__init__(reason)
-        self.timed_out = timed_out
 
 
 class BadEndpoint(ValueError):
@@ -144,7 +142,7 @@ def exchange(
     try:
         with watch:
             return _converse(connection, request, deadline)._replace(old_authority=old)
-    except (NotSent, Lost):
+    except NoAnswer:
         if watch.hangs:
             raise Lost(HANGS, timed_out=True) from None
         raise
@@ -162,7 +160,7 @@ def look_alive(endpoint: Endpoint, tls: Tls, deadline: float) -> None:
     """Raises NotSent when it hangs; any sign of life will do, a refused connection too."""
     try:
         exchange(endpoint, PING, tls, deadline)
-    except (NotSent, Lost) as error:
+    except NoAnswer as error:
         if error.timed_out:
             raise NotSent(HANGS, timed_out=True) from None
 

@@ -207,6 +207,42 @@ def count(name: str, text: str) -> int:
     return int(text)
 
 
+def one_of(text: str, possible: tuple[str, ...], what: str) -> str:
+    if text not in possible:
+        raise WordError(f"{what} {text!r} is not known", "one of " + ", ".join(possible))
+    return text
+
+
+def parse_tags(text: str) -> dict[str, str]:
+    """Raises WordError.
+
+    >>> parse_tags("tier=gold,arbiter=disabled")
+    {'tier': 'gold', 'arbiter': 'disabled'}
+    """
+    found = {}
+    for part in filter(None, text.split(",")):
+        name, equals, value = part.partition("=")
+        if not equals or not name:
+            raise WordError(f"tag {part!r} is not NAME=VALUE", "for example tier=gold")
+        found[name] = value
+    return found
+
+
+def number(text: str, what: str) -> int:
+    if not (text.isascii() and text.isdigit() and len(text) <= 19):
+        raise WordError(f"{text!r} is not {what}")
+    return int(text)
+
+
+def action(rest: Sequence[str], possible: Sequence[str]) -> tuple[str, list[str]]:
+    """The first word, which has to be one of these, and those after it. Raises WordError."""
+    word, *more = rest or ("",)
+    if word not in possible:
+        what = f"unexpected word {word!r}" if word else "a word is missing"
+        raise WordError(what, suggestion(word, possible))
+    return word, more
+
+
 def suggestion(text: str, known: Sequence[str]) -> str:
     """What may have been meant, or all there is; "" when there is nothing."""
     if not known:
