@@ -83,8 +83,12 @@ def key_of(volume: str) -> str:
 
 def sets_of(volume: model.Volume) -> list[list[int]]:
     """What distribute spreads files over, in its order: each by the indexes of its bricks."""
-    sets = [[brick.index for brick in subvol.bricks] for subvol in volume.subvols]
-    return [[i] for each in sets for i in each] if volume.kind == "distribute" else sets
+    sets: list[list[int]] = []
+    for subvol in volume.subvols:
+        indexes = [brick.index for brick in subvol.bricks]
+        spread = subvol.type is model.SubvolumeType.DISTRIBUTE
+        sets += [[index] for index in indexes] if spread else [indexes]
+    return sets
 
 
 def volume_of(key: str) -> str:

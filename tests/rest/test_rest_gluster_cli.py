@@ -12,9 +12,10 @@ import msgspec
 import pytest
 from rest_kit import OTHER, PEER, Rest
 
+from gd2raft.core.quota_conf import HEADER
 from gd2raft.core.quotas import Bound, QuotaLimit
 from gd2raft.gluster_cli import wire
-from gd2raft.gluster_cli.quota_list import HEADER, write
+from gd2raft.gluster_cli.quota_list import write
 from gd2raft.gluster_cli.server import GlusterCli
 from gd2raft.gluster_cli.volume_info import described
 from gd2raft.rest.backend import BrickFacts

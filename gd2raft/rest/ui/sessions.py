@@ -28,7 +28,6 @@ from gd2raft.rest.schemas import Shape
 COOKIE = "gd2raft"
 AUDIENCE = "dashboard"
 SESSION_S = 12 * 3600
-PATH = "/ui/session"
 HINT = "log in at /ui"
 ROUTES = Routes()
 
@@ -57,6 +56,16 @@ class Sessions:
     def __init__(self, auth_required: bool) -> None:
         self._needed = auth_required
 
+    @ROUTES.add("GET /ui/session", "session", SessionInfo, public=True)
+    async def who(self, call: Call) -> Reply:
+        """Who is logged in to the dashboard; user is empty when nobody is."""
+        if self._needed:
+            with contextlib.suppress(auth.Unauthorized):
+                authenticate(call)
+        else:
+            call.user = auth.ANYBODY
+        return Reply(body=self._info(call))
+
     @ROUTES.add(
         "POST /ui/session", "log-in", SessionInfo, request=LogIn, errors=(401, 403), public=True
     )
@@ -74,16 +83,6 @@ class Sessions:
         call.user, call.access = wish.user, account.access
         cookie = _cookie(wish.user, account.secret) + ("; Secure" if call.encrypted else "")
         return Reply(body=self._info(call), headers={"Set-Cookie": cookie})
-
-    @ROUTES.add("GET /ui/session", "session", SessionInfo, public=True)
-    async def who(self, call: Call) -> Reply:
-        """Who is logged in to the dashboard; user is empty when nobody is."""
-        if self._needed:
-            with contextlib.suppress(auth.Unauthorized):
-                authenticate(call)
-        else:
-            call.user = auth.ANYBODY
-        return Reply(body=self._info(call))
 
     @ROUTES.add("DELETE /ui/session", "log-out", status=204, role="viewer", scope="any")
     async def log_out(self, call: Call) -> Reply:
