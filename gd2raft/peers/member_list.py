@@ -63,9 +63,8 @@ class MemberList:
             del self.known_since[peer_id]
         if events is not None:
             self._members = frozenset(self.known_since)
-            self._members_at = events[
-                -1
-            ].revision  # the Raft core's, unless more has happened since
+            # the guard's, unless more has happened since
+            self._members_at = events[-1].revision
         return came, went
 
     async def arrives(self, peer_id: str, timeout_s: float) -> bool:

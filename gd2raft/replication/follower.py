@@ -146,8 +146,8 @@ class Follower:
 
     @property
     def connection(self) -> Connection | None:
-        """To the upstream, while it is followed."""
-        return self._connection if self._held else None
+        """To the upstream, from when it is asked: its first news come before its answer."""
+        return self._connection
 
     def wake(self) -> None:
         """Something changed (role, leader, membership, a connection that broke): look again."""

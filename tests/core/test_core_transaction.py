@@ -385,7 +385,7 @@ def test_an_undo_on_a_peer_that_is_out_of_reach_is_left_to_it_and_nothing_stays_
         key == f"leftovers/{peer_id(2)}/t"
         and msgspec.json.decode(item.value)["undo"][0]["kind"] == DO.name
     )
-    assert pool.state.get(f"leftovers/{peer_id(2)}") is not None, "the Raft core key"
+    assert pool.state.get(f"leftovers/{peer_id(2)}") is not None, "the guard key"
 
 
 def test_the_user_is_told_of_a_peer_by_its_name_and_in_words_what_is_so_there() -> None:
