@@ -313,8 +313,10 @@ class DaemonApi:
         if result.outcome != "done":
             raise Moved("it was changed by another request meanwhile", hint="try again", http=409)
 
-    async def brick_facts(self, volume: model.Volume) -> Mapping[str, BrickFacts]:
-        return await self._queries.brick_facts(volume)
+    async def brick_facts(
+        self, volume: model.Volume, *, own_only: bool = False
+    ) -> Mapping[str, BrickFacts]:
+        return await self._queries.brick_facts(volume, own_only=own_only)
 
     async def job_progress(self, job: jobs.Job) -> Mapping[str, jobs.Progress]:
         return await self._queries.job_progress(job)

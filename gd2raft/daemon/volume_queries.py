@@ -69,10 +69,12 @@ class VolumeQueries:
 
         return dict(zip(peers, await asyncio.gather(*(one(p) for p in peers)), strict=True))
 
-    async def brick_facts(self, volume: model.Volume) -> Mapping[str, BrickFacts]:
+    async def brick_facts(
+        self, volume: model.Volume, *, own_only: bool = False
+    ) -> Mapping[str, BrickFacts]:
         """By brick id, without those of peers that can't be asked."""
         me, online = self._pool.peer_id, self._pool.online()
-        others = [p for p in volume.peer_ids() if p != me and p in online]
+        others = [] if own_only else [p for p in volume.peer_ids() if p != me and p in online]
         replies = await asyncio.gather(*(self._peers.bricks(p, volume.name) for p in others))
         mine = me in volume.peer_ids()
         found = await brick_facts(volume, me, self._processes) if mine else {}

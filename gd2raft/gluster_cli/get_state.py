@@ -1,4 +1,7 @@
-"""`gluster get-state`: a file with all that this peer knows, which exporters read."""
+"""`gluster get-state`: a file with all that this peer knows, which exporters read.
+
+Of bricks it has this peer's own, as with glusterd: a peer that hangs must not hold up a scrape.
+"""
 
 from __future__ import annotations
 
@@ -7,6 +10,7 @@ import os
 import time
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
+from typing import Any
 
 import msgspec
 
@@ -19,9 +23,10 @@ from gd2raft.gluster_cli.peers import by_age, names_of
 from gd2raft.gluster_cli.rebalance import is_task, status_of
 from gd2raft.gluster_cli.services import own_services
 from gd2raft.gluster_cli.wire import Values
-from gd2raft.rest.diagnostics import BrickAnswer, ServiceStatus
+from gd2raft.rest.asks import ASK_S
+from gd2raft.rest.diagnostics import ServiceStatus
 from gd2raft.rest.jobs import JobInfo
-from gd2raft.rest.schemas import BrickStatus, VolumeInfo
+from gd2raft.rest.schemas import BrickStatus, VolumeInfo, brick_status, hosts_of_volume, volume_info
 
 FOLDER = "/var/run/gluster"
 DETAIL, VOLUME_OPTIONS = 1, 2
@@ -50,7 +55,7 @@ class VolumeState(msgspec.Struct, frozen=True, kw_only=True):
     info: VolumeInfo
     bricks: list[BrickStatus]
     services: list[ServiceStatus]
-    clients: Mapping[str, BrickAnswer]
+    clients: Mapping[str, Mapping[str, Any]]
     job: JobInfo | None
     quorum: str
 
@@ -95,11 +100,13 @@ def quorum_status(call: Call, volume: model.Volume) -> str:
 
 
 async def ask(call: Call, volume: model.Volume, *, detail: bool) -> VolumeState:
-    path = "/v1/volumes/{volume}"
-    clients: dict[str, BrickAnswer] = {}
-    if detail and volume.state is model.VolumeState.STARTED:
-        told: list[BrickAnswer] = await call.get(f"{path}/status/clients", volume=volume.name)
-        clients = {one.info.id: one for one in told}
+    api, view = call.api, call.view()
+    hosts, facts = hosts_of_volume(view, volume), await api.brick_facts(volume, own_only=True)
+    clients: Mapping[str, Mapping[str, Any]] = {}
+    if detail and any(brick.online for brick in facts.values()):
+        me = api.peer_id
+        told = await api.ask(volume, "brick-status", {"of": "clients"}, peers=[me], timeout_s=ASK_S)
+        clients = told[me].value
     job: JobInfo | None = None
     if jobs.of_volume(call.view(), volume) is not None:
         try:
@@ -107,8 +114,8 @@ async def ask(call: Call, volume: model.Volume, *, detail: bool) -> VolumeState:
         except CommandError:
             job = None  # another has taken its place meanwhile
     return VolumeState(
-        info=await call.get(path, volume=volume.name),
-        bricks=await call.get(f"{path}/bricks", volume=volume.name),
+        info=volume_info(view, volume),
+        bricks=[brick_status(volume, b, hosts, facts.get(b.id)) for b in volume.bricks()],
         services=await own_services(call, volume),
         clients=clients,
         job=job if job and is_task(job) else None,
@@ -200,7 +207,9 @@ def volume_lines(volume: VolumeState, me: str) -> Mapping[str, object]:
 LATENCY = "diagnostics.latency-measurement"
 
 
-def brick_lines(brick: BrickStatus, told: BrickAnswer | None, me: str) -> Mapping[str, object]:
+def brick_lines(
+    brick: BrickStatus, told: Mapping[str, Any] | None, me: str
+) -> Mapping[str, object]:
     """Of another peer's brick only where it is."""
     found: dict[str, object] = {
         "path": f"{brick.info.host}:{brick.info.path}",
@@ -218,7 +227,7 @@ def brick_lines(brick: BrickStatus, told: BrickAnswer | None, me: str) -> Mappin
             "spacetotal": f"{brick.size.capacity}Bytes",
         }
         if told is not None and brick.online:
-            clients = told.details.get("client", [])
+            clients = told.get("client", [])
             found["client_count"] = len(clients)
             for number, client in enumerate(clients, 1):
                 names = ("hostname", "bytesread", "byteswrite", "opversion")

@@ -245,11 +245,13 @@ class Api(Protocol):
         """
         ...
 
-    async def brick_facts(self, volume: model.Volume) -> Mapping[str, BrickFacts]:
+    async def brick_facts(
+        self, volume: model.Volume, *, own_only: bool = False
+    ) -> Mapping[str, BrickFacts]:
         """Brick id -> facts.
 
-        Asks only the peers of the bricks; bricks of peers that don't answer are left out. Never
-        raises.
+        Asks only the peers of the bricks, with `own_only` no other peer; bricks of peers that don't
+        answer are left out. Never raises.
         """
         ...
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import xml.etree.ElementTree as ET
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
@@ -88,6 +89,16 @@ def test_healing_and_profiles_are_told(pool: Pool) -> None:
     assert done(peer, "volume", "profile", "heals", "info").count("Cumulative Stats:") == 3
     assert "Brick: " in done(peer, "volume", "top", "heals", "open")
     assert "Cleared stats" in done(peer, "volume", "top", "heals", "clear")
+
+    asked = re.compile(r'^gd2raft_rpc_frames_total.*"out".*"(?:volume.ask|bricks.status)".*', re.M)
+    before = asked.findall(peer.text("/metrics"))
+    done(peer, "get-state", "odir", peer.folder, "file", "detail.txt", "detail")
+    assert asked.findall(peer.text("/metrics")) == before != [], "get-state asks no other peer"
+    state = (peer.folder / "detail.txt").read_text()
+    assert ".Brick1.status: Started" in state
+    assert ".Brick1.Client1.opversion: " in state
+    assert ".Brick2.path: " in state
+    assert ".Brick2.status" not in state
     pool.remove("heals")
 
 

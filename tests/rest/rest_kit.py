@@ -253,7 +253,9 @@ class MemoryApi:
             )
         )
 
-    async def brick_facts(self, volume: model.Volume) -> Mapping[str, BrickFacts]:
+    async def brick_facts(
+        self, volume: model.Volume, *, own_only: bool = False
+    ) -> Mapping[str, BrickFacts]:
         return self.facts
 
     async def job_progress(self, job: jobs.Job) -> Mapping[str, jobs.Progress]:
