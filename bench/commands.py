@@ -276,7 +276,8 @@ def losses(measured: Comparison) -> str:
 JOBS_FACT = (
     "rebalance start and remove-brick start: glusterd answers when its process runs, after 10 s asleep; ours when the pool has agreed on the job, "
     "whose processes begin 5 s after a change of bricks. Neither waits for its end. "
-    "Rows 'by gluster' are the whole time of the stock command on both sides. "
+    "Rows 'by gluster' are the time for which the stock command waits for the daemon's answers, on both sides; starting and ending take it 0.1 to 0.2 s more. "
+    "heal info and split-brain are the work of glfsheal, and have the command's whole time. "
     "Our quota commands share a mount for 2 s: the rows 'after a pause' make a new one. For quota list glusterd only mounts, ours reads the limits too."
 )
 

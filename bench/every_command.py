@@ -16,6 +16,7 @@ import uuid
 
 from bench import ours, theirs
 from bench import typed_commands as typed
+from bench.answer_time import answer_time
 from bench.commands import INFOS, OPTION, PEERS, VALUES, Round
 from bench.glusterd_rpc import GlusterdRefused
 from bench.orders import Order, Orders
@@ -107,8 +108,9 @@ class EveryCommand(Round):
     def _type(self, *lines: str) -> None:
         brick = words_of(fresh_bricks(self.side.hosts, self.volume))[-1]
         for line in lines:
-            words = typed.words_of(line, self.volume, brick)
-            self._timed(typed.name_of(line), functools.partial(self.side.hosts[0].run, words))
+            self._settle()
+            took_s = answer_time(self.side.hosts[0], typed.words_of(line, self.volume, brick))
+            self.samples.add(self.side.label, typed.name_of(line), took_s)
 
     def _settle_split_brains(self, bricks: list[Brick]) -> None:
         gfid = uuid.uuid4()
