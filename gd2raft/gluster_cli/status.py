@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections import Counter
 from collections.abc import Mapping
 from typing import Any
@@ -61,13 +62,20 @@ async def volume_status(call: Call) -> Values:
     service = next((name for flag, name in SERVICES.items() if cmd & flag), "")
     if service and (why := why_not(service, volume)):
         raise Refusal(why)
-    bricks = {} if service else await brick_rows(call, volume, cmd)
+    plain = not cmd & (0xFF | ONE_BRICK)
+    bricks: dict[int, dict[str, str]] = {}
+    others: list[dict[str, str]] = []
+    if service:
+        others = await service_rows(call, volume, service)
+    elif plain:  # both ask the same peers: one wait, also for a peer that hangs
+        asked = brick_rows(call, volume, cmd), service_rows(call, volume, "")
+        bricks, others = await asyncio.gather(*asked)
+    else:
+        bricks = await brick_rows(call, volume, cmd)
     listed = (
         len(bricks) if service or cmd & ONE_BRICK else sum(len(s.bricks) for s in volume.subvols)
     )
     last = listed - 1
-    plain = not cmd & (0xFF | ONE_BRICK)
-    others = await service_rows(call, volume, service) if service or plain else []
     found = {
         "count": str(len(bricks) + len(others)),
         "other-count": str(len(others)),
