@@ -23,6 +23,7 @@ from gd2raft.commands.quota_limit import QuotaSetLimit
 from gd2raft.commands.quota_remove import QuotaRemove
 from gd2raft.commands.volume_create import VolumeCreate
 from gd2raft.commands.volume_expand import VolumeExpand
+from gd2raft.commands.volume_replace_brick import VolumeReplaceBrick
 from gd2raft.commands.volume_set import VolumeSet, group_options
 from gd2raft.config import Config, join_address
 from gd2raft.core import model
@@ -41,6 +42,7 @@ from gd2raft.core.plan import (
     View,
 )
 from gd2raft.daemon import mounted_clients
+from gd2raft.daemon.new_copies import NewCopies
 from gd2raft.daemon.volume_queries import VolumeQueries
 from gd2raft.gluster import option_groups
 from gd2raft.peers.address_change import Movers, local_addresses_towards
@@ -80,6 +82,7 @@ class RequestFacts:
         self._queries = queries
         self._names = names
         self._instance = instance
+        self._new_copies = NewCopies(config, queries, names)
         self._finders: Mapping[type[Request], Callable[[Any], Awaitable[Request]]] = {
             PeerAdd: self.found,
             PeersAdd: self.all_found,
@@ -88,6 +91,7 @@ class RequestFacts:
             QuotaSetLimit: self.looked_up,
             QuotaRemove: self.looked_up,
             VolumeExpand: self.safe_for_mounts,
+            VolumeReplaceBrick: self.within_reach,
             VolumeSet: self.fit_for_clients,
         }
 
@@ -204,6 +208,11 @@ class RequestFacts:
 
     async def safe_for_mounts(self, request: VolumeExpand) -> Request:
         await mounted_clients.check_copies(View(self._pool.view().reader), self._queries, request)
+        return await self.within_reach(request)
+
+    async def within_reach(self, request: VolumeExpand | VolumeReplaceBrick) -> Request:
+        resolved = await self.look_up(lookup.hosts_in(request))
+        await self._new_copies.check(View(self._pool.view().reader, resolved=resolved), request)
         return request
 
     async def _check_xlators(self, view: View, name: str, options: Sequence[str]) -> None:

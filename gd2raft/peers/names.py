@@ -30,6 +30,10 @@ class LookupFailed(Exception):
     """The text says which name, and whether it is unknown or DNS is silent."""
 
 
+class DnsSilent(LookupFailed):
+    """Who waits longer may get an answer."""
+
+
 class Names:
     """`own`: names and addresses of this machine, as they were found last."""
 
@@ -54,10 +58,17 @@ class Names:
         future = self._begin(name)
         await asyncio.wait([future], timeout=timeout_s)
         if not future.done():
-            raise LookupFailed(f"DNS does not answer for {host} within {timeout_s:g} s")
+            raise DnsSilent(f"DNS does not answer for {host} within {timeout_s:g} s")
         if not future.result():
             raise LookupFailed(f"the name {host} can't be looked up")
         return future.result()
+
+    async def ipv6_of(self, host: str) -> tuple[str, ...]:
+        """DNS is asked for these even where /etc/hosts has the name, with IPv4 alone."""
+        loop = asyncio.get_running_loop()
+        future = loop.run_in_executor(self._threads, addresses_of, host, socket.AF_INET6)
+        await asyncio.wait([future], timeout=LOOKUP_S / 4)
+        return tuple(ip for ip in future.result() if ":" in ip) if future.done() else ()
 
     def remembered(self, address: str) -> list[str]:
         """NAME:PORT with each address that the name stood for last. Asks nobody."""
@@ -117,10 +128,10 @@ class Names:
         self._threads.shutdown(wait=False, cancel_futures=True)
 
 
-def addresses_of(host: str) -> tuple[str, ...]:
+def addresses_of(host: str, family: int = socket.AF_UNSPEC) -> tuple[str, ...]:
     """What a name stands for; nothing when nobody knows it."""
     try:
-        infos = socket.getaddrinfo(host, None, type=socket.SOCK_STREAM)
+        infos = socket.getaddrinfo(host, None, family, socket.SOCK_STREAM)
     except (OSError, UnicodeError):
         return ()
     return tuple(dict.fromkeys(canonical(str(info[4][0])) for info in infos))

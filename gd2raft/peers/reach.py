@@ -16,7 +16,7 @@ from gd2raft.core.addresses import host_of, ip_address, is_loopback, join_addres
 from gd2raft.core.options import ADDRESS_FAMILY
 from gd2raft.core.reachability import find_brick
 from gd2raft.membership import Membership
-from gd2raft.peers.names import LOOKUP_S, LookupFailed, Names
+from gd2raft.peers.names import LOOKUP_S, DnsSilent, LookupFailed, Names
 from gd2raft.rpc import methods
 from gd2raft.rpc.errors import HelloRefused, RpcError
 from gd2raft.rpc.hello import H_NOT_GD2R, H_WRONG_KEY, H_WRONG_PEER
@@ -84,20 +84,12 @@ class Reach:
         return _unless_one_works(await asyncio.gather(*(_connect(ip, port) for ip in ips)))
 
     async def _brick(self, name: str, brick_id: str) -> str:
-        """As GlusterFS does it: a name is looked up in the volume's address family only."""
         view = self._membership.view()
         volume, brick = view.volume(name), find_brick(view, name, brick_id)
         if volume is None or brick is None or (peer := view.peer(brick.peer_id)) is None:
             return ""
         host, family = view.brick_host(brick), volume.options.get(ADDRESS_FAMILY, "inet")
-        found = await self._addresses(peer, host)
-        ips = [ip for ip in found if (":" in ip) == (family == "inet6")]
-        if not ips:
-            version = "IPv6" if family == "inet6" else "IPv4"
-            why = f"{host} has no {version} address, and the volume's {ADDRESS_FAMILY} is {family}"
-            if ip_address(host) is None and all(map(is_loopback, found)):
-                why += f" (in /etc/hosts there, put its {version} address in place of {found[0]})"
-            return why
+        ips = await _of_family(self._names, host, await self._addresses(peer, host), family)
         port = port_of(peer.client_addresses[0])
         # a brick logs each connection, and no firewall is between it and its own peer
         own = peer.id == self._membership.peer_id
@@ -112,6 +104,33 @@ class Reach:
             if found and peer.id not in {other.id for other in found}:
                 raise LookupFailed(f"{host} resolves to {ip}, which is peer {found[0].hostname}")
         return ips
+
+
+async def _of_family(names: Names, host: str, found: Sequence[str], family: str) -> Sequence[str]:
+    """GlusterFS looks a name up in the volume's address family only. Raises LookupFailed."""
+    ips: Sequence[str] = [ip for ip in found if (":" in ip) == (family == "inet6")]
+    if not ips and family == "inet6" and ip_address(host) is None:
+        ips = await names.ipv6_of(host)
+    if ips:
+        return ips
+    version = "IPv6" if family == "inet6" else "IPv4"
+    why = f"{host} has no {version} address, and the volume's {ADDRESS_FAMILY} is {family}"
+    if ip_address(host) is None and all(map(is_loopback, found)):
+        why += f" (in /etc/hosts there, put its {version} address in place of {found[0]})"
+    raise LookupFailed(why)
+
+
+async def why_no_brick(names: Names, host: str, family: str, ports: Sequence[int]) -> str:
+    """Why a client here would not reach all these ports of a host; "" if it would, or might."""
+
+    async def of_port(port: int) -> str:
+        return _unless_one_works(await asyncio.gather(*(_connect(ip, port) for ip in ips)))
+
+    try:
+        ips = await _of_family(names, host, await names.resolve(host), family)
+    except LookupFailed as error:
+        return "" if isinstance(error, DnsSilent) else str(error)
+    return next(filter(None, await asyncio.gather(*map(of_port, ports))), "")
 
 
 async def why_no_seed(seeds: Sequence[str]) -> str:

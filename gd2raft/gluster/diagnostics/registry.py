@@ -27,6 +27,8 @@ ACTS = frozenset(
         "clear-locks",
         "rotate-logs",
         "missing-xlators",
+        "be-reached",
+        "reach",
     )
 )
 """Those that do something: only for members of the pool."""
