@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import functools
 import ipaddress
+import re
 from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING
 
@@ -47,6 +48,21 @@ def ip_address(host: str) -> IPAddress | None:
     except ValueError:
         return None
     return getattr(address, "ipv4_mapped", None) or address
+
+
+def misspelt(host: str) -> str:
+    """What is wrong with digits and dots that are no address; "" for any other text. The C library
+    reads a number with a leading zero as octal, and so finds another machine.
+
+    >>> misspelt("010.077.000.004"), misspelt("10.77.4"), misspelt("10.77.0.4"), misspelt("node1")
+    ('write it without leading zeros: 10.77.0.4', 'an address has four numbers up to 255', '', '')
+    """
+    if ip_address(host) is not None or not re.fullmatch(r"[0-9]+(\.[0-9]+)+", host):
+        return ""
+    plain = ".".join(part.lstrip("0") or "0" for part in host.split("."))
+    if ip_address(plain) is None:
+        return "an address has four numbers up to 255"
+    return f"write it without leading zeros: {plain}"
 
 
 def is_any(host: str) -> bool:

@@ -15,6 +15,7 @@ from kit.machine import Namespaced, run_well
 from kit.network import (
     brick,
     defaults,
+    firewall,
     health_says,
     healthy,
     ip,
@@ -78,14 +79,16 @@ def test_clients_have_another_network_than_servers_and_reach_every_brick(
 def test_machines_with_ipv6_only_need_no_settings(make_pool: MakePool) -> None:
     pool = defaults(make_pool(2, "namespaces", spare=1))
     machines = [*(peer.machine for peer in pool.peers), pool.spare[0]]
+    names = [f"fd00::{n} node{n}" for n in (1, 2)]
     for number, machine in enumerate(machines, 1):
         for words in (
             f"address add fd00::{number}/64 dev eth0 nodad",
             "-4 address flush dev eth0",
         ):
             run_well(machine, ["ip", *words.split()])
-        knows(machine, *(f"fd00::{n} node{n}" for n in (1, 2)))
+        knows(machine, *names)
         run_well(machine, ["hostname", f"node{number}"])
+    knows(pool[0].machine, "127.0.1.1 node1", names[1])  # as Debian's installer leaves it
     for number, peer in enumerate(pool.peers, 1):
         peer.address = f"fd00::{number}"
         peer.start()
@@ -95,14 +98,16 @@ def test_machines_with_ipv6_only_need_no_settings(make_pool: MakePool) -> None:
         options = ["--secret-file", first.state / "auth", "-y"]
         done = first.machine.run([BIN / "gd2", *options, *map(str, words)])
         assert done.returncode == 0, f"{words}: {done.stderr}"
-        return done.stdout
+        return done.stdout + done.stderr
 
     until(lambda: all("event='ready'" in peer.log_tail() for peer in pool.peers), "they are up")
     gd2("peer", "probe", "node2")
     assert "[fd00::1]:24008" in gd2("peer", "list")
     bricks = [brick(peer, f"node{n}", "v") for n, peer in enumerate(pool.peers, 1)]
     gd2("volume", "create", "v", "replica", 2, *bricks, "force")
-    gd2("volume", "start", "v")
+    assert "put its IPv6 address in place of 127.0.1.1" in gd2("volume", "start", "v")
+    knows(first.machine, *names)
+    until(lambda: gd2("volume", "heal", "v"), "self-heal finds the brick of its peer", every=1)
     with pytest.raises(AssertionError, match="no client would reach the bricks"):
         gd2("volume", "reset", "v", "transport.address-family")
     with mounted(pool.spare[0], "node2:/v", "xlator-option=*.address-family=inet6") as path:
@@ -124,7 +129,12 @@ def test_with_both_families_a_volume_has_that_of_its_names(make_pool: MakePool) 
     # bricks that name no host, as those placed by size, get the storage names of a topology
     heketi = Heketi([first], (first.state / "auth").read_text().strip())
     cluster = heketi.get("/clusters")["clusters"][0]
-    for storage, says in (("both1 ", "'both1 ' is not a valid"), ("both2", "different peers")):
+    for storage, says in (
+        ("both1 ", "'both1 ' is not a valid"),
+        ("both2", "different peers"),
+        ("010.077.000.004", "without leading zeros: 10.77.0.4"),
+        (client.address, f"is not an address of .*it has .*{first.address}"),
+    ):
         hosts = {"manage": ["six1"], "storage": [storage]}
         with pytest.raises(HeketiError, match=says):
             heketi.do("POST", "/nodes", {"cluster": cluster, "zone": 1, "hostnames": hosts})
@@ -167,8 +177,6 @@ def test_commands_say_when_a_name_lacks_the_address_family(make_pool: MakePool) 
         ip(peer.machine, f"address add fd00::{number}/64 dev eth0 nodad")
         knows(peer.machine, "127.0.1.1 node1", "fd00::2 six2")
     run_well(first.machine, ["hostname", "node1"])
-    shorter = "import msgspec; from gd2raft.steps import replica_mark as r; r.FILL_REPLICA = msgspec.structs.replace(r.FILL_REPLICA, timeout_s=11)"
-    first.altered(shorter, after_imports=True)
     pool.start().form()
     bricks = (brick(first, "node1", name) for name in "ab")
     first.gd2_done("volume", "create", "v", "replica", 2, *bricks, "force")
@@ -177,8 +185,19 @@ def test_commands_say_when_a_name_lacks_the_address_family(make_pool: MakePool) 
     said = warnings_of(first, "/v1/volumes/v/options", family)
     assert "put its IPv6 address in place of 127.0.1.1" in said
     first.gd2_done("volume", "reset", "v", "transport.address-family")
-    added = first.gd2("volume", "add-brick", "v", "replica", 3, brick(second, "six2", "v"), "force")
-    assert added.code == 1 and "six2 has no IPv4 address" in added.err, added
+
+    def refused(*words: object) -> str:
+        before = first.volumes()
+        ran = first.gd2("volume", *words, "force")
+        assert ran.code and first.volumes() == before and not second.bricks.joinpath("v").exists()
+        return ran.err
+
+    by_ipv6, by_ipv4 = brick(second, "six2", "v"), second.brick("v")
+    assert "six2 has no IPv4 address" in refused("add-brick", "v", "replica", 3, by_ipv6)
+    with firewall(second.machine, "tcp dport >= 49152 tcp flags syn / syn,ack drop"):
+        said = refused("replace-brick", "v", brick(first, "node1", "b"), by_ipv4, "commit")
+        assert "does not answer (a firewall" in said and "baseport to maxport" in said
+    first.gd2_done("volume", "add-brick", "v", "replica", 3, by_ipv4, "force")
 
 
 def test_a_machine_is_found_by_an_alias_and_renamed_under_a_client(make_pool: MakePool) -> None:

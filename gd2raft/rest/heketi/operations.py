@@ -28,7 +28,9 @@ from gd2raft.commands.volume_replace_brick import VolumeReplaceBrick
 from gd2raft.commands.volume_start import VolumeStart
 from gd2raft.commands.volume_stop import VolumeStop
 from gd2raft.core import devices, model
+from gd2raft.core.addresses import canonical, ip_address, told_host
 from gd2raft.core.devices import State, hex_of
+from gd2raft.core.heketi import STORAGE
 from gd2raft.core.plan import CommandError, Failed, NotFound, Refused
 from gd2raft.core.wording import counted
 from gd2raft.rest.heketi.schemas import MANAGE
@@ -57,9 +59,34 @@ async def node_add(work: Work) -> str:
     """
     identity = work.text("peer") or await _joined(work)
     edit = msgspec.convert(work.request["edit"], PeerEdit)
+    await _check_storage(work, identity, (edit.metadata or {}).get(STORAGE, ""))
     await work.run("peer-edit", msgspec.structs.replace(edit, peer=identity))
     await _until(work, lambda: identity in work.api.online(), ONLINE_S)
     return f"/nodes/{hex_of(identity)}"
+
+
+async def _check_storage(work: Work, identity: str, storage: str) -> None:
+    """Refuse an address that the machine doesn't have. If it has just joined, it leaves again:
+    `topology load` would pass over it the next time.
+    """
+
+    def has_told() -> bool:
+        peer = work.view().peer(identity)
+        return peer is None or bool(peer.own_names) or told_host(peer, storage) == storage
+
+    if ip_address(storage := canonical(storage)) is None:
+        return
+    await _until(work, has_told, ONLINE_S)
+    peer = work.view().peer(identity)
+    if peer is None or not peer.own_names or told_host(peer, storage) == storage:
+        return
+    if not work.text("peer") and identity != work.api.peer_id:
+        await work.run("peer-remove", PeerRemove(peer=identity, keep_secret=True))
+    raise Refused(
+        f"hostnames: storage: {storage} is not an address of {peer.hostname}",
+        hint=f"it has {', '.join(peer.own_names)}; behind NAT, give a name that peers and clients each resolve in their own way",
+        code="bad-host",
+    )
 
 
 async def _joined(work: Work) -> str:

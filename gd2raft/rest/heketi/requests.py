@@ -14,6 +14,7 @@ from gd2raft.commands.device_tags import NAME_MAX, TAGS_MAX, VALUE_MAX
 from gd2raft.commands.volume_clone import VolumeClone
 from gd2raft.commands.volume_create import VolumeCreate
 from gd2raft.core import devices
+from gd2raft.core.addresses import misspelt
 from gd2raft.rest.heketi.bodies import Body, told
 from gd2raft.rest.heketi.replies import Invalid, NotOffered
 from gd2raft.rest.heketi.schemas import GIB, KIB
@@ -159,6 +160,8 @@ def check_node(body: NodeAdd) -> None:
                 raise Invalid(
                     f"hostnames: {name}: {host[:260]!a} is not a valid host name or address"
                 )
+            if wrong := misspelt(host):
+                raise Invalid(f"hostnames: {name}: {host} is not a valid address: {wrong}")
         if len(hosts) > HOSTS_MAX:
             raise Invalid(
                 f"hostnames: {name}: at most {HOSTS_MAX} host names or addresses are possible"
