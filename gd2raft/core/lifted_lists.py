@@ -1,8 +1,8 @@
 """auth.reject and auth.ssl-allow, once they are taken off a started volume. PURE.
 
 A brick (9 to 11) falls back on the list that it started with whenever its volfile has none. So an
-empty auth.reject is written as one that matches nobody. auth.ssl-allow has no such value, since `*`
-lets in from any address: the user is told.
+empty auth.reject is written as one that matches nobody. For auth.ssl-allow there is only `*`, which
+lets in from any address: it is written while auth.allow does so too, else the user is told.
 """
 
 from __future__ import annotations
@@ -24,10 +24,12 @@ def noted(before: model.Volume, after: model.Volume) -> model.Volume:
     return replace(after, lifted=tuple(lifted))
 
 
-def for_brick(view: model.View, volume: model.Volume) -> model.Volume:
+def for_brick(view: model.View, volume: model.Volume, *, running: bool = True) -> model.Volume:
     """The volume as the volfiles of its bricks have it. These may also have started while a former
-    peer was shut out.
+    peer was shut out. One that is not `running` yet must not get a `*` to fall back on.
     """
+    if running and SSL_ALLOW in volume.lifted and volume.options.get(ALLOW, "*") == "*":
+        volume = replace(volume, options={SSL_ALLOW: "*", **volume.options})
     if REJECT in volume.options:
         return volume
     if REJECT in volume.lifted or view.reader.list(former_peers.FORMER_PEERS, limit=1):
@@ -37,9 +39,7 @@ def for_brick(view: model.View, volume: model.Volume) -> model.Volume:
 
 def still_in_effect(volume: model.Volume) -> str:
     """What the user must do; "" for nothing."""
-    if SSL_ALLOW not in volume.lifted:
+    if SSL_ALLOW not in volume.lifted or volume.options.get(ALLOW, "*") == "*":
         return ""
     text = f"bricks that started with {SSL_ALLOW} keep that list until volume {volume.name} is stopped and started"
-    if volume.options.get(ALLOW, "*") != "*":
-        return f"{text}, and {ALLOW} doesn't count there"
-    return f"{text}; `gd2 volume set {volume.name} {SSL_ALLOW} '*'` lets in every name at once"
+    return f"{text}, and {ALLOW} doesn't count there"

@@ -434,6 +434,7 @@ class Reconciler:
     ) -> GetspecReply | None:
         if volume.state is model.VolumeState.CREATED:
             return None
+        subject = f"client/{volume.name}"
         if unknown := caller_version.unknown_options(request, volume):
             log.warning(
                 "a client is too old for the volume: upgrade it, or reset the options that it doesn't know",
@@ -443,10 +444,9 @@ class Reconciler:
                 needed=max(unknown.values()),
                 options=sorted(unknown),
             )
-            return GetspecReply("", op_errno=errno.ENOTSUP)
+            return GetspecReply("", {}, subject, op_errno=errno.ENOTSUP)
         trusted = request.connection.is_local
         spec = gd2volgen.client_volfile(describer.describe(volume), trusted)
-        subject = f"client/{volume.name}"
         if trusted and volume.tls:
             # Only this daemon names the mount's certificate, so it must not move to another one.
             return GetspecReply(spec, {}, subject)
@@ -482,9 +482,10 @@ class Reconciler:
             if brick.peer_id == self._membership.peer_id and key in describer.brick_ids(
                 volume.name, brick.path
             ):
-                version = caller_version.of_brick(request, self._processes.status(brick.path).pid)
-                seen = peer_access.for_brick(view, volume, brick)
-                seen = lifted_lists.for_brick(view, self._former.for_brick(view, seen))
+                status = self._processes.status(brick.path)
+                version = caller_version.of_brick(request, status.pid)
+                seen = self._former.for_brick(view, peer_access.for_brick(view, volume, brick))
+                seen = lifted_lists.for_brick(view, seen, running=status.online)
                 spec = gd2volgen.brick_volfile(describer.describe(seen, version), brick.index)
                 return GetspecReply(spec, {}, f"brick/{volume.name}")
         return None

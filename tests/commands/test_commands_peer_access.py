@@ -122,13 +122,15 @@ def test_bricks_that_started_while_a_leaver_was_rejected_let_it_in_again() -> No
     assert of_bricks(pool).options["auth.reject"] == "0.0.0.0"
 
 
-def test_a_reset_list_of_names_is_said_to_stay_until_it_is_set_again() -> None:
+def test_a_reset_list_of_names_lets_all_in_unless_auth_allow_is_narrower() -> None:
     pool = Pool()
     started_with(pool, {"auth.ssl-allow": "app1"})
     assert lifted_lists.still_in_effect(of_bricks(pool)) == ""
     pool.do("volume-reset", None, volume="v", options=["auth.ssl-allow"])
-    assert "gd2 volume set v auth.ssl-allow '*'" in lifted_lists.still_in_effect(of_bricks(pool))
+    assert lifted_lists.still_in_effect(of_bricks(pool)) == ""
+    assert of_bricks(pool).options["auth.ssl-allow"] == "*"
     pool.do("volume-set", None, volume="v", options={"auth.allow": "10.0.0.9"})
+    assert "auth.ssl-allow" not in of_bricks(pool).options
     assert "auth.allow doesn't count" in lifted_lists.still_in_effect(of_bricks(pool))
     pool.do("volume-set", None, volume="v", options={"auth.ssl-allow": "*"})
     assert lifted_lists.still_in_effect(of_bricks(pool)) == ""

@@ -109,6 +109,22 @@ def test_a_machine_mounts_with_a_certificate_of_the_pool_and_not_without(
         run_well(client, mount)
         run_well(client, ["umount", target])
         assert (pool.mount("v").path / "file").exists(), "peers need no place in the list"
+
+        def restart_brick() -> None:
+            pids = pool.online("v")
+            peer.kill_process(*pids.values())
+            until(lambda: pool.online("v") != pids, "the brick is started again")
+
+        restart_brick()
+        assert not peer.gd2_done("volume", "reset", "v", "auth.ssl-allow").err
+        certify(client, peer, "app4")
+        until(lambda: client.run(mount).returncode == 0, "the list that it started with is gone")
+        run_well(client, ["umount", target])
+        restart_brick()
+        peer.gd2_done("volume", "set", "v", "user.note", "the volfile is fetched again")
+        peer.gd2_done("volume", "set", "v", "auth.allow", "10.9.9.9")
+        client.run(mount)
+        assert not client.seen(target / "file").exists(), "no `*` is left that would let it in"
     assert (peer.brick_folder("v") / "file").exists()
 
 
