@@ -303,9 +303,23 @@ CODES = (
         "MOUNT_FAILED",
         Severity.INFO,
         "in the last ten minutes a client fetched a volfile from a peer, and left without asking "
-        "for that peer's bricks; or a mount on a former peer is connected to no brick",
+        "for that peer's bricks, or was refused as too old; or a mount on a former peer is connected to no brick",
         "on the client, make the names of the bricks resolve to addresses that it reaches, and mount again",
         "gd2 volume info {volume}",
+    ),
+    Code(
+        "HOOK_UNUSABLE",
+        Severity.INFO,
+        "a [hook script](../operate/hooks.md) of a peer is passed over, or is likely to fail: it is "
+        "not executable, was saved on Windows, or lacks its interpreter",
+        "on that peer, type what is named; or give the script a name that doesn't begin with S",
+    ),
+    Code(
+        "PROCESS_OUTDATED",
+        Severity.INFO,
+        "GlusterFS was upgraded on a peer, and bricks or services there still run the version of before",
+        "restart gd2raft on that peer, then kill PID: it is started again at once. One brick at a time, with gd2 volume heal VOLUME info empty in between",
+        "gd2 volume status",
     ),
     Code(
         "VOLUME_KEYS_KNOWN",
@@ -412,6 +426,6 @@ class Finding(NamedTuple):
 
 
 def brick_name(view: model.View, brick: model.Brick) -> str:
-    """As gluster writes it: PEER:/path."""
-    host = view.host(brick.peer_id)
+    """As gluster writes it: PEER:/path, with the host that `volume info` shows."""
+    host = view.brick_host(brick)
     return f"[{host}]:{brick.path}" if ":" in host else f"{host}:{brick.path}"

@@ -17,6 +17,7 @@ from gd2raft.core.conditions import MACHINE, POOL, Condition, of_peers
 from gd2raft.core.findings import BY_NAME, CODES, About, Finding, brick_name
 from gd2raft.core.phases import Leftover, Phase, Transaction
 from gd2raft.core.placement import shown
+from gd2raft.core.reachability import find_brick
 from gd2raft.core.rest_options import plain_http
 from gd2raft.core.wording import counted
 
@@ -125,8 +126,9 @@ def _of_conditions(view: model.View, said: Said, seen: Seen) -> Iterator[Finding
             yield Finding(code, what, About.VOLUME, volume, peer_id, volume, condition.since)
         elif code in _OF_BRICKS:
             why = f": {condition.why}" if condition.why else ""
-            what = f"volume {volume}: brick {host}:{name}{_OF_BRICKS[code]}{why}"
-            brick = f"{host}:{name}"
+            found = find_brick(view, volume, condition.brick)
+            brick = brick_name(view, found) if found else f"{host}:{name}"
+            what = f"volume {volume}: brick {brick}{_OF_BRICKS[code]}{why}"
             yield Finding(code, what, About.BRICK, brick, peer_id, volume, condition.since)
 
 

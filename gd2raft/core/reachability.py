@@ -54,12 +54,14 @@ class VolumeClients(msgspec.Struct, frozen=True):
     """What one peer knows of a volume's clients. `bricks`: its running ones, by id. `mounted`: who
     has the volfile from it. `gave_up`: who fetched the volfile, and left without asking for a brick.
     `served`: `mounted`, and those that have just come; None when the daemon can't say.
+    `too_old`: who was refused the volfile for its version of GlusterFS.
     """
 
     bricks: dict[str, BrickClients] = {}
     mounted: frozenset[str] = frozenset()
     gave_up: frozenset[str] = frozenset()
     served: frozenset[str] | None = None
+    too_old: frozenset[str] = frozenset()
 
 
 def peer_checks(peers: Iterable[str]) -> list[Check]:
@@ -185,7 +187,11 @@ def of_clients(
             why = _why_missing(view.brick_host(brick), bricks[brick.id], most - connected[brick.id])
             what = f"volume {volume.name}: brick {name} runs, but {why}"
             yield Finding("CLIENT_CUT_OFF", what, About.BRICK, name, brick.peer_id, volume.name)
-    if failed := gave_up - former - most:
+    if old := {host for report in reports for host in report.too_old}:
+        what = f"volume {volume.name}: client {_listed(old)} was refused: its GlusterFS is too old for options of the volume"
+        do = f"upgrade it and mount again; or gd2 volume reset {volume.name} OPTION, for those that the daemon's log names (`a client is too old`)"
+        yield Finding("MOUNT_FAILED", what, About.VOLUME, volume.name, volume=volume.name, do=do)
+    elif failed := gave_up - former - most:
         hosts = {view.brick_host(brick) for brick in volume.bricks()}
         what = (
             f"volume {volume.name}: client {_listed(failed)} fetched the volfile and left without "

@@ -5,6 +5,7 @@ hangs is told of as well.
 from __future__ import annotations
 
 import asyncio
+from pathlib import Path
 
 from gd2raft.config import Config
 from gd2raft.gluster import machine_notices as machine
@@ -26,13 +27,16 @@ class Machine:
             "temporary files": "/tmp",  # GlusterFS reads no volfile without a copy in there
             "state (localstatedir)": config.localstatedir,
         }
+        self._hooksdir = Path(config.hooksdir)
         self._pool = pool
         self._processes = processes
 
     async def notices(self) -> list[methods.Notice]:
         view, me = self._pool.view(), self._pool.peer_id
         peer, folders = view.peer(me), self._folders
-        looking = asyncio.to_thread(machine.look, view, peer, folders, self._sockets())
+        looking = asyncio.to_thread(
+            machine.look, view, peer, folders, self._serving(), self._hooksdir
+        )
         try:
             found = await asyncio.wait_for(looking, LOOK_S)
         except TimeoutError:
@@ -40,12 +44,12 @@ class Machine:
             found = [machine.MachineNotice(machine.FOLDER_UNWRITABLE, text)]
         return [methods.Notice(notice.code, me, cut(notice.what)) for notice in found]
 
-    def _sockets(self) -> dict[str, str]:
-        """Of the processes that serve. A rebalance takes its own away when it is done."""
-        return {
-            f"{status.key} (pid {status.pid})": socket
+    def _serving(self) -> list[machine.Serving]:
+        """Without rebalances: they take their sockets away when they are done."""
+        return [
+            machine.Serving(status.key, status.pid, socket)
             for status in map(self._processes.status, self._processes.keys())
             if status.state == "online"
             and not status.key.startswith("rebalance")
             and (socket := self._processes.socket_of(status.key))
-        }
+        ]

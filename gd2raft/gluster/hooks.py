@@ -12,10 +12,11 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import itertools
 import os
 import shutil
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 
 import msgspec
@@ -27,7 +28,7 @@ from gd2raft.core.kv import Event
 from gd2raft.core.phases import Remembered
 from gd2raft.membership import Membership
 from gd2raft.process.inotify import FolderWatch
-from gd2raft.process.script_runner import Scripts, may_be_script
+from gd2raft.process.script_runner import Scripts, may_be_script, trouble
 from gd2raft.tasks import cancel_tasks, wait_event
 
 BEFORE_SCRIPT_S, BEFORE_ALL_S = 20.0, 45.0
@@ -236,6 +237,16 @@ class Hooks:
             script_s=script_s,
             all_s=all_s,
         )
+
+
+def troubles(folder: Path) -> Iterator[str]:
+    """Of the scripts in HOOKSDIR that can't run as they are. Blocks."""
+    for operation, when in itertools.product(OPERATIONS, ("pre", "post")):
+        place = f"{folder}/{VERSION}/{operation}/{when}"
+        for entry in sorted(filter(may_be_script, _listed(place, []))):
+            with contextlib.suppress(OSError):
+                if found := trouble(Path(place, entry)):
+                    yield found
 
 
 def _listed(folder: str, folders: list[str]) -> list[str]:

@@ -1,5 +1,5 @@
 """What a peer has to say of its own machine in `gd2 health`: folders that can't be written, sockets
-that are gone, and volumes whose options can't work.
+that are gone, volumes whose options can't work, hook scripts that can't run, outdated processes.
 
 Blocks (it looks at files): runs in a thread.
 """
@@ -9,18 +9,22 @@ from __future__ import annotations
 import errno
 import os
 from collections.abc import Iterator, Mapping, Sequence
+from pathlib import Path
 from typing import NamedTuple
 
 from gd2raft.core import model, option_conflicts
 from gd2raft.core.option_values import truth
 from gd2raft.core.own_bricks import rejected_peers
 from gd2raft.core.volume_tls import running
-from gd2raft.gluster import tls_files
+from gd2raft.gluster import hooks, tls_files
+from gd2raft.process import installed
 
 FOLDER_UNWRITABLE = "FOLDER_UNWRITABLE"
 TLS_UNUSABLE = "TLS_UNUSABLE"
 OPTIONS_UNUSABLE = "OPTIONS_UNUSABLE"
 SOCKET_LOST = "SOCKET_LOST"
+HOOK_UNUSABLE = "HOOK_UNUSABLE"
+PROCESS_OUTDATED = "PROCESS_OUTDATED"
 FREE_BYTES_MIN = 16 * 1024
 READ_ONLY = {"ro", "emergency_ro"}
 READ_ONLY_BRICK = "the disk of its brick {} is read-only"
@@ -34,13 +38,25 @@ class MachineNotice(NamedTuple):
     what: str
 
 
+class Serving(NamedTuple):
+    """A brick or service that runs."""
+
+    key: str
+    pid: int
+    socket: str
+
+    def __str__(self) -> str:
+        return f"{self.key} (pid {self.pid})"
+
+
 def look(
     view: model.View,
     peer: model.Peer | None,
     folders: Mapping[str, str],
-    sockets: Mapping[str, str],
+    processes: Sequence[Serving],
+    hooksdir: Path,
 ) -> list[MachineNotice]:
-    """One of each code at most. `folders`: path by what they are for; `sockets`: by process."""
+    """One of each code at most. `folders`: path by what they are for."""
     volumes = [
         volume
         for name in sorted(view.bricks_of(peer.id).volumes if peer else ())
@@ -55,9 +71,15 @@ def look(
         + _read_only_bricks(volumes, peer.id if peer else ""),
         SOCKET_LOST: [
             f"{process} has lost its socket"
-            for process, path in sockets.items()
-            if not os.path.lexists(path)
+            for process in processes
+            if not os.path.lexists(process.socket)
         ],
+        PROCESS_OUTDATED: [
+            f"{process} still runs GlusterFS {version}"
+            for process in processes
+            if (version := installed.replaced_version(process.pid))
+        ],
+        HOOK_UNUSABLE: list(hooks.troubles(hooksdir)),
         TLS_UNUSABLE: list(_tls(volumes)),
         OPTIONS_UNUSABLE: list(_options(volumes, peer)) if peer else [],
     }

@@ -45,6 +45,7 @@ async def volume_clients(
         served=frozenset(c.peer_host for c in served)
         if now - server.started_at > RETURNING_S
         else None,
+        too_old=server.recent.too_old(group, now),
     )
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+import os
 import re
 from pathlib import Path
 
@@ -10,7 +11,7 @@ from gd2raft.core import gluster_versions, model
 from gd2raft.process.spawn import find_program
 from gd2raft.process.specs import Refusal
 
-_VERSION = re.compile(rb"glusterfs (\d+)\S*\nRepository revision")
+_VERSION = re.compile(rb"glusterfs ((\d+)\S*)\nRepository revision")
 """What `glusterfsd --version` prints. Reading it from the file saves a process at every start."""
 
 
@@ -21,5 +22,17 @@ def op_version() -> int:
         found = _VERSION.search(Path(find_program("glusterfsd")).read_bytes())
     except (Refusal, OSError):
         found = None
-    highest = int(found[1]) * 10000 if found else model.OP_VERSION
+    highest = int(found[2]) * 10000 if found else model.OP_VERSION
     return max(model.OP_VERSION_MIN, min(highest, gluster_versions.NEWEST))
+
+
+def replaced_version(pid: int) -> str:
+    """The version that a process runs, if another one is installed by now; else "". Blocks."""
+    try:
+        programs = (f"/proc/{pid}/exe", find_program("glusterfsd"))
+        if os.path.samefile(*programs):
+            return ""
+        runs, there = (_VERSION.search(Path(program).read_bytes()) for program in programs)
+    except (Refusal, OSError):
+        return ""
+    return runs[1].decode() if runs and there and runs[1] != there[1] else ""

@@ -31,6 +31,7 @@ COPIES = (
     *(".ucf-old", ".ucf-new", ".ucf-dist"),
 )
 """What editors and package managers leave next to a script, executable like it."""
+LOOKED_AT_BYTES = 1 << 16
 ELF = b"\x7fELF"
 END_S = 2.0
 """From SIGTERM to SIGKILL."""
@@ -172,6 +173,29 @@ def check_interpreter(path: Path) -> None:
     if words and not os.path.exists(os.path.join(b"/", words[0])):
         program = words[0].decode(errors="replace")
         raise ValueError(f"{program}, which the first line of {path} names, is not installed")
+
+
+def trouble(path: Path) -> str:
+    """Why a script is passed over or is likely to fail, and what mends it; "" if all seems well."""
+    name = shlex.quote(str(path))
+    if not path.is_file():
+        return "" if path.exists() else f"{path} is a link that leads nowhere: rm {name}"
+    if not os.access(path, os.X_OK):
+        if os.statvfs(path).f_flag & os.ST_NOEXEC:
+            return f"{path} is on a file system that is mounted with noexec"
+        return f"{path} is not executable: chmod +x {name}"
+    try:
+        check_saved(path)
+        check_interpreter(path)
+    except ValueError as error:
+        return str(error)
+    with path.open("rb") as file:
+        text = file.read(LOOKED_AT_BYTES)
+    first = text.partition(b"\n")[0]
+    for_shell = not first.startswith(b"#!") or any(word.endswith(b"sh") for word in first.split())
+    if for_shell and b"\0" not in text and b"\r\n" in text:  # it may be meant: the script is run
+        return f"{path} has some ends of lines as Windows saves them: sed -i 's/\\r$//' {name}"
+    return ""
 
 
 def _first_line(path: Path) -> bytes:

@@ -143,9 +143,12 @@ class Procedures:
                 "unknown volfile asked for", key=printable(args.key), **connection.log_fields
             )
             return m.getspec_refused(errno.ENOENT)
+        if reply.op_errno == errno.ENOTSUP:
+            self.recent.note_too_old(info.peer_host, reply.group, time.time())
         if reply.op_errno:
             return m.getspec_refused(reply.op_errno)
         watch.group, watch.given = reply.group or args.key, spec_hash(reply)
+        self.recent.note_served(info.peer_host, watch.group)
         return m.getspec_result(reply.spec, reply.xdata)
 
     async def event_notify(self, connection: Connection, args: m.EventArgs) -> bytes:

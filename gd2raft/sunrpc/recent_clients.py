@@ -36,6 +36,7 @@ class RecentClients:
     def __init__(self) -> None:
         self._asked: dict[tuple[str, str], float] = {}  # (brick, client) -> when
         self._visits: dict[tuple[str, str], float] = {}  # (group, client) -> when it came
+        self._too_old: dict[tuple[str, str], float] = {}  # (group, client) -> when it was refused
         self.closed = Occasions()
         """Connections that had a volfile, also those of this machine."""
         self.refreshed = Occasions()
@@ -48,6 +49,20 @@ class RecentClients:
         """`group`: of the volfile that it had."""
         if now - came < MOUNT_S:
             _keep(self._visits, group, client, came)
+
+    def note_too_old(self, client: str, group: str, now: float) -> None:
+        _keep(self._too_old, group, client, now)
+
+    def note_served(self, client: str, group: str) -> None:
+        self._too_old.pop((group, client), None)
+
+    def too_old(self, group: str, now: float) -> frozenset[str]:
+        """Who was refused this volfile for its version, and has not got it since."""
+        return frozenset(
+            client or "127.0.0.1"
+            for (wanted, client), when in self._too_old.items()
+            if wanted == group and now - when < GAVE_UP_S
+        )
 
     def asked(self, brick: str, now: float) -> frozenset[str]:
         """Who has asked for this brick's port."""

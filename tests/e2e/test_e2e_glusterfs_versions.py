@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 from kit.machine import Machine, run_well
+from kit.network import health_says
 from kit.peer import Answer, Peer
 from kit.pool import MakePool
 from kit.traffic import Writer
@@ -140,9 +141,11 @@ def test_a_pool_goes_from_glusterfs_10_to_11_under_an_old_client(make_pool: Make
         "the brick of GlusterFS 10 that still runs follows options",
     )
     assert pool.online("v") == pids
+    outdated = f"(pid {pids[old.brick('v')]}) still runs GlusterFS 10"
+    health_says(new, "PROCESS_OUTDATED", outdated)
     old.kill_process(pids[old.brick("v")], signal.SIGTERM)
     until(lambda: pool.online("v") != pids, "the brick is started again")
-    assert has_simple_quota(old)
+    assert has_simple_quota(old) and outdated not in str(new.get("/v1/health"))
 
     assert "gd2 volume set all cluster.op-version 110000" in switch_on(new, OPTION_OF_11).message
     assert raise_to_11(old).status == 200
@@ -154,5 +157,7 @@ def test_a_pool_goes_from_glusterfs_10_to_11_under_an_old_client(make_pool: Make
     until(lambda: switch_on(new, OPTION_OF_11).status == 200, "it is set without that client")
     assert not mounted(client, new)
     assert "op-version which is not supported" in (client.folder / "v.log").read_text()
+    health_says(old, "MOUNT_FAILED", f"client {client.address} was refused")
     new.must("DELETE", "/v1/volumes/v/options", {"options": [OPTION_OF_11]})
     assert mounted(client, new)
+    assert "was refused" not in str(old.get("/v1/health"))

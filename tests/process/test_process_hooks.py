@@ -17,6 +17,7 @@ from waiting import until
 
 from bench.sides import wait_for
 from gd2raft.daemon import event_loop
+from gd2raft.gluster.hooks import troubles
 from gd2raft.process.inotify import FolderWatch
 from gd2raft.process.script_runner import OUTPUT_BYTES_MAX, Scripts
 
@@ -45,8 +46,8 @@ def log() -> Lines:
 
 @pytest.fixture
 def scripts(tmp_path: Path, log: Lines) -> Scripts:
-    (tmp_path / NAME).mkdir(parents=True)
-    return Scripts(tmp_path, log)
+    (tmp_path / "1" / NAME).mkdir(parents=True)
+    return Scripts(tmp_path / "1", log)
 
 
 def put(scripts: Scripts, name: str, text: str = "", mode: int = 0o755) -> Path:
@@ -97,6 +98,20 @@ def test_a_script_that_windows_saved_is_told_with_what_mends_it(
     assert says in cause
     subprocess.run(["sh", "-c", cause.partition(": ")[2]], check=True)
     assert run(scripts) == ["S10saved "]
+
+
+@pytest.mark.parametrize(
+    ("text", "mode", "says"),
+    [("", 0o644, "is not executable"), ("true\r\n", 0o755, "some ends of lines as Windows")],
+)
+def test_what_health_says_of_a_script_mends_it(
+    scripts: Scripts, text: str, mode: int, says: str
+) -> None:
+    path = put(scripts, "S10 mine", text, mode=mode)
+    (said,) = troubles(scripts.folder.parent)
+    assert says in said
+    subprocess.run(["sh", "-c", said.partition(": ")[2]], check=True)
+    assert not list(troubles(scripts.folder.parent)) and scripts.found(NAME) == [path]
 
 
 def test_only_executable_files_whose_names_begin_with_a_capital_s_run(scripts: Scripts) -> None:
