@@ -1,8 +1,8 @@
 """A new copy that self-heal could not fill is refused before anything is changed.
 
 Its brick doesn't run yet. So its peer listens on a port of the bricks' range for a moment, and asks
-the peers of the good copies to connect by the name that clients would be told. A peer that can't be
-asked, is too old or has a silent DNS is no reason to refuse.
+the peers of the good copies to connect by the name that clients would be told. Peers that can't be
+asked don't count, and a silent DNS is no reason to refuse.
 """
 
 from __future__ import annotations
@@ -71,7 +71,8 @@ class NewCopies:
         async with self._brick_port() as ports:
             asked = {"host": arguments["host"], "ports": [self._config.client_port, *ports]}
             answers = await self._queries.ask(volume, "reach", asked, peers=by, timeout_s=CHECK_S)
-        return {"problems": {peer: one.value.get("problem", "") for peer, one in answers.items()}}
+        told = {peer: one.value["problem"] for peer, one in answers.items() if not one.error}
+        return {"problems": told}
 
     async def _reach(self, _: Here, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
         family = volume.options.get(ADDRESS_FAMILY, "inet")

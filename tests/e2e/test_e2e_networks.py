@@ -15,6 +15,7 @@ from kit.machine import Namespaced, run_well
 from kit.network import (
     brick,
     defaults,
+    dns,
     firewall,
     health_says,
     healthy,
@@ -184,6 +185,10 @@ def test_commands_say_when_a_name_lacks_the_address_family(make_pool: MakePool) 
     first.gd2_done("volume", "start", "v")
     said = warnings_of(first, "/v1/volumes/v/options", family)
     assert "put its IPv6 address in place of 127.0.1.1" in said
+    with dns(second.machine, [first.machine]) as answers:
+        answers({"node1": "fd00::1"})
+        knows(first.machine, "127.0.1.1 node1", "fd00::2 six2")
+        assert "has no IPv6" not in warnings_of(first, "/v1/volumes/v/options", family)
     first.gd2_done("volume", "reset", "v", "transport.address-family")
 
     def refused(*words: object) -> str:

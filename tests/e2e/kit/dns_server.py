@@ -5,6 +5,7 @@ ZONE is a JSON file that is read for each query: {"names": {name: IPv4 address},
 
 from __future__ import annotations
 
+import ipaddress
 import json
 import socket
 import struct
@@ -12,7 +13,7 @@ import sys
 import threading
 from pathlib import Path
 
-HEADER_BYTES, TYPE_A, FOUND, NO_SUCH_NAME = 12, 1, 0x8580, 0x8583
+HEADER_BYTES, TYPE_A, TYPE_AAAA, FOUND, NO_SUCH_NAME = 12, 1, 28, 0x8580, 0x8583
 
 
 def answer(query: bytes, names: dict[str, str]) -> bytes:
@@ -22,8 +23,10 @@ def answer(query: bytes, names: dict[str, str]) -> bytes:
         labels.append(query[at + 1 : at + 1 + length].decode().lower())
         at += length + 1
     address, record = names.get(".".join(labels)), b""
-    if address and struct.unpack_from("!H", query, at + 1)[0] == TYPE_A:
-        record = struct.pack("!HHHIH", 0xC00C, TYPE_A, 1, 0, 4) + socket.inet_aton(address)
+    kind = TYPE_AAAA if ":" in (address or "") else TYPE_A
+    if address and struct.unpack_from("!H", query, at + 1)[0] == kind:
+        packed = ipaddress.ip_address(address).packed
+        record = struct.pack("!HHHIH", 0xC00C, kind, 1, 0, len(packed)) + packed
     counts = struct.pack("!5H", FOUND if address else NO_SUCH_NAME, 1, bool(record), 0, 0)
     return query[:2] + counts + query[HEADER_BYTES : at + 5] + record
 
