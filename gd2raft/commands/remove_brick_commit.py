@@ -50,7 +50,7 @@ def plan_commit(view: View, request: RemoveBrickCommit, ids: Ids) -> Plan:
                 hint="no data has to be moved for it: use force",
                 code="needs-force",
             )
-        shrink.check_pending(volume, leaving)
+        shrink.check_pending(view, volume, leaving)
         shrink.check_online(view, [b.peer_id for b in leaving], "bricks to be removed are")
         check_moved(view, job)
     smaller = msgspec.structs.replace(
@@ -88,7 +88,7 @@ def check_forced(view: View, volume: Volume, leaving: list[Brick]) -> None:
     if waiting := {b.id for b in shrink.pending(volume)}:
         if any(b.id not in waiting for b in leaving):
             raise shrink.still_pending(volume)
-        shrink.check_pending(volume, leaving)
+        shrink.check_pending(view, volume, leaving)
     elif (job := jobs.under_way(view, volume)) is not None:
         raise Refused(
             f"a {job.kind.value} of volume {volume.name} is in progress",

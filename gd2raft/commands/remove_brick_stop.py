@@ -24,7 +24,7 @@ def plan_stop(view: View, request: RemoveBrickStop, ids: Ids) -> Plan:
     if request.bricks:
         leaving = shrink.chosen(view, volume, request.bricks)
         if waiting:
-            shrink.check_pending(volume, leaving)
+            shrink.check_pending(view, volume, leaving)
     if not waiting:
         raise Refused(
             f"remove-brick was not started for volume {volume.name}",

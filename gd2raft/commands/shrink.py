@@ -8,6 +8,7 @@ from gd2raft.commands import layout
 from gd2raft.commands.volume_create import normalise
 from gd2raft.core import jobs, model
 from gd2raft.core.exposure import some
+from gd2raft.core.findings import brick_name
 from gd2raft.core.model import Brick, BrickType, Subvolume, SubvolumeType, Volume
 from gd2raft.core.plan import Conflict, Refused, View
 from gd2raft.core.wording import counted
@@ -198,14 +199,15 @@ def wait_or_stop(volume: Volume) -> str:
     return f"wait for its end, or stop it: gd2 volume rebalance {volume.name} status|stop"
 
 
-def check_pending(volume: Volume, leaving: list[Brick]) -> None:
+def check_pending(view: View, volume: Volume, leaving: list[Brick]) -> None:
     """Exactly these bricks are being emptied. Raises Refused."""
     waiting = {b.id for b in pending(volume)}
+    named = some([brick_name(view, b) for b in pending(volume)])
     for brick in leaving:
         if brick.id not in waiting:
             raise Refused(
-                f"brick {brick.path} is not decommissioned: no remove-brick was started for it",
-                hint=f"name those that it was started for: {some([b.path for b in pending(volume)])}"
+                f"brick {brick_name(view, brick)} is not decommissioned: no remove-brick was started for it",
+                hint=f"name those that it was started for: {named}"
                 if waiting
                 else "use start (its files are moved away), or force (its files are lost to the volume)",
                 code="not-decommissioned",
@@ -213,7 +215,7 @@ def check_pending(volume: Volume, leaving: list[Brick]) -> None:
     if len(waiting) != len(leaving):
         raise Refused(
             f"remove-brick was started for {counted(len(waiting), 'brick')}, the request names {len(leaving)}",
-            hint="name all of them",
+            hint=f"name all of them: {named}",
             code="not-decommissioned",
         )
 

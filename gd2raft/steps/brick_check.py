@@ -20,6 +20,7 @@ from gd2raft.steps.threads import in_thread
 
 FORCED_S = 2.0
 MOUNTED = "is its disk mounted?"
+ON_DEVICE = "It is on a device: with the device's disk there, a restart of that daemon mounts it."
 LOST_WITH_PEER = (
     "If it is lost too, add force: bricks with copies are made anew and healed. A brick of a distribute "
     "volume has none: first gd2 volume remove-brick VOLUME PEER:/path force, or stop and delete that volume with force"
@@ -40,6 +41,10 @@ async def do(context: StepContext, arguments: CheckBrick) -> Facts:
         volume = context.view().volume(arguments.volume)
         replacing = volume is not None and context.peer_id not in volume.peer_ids()
         advice = LOST_WITH_PEER if replacing else exchanged(arguments.volume)
+        if volume is not None and any(
+            b.device for b in volume.bricks() if b.path == arguments.path
+        ):
+            advice = f"{ON_DEVICE} {advice}"
         await in_thread(_check, arguments, advice)
         if volume is not None and not volume.tls:  # else the daemon has the files made
             await in_thread(_check_tls, volume.options)

@@ -32,7 +32,7 @@ async def online(context: StepContext, arguments: BrickOnline) -> Facts:
     if arguments.healed and (waiting := await _unhealed(context, arguments)):
         raise StepFailed(
             f"entries of brick {arguments.path} ({waiting}) wait to be healed on other copies of volume {arguments.volume}",
-            hint=f"run `gd2 volume heal {arguments.volume}`, and wait until all copies are filled: gd2 volume heal {arguments.volume} info; force does not pass over this: "
+            hint=f"with all bricks online, run `gd2 volume heal {arguments.volume}`, and wait until all copies are filled: gd2 volume heal {arguments.volume} info; force does not pass over this: "
             "of what is whole on one copy of three nothing can be read",
         )
     return {}
