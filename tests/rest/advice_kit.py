@@ -60,6 +60,7 @@ class Events:
     def restore(self, saved: Saved) -> None:
         values, self.api.pids, self.daemons = saved[0], dict(saved[1]), dict(saved[2])
         self.api.peer_id, self.api.dns = PEER, {}
+        self.answer(bricks=[])
         gone = tuple(key for key, _ in self.api.state.list("") if key not in values)
         self.api.apply(kv.Commit(put=tuple(kv.Put(*each) for each in values.items()), delete=gone))
 
@@ -75,6 +76,10 @@ class Events:
 
     def ask(self, host: str) -> None:
         self.api.peer_id = self.id_of(host)
+
+    def answer(self, **fields: Any) -> None:
+        """What every peer says when it is asked about a volume."""
+        self.api.answers = dict.fromkeys(self.api.answers, Answered(value=fields))
 
     def dns(self, name: str, *addresses: str) -> None:
         self.api.dns[name] = addresses

@@ -1,8 +1,9 @@
-"""Every refusal of a command that gives advice is provoked, and the advice is followed.
+"""Every refusal of a command or of its words that gives advice is provoked, and the advice is
+followed; so are those of REST that need no daemon.
 
 The scenarios are the paragraphs of advice/*.txt. Each begins with a new pool, and has these lines:
 
-    volume start v              typed after `gd2`, or METHOD PATH BODY (YAML); it has to succeed
+    volume start v              typed after `gd2`, or METHOD PATH [HEADER: VALUE] BODY (YAML); it succeeds
     volume list => TEXT         and prints TEXT
     ! volume delete v => TEXT   is refused, with TEXT in its hint or message
     gd2 volume stop v           a command that this hint names; each of them has to be tried
@@ -12,7 +13,7 @@ The scenarios are the paragraphs of advice/*.txt. Each begins with a new pool, a
     given replica               the lines of GIVEN
 
 `n{1,2}` and `n{1..9}` expand as in a shell, `{x*9}` is nine x. `<n2>` is the id of that peer,
-`<on-n2>` the path of its brick of volume v.
+`<on-n2>` the path of its brick of volume v, `<revision>` that of the volume.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ import ast
 import inspect
 import re
 import shlex
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
@@ -31,9 +32,11 @@ from advice_kit import Events
 from rest_kit import Rest
 
 from gd2cli import client, main
+from gd2cli.problems import Problem
 from gd2cli.tree import ALONE, TREE
+from gd2cli.words import WordError
 from gd2raft import commands
-from gd2raft.core import quotas
+from gd2raft.core import model, quotas
 from gd2raft.core.plan import CommandError
 
 pytestmark = pytest.mark.fast
@@ -49,18 +52,28 @@ GIVEN = {
     "sized": ["@device n1 n2", "volume create v size 2GiB replica 2", "volume start v"],
 }
 NAMED = re.compile(r"gd2 (?:--endpoints \.\.\. )?([a-z](?:[^`;,():]|:(?=\S))*)")
-PROSE = re.compile(r" (?:shows|makes|gives|moves|ends|there)\b.*")
+PROSE = re.compile(r" (?:shows|lists|makes|gives|moves|ends|there)\b.*")
+HEADER = re.compile(r"\[([A-Z][\w-]+): ([^]]*)\]")
 LOCAL = ("takeover",)
 """Commands that work on a machine's own files: tests/takeover runs them."""
 Site = tuple[str, int]
+Error = CommandError | Problem | WordError
 
 
 def sites_with_advice() -> set[Site]:
+    def of_command(call: ast.Call) -> bool:
+        return any(word.arg == "hint" for word in call.keywords)
+
+    def of_words(call: ast.Call) -> bool:
+        of_stopped_peer = "follow FILE" in ast.unparse(call)  # tests/recovery runs these
+        return ast.unparse(call.func) == "WordError" and len(call.args) > 1 and not of_stopped_peer
+
     return {
         (str(path), node.lineno)
-        for path in Path(commands.__file__).parent.rglob("*.py")
+        for module, advises in ((commands, of_command), (main, of_words))
+        for path in Path(module.__file__).parent.rglob("*.py")
         for node in ast.walk(ast.parse(path.read_text()))
-        if isinstance(node, ast.Call) and any(word.arg == "hint" for word in node.keywords)
+        if isinstance(node, ast.Call) and advises(node)
     }
 
 
@@ -69,7 +82,7 @@ def named_in(hint: str) -> Iterator[str]:
     for text in NAMED.findall(hint):
         words = PROSE.sub("", text).split()
         assert words[0] in TREE | ALONE, hint
-        parts = [".+" if re.fullmatch(r"[A-Z.]+", word) else f"(?:{word})" for word in words]
+        parts = [".+" if re.fullmatch(r"[][A-Z.:]+", word) else f"(?:{word})" for word in words]
         if words[0] not in LOCAL:
             yield " ".join(parts) + (".*" if len(words) == 2 else "")
 
@@ -91,7 +104,7 @@ class Player:
         self.rest, self.output = rest, output
         self.events = rest.do(lambda: Events(rest.api))
         self.new_pool = self.at_refusal = self.events.save()
-        self.made: list[tuple[Site, CommandError]] = []
+        self.made: list[tuple[Site, Error]] = []
         self.followed: set[Site] = set()
         self.refused = ""
         self.named: list[str] = []
@@ -142,7 +155,8 @@ class Player:
         self.made[:] = [made for made in self.made if made[1] is self.rest.api.fail]
         done, said = self.send(request)
         assert not done and self.made, f"{request}: not refused by the pool: {said[:400]}"
-        site, error = self.made[-1]
+        of_pool = [made for made in self.made if isinstance(made[1], CommandError)]
+        site, error = (of_pool or self.made)[-1]
         assert wanted in f"{error.message} {error.hint}", f"{request}: {said[:400]}"
         self.followed.add(site)
         self.refused, self.at_refusal = request, self.events.save()
@@ -155,13 +169,18 @@ class Player:
             return next(b.path for b in bricks if b.peer_id == self.events.id_of(found[1]))
 
         line = re.sub(r"<(n\d)>", lambda found: self.events.id_of(found[1]), line)
+        if "<revision>" in line:
+            stored = self.rest.api.state.get(model.volume_key("v"))
+            line = line.replace("<revision>", str(stored.modified))
         return expanded(re.sub(r"<on-(n\d)>", brick, line))
 
     def send(self, line: str) -> tuple[bool, str]:
         line = self.filled(line)
         if line[0].isupper():
             method, path, body = f"{line} ".split(" ", 2)
-            answer = self.rest.ask(method, path, yaml.safe_load(body), token=None)
+            headers = dict(HEADER.findall(body))
+            content = yaml.safe_load(HEADER.sub("", body))
+            answer = self.rest.ask(method, path, content, token=None, headers=headers)
             return answer.status < 300, answer.body.decode()
         endpoint = "http://{}:{}".format(*self.rest.address)
         code = main.main(["-y", "--secret", "unused", "--endpoints", endpoint, *shlex.split(line)])
@@ -172,14 +191,18 @@ class Player:
 def player(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], tmp_path: Path
 ) -> Iterator[Player]:
-    def noting(error: CommandError, *arguments: Any, **named: Any) -> None:
-        init(error, *arguments, **named)
-        caller = inspect.currentframe().f_back
-        made.made.append(((caller.f_code.co_filename, caller.f_lineno), error))
+    def noting(init: Callable[..., None]) -> Callable[..., None]:
+        def noted(error: Error, *arguments: Any, **named: Any) -> None:
+            init(error, *arguments, **named)
+            caller = inspect.currentframe().f_back
+            made.made.append(((caller.f_code.co_filename, caller.f_lineno), error))
 
-    init, rest = CommandError.__init__, Rest(auth_required=False)
+        return noted
+
+    rest = Rest(auth_required=False)
     made = Player(rest, capsys)
-    monkeypatch.setattr(CommandError, "__init__", noting)
+    for family in (CommandError, Problem, WordError):
+        monkeypatch.setattr(family, "__init__", noting(family.__init__))
     monkeypatch.setattr(quotas, "BUCKET_MAX", 1)
     monkeypatch.setattr(client, "look_alive", lambda *_: None)  # it would double the requests
     monkeypatch.chdir(tmp_path)  # for the files of `gd2 client certificate`
