@@ -415,7 +415,7 @@ class Finding(NamedTuple):
         """The first one to type; "" where that depends."""
         if self.do:
             return ""
-        code, peer = BY_NAME[self.code], self.name.partition(":/")[0]
+        code, peer = BY_NAME[self.code], self.name.partition(":/")[0].strip("[]")
         names = {"name": self.name, "peer": peer, "volume": self.volume}
         return code.command.format(**{k: shlex.quote(v) for k, v in names.items()})
 

@@ -56,6 +56,14 @@ def test_nothing_is_found_in_a_pool_that_is_well() -> None:
     assert findings(pool(), WELL) == []
 
 
+def test_a_brick_is_named_as_its_volume_was_made() -> None:
+    volume = replicated()
+    bricks = tuple(msgspec.structs.replace(b, host=f"store{b.index}") for b in volume.bricks())
+    subvols = (msgspec.structs.replace(volume.subvols[0], bricks=bricks),)
+    view = pool(**{model.volume_key("v1"): msgspec.structs.replace(volume, subvols=subvols)})
+    assert [f.name for f in findings(view, seen(bricks_down={"b1": ""}))] == ["store0:/b"]
+
+
 def test_every_error_says_what_to_type() -> None:
     assert not [code.name for code in CODES if code.severity.value == "error" and not code.command]
 
