@@ -155,7 +155,7 @@ class _Reader:
         if token in self.known and not words:
             return WordError(
                 f"{token!r} stands after --, where nothing is a word any more",
-                f"put {token} before the --",
+                f"leave out the --, or write --{token} before it",
             )
         hint = suggestion(token, [k for k, word in self.known.items() if not word.flag_only])
         return WordError(wrong or f"unexpected word {token!r}", hint)

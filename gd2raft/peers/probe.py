@@ -14,7 +14,7 @@ import structlog
 
 from gd2raft.commands.peer_add import FoundPeer, check_addresses
 from gd2raft.config import CLIENT_PORT, PEER_PORT, join_address
-from gd2raft.core.addresses import canonical, host_of, identifies, ip_address
+from gd2raft.core.addresses import canonical, host_of, identifies, ip_address, misspelt
 from gd2raft.core.invitations import id_of
 from gd2raft.core.plan import Conflict, Failed, Refused
 from gd2raft.peers.names import LookupFailed, Names
@@ -166,7 +166,7 @@ class Prober:
             why = error.message if isinstance(error, RemoteError) else str(error)
             raise Conflict(
                 f"{clone.hostname} has the id of another peer, {clone.id}: its machine was cloned with the state of a gd2raft, and it can't take a new id: {why}",
-                hint=f"on {clone.hostname}: stop gd2raft, move its state folder (/var/lib/gd2raft) away, start it, and probe it again",
+                hint=f"on {clone.hostname}: stop gd2raft, move its state folder (localstatedir) away, start it, and probe it again",
                 code="cloned",
             ) from error
         return await self.find([clone.address])
@@ -285,6 +285,8 @@ def parse_address(text: str, default: int = PEER_PORT) -> tuple[str, int]:
         raise Refused(
             f"{text[:80]!r} is not an address", hint="HOST or HOST:PORT", code="bad-address"
         )
+    if wrong := misspelt(host):
+        raise Refused(f"{text[:80]!r} is not an address", hint=wrong, code="bad-address")
     return host, port
 
 

@@ -121,7 +121,8 @@ class Probed:
             identity = self._pool.identity
             if revocation.peer_id == identity.peer_id:
                 if refusal := self.refusal() or self._needs_token(connection):
-                    raise RpcRefusal("refuses", refusal)
+                    folder = self._config.localstatedir
+                    raise RpcRefusal("refuses", f"{refusal}; its state folder is {folder}")
                 log.warning(
                     "this peer takes a new id: another one has it too", was=identity.peer_id
                 )

@@ -146,7 +146,7 @@ def test_every_word_arrives_in_the_body_that_the_server_knows():
         ("v1 n1:/b transport", "transport needs a value", ""),
         ("-x n1:/b", "can't begin with '-': '-x'", ""),
         ("-- -x n1:/b force", "can't begin with '-': '-x'", ""),
-        ("-- v1 n1:/b force", "'force' stands after --", "put force before the --"),
+        ("-- v1 n1:/b force", "'force' stands after --", "write --force before it"),
         ("v1 n1:/b allow-root-dir", "neither a brick", ""),
     ],
 )
