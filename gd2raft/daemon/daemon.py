@@ -357,7 +357,6 @@ class Daemon:
             host=client_host,
             port=config.client_port,
             bind_address=config.client_host,
-            rundir=rundir,
             workdir=config.state,
             processes=self.processes,
             mounts=self.mounts,
@@ -365,7 +364,9 @@ class Daemon:
             quorum=self.quorum,
             certificates=VolumeTls(config.state, self._member),
         )
-        self.volfiles = VolfileWatch(pool, lambda v: self.gluster.client_volfile(v, trusted=False))
+        self.volfiles = VolfileWatch(
+            pool, lambda v: self.gluster.volfiles.client_volfile(v, trusted=False)
+        )
         self.healing = HealTrigger(pool, self.processes)
         self.queries = VolumeQueries(pool, self.peers, self.gluster, self.processes, self.mounts)
 
@@ -464,7 +465,9 @@ class Daemon:
         )
         self.glusterd_info = GlusterdInfo(pool)
         cli = GlusterCli(self.api, self.rest.ask, lambda: secrets.token_hex(16), self.quota_list)
-        self.sunrpc = SunRpcServer(self.gluster, log=structlog.get_logger("sunrpc"), programs=[cli])
+        self.sunrpc = SunRpcServer(
+            self.gluster.volfiles, log=structlog.get_logger("sunrpc"), programs=[cli]
+        )
         self.gluster.server = self.sunrpc
         self.observer = Observer(
             pool,

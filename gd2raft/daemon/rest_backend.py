@@ -325,7 +325,7 @@ class DaemonApi:
         return volume_size(self.view(), volume, dict(await self.brick_facts(volume)))
 
     def describe(self, volume: model.Volume) -> Mapping[str, Any]:
-        return self._gluster.description(volume)
+        return self._gluster.volfiles.description(volume)
 
     async def ask(
         self,

@@ -125,7 +125,8 @@ class Context:
 
     async def heal(self, volume: str) -> None:
         try:
-            await self._world.gluster.heal(volume)
+            if (found := self._world.pool.view().volume(volume)) is not None:
+                await self._world.healing.heal(found)
         except BrickOpFailed as error:
             raise StepFailed(
                 str(error), hint=f"gd2 volume status {volume} shows whether self-heal runs"
@@ -133,7 +134,9 @@ class Context:
 
     async def pending_heals(self, volume: model.Volume) -> int:
         try:
-            return await glfsheal.pending(self._world.gluster.client_volfile(volume), volume)
+            return await glfsheal.pending(
+                self._world.gluster.volfiles.client_volfile(volume), volume
+            )
         except AskFailed as error:
             raise StepFailed(str(error), hint=f"gd2 volume heal {volume.name} info") from error
 

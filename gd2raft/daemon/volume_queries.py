@@ -135,7 +135,7 @@ class VolumeQueries:
         here = Here(
             self._pool.peer_id,
             self._processes,
-            self._gluster.client_volfile,
+            self._gluster.volfiles.client_volfile,
             self._mounts,
             self._gluster.crawls.counted,
         )

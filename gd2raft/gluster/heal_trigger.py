@@ -74,12 +74,18 @@ class HealTrigger:
                     continue  # a lost disk has nothing to heal from
         return total
 
-    async def _tell(self, volume: model.Volume) -> None:
+    async def heal(self, volume: model.Volume) -> None:
+        """Let this peer's self-heal daemon look through what it knows to be bad, once.
+
+        Raises BrickOpFailed.
+        """
         socket = self._processes.socket_of(f"shd/{volume.name}")
         sets = [f"{volume.name}-{s.type.value}-{i}" for i, s in enumerate(volume.subvols)]
+        await BrickOpClient(socket, timeout_s=5.0).heal(HealOp.INDEX, sets)
+
+    async def _tell(self, volume: model.Volume) -> None:
         try:
-            if socket:
-                await BrickOpClient(socket, timeout_s=10.0).heal(HealOp.INDEX, sets)
+            await self.heal(volume)
         except BrickOpFailed as error:
             log.debug(
                 "the self-heal daemon could not be told to heal", volume=volume.name, why=str(error)

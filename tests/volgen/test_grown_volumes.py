@@ -56,7 +56,7 @@ def gluster_of(pool: Pool, number: int) -> Reconciler:
     processes: Any = NoProcesses()
     known = KnownPool(peer_id(number), pool, peers=frozenset(pool.online))
     return Reconciler(
-        membership=known, host="", port=24007, bind_address="", rundir=Path("/nowhere"), workdir=Path("/var/lib/glusterd"),
+        membership=known, host="", port=24007, bind_address="", workdir=Path("/var/lib/glusterd"),
         processes=processes,
         mounts=MountPlace(host="", port=24007, rundir=Path("/nowhere"), logdir=Path("/nowhere")),
         misplaced=lambda: False, certificates=VolumeTls(Path("/nowhere"), lambda: Member("", "", "")),
@@ -68,7 +68,7 @@ def given(pool: Pool, key: str, peer: int = 1, *, trusted: bool = False) -> str:
     local = trusted or "." in key  # volfiles of bricks are given on their machine only
     connection = ConnectionInfo(id=1, peer_host="", peer_port=0, local_address="", is_local=local)
     request = GetspecRequest(key=key, flags=0, xdata={}, connection=connection)
-    reply = asyncio.run(gluster_of(pool, peer).getspec(request))
+    reply = asyncio.run(gluster_of(pool, peer).volfiles.getspec(request))
     assert reply is not None, f"no volfile for {key}"
     return reply.spec
 

@@ -1,0 +1,273 @@
+"""What GlusterFS's clients, bricks and services are answered on port 24007 (sunrpc's Backend):
+volfiles, made from the state as it is now, and the ports of bricks. It must not start or stop any.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import errno
+import heapq
+import re
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+import msgspec
+import structlog
+
+import gd2volgen
+from gd2raft.certificates import volume_tls
+from gd2raft.certificates.issuing import CannotIssue
+from gd2raft.core import lifted_lists, model, peer_access
+from gd2raft.core.addresses import port_of
+from gd2raft.gluster import caller_version, node_services
+from gd2raft.gluster.desired_processes import DesiredProcesses
+from gd2raft.gluster.former_connections import FormerConnections
+from gd2raft.gluster.mount_readiness import MountReadiness
+from gd2raft.gluster.rebalance import Rebalances
+from gd2raft.gluster.rebalance_process import key_of as rebalance_key
+from gd2raft.gluster.volgen_input import Describer
+from gd2raft.membership import Membership
+from gd2raft.process import ProcessManager
+from gd2raft.sunrpc.backend import ConnectionInfo, GetspecReply, GetspecRequest
+
+SERVERS_LISTED_MAX = 16
+SIGN_IN_S = 2.0
+HIDDEN = "hidden"
+"""In place of credentials."""
+CRAWLED = "client_per_brick/"
+CERTIFICATES = re.compile(rf"{volume_tls.FOLDER}/([0-9a-f]+)/")
+"""In the volfile of a process that needs them."""
+
+log = structlog.get_logger("gluster")
+
+
+class VolfileServer:
+    """`wake`: set when a request has left the reconciler something to do."""
+
+    def __init__(
+        self,
+        *,
+        membership: Membership,
+        workdir: Path,
+        processes: ProcessManager,
+        desired: DesiredProcesses,
+        former: FormerConnections,
+        rebalances: Rebalances,
+        certificates: volume_tls.VolumeTls,
+        wake: asyncio.Event,
+    ) -> None:
+        self._membership = membership
+        self._workdir = workdir
+        self._processes = processes
+        self._desired = desired
+        self._former = former
+        self._rebalances = rebalances
+        self._certificates = certificates
+        self._wake = wake
+        self._mount_readiness = MountReadiness(membership)
+
+    async def await_bricks(self, key: str) -> None:
+        if (
+            volume := self._membership.view().volume(key.lstrip("/").removesuffix(".tcp"))
+        ) is not None:
+            await self._mount_readiness.wait(volume)
+
+    async def getspec(self, request: GetspecRequest) -> GetspecReply | None:
+        """Other machines get what a client mounts with, and nothing else: bricks, self-heal daemons,
+        rebalance and the other services, whose volfiles have passwords, are processes of this one.
+        """
+        reply = await self._volfile(request)
+        stray = reply is None and is_of_mount(request.key) and never_had_volumes(self._membership)
+        if stray or self._former.waits:
+            self._wake.set()
+        if reply is not None and (found := CERTIFICATES.search(reply.spec)):
+            try:
+                await self._certificates.ready(self._membership, found[1])
+            except (CannotIssue, OSError) as error:
+                log.error("no certificate for a volume", volfile=request.key, why=str(error))
+                if not self._certificates.has(found[1]):  # else clients go on with the old ones
+                    return None
+        return reply
+
+    async def _volfile(self, request: GetspecRequest) -> GetspecReply | None:
+        key = request.key.lstrip("/")
+        if not request.connection.is_local:
+            return self._remote_reply(request, key)
+        if key.startswith("shd/"):
+            return self._shd_reply(key[len("shd/") :])
+        if key.startswith("rebalance/"):
+            return self._rebalance_reply(key[len("rebalance/") :])
+        view = self._membership.view()
+        describer = self._describer()
+        if key.startswith(node_services.PREFIX):
+            self._processes.volfile_served(key)
+            started, listed = self._desired.started(), self._desired.listed()
+            return node_services.reply(key, started, describer.describe, listed)
+        if key.startswith(CRAWLED):
+            return self._crawl_reply(view, key, describer)
+        if (volume := view.volume(key.removesuffix(".tcp"))) is not None:
+            return self._client_reply(request, volume, describer)
+        return self._brick_reply(request, view, key, describer)
+
+    def _remote_reply(self, request: GetspecRequest, key: str) -> GetspecReply | None:
+        volume = self._membership.view().volume(key.removesuffix(".tcp"))
+        if volume is None:
+            return None
+        return self._client_reply(request, volume, self._describer())
+
+    def _client_reply(
+        self, request: GetspecRequest, volume: model.Volume, describer: Describer
+    ) -> GetspecReply | None:
+        if volume.state is model.VolumeState.CREATED:
+            return None
+        subject = f"client/{volume.name}"
+        if unknown := caller_version.unknown_options(request, volume):
+            log.warning(
+                "a client is too old for the volume: upgrade it, or reset the options that it doesn't know",
+                volume=volume.name,
+                client=request.connection.peer_host,
+                op_version=caller_version.op_version(request),
+                needed=max(unknown.values()),
+                options=sorted(unknown),
+            )
+            return GetspecReply("", {}, subject, op_errno=errno.ENOTSUP)
+        trusted = request.connection.is_local
+        spec = gd2volgen.client_volfile(describer.describe(volume), trusted)
+        if trusted and volume.tls:
+            # Only this daemon names the mount's certificate, so it must not move to another one.
+            return GetspecReply(spec, {}, subject)
+        return GetspecReply(spec, {"cluster.brick-vol-servers": self._servers(volume)}, subject)
+
+    def description(self, volume: model.Volume) -> dict[str, Any]:
+        """VOLUME.json for gd2volgen, as this peer has it.
+
+        It may be shown: the volume's credentials are not in it.
+        """
+        shown = msgspec.structs.replace(
+            volume, username=HIDDEN, password=HIDDEN, tls=volume.tls and HIDDEN
+        )
+        described = self._describer().describe(shown)
+        built: dict[str, Any] = msgspec.to_builtins(described)
+        return built
+
+    def client_volfile(self, volume: model.Volume, *, trusted: bool = True) -> str:
+        """What a client on this peer is given; on another machine it isn't `trusted`."""
+        return gd2volgen.client_volfile(
+            self._describer().describe(volume),
+            trusted,
+        )
+
+    def _brick_reply(
+        self, request: GetspecRequest, view: model.View, key: str, describer: Describer
+    ) -> GetspecReply | None:
+        volume = view.volume(key.partition(".")[0])
+        if volume is None:
+            return None
+        volume = volume.with_joining()
+        for brick in volume.bricks():
+            if brick.peer_id == self._membership.peer_id and key in describer.brick_ids(
+                volume.name, brick.path
+            ):
+                status = self._processes.status(brick.path)
+                version = caller_version.of_brick(request, status.pid)
+                seen = self._former.for_brick(view, peer_access.for_brick(view, volume, brick))
+                seen = lifted_lists.for_brick(view, seen, running=status.online)
+                spec = gd2volgen.brick_volfile(describer.describe(seen, version), brick.index)
+                return GetspecReply(spec, {}, f"brick/{volume.name}")
+        return None
+
+    def _crawl_reply(self, view: model.View, key: str, describer: Describer) -> GetspecReply | None:
+        volume = view.volume(key.removeprefix(CRAWLED).partition(".")[0])
+        for brick in volume.bricks() if volume is not None else ():
+            if (
+                volume is not None
+                and brick.peer_id == self._membership.peer_id
+                and key == self.crawl_key(volume, brick)
+            ):
+                description = describer.describe(volume)
+                found = next(
+                    b for s in description.subvols for b in s.bricks if b.index == brick.index
+                )
+                return GetspecReply(
+                    gd2volgen.quota_client_volfile(description, found), {}, f"crawl/{volume.name}"
+                )
+        return None
+
+    def _shd_reply(self, name: str) -> GetspecReply | None:
+        volume = self._membership.view().volume(name)
+        if volume is None:
+            return None
+        spec = gd2volgen.shd_volfile(self._describer().describe(volume))
+        # without it the shd stays idle
+        pidfile = self._processes.pid_file_of(f"shd/{name}")
+        self._processes.volfile_served(f"shd/{name}")
+        return GetspecReply(spec, {"pidfile": pidfile}, f"shd/{name}")
+
+    def _rebalance_reply(self, name: str) -> GetspecReply | None:
+        volume = self._membership.view().volume(name)
+        if volume is None or volume.state is not model.VolumeState.STARTED:
+            return None
+        spec = gd2volgen.rebalance_volfile(self._describer().describe(volume))
+        self._processes.volfile_served(rebalance_key(name))
+        return GetspecReply(spec, {}, f"rebalance/{name}")
+
+    def _servers(self, volume: model.Volume) -> str:
+        """Up to 16 peers online, those with bricks of the volume first, so that clients fail over
+        by themselves. By the names of the bricks, which clients reach; GlusterFS takes no brackets.
+        """
+        view, online = self._membership.view(), self._membership.online()
+        owners = [p for p in volume.peer_ids() if p in online]
+        others = heapq.nsmallest(SERVERS_LISTED_MAX - len(owners), online - set(owners))
+        peers = [view.peer(p) for p in (*owners, *others)[:SERVERS_LISTED_MAX]]
+        chosen = {brick.peer_id: brick.host for brick in volume.bricks() if brick.host}
+        listed = ""
+        for peer in filter(None, peers):
+            own = peer.client_addresses[0]
+            host = view.told_host(peer.id, chosen.get(peer.id) or model.host_of(own))
+            listed += f"{host}:{port_of(own)} "
+        return listed
+
+    def _describer(self) -> Describer:
+        return Describer(self._membership.view(), self._membership.peer_id, str(self._workdir))
+
+    def crawl_key(self, volume: model.Volume, brick: model.Brick) -> str:
+        describer = self._describer()
+        return f"{CRAWLED}{volume.name}.client.{gd2volgen.brick_file_stem(describer.host(brick.peer_id), brick.path)}.vol"
+
+    async def await_port(self, brick: str) -> None:
+        """Self-heal daemons start together with the bricks, and are quicker."""
+        if self._processes.status(brick).state == "starting":
+            await self._processes.settled([brick], SIGN_IN_S)
+
+    def port_of_brick(self, brick: str, local_address: str) -> int:
+        return self._processes.port_of(brick)
+
+    def sign_in(self, connection: ConnectionInfo, brick: str, port: int, pid: int) -> bool:
+        return self._processes.signed_in(brick, port, pid)
+
+    def sign_out(self, connection: ConnectionInfo, brick: str) -> None:
+        self._processes.signed_out(brick)
+
+    def volume_id(self, volume: str) -> str | None:
+        found = self._membership.view().volume(volume)
+        return None if found is None else found.id
+
+    def event_notify(self, op: int, info: Mapping[str, str]) -> None:
+        log.info(
+            "event notification from a GlusterFS process", op=op, volume=info.get("volname", "")
+        )
+        self._rebalances.event(op, info)
+
+
+def is_of_mount(key: str) -> bool:
+    """
+    >>> [is_of_mount(key) for key in ("/v1", "v1.tcp", "shd/v1", "v1.node1.bricks-a")]
+    [True, True, False, False]
+    """
+    return not {"/", "."} & set(key.lstrip("/").removesuffix(".tcp"))
+
+
+def never_had_volumes(membership: Membership) -> bool:
+    """As after a detach. A mount tries its next volfile server only when it is hung up on."""
+    return membership.view().reader.get(model.VOLUMES_GUARD) is None and membership.current
