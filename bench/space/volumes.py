@@ -123,9 +123,8 @@ class Client:
     def _guarded(self, what: Callable[[], None]) -> None:
         try:
             what()
-        except (
-            Exception
-        ) as error:  # a client that ended early would pass for one that had nothing left to do
+        except Exception as error:
+            # a client that ended early would pass for one that had nothing left to do
             self._ledger.violate(f"{self.name}: {type(error).__name__}: {error}")
 
     def _live(self, wishes: Sequence[Wish]) -> None:

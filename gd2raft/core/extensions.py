@@ -19,10 +19,8 @@ def load_all(group: str, type_: type[T]) -> list[T]:
         what = f"{entry.value} (entry point {entry.name!r} of {group}, package {entry.dist.name if entry.dist else '?'})"
         try:
             thing = entry.load()
-        except (
-            Exception,
-            SystemExit,
-        ) as error:  # its sys.exit() would end the daemon without a word
+        except (Exception, SystemExit) as error:
+            # its sys.exit() would end the daemon without a word
             raise BadExtension(
                 f"{what} can't be imported: {type(error).__name__}: {error}; mend it, or uninstall the package"
             ) from error

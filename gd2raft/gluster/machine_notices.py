@@ -100,9 +100,8 @@ def unwritable(path: str) -> str:
         return f"can't be read: {error.strerror}"
     try:  # ext4 that stops writing after an error doesn't show it in its flags
         with open(os.open(path, os.O_TMPFILE | os.O_WRONLY, 0o600), "wb", buffering=0) as file:
-            if (
-                disk.f_bavail * disk.f_frsize < FREE_BYTES_MIN
-            ):  # what is left may be for root, or for nobody
+            if disk.f_bavail * disk.f_frsize < FREE_BYTES_MIN:
+                # what is left may be for root, or for nobody
                 os.posix_fallocate(file.fileno(), 0, FREE_BYTES_MIN)
     except OSError as error:
         if error.errno == errno.ENOSPC and (disk.f_ffree or not disk.f_files):

@@ -272,18 +272,13 @@ class Follower:
             return False
         try:
             await self._follow(connection)
-        except (
-            RpcError,
-            TimeoutError,
-            OSError,
-            ValueError,
-        ) as error:  # also: no space for what it sent, or no sense in it
+        except (RpcError, TimeoutError, OSError, ValueError) as error:
+            # also: no space for what it sent, or no sense in it
             log.info(
                 "connection to the upstream peer lost", upstream=upstream.address, error=str(error)
             )
-        except (
-            StorageError
-        ) as error:  # what it sent contradicts this peer's log: perhaps another one knows better
+        except StorageError as error:
+            # what it sent contradicts this peer's log: perhaps another one knows better
             log.error("can't follow the upstream peer", upstream=upstream.address, error=str(error))
         finally:
             held, self._held = self._held, False

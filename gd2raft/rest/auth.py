@@ -178,9 +178,8 @@ def _read(token: str, secret: Key) -> dict[str, Any]:
         ) from None
     except jwt.MissingRequiredClaimError as error:
         raise refusal(f"the token has no {error.claim}", "iss, exp and qsh are needed") from None
-    except (
-        Exception
-    ) as error:  # of PyJWT, or of what it calls on hostile bytes (recursion, overflow, ...)
+    except Exception as error:
+        # of PyJWT, or of what it calls on hostile bytes (recursion, overflow, ...)
         raise refusal(
             f"the token is not valid: {type(error).__name__}",
             "iss, exp and qsh are needed, signed with the pool's secret",

@@ -82,9 +82,8 @@ class Opening(asyncio.Protocol):
         except HelloRefused as error:
             self.transport.write(error.last_words)
             self.fail(error)
-        except (
-            Exception
-        ) as error:  # the daemon's policy raised: its mistake must not leave the socket open
+        except Exception as error:
+            # the daemon's policy raised: its mistake must not leave the socket open
             self.fail(error)
         if self._handshake.agreed is not None:
             self._agreed(self._handshake.agreed, self.transport)

@@ -43,9 +43,8 @@ async def call(
         raise _broke(name, context, error) from error
     except GeneratorExit:
         raise
-    except (
-        BaseException
-    ) as error:  # a SystemExit, too: somebody's sys.exit() is no reason for this peer to go
+    except BaseException as error:
+        # a SystemExit, too: somebody's sys.exit() is no reason for this peer to go
         if isinstance(error, OSError) and error.strerror:
             raise StepFailed(
                 told(f"{error.filename or 'the disk'}: {error.strerror}"),

@@ -209,9 +209,8 @@ class SunRpcServer:
             )
             connection.abort()
             return False
-        except (
-            Exception
-        ) as error:  # one volfile that can't be made must not keep the others from theirs
+        except Exception as error:
+            # one volfile that can't be made must not keep the others from theirs
             self._log.error(
                 "notifying a client of a changed volfile raised an error",
                 cause=repr(error),

@@ -82,9 +82,8 @@ def _claims(token: str, keys: Keys, secret: bytes) -> dict[str, Any]:
             "signature is invalid",
             hint="is the key that of this pool? It is heketi-admin-key (default: the pool's secret) or heketi-user-key in this peer's configuration",
         ) from None
-    except (
-        Exception
-    ) as error:  # of PyJWT, or of what it calls on hostile bytes (recursion, overflow, ...)
+    except Exception as error:
+        # of PyJWT, or of what it calls on hostile bytes (recursion, overflow, ...)
         raise Unauthorized(f"the token is malformed: {type(error).__name__}") from None
     return claims
 

@@ -77,7 +77,9 @@ class Sessions:
         if account is None or not account.has_secret(wish.secret.strip()):
             raise auth.Unauthorized(
                 "wrong user or secret",
-                hint="the secret of user `gd2` is in the file `auth` of the state folder (localstatedir; by default: cat /var/lib/gd2raft/auth). Another user's was shown when it was made; `gd2 user renew NAME` makes a new one",
+                hint="the secret of user `gd2` is in the file `auth` of the state folder "
+                "(localstatedir; by default: cat /var/lib/gd2raft/auth). Another user's was shown "
+                "when it was made; `gd2 user renew NAME` makes a new one",
                 fields={"reason": "wrong user or secret"},
             )
         call.user, call.access = wish.user, account.access
