@@ -64,6 +64,7 @@ def module(monkeypatch, tmp_path) -> ModuleType:
     for name, path in {
         "ROOT": ".",
         "TOOLS": ".dev",
+        "DOWNLOADS": ".dev/downloads",
         "VENV": ".venv",
         "PYTHON": ".venv/bin/python",
         "STAMP": ".venv/stamp",
@@ -142,7 +143,7 @@ def test_a_second_set_up_runs_nothing(module, monkeypatch):
     ("changed", "steps"),
     [
         ("pyproject.toml", ["install -e"]),
-        ("lock", ["install build tools", "install lock", "install -e"]),
+        ("lock", ["install build tools", "download lock", "install lock", "install -e"]),
     ],
 )
 def test_only_what_a_change_asks_for_is_installed_again(module, monkeypatch, changed, steps):
@@ -151,12 +152,12 @@ def test_only_what_a_change_asks_for_is_installed_again(module, monkeypatch, cha
     module.write_stamp(module.wanted_stamp())
     (module.ROOT / changed).write_text("changed==1 --hash=sha256:00\n")
     done = []
-    kinds = {"-e": "install -e", str(module.LOCK_FILE): "install lock"}
+    kinds = {"-e": "-e", str(module.LOCK_FILE): "lock"}
     monkeypatch.setattr(
         module,
         "pip",
-        lambda *words, **_: done.append(
-            next((kinds[str(w)] for w in words if str(w) in kinds), "install build tools")
+        lambda command, *words, **_: done.append(
+            f"{command} " + next((kinds[str(w)] for w in words if str(w) in kinds), "build tools")
         ),
     )
     monkeypatch.setattr(module, "venv_is_sound", lambda stamp: True)

@@ -4,8 +4,8 @@ locked versions, and the script that installs them.
     .venv/bin/python docs/deploy/package/bundle.py [FILE]
 
 The same content gives the same bytes, so a checksum tells whether anything has changed. The wheels
-are for the Python and the processor of this machine. Wheels of dependencies are fetched once for
-each lock file, and kept in .dev/wheels.
+are for the Python and the processor of this machine. Wheels of dependencies are made once for
+each lock file, of what `./dev setup` has downloaded, and kept in .dev/wheels.
 """
 
 from __future__ import annotations
@@ -30,6 +30,7 @@ ROOT = Path(__file__).resolve().parents[3]
 LOCK = ROOT / "requirements.lock"
 INSTALL = ROOT / "docs/deploy/package/install"
 KEPT = ROOT / ".dev" / "wheels"
+DOWNLOADS = ROOT / ".dev" / "downloads"
 LOCKED = ROOT / ".dev" / "bundle.lock"
 PIP = [
     sys.executable,
@@ -83,23 +84,22 @@ def dependencies() -> list[Path]:
         KEPT / hashlib.sha256(f"{sys.version_info[:2]} {requirements}".encode()).hexdigest()[:16]
     )
     if not folder.exists():
-        print("bundle: fetching the locked wheels (once)", file=sys.stderr)
         shutil.rmtree(KEPT, ignore_errors=True)
         KEPT.mkdir(parents=True)
         (KEPT / "requirements.txt").write_text(requirements)
         new = KEPT / "new"
-        run(
-            [
-                *PIP,
-                "--require-hashes",
-                "--wheel-dir",
-                str(new),
-                "-r",
-                str(KEPT / "requirements.txt"),
-            ]
-        )
+        words = [*PIP, "--require-hashes", f"--wheel-dir={new}", f"-r{KEPT}/requirements.txt"]
+        if not from_downloads(words):
+            print("bundle: fetching the locked wheels (once)", file=sys.stderr)
+            run(words)
         new.rename(folder)
     return sorted(folder.glob("*.whl"))
+
+
+def from_downloads(words: list[str]) -> bool:
+    """Whether pip can do without the index, whose lists of files cost it ten times the rest."""
+    offline = [*words, "--no-index", f"--find-links={DOWNLOADS}"]
+    return not subprocess.run(offline, capture_output=True, timeout=BUILD_S).returncode
 
 
 def own_wheel(folder: Path) -> Path:
