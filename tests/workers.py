@@ -16,6 +16,7 @@ import contextlib
 import io
 import os
 import random
+import signal
 import tempfile
 import traceback
 import warnings
@@ -119,8 +120,10 @@ class Dispatcher:
                 for connection in wait(list(self._workers)):
                     self._receive(connection)
         finally:  # Ctrl-C: they end what they have started
-            for connection in self._workers:
+            for connection, worker in self._workers.items():
                 connection.close()
+                with contextlib.suppress(ProcessLookupError):
+                    os.killpg(worker.pid, signal.SIGINT)
             for worker in self._workers.values():
                 os.waitpid(worker.pid, 0)
 
@@ -185,6 +188,9 @@ class Dispatcher:
 def work(session: pytest.Session, connection: Connection) -> NoReturn:
     code = 1
     try:
+        # Linux shares the CPU among sessions (autogroup, sched(7)), and every daemon and brick is
+        # one: all workers together would get as much as a single brick.
+        os.setsid()
         _own_output(session.config)
         session.config.pluginmanager.register(Sender(session.config, connection))
         try:

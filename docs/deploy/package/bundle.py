@@ -97,7 +97,7 @@ def dependencies() -> list[Path]:
 
 
 def from_downloads(words: list[str]) -> bool:
-    """Whether pip can do without the index, whose lists of files cost it ten times the rest."""
+    """Whether pip can do without the index, whose lists of files take most of its time."""
     offline = [*words, "--no-index", f"--find-links={DOWNLOADS}"]
     return not subprocess.run(offline, capture_output=True, timeout=BUILD_S).returncode
 
