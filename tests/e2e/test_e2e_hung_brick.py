@@ -17,7 +17,7 @@ pytestmark = pytest.mark.real
 def test_a_brick_that_hangs_is_not_healthy_until_it_goes_on(make_pool: MakePool) -> None:
     pool = make_pool(1)
     peer = pool[0]
-    peer.altered("import gd2raft.observe.disk_watch as d; d.POLL_S = 1.0")
+    peer.altered("import gd2raft.observe.disk_watch as d; d.POLL_S = 1.0", after_imports=True)
     pool.start()
     pool.made("v", peers=[0], options={OPTION: "1"})
     pid = pool.online("v")[peer.brick("v")]

@@ -44,7 +44,9 @@ def second_is_behind(pool: Pool, name: str, count: int, **layout: int) -> list[s
 def test_the_last_whole_copy_stays_until_it_is_copied_or_given_up(make_pool: MakePool) -> None:
     pool = make_pool(1)
     peer = pool[0]
-    peer.altered("import gd2raft.steps.brick_redundant as step; step.HEAL_S = 0")
+    peer.altered(
+        "import gd2raft.steps.brick_redundant as step; step.HEAL_S = 0", after_imports=True
+    )
     pool.start()
 
     good, _ = second_is_behind(pool, "rep", 2, replica=2)
@@ -78,7 +80,9 @@ def test_a_forced_peer_replace_neither_drops_nor_overrules_the_last_whole_copy(
 ) -> None:
     pool = make_pool(2)
     peer, lost = pool.peers
-    peer.altered("import gd2raft.steps.brick_redundant as step; step.HEAL_S = 0")
+    peer.altered(
+        "import gd2raft.steps.brick_redundant as step; step.HEAL_S = 0", after_imports=True
+    )
     pool.start().form()
     pool.made("v", peers=(1, 0, 0), replica=2, arbiter=1, options=NO_SPINNING)
     volume(peer, "heal v disable")

@@ -1,6 +1,6 @@
-"""A process that has `gd2raft` or `gd2` imported, and forks it for each request (see forked.py).
+"""A process that has `gd2raft` and `gd2` imported, and forks one for each request (see forked.py).
 
-    python fork_server.py PROGRAM STATEMENT < socket
+    python fork_server.py STATEMENT < socket
 
 STATEMENT is Python that runs before the imports; it may be empty.
 A request is a JSON object with three descriptors: a socket for the answers, stdout and stderr. The
@@ -9,6 +9,8 @@ answers are two messages: the pid, then the exit code. The program is killed whe
 
 from __future__ import annotations
 
+import atexit
+import contextlib
 import ctypes
 import faulthandler
 import gc
@@ -23,6 +25,7 @@ import ssl
 import sys
 from collections.abc import Callable
 from pathlib import Path
+from typing import NoReturn
 
 REQUEST_BYTES_MAX = 1 << 18
 NAMESPACES = ("net", "uts", "pid", "mnt")  # mnt last: it changes what /proc shows
@@ -40,8 +43,7 @@ def load_daemon() -> Callable[[], int]:
     from gd2raft.steps.registry import steps
     from gd2volgen import render, tables
 
-    for package in ("daemon", "certificates", "gluster", "observe", "peers", "rest"):
-        import_all(f"gd2raft.{package}")
+    import_all("gd2raft")
     import_all("gd2volgen")
     for library in (
         "jinja2",
@@ -58,8 +60,21 @@ def load_daemon() -> Callable[[], int]:
     tables.targets()
     tables.graph_table()
     render._template()
+    tables.option_groups()
     config.parser()
+    prepare_methods()
     return main
+
+
+def prepare_methods() -> None:
+    """What the peer RPC works out about each message when it first comes."""
+    from gd2raft.rpc.service import Method
+
+    for method in [found for found in gc.get_objects() if type(found) is Method]:
+        _ = method.only_payload
+        for decode in (method.decode_request, method.decode_reply):
+            with contextlib.suppress(ValueError):
+                decode([])
 
 
 def load_cli() -> Callable[[], int]:
@@ -106,9 +121,13 @@ def serve() -> None:
     os.setsid()
     os.environ.clear()
     os.environ.update(request["environment"])
-    sys.argv = request["argv"]
-    Path("/proc/self/comm").write_text(Path(sys.argv[0]).name)
+    call_itself(request["argv"])
     exec(request["statement"], {})
+
+
+def call_itself(argv: list[str]) -> None:
+    sys.argv = argv
+    Path("/proc/self/comm").write_text(Path(argv[0]).name)
 
 
 def enter_namespaces(pid: int) -> None:
@@ -127,12 +146,42 @@ def supervise(pid: int, answers: int) -> None:
     os.write(answers, b"%d" % os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]))
 
 
+class Becomes(BaseException):
+    """In place of the exec by which `gd2 takeover` and others become `gd2raft`: its argv."""
+
+
+def execv(program: str, argv: list[str]) -> NoReturn:
+    assert Path(program).name == "gd2raft", program
+    raise Becomes(program, *argv[1:])
+
+
+def run(daemon: Callable[[], int], cli: Callable[[], int]) -> int:
+    if Path(sys.argv[0]).name == "gd2":
+        real, os.execv = os.execv, execv
+        try:
+            return cli()
+        except Becomes as becomes:
+            os.execv = real
+            call_itself([*becomes.args])
+    return daemon()
+
+
+def end_at_once(codes: list[int]) -> None:
+    """After threads and other exit handlers. Freeing every object would copy nearly every page."""
+    if codes:
+        sys.stdout.flush()
+        sys.stderr.flush()
+        os._exit(codes[0])
+
+
 if __name__ == "__main__":
     gc.disable()
-    exec(sys.argv[2], {})
-    program = {"gd2raft": load_daemon, "gd2": load_cli}[sys.argv[1]]()
+    returned: list[int] = []
+    atexit.register(end_at_once, returned)
+    exec(sys.argv[1], {})
+    programs = load_daemon(), load_cli()
     gc.freeze()
     gc.enable()
     serve()
     faulthandler.enable()  # a crash is in its log
-    sys.exit(program())
+    returned.append(run(*programs))

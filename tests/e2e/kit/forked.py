@@ -74,8 +74,7 @@ class Forked:
         self._answers, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
         with theirs, _SENDING:
             descriptors = [file.fileno() for file in (theirs, out, err)]
-            server = _server(Path(self.args[0]).name, statement)
-            socket.send_fds(server, [json.dumps(request).encode()], descriptors)
+            socket.send_fds(_server(statement), [json.dumps(request).encode()], descriptors)
         self.pid = self._answer()
 
     def __del__(self) -> None:
@@ -115,13 +114,19 @@ class Forked:
         self.send_signal(signal.SIGKILL)
 
 
+def start_server() -> None:
+    """Before workers are forked, so that they share it."""
+    if BY_DEFAULT:
+        _server("")
+
+
 @functools.cache
-def _server(program: str, statement: str) -> socket.socket:
-    """One for each program, statement and test process. It ends when this socket closes."""
+def _server(statement: str) -> socket.socket:
+    """One for each statement. It ends when this socket closes."""
     ours, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
     with theirs:
         process = subprocess.Popen(
-            [sys.executable, "-P", Path(__file__).with_name("fork_server.py"), program, statement],
+            [sys.executable, "-P", Path(__file__).with_name("fork_server.py"), statement],
             stdin=theirs.fileno(),
             stdout=subprocess.DEVNULL,
             start_new_session=True,
