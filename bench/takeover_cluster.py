@@ -22,7 +22,7 @@ import xml.etree.ElementTree as ET
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-from bench.namespaces import Host, Process, Rig
+from bench.namespaces import Host, Rig
 from bench.sides import wait_for
 
 ETC = Path("/etc/glusterfs")
@@ -33,7 +33,6 @@ BRICKS = "/run/b"
 READY_S = 120.0
 FILE_BYTES = 32 * 1024
 KEPT_FILES = 50
-PACE_S = 0.2
 BASE_PORT, MAX_PORT = 50000, 50999
 
 
@@ -41,7 +40,7 @@ class Client:
     """Writes new files, appends to one that stays open, reads old ones back, renames and removes,
     until it is told to end. `errors`: all that went wrong. `pause_s`: its longest operation."""
 
-    def __init__(self, name: str, folder: Path) -> None:
+    def __init__(self, name: str, folder: Path, pace_s: float) -> None:
         self.name = name
         self.errors: list[str] = []
         self.pause_s = 0.0
@@ -49,6 +48,8 @@ class Client:
         self._folder = folder
         self._written: dict[Path, str] = {}
         self._chance = random.Random(name)
+        self._pace_s = pace_s
+        self._due = threading.Event()
         self._end = threading.Event()
         self._thread = threading.Thread(target=self._work, name=f"client of {name}", daemon=True)
         self._thread.start()
@@ -58,7 +59,7 @@ class Client:
         lines: list[str] = []
         try:
             with open(log, "w+") as stays_open:
-                while not self._end.wait(PACE_S):
+                while self._next_round():
                     began = time.monotonic()
                     self._round(self.rounds)
                     lines.append(f"{self.rounds}\n")
@@ -72,6 +73,11 @@ class Client:
                 self._compare(path, None, digest)
         except Exception as error:
             self.errors.append(f"{self.name}, round {self.rounds}: {error!r}")
+
+    def _next_round(self) -> bool:
+        self._due.wait(self._pace_s)
+        self._due.clear()
+        return not self._end.is_set()
 
     def _round(self, number: int) -> None:
         data = self._chance.randbytes(self._chance.randrange(1, FILE_BYTES))
@@ -94,6 +100,7 @@ class Client:
         """Wait until it has done some more. False: it has ended, or hangs."""
         wanted, deadline = self.rounds + rounds, time.monotonic() + READY_S
         while self.rounds < wanted and not self.errors and time.monotonic() < deadline:
+            self._due.set()
             time.sleep(0.01)
         return self.rounds >= wanted and not self.errors
 
@@ -108,6 +115,9 @@ class Client:
 class Cluster:
     """`size` peers of glusterd in one pool, and one machine more for clients."""
 
+    pace_s = 0.2
+    """Between two rounds of a client."""
+
     def __init__(
         self, size: int, folder: Path | None = None, *, keep: bool = False, ipv6: bool = False
     ) -> None:
@@ -115,7 +125,6 @@ class Cluster:
         self._size = size
         self._stack = contextlib.ExitStack()
         self._rig = Rig(size + 1, folder=folder, keep=keep)
-        self.daemons: dict[int, Process] = {}
         self.clients: list[Client] = []
 
     def __enter__(self) -> Cluster:
@@ -210,7 +219,7 @@ class Cluster:
         source = f"{server_name}:/{volume}"
         command = ["mount", "-t", "glusterfs", "-o", options, source, str(where)]
         self.outside.run(command)
-        self.clients.append(Client(volume, self.outside.path(str(where))))
+        self.clients.append(Client(volume, self.outside.path(str(where)), self.pace_s))
         return self.clients[-1]
 
     # gd2raft
@@ -243,7 +252,7 @@ class Cluster:
 
     def start_gd2raft(self, peer: Host) -> None:
         """As this machine's service manager would."""
-        self.daemons[peer.number] = peer.popen([PROGRAMS / "gd2raft", "--config", config(peer)])
+        peer.popen([PROGRAMS / "gd2raft", "--config", config(peer)])
 
     def until_adopted(self, peer: Host, *volumes: str) -> None:
         """Until the peer's daemon says that all it knows of these is online."""

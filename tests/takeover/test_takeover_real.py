@@ -10,9 +10,11 @@ import time
 from pathlib import Path
 
 import pytest
+from kit.machine import Namespaced, Running
 
 from bench import namespaces, takeover, theirs
-from bench.takeover_cluster import Cluster
+from bench.namespaces import Host
+from bench.takeover_cluster import PROGRAMS, READY_S, Cluster, config
 from bench.takeover_kills import at_point
 from gd2raft.core import pasted
 from gd2raft.peers import identity, takeover_arrival
@@ -28,8 +30,29 @@ pytestmark = [
 QUORUM = "cluster.server-quorum-type"
 
 
+class ForkedCluster(Cluster):
+    """`gd2` and the daemons are forks (kit/forked.py); test_takeover_systemd.py executes them."""
+
+    pace_s = 0.6
+
+    def __init__(self, size: int, folder: Path) -> None:
+        super().__init__(size, folder)
+        self._daemons: list[Running] = []  # a fork lives as long as its object
+
+    def gd2(self, peer: Host, *words: str, check: bool = True) -> str:
+        done = Namespaced(self._rig, peer).run(self.command(peer, *words), READY_S)
+        assert done.returncode == 0 or not check, done
+        return done.stdout + done.stderr
+
+    def start_gd2raft(self, peer: Host) -> None:
+        command = [PROGRAMS / "gd2raft", "--config", config(peer)]
+        self._daemons.append(
+            Namespaced(self._rig, peer).start(command, peer.folder / "gd2raft.log")
+        )
+
+
 def test_three_peers_go_over_and_back_while_clients_write(tmp_path: Path) -> None:
-    with Cluster(3, tmp_path) as cluster:
+    with ForkedCluster(3, tmp_path) as cluster:
         cluster.volume("rep", ["replica", "3"], 3)
         cluster.volume("idle", [], 1, start=False)
         cluster.gluster("volume", "set", "rep", QUORUM, "server")
@@ -38,7 +61,7 @@ def test_three_peers_go_over_and_back_while_clients_write(tmp_path: Path) -> Non
 
 
 def test_half_way_only_a_peer_with_the_token_and_the_same_volumes_gets_in(tmp_path: Path) -> None:
-    with Cluster(2, tmp_path) as cluster:
+    with ForkedCluster(2, tmp_path) as cluster:
         first, second = cluster.peers
         cluster.volume("spread", [], 2)
         cluster.gluster("volume", "set", "spread", "user.owner", "ann")
@@ -98,7 +121,7 @@ def test_killed_at_some_point_it_goes_on_or_back(tmp_path: Path) -> None:
     """All points: ./dev bench takeover --peers 1 --kills"""
     seed = int(os.environ.get("GD2_SEED") or time.time())
     print(f"GD2_SEED={seed}")
-    with Cluster(1, tmp_path) as cluster:
+    with ForkedCluster(1, tmp_path) as cluster:
         cluster.volume("spread", [], 1)
         client, before = cluster.mount("spread"), cluster.processes()
         assert at_point(cluster, cluster.peers[0], random.Random(seed).randint(1, 10), "spread")
