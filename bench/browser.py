@@ -21,6 +21,8 @@ DRIVER = Path("/usr/bin/chromedriver")
 FLAGS = (
     *("headless", "window-size=1280,900", "hide-scrollbars", "disable-gpu", "disable-quic"),
     *("no-first-run", "disable-background-networking", "disable-component-update", "disable-sync"),
+    *("disable-extensions", "disable-smooth-scrolling", "force-prefers-reduced-motion"),
+    "disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup,InitialWebUI,WebUIReloadButton",
     *("no-proxy-server", "host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.*, EXCLUDE 10.*"),
 )
 WIDE, PHONE = 1280, 390
@@ -83,7 +85,11 @@ class Page:
         self.find(css, text, WebElement.click)
 
     def type(self, name: str, text: str) -> None:
-        self.find(f"[name={name}]", then=WebElement.clear).send_keys(text)
+        """All but the last key is pasted: the page is drawn anew for each."""
+        field = self.find(f"[name={name}]", then=WebElement.clear)
+        self.run("arguments[0].focus()", field)
+        self.browser.execute_cdp_cmd("Input.insertText", {"text": text[:-1]})
+        field.send_keys(text[-1:])
 
     def resize(self, width: int, height: int = HEIGHT_MIN) -> None:
         size = {"width": width, "height": height, "deviceScaleFactor": 1, "mobile": False}
