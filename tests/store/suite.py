@@ -37,6 +37,9 @@ def put(key: str, value: bytes, *expect: Expect) -> Commit:
 class StoreSuite:
     """The tests. `with_store(tmp_path, body)` runs the body on a fresh store."""
 
+    filler_bytes = VALUE_BYTES_MAX
+    """72 values of this size are more than the store's history holds."""
+
     async def with_store(self, folder: Path, body: Body) -> None:
         raise NotImplementedError
 
@@ -332,12 +335,12 @@ class StoreSuite:
     def test_a_watch_from_a_forgotten_revision_says_so(self, tmp_path: Path) -> None:
         async def body(store: Store) -> None:
             for number in range(12):
-                value = bytes([number]) * VALUE_BYTES_MAX
+                value = bytes([number]) * self.filler_bytes
                 await store.commit(
                     Commit(put=tuple(Put(f"{key}", value) for key in "abc")), timeout_s=T
                 )
             for number in range(12):
-                value = bytes([number]) * VALUE_BYTES_MAX
+                value = bytes([number]) * self.filler_bytes
                 await store.commit(
                     Commit(put=tuple(Put(f"{key}", value) for key in "abc")), timeout_s=T
                 )
@@ -352,7 +355,7 @@ class StoreSuite:
         async def body(store: Store) -> None:
             slow = store.watch()
             for number in range(24):
-                value = bytes([number]) * VALUE_BYTES_MAX
+                value = bytes([number]) * self.filler_bytes
                 await store.commit(
                     Commit(put=tuple(Put(f"{key}", value) for key in "abc")), timeout_s=T
                 )
@@ -365,7 +368,7 @@ class StoreSuite:
                 (r.revision, f"d{n}") for n, r in enumerate(changes)
             ]
             assert sorted(listed) == ["a", "b", "c"] and all(
-                item.value == bytes([23]) * VALUE_BYTES_MAX for item in listed.values()
+                item.value == bytes([23]) * self.filler_bytes for item in listed.values()
             )
 
         self.run(tmp_path, body)

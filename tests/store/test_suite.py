@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import uuid
 from collections.abc import Iterator
+from functools import partial
 from pathlib import Path
 
 import pytest
 
+from gd2raft.store.etcd import mirror
 from gd2raft.store.etcd.store import EtcdStore, Settings, endpoints
 from gd2raft.store.memory import MemoryStore
+from gd2raft.store.watch import History
 from tests.store.etcd_servers import EtcdServers, etcd_servers
 from tests.store.pool import POOL, Pool
 from tests.store.suite import Body, StoreSuite
@@ -74,8 +77,13 @@ def etcd(tmp_path_factory: pytest.TempPathFactory) -> Iterator[EtcdServers]:
 
 
 class TestEtcd(StoreSuite):
+    """With a small history: TestMemory fills one of the usual size."""
+
+    filler_bytes = 4096
+
     @pytest.fixture(autouse=True)
-    def _on_etcd(self, etcd: EtcdServers) -> None:
+    def _on_etcd(self, etcd: EtcdServers, monkeypatch: pytest.MonkeyPatch) -> None:
+        monkeypatch.setattr(mirror, "History", partial(History, bytes_max=64 * self.filler_bytes))
         self.settings = Settings(endpoints=endpoints(etcd.endpoints))
 
     async def with_store(self, folder: Path, body: Body) -> None:
