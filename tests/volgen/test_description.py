@@ -305,7 +305,7 @@ def test_any_valid_description_renders_into_graphs_that_hold_together(
         blocks = parsed(text)
         if name != "quotad.vol":
             check_graph(blocks)
-        assert text == all_volfiles([decode(json.dumps(description))])[name]
+    assert files == all_volfiles([decode(json.dumps(description))])
     bricks = sum(len(part["bricks"]) for part in description["subvols"])
     assert (
         sum(block.type == "protocol/client" for block in parsed(files["v.tcp-fuse.vol"])) >= bricks
