@@ -25,10 +25,10 @@ import ssl
 import sys
 from collections.abc import Callable
 from pathlib import Path
-from typing import NoReturn
+from typing import Any, NamedTuple, NoReturn
 
 REQUEST_BYTES_MAX = 1 << 18
-NAMESPACES = ("net", "uts", "pid", "mnt")  # mnt last: it changes what /proc shows
+NAMESPACES = ("net", "uts", "mnt")  # mnt last: it changes what /proc shows
 LIBC = ctypes.CDLL(None, use_errno=True)
 
 
@@ -92,32 +92,92 @@ def import_all(package: str) -> None:
             importlib.import_module(module.name)
 
 
-def serve() -> None:
-    """Returns only in a fork, which is set up to be the program."""
-    signal.signal(signal.SIGCHLD, signal.SIG_IGN)
-    with socket.socket(fileno=os.dup(0)) as requests:
+class Program(NamedTuple):
+    """`answers`: the socket to its test; `ended`: its pidfd."""
+
+    pid: int
+    answers: int
+    ended: int
+
+
+class Server:
+    """Forks the programs, and tells their ends."""
+
+    def __init__(self) -> None:
+        self._requests = socket.socket(fileno=os.dup(0))
+        self._own_pids = os.open("/proc/self/ns/pid", os.O_RDONLY)
+        self._waiting = select.poll()
+        self._waiting.register(self._requests, select.POLLIN)
+        self._running: dict[int, Program] = {}  # by both of its descriptors
+
+    def serve(self) -> None:
+        """Returns only in a fork, which is set up to be the program."""
         while True:
-            data, descriptors, _, _ = socket.recv_fds(requests, REQUEST_BYTES_MAX, 3)
+            descriptor, _ = self._waiting.poll()[-1]
+            if descriptor in self._running:
+                self._end(self._running[descriptor], descriptor)
+                continue
+            data, descriptors, _, _ = socket.recv_fds(self._requests, REQUEST_BYTES_MAX, 3)
             if not data:
+                for program in self._running.values():
+                    os.kill(program.pid, signal.SIGKILL)
                 os._exit(0)
-            if not os.fork():
-                break
-            for descriptor in descriptors:
-                os.close(descriptor)
-    signal.signal(signal.SIGCHLD, signal.SIG_DFL)
-    request, (answers, out, err) = json.loads(data), descriptors
+            if self._fork(json.loads(data), *descriptors):
+                return
+
+    def _fork(self, request: dict[str, Any], answers: int, out: int, err: int) -> bool:
+        """True in the fork."""
+        try:
+            if request["namespaces_of"]:  # only children are in a pid namespace that was entered
+                enter(request["namespaces_of"], "pid")
+            pid = os.fork()
+        except OSError as error:  # its machine is gone
+            print(f"fork server: {request['argv']}: {error}", file=sys.stderr)
+            os.close(answers)
+        else:
+            if not pid:
+                self._requests.close()
+                for descriptor in (answers, self._own_pids, *self._running):
+                    os.close(descriptor)
+                become(request, out, err)
+                return True
+            program = Program(pid, answers, os.pidfd_open(pid))
+            for descriptor in (program.answers, program.ended):
+                self._running[descriptor] = program
+                self._waiting.register(descriptor, select.POLLIN)
+            tell(answers, pid)
+        if request["namespaces_of"]:
+            LIBC.setns(self._own_pids, 0)
+        os.close(out)
+        os.close(err)
+        return False
+
+    def _end(self, program: Program, descriptor: int) -> None:
+        """It has ended, or its test has. Never waits: a killed program may hang in a mount."""
+        if descriptor == program.answers:
+            os.kill(program.pid, signal.SIGKILL)
+            self._waiting.unregister(program.answers)
+            return
+        tell(program.answers, os.waitstatus_to_exitcode(os.waitpid(program.pid, 0)[1]))
+        for each in (program.answers, program.ended):
+            with contextlib.suppress(KeyError):
+                self._waiting.unregister(each)
+            del self._running[each]
+            os.close(each)
+
+
+def tell(answers: int, number: int) -> None:
+    with contextlib.suppress(ConnectionError):
+        os.write(answers, b"%d" % number)
+
+
+def become(request: dict[str, Any], out: int, err: int) -> None:
     for number, descriptor in enumerate((os.open(os.devnull, os.O_RDONLY), out, err)):
         os.dup2(descriptor, number)
         os.close(descriptor)
     os.chdir(request["cwd"])
-    if request["namespaces_of"]:
-        enter_namespaces(request["namespaces_of"])
-    if pid := os.fork():  # only children are in a pid namespace that was entered
-        try:
-            supervise(pid, answers)
-        finally:
-            os._exit(0)
-    os.close(answers)
+    for kind in NAMESPACES if request["namespaces_of"] else ():
+        enter(request["namespaces_of"], kind)
     os.setsid()
     os.environ.clear()
     os.environ.update(request["environment"])
@@ -130,20 +190,10 @@ def call_itself(argv: list[str]) -> None:
     Path("/proc/self/comm").write_text(Path(argv[0]).name)
 
 
-def enter_namespaces(pid: int) -> None:
-    for kind in NAMESPACES:
-        with open(f"/proc/{pid}/ns/{kind}") as namespace:
-            if LIBC.setns(namespace.fileno(), 0):
-                raise OSError(ctypes.get_errno(), f"setns: {kind} of process {pid}")
-
-
-def supervise(pid: int, answers: int) -> None:
-    try:
-        os.write(answers, b"%d" % pid)
-        select.select([answers, os.pidfd_open(pid)], [], [])
-    finally:
-        os.kill(pid, signal.SIGKILL)  # it has ended, or the test has
-    os.write(answers, b"%d" % os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]))
+def enter(pid: int, kind: str) -> None:
+    with open(f"/proc/{pid}/ns/{kind}") as namespace:
+        if LIBC.setns(namespace.fileno(), 0):
+            raise OSError(ctypes.get_errno(), f"setns: {kind} of process {pid}")
 
 
 class Becomes(BaseException):
@@ -182,6 +232,6 @@ if __name__ == "__main__":
     programs = load_daemon(), load_cli()
     gc.freeze()
     gc.enable()
-    serve()
+    Server().serve()
     faulthandler.enable()  # a crash is in its log
     returned.append(run(*programs))
