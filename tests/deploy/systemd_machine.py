@@ -130,6 +130,11 @@ class SystemdMachine:
         assert said.code == 0, f"# {command}\n{said.out}"
         return said.out.strip()
 
+    def without_gsyncd(self) -> None:
+        """glusterd runs geo-replication's Python program dozens of times at each start."""
+        if os.environ.get("GD2_WITHOUT_GSYNCD"):
+            self.done("rm -f /usr/lib/*/glusterfs/gsyncd")
+
     def booted(self) -> bool:
         assert self._process.poll() is None, self.log()
         with contextlib.suppress(ValueError):  # not forked yet

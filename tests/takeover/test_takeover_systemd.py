@@ -24,6 +24,7 @@ def machine() -> Iterator[SystemdMachine]:
     if why := why_not():
         pytest.skip(why)
     with systemd_machine(DISK_BYTES) as made:
+        made.without_gsyncd()  # tests/deploy/test_package.py takes over a glusterd that has it
         made.done(f"ln -s {Path(sys.prefix)} /opt/gd2raft")
         made.done(
             f"mkdir -p /usr/local/lib/systemd/system && cp {ROOT}/{UNITS} /usr/local/lib/systemd/system/ && systemctl daemon-reload"

@@ -270,7 +270,9 @@ class Peer:
     def gluster(self, *words: object, timeout_s: float = 90.0) -> Ran:
         """The stock command of glusterfs-cli."""
         options = [f"--glusterd-sock={self.socket}", "--mode=script"]
-        done = self.machine.run(["gluster", *options, *map(str, words)], timeout_s)
+        # it asks geo-replication's Python program for its version, which is most of its time
+        quick = ["env", "PYTHON=/bin/true"] if os.environ.get("GD2_WITHOUT_GSYNCD") else []
+        done = self.machine.run([*quick, "gluster", *options, *map(str, words)], timeout_s)
         return Ran(done.returncode, done.stdout, done.stderr)
 
     @property
