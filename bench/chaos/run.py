@@ -20,6 +20,8 @@ import time
 from collections import Counter
 from pathlib import Path
 
+import msgspec
+
 from bench import arguments, report
 from bench.chaos import appends, clients, commands, faults, restarts, tables, verdict
 from bench.chaos.appends import Appender
@@ -32,6 +34,7 @@ from bench.namespaces import RigError
 from bench.namespaces import why_not as no_rig
 from bench.rest_client import ANSWER_S
 from bench.sides import NotDone
+from gd2raft.core.model import prepare_decoding
 
 REST_S = (0.5, 5.0)
 TOGETHER = 0.25
@@ -249,6 +252,7 @@ class Chaos:
                 thread.join(clients.GIVE_UP_S + 3 * ANSWER_S)
 
     def _start_clients(self, pool: Pool, stop: threading.Event) -> list[threading.Thread]:
+        prepare_decoding(msgspec.Struct)  # type: ignore[arg-type]  # appenders decode in threads
         count, threads = CLIENTS_PER_PEER * pool.size, []
         for number in range(count):
             seed = f"{self._options.seed} client {number}"
