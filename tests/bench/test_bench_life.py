@@ -9,6 +9,7 @@ from collections import Counter
 from pathlib import Path
 
 import pytest
+from searches import long_only
 
 from bench import report
 from bench.life import files, run, tables
@@ -21,6 +22,7 @@ FILES = 30
 @pytest.mark.real
 @pytest.mark.timeout(460)
 @pytest.mark.usefixtures("forked_daemons")
+@long_only  # each phase with kills is in tests/e2e: test_e2e_grow.py, test_e2e_repair.py
 def test_a_volume_lives_through_everything_under_kill_9_and_no_file_is_lost(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

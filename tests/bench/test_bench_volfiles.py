@@ -7,6 +7,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
+from searches import LONG
 
 from bench import ours, theirs, volfiles
 from bench.namespaces import why_not
@@ -189,7 +190,7 @@ def test_volfiles_may_differ_only_with_two_debug_xlators_or_after_glusterd_faile
 )
 @pytest.mark.usefixtures("forked_daemons")
 def test_some_random_volumes_are_equal_on_both_sides(tmp_path: Path) -> None:
-    tally = volfiles.Tally()
+    tally, cases = volfiles.Tally(), range(110, 114 if LONG else 112)
     with ours.Gd2raft(3, tmp_path) as our, theirs.RealGlusterd(3, tmp_path, hooks=False) as their:
         pair = volfiles.Pair(Theirs(their), Ours(our), tally)
         only_glusterd_takes = [
@@ -200,5 +201,5 @@ def test_some_random_volumes_are_equal_on_both_sides(tmp_path: Path) -> None:
         assert pair.live(only_glusterd_takes) == volfiles.Life(only_glusterd_takes, [])
         (why,) = tally.deviations
         assert why.startswith("a value of the wrong type")
-        volfiles.run_cases(pair, range(110, 114), shrink=False)
-    assert (tally.cases, tally.different) == (4, []) and tally.parted <= 1
+        volfiles.run_cases(pair, cases, shrink=False)
+    assert (tally.cases, tally.different) == (len(cases), []) and tally.parted <= 1

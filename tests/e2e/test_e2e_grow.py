@@ -519,7 +519,7 @@ def test_a_rebalanced_volume_gets_a_third_copy_only_when_its_second_is_filled(
         lambda: pool[0].call("POST", "/v1/volumes/v/expand", arbiters).status == 200,
         "the copies are filled, the arbiters are taken",
         JOB_S,
-        every=1.0,
+        every=3.0,  # each is a transaction that is undone
     )
     one.end()
     one.check()
