@@ -16,7 +16,8 @@ from pathlib import Path
 import click
 import pytest
 from docs_console import ROOT, Block, blocks, steps
-from docs_shell import COMMAND_S, Shell
+from docs_shell import BIN, COMMAND_S, Said, Shell
+from kit.machine import Loopback
 from kit.waiting import until
 
 from bench import demo
@@ -118,6 +119,7 @@ def pool(folder: Path) -> Iterator[tuple[Shell, str]]:
         for n in range(1, PEERS + 1):
             here = folder / f"{n}"
             dirs = f"--localstatedir {here}/state --rundir {here}/run --logdir {here}/log"
+            dirs += f" --hooksdir {here}/hooks"  # not the scripts of this machine
             shell.run(
                 f"gd2raft {dirs} --peeraddress {net}{n}:24008 --clientaddress {net}{n}:24007 < /dev/null > /dev/null 2>&1 &"
             )
@@ -157,13 +159,22 @@ def runnable() -> list[Block]:
 
 @pytest.mark.real
 def test_the_commands_that_are_marked_so_work_in_their_order(
-    pool: tuple[Shell, str], folder: Path
+    pool: tuple[Shell, str], folder: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    """A `gd2` that needs no shell is a fork (kit/forked.py); the quickstart executes each."""
     shell, net = pool
+    monkeypatch.chdir(folder)
+    for name in ("GD2_ENDPOINTS", "GD2_AUTH_SECRET", "NO_COLOR"):
+        monkeypatch.setenv(name, *shell.run(f"printenv {name}").lines)
+    here = Loopback(f"{net}1", folder)
     for block in runnable():
         for step in block.steps:
             command = on_this_machine(step.command, folder, net)
-            said = shell.run(command)
+            if re.fullmatch(r"gd2 [\w .,:/=%-]*", command):
+                done = here.run([BIN / "gd2", *command.split()[1:]], COMMAND_S)
+                said = Said(done.returncode, tuple((done.stdout + done.stderr).splitlines()))
+            else:
+                said = shell.run(command)
             assert said.code == 0, "\n".join([f"# {command}", *said.lines])
             assert said.lines or "list" in command
 
