@@ -8,16 +8,20 @@ not here.
 
 from __future__ import annotations
 
+import fcntl
 import gc
 import os
+import random
 import shutil
 import signal
 import sys
+from collections.abc import Generator
 from pathlib import Path
 
 import hypothesis
 import pytest
 import structlog
+from _pytest.nodes import coerce_node_id
 from _pytest.runner import runtestprotocol
 
 # Debian keeps glusterfsd and mount.glusterfs where a plain user's PATH does not look.
@@ -46,10 +50,14 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    # Many containers set this. Every run would compile all tests, and every program its imports.
+    # Many containers set this. Every worker would compile all tests, and every program its imports.
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
     sys.dont_write_bytecode = False
     gc.set_threshold(50_000)
+    # Linux shares the CPU among sessions (autogroup, sched(7)), and every daemon and brick is one:
+    # all workers together would get as much as a single brick.
+    if hasattr(config, "workerinput"):
+        os.setsid()
     # The real glusterd runs this Python program dozens of times at each start: bench/namespaces.py.
     os.environ.setdefault("GD2_WITHOUT_GSYNCD", "1")
     hypothesis.settings.register_profile(
@@ -68,8 +76,67 @@ def pytest_configure(config: pytest.Config) -> None:
     )  # rich ones, with every variable, hold up an event loop for seconds
 
 
+@pytest.hookimpl(wrapper=True)
+def pytest_make_collect_report(collector: pytest.Collector) -> Generator[None, object, object]:
+    """One worker at a time imports a test file: the first compiles it, the others read the cache."""
+    if not isinstance(collector, pytest.Module):
+        return (yield)
+    with collector.path.open() as file:
+        fcntl.flock(file, fcntl.LOCK_EX)
+        return (yield)
+
+
 def pytest_collection_finish() -> None:
     gc.freeze()  # modules and tests stay: no collection needs to look through them
+
+
+@pytest.hookimpl(tryfirst=True)  # before pytest-xdist reads the groups
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    """For `--dist=loadgroup`, where a worker that is free takes the next group of the list.
+
+    A group is a file, so that its fixtures and caches are made once, or one real test that shares
+    nothing. Most real tests wait, while long and fast ones compute: mixed evenly, they leave no core
+    idle and don't starve each other. Only fast ones are left at the end.
+    """
+    if not config.getoption("loadgroup", False):
+        return
+    groups: dict[str, list[pytest.Item]] = {}
+    for item in items:
+        name = item.nodeid
+        if item.get_closest_marker("real") is None or _shares_a_fixture(item):
+            name = f"{item.path.parent.name}.{item.path.stem}"
+            # as the mark xdist_group would: pytest-xdist 3.8 writes where pytest 9.2 doesn't read
+            item._id = coerce_node_id(f"{item.nodeid}@{name}")
+            assert item.nodeid.endswith(f"@{name}"), "pytest keeps a test's id elsewhere now"
+        groups.setdefault(name, []).append(item)
+    long, other, fast = [], [], []
+    for group in random.Random(0).sample(list(groups.values()), len(groups)):
+        real = sum(item.get_closest_marker("real") is not None for item in group)
+        if real > 1 or _deadline_s(group) > float(config.getini("timeout")):
+            long.append(group)
+        else:
+            (fast if all(item.get_closest_marker("fast") for item in group) else other).append(
+                group
+            )
+    long.sort(key=_deadline_s, reverse=True)
+    places = [
+        (begin + (end - begin) * number / len(kind), group)
+        for kind, begin, end in ((long, 0.0, 0.55), (other, 0.0, 0.8), (fast, 0.7, 1.0))
+        for number, group in enumerate(kind)
+    ]
+    items[:] = [item for _, group in sorted(places, key=lambda place: place[0]) for item in group]
+
+
+def _shares_a_fixture(item: pytest.Item) -> bool:
+    """One of ours, which have a `baseid`; not one of pytest's own."""
+    fixtures = item._fixtureinfo.name2fixturedefs.values()  # type: ignore[attr-defined]
+    return any(found[-1].scope != "function" and found[-1].baseid for found in fixtures)
+
+
+def _deadline_s(group: list[pytest.Item]) -> float:
+    """The longest that one of its tests has of its own, else 0."""
+    markers = (item.get_closest_marker("timeout") for item in group)
+    return max((float(marker.args[0]) for marker in markers if marker and marker.args), default=0.0)
 
 
 def pytest_runtest_setup(item: pytest.Item) -> None:

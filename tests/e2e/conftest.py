@@ -9,15 +9,8 @@ from pathlib import Path
 
 import pytest
 from _pytest.tmpdir import tmppath_result_key
-from kit import forked
 from kit.machine import USUAL
 from kit.pool import OPEN, MakePool, Pool, open_pool
-
-
-def pytest_collection_finish(session: pytest.Session) -> None:
-    pools = (item for item in session.items if {"pool", "make_pool"} & set(item.fixturenames))
-    if not session.config.option.collectonly and any(i.get_closest_marker("real") for i in pools):
-        forked.start_server()
 
 
 @pytest.fixture

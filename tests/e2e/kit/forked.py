@@ -114,15 +114,9 @@ class Forked:
         self.send_signal(signal.SIGKILL)
 
 
-def start_server() -> None:
-    """Before workers are forked, so that they share it."""
-    if BY_DEFAULT:
-        _server("")
-
-
 @functools.cache
 def _server(statement: str) -> socket.socket:
-    """One for each statement. It ends when this socket closes."""
+    """One for each statement and test process. It ends when this socket closes."""
     ours, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
     with theirs:
         process = subprocess.Popen(
