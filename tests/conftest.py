@@ -8,6 +8,7 @@ not here.
 
 from __future__ import annotations
 
+import contextlib
 import fcntl
 import gc
 import os
@@ -19,6 +20,7 @@ from collections.abc import Generator
 from pathlib import Path
 
 import hypothesis
+import psutil
 import pytest
 import structlog
 from _pytest.nodes import coerce_node_id
@@ -74,6 +76,17 @@ def pytest_configure(config: pytest.Config) -> None:
     structlog.configure(
         [*structlog.get_config()["processors"][:-1], plain]
     )  # rich ones, with every variable, hold up an event loop for seconds
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_sessionfinish(session: pytest.Session, exitstatus: int) -> None:
+    """Ctrl-C doesn't reach the workers' sessions, and they have to end what they have started."""
+    if exitstatus == pytest.ExitCode.INTERRUPTED and session.config.pluginmanager.has_plugin(
+        "dsession"
+    ):
+        for worker in psutil.Process().children():
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(worker.pid, signal.SIGINT)
 
 
 @pytest.hookimpl(wrapper=True)

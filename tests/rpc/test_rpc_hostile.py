@@ -7,6 +7,7 @@ import os
 import random
 import socket
 import struct
+import time
 import warnings
 
 import pytest
@@ -327,11 +328,13 @@ def test_random_bytes_on_the_port_never_silence_it_and_leak_no_connection() -> N
             await until(lambda: not server.connections and server.handshakes == 0)
             await until(lambda: len(os.listdir("/proc/self/fd")) <= open_files)
 
+    began = time.monotonic()
     with capture_logs() as lines:
         run(main())
     assert {line["log_level"] for line in lines} <= {"info", "warning"}
-    # outsiders cannot fill the log
-    assert sum(line["event"] == "rpc handshake refused" for line in lines) < 40
+    # outsiders cannot fill the log: twenty lines, then one a second
+    refused = sum(line["event"] == "rpc handshake refused" for line in lines)
+    assert refused <= 21 + time.monotonic() - began
 
 
 def test_a_mistake_in_the_daemons_policy_closes_the_socket_and_is_logged_as_ours() -> None:
