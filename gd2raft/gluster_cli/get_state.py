@@ -226,8 +226,7 @@ def brick_lines(
             "spacefree": f"{brick.size.capacity - brick.size.used}Bytes",
             "spacetotal": f"{brick.size.capacity}Bytes",
         }
-        if told is not None and brick.online:
-            clients = told.get("client", [])
+        if told is not None and brick.online and (clients := told.get("client")):
             found["client_count"] = len(clients)
             for number, client in enumerate(clients, 1):
                 names = ("hostname", "bytesread", "byteswrite", "opversion")

@@ -15,11 +15,13 @@ from rest_kit import OTHER, PEER, Rest
 from gd2raft.core.quota_conf import HEADER
 from gd2raft.core.quotas import Bound, QuotaLimit
 from gd2raft.gluster_cli import wire
+from gd2raft.gluster_cli.get_state import brick_lines
 from gd2raft.gluster_cli.quota_list import write
 from gd2raft.gluster_cli.server import GlusterCli
 from gd2raft.gluster_cli.volume_info import described
 from gd2raft.rest.backend import BrickFacts
-from gd2raft.rest.schemas import VolumeInfo
+from gd2raft.rest.diagnostics import BrickAnswer
+from gd2raft.rest.schemas import BrickStatus, VolumeInfo
 from gd2raft.sunrpc.backend import Caller, ConnectionInfo
 from gd2raft.sunrpc.dict_codec import decode_text_dict, encode_dict
 from gd2raft.sunrpc.xdr import Reader, Writer, XdrError
@@ -261,6 +263,14 @@ def test_a_second_try_after_the_end_of_the_first_is_known_by_its_key(
     gluster(SET, wanted)
     given_up, tried_again, new = [c.idempotency_key for c in rest.api.contexts[-3:]]
     assert given_up == tried_again != new
+
+
+def test_get_state_counts_the_clients_only_of_a_brick_that_has_some(rest: Rest) -> None:
+    rest.create("v1", "/1", force=True)
+    listed = msgspec.convert(rest.get("/v1/volumes/v1/bricks").json[0], BrickStatus)
+    brick = msgspec.structs.replace(listed, online=True)
+    answers = [BrickAnswer(info=brick.info, details={"client": [{}] * n}) for n in (0, 2)]
+    assert [brick_lines(brick, told, PEER).get("client_count") for told in answers] == [None, 2]
 
 
 def test_texts_that_are_not_utf8_are_refused() -> None:
