@@ -27,6 +27,8 @@ CLIENT_PORT = 24007
 LEVELS = ("DEBUG", "INFO", "WARNING", "ERROR")
 LEVELS_OF_GLUSTERD2 = {"TRACE": "DEBUG", "WARN": "WARNING", "FATAL": "ERROR", "PANIC": "ERROR"}
 ZONE_CHARS_MAX = 255
+SERVICE_CONFIG = "/etc/gd2raft/gd2raft.toml"
+"""What the service has."""
 FROM_GLUSTERD = "from-glusterd.toml"
 """In the state folder: what `gd2 takeover` found in glusterd.vol. The file and flags win over it."""
 HARD_SPACE = "\xa0"
@@ -152,6 +154,8 @@ def load(arguments: Sequence[str]) -> tuple[Config, list[str]]:
     flags = vars(parser().parse_args(arguments))
     path = flags.pop("config") or ""
     stored, warnings = read_file(Path(path)) if path else ({}, [])
+    if not arguments and os.path.exists(SERVICE_CONFIG):
+        warnings.append(f"{SERVICE_CONFIG} is not read: give it with --config")
     for key in MEANINGLESS & flags.keys():
         if flags.pop(key) is not None:
             warnings.append(f"flag --{key} has no meaning here")

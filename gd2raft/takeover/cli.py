@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 import contextlib
 import json
+import shlex
 import sys
 from pathlib import Path
 
@@ -13,7 +14,7 @@ import structlog
 
 from gd2raft import config as configuration
 from gd2raft.certificates.issuing import CannotIssue
-from gd2raft.config import Config
+from gd2raft.config import SERVICE_CONFIG, Config
 from gd2raft.core.wording import counted
 from gd2raft.peers.identity import IdentityError
 from gd2raft.recovery.recover import RecoveryRefused
@@ -27,9 +28,6 @@ from gd2raft.takeover import status as states
 from gd2raft.takeover.folder import FolderError
 from gd2raft.takeover.journal import JournalError, TakeoverRefused
 from gd2raft.takeover.services import ServiceError
-
-SERVICE_CONFIG = "/etc/gd2raft/gd2raft.toml"
-"""What the service has."""
 
 Outcome = tuple[int, list[str], dict[str, object]]
 """Exit status, lines, and the same as data."""
@@ -114,7 +112,9 @@ def run(config: Config, options: argparse.Namespace) -> Outcome:
     over = running.run(config, options.code)
     lines = ["This peer is gd2raft's now; its bricks and clients run on."]
     if not over.started:
-        lines.append("Start its daemon now, as this machine starts services: gd2raft")
+        flags = ["--config", str(Path(config.config).absolute())] if config.config else []
+        command = shlex.join(["gd2raft", *flags])
+        lines.append(f"Start its daemon now, as this machine starts services: {command}")
     if any(peer.owner != "gd2raft" for peer in states.owners(config)):
         lines += [
             "On each other peer, one after the other (the token is valid for an hour):",
