@@ -133,7 +133,7 @@ def _decided(state: Path, journal: Journal) -> Decided:
     files = (
         way_back.whole_folder(view, identity.peer_id)
         if journals.load(state) is None
-        else way_back.files(view, glusterd.read(workdir), journal.quotas)
+        else way_back.of_peer(view, glusterd.read(workdir), journal.quotas, identity.peer_id)
     )
     # `gluster volume quota list` leaves folders, and glusterd does not start with one that is no volume
     stray = [path.parent.name for path in workdir.glob("vols/*/quota.conf")]

@@ -176,6 +176,19 @@ def whole_folder(view: model.View, peer_id: str) -> Files:
     return {name: data for name, data in found.items() if not name.startswith(below)}
 
 
+def of_peer(
+    view: model.View, known: GlusterdFolder, left: Mapping[str, bytes], peer_id: str
+) -> Files:
+    """As `files`. A peer that was detached and has joined again has another id than its folder: all
+    in there is of the past, and it goes to glusterd as one that never had one.
+    """
+    if known.own["UUID"] == peer_id:
+        return files(view, known, left)
+    past = ["options", *(f"peers/{name}" for name in known.peers)]
+    past += [f"vols/{volume.name}" for volume in known.volumes]
+    return {**dict.fromkeys(past), **whole_folder(view, peer_id)}
+
+
 def _peers(view: model.View, known: GlusterdFolder) -> Files:
     """Those that came, left or moved since."""
     now = {peer.id: peer for peer in view.peers() if peer.id != known.own["UUID"]}

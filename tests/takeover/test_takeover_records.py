@@ -94,6 +94,18 @@ def test_what_was_not_changed_is_left_as_it_is_on_the_way_back() -> None:
     assert way_back.files(view, KNOWN, {}) == {}
 
 
+def test_a_peer_that_has_joined_again_goes_back_under_its_new_id(view: model.View) -> None:
+    me = KNOWN.own["UUID"]
+    assert way_back.of_peer(view, KNOWN, {}, me) == way_back.files(view, KNOWN, {})
+    peers = {**KNOWN.peers, "gone": {"uuid": "gone"}}
+    stale = msgspec.structs.replace(KNOWN, own={**KNOWN.own, "UUID": "former"}, peers=peers)
+    made = way_back.of_peer(view, stale, {}, me)
+    assert folder.parse((made["glusterd.info"] or b"").decode())["UUID"] == me
+    assert made["peers/gone"] is None
+    written = {name for name, data in made.items() if data and name.startswith("peers/")}
+    assert written == {f"peers/{name}" for name in KNOWN.peers}
+
+
 def test_every_volume_written_anew_is_the_same_but_for_its_version(view: model.View) -> None:
     nothing = folder.GlusterdFolder(own=KNOWN.own, peers=KNOWN.peers, options={}, volumes=())
     made = way_back.files(view, nothing, {})
