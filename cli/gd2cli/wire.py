@@ -13,7 +13,9 @@ repeated.
 from __future__ import annotations
 
 import contextlib
+import functools
 import http.client
+import os
 import socket
 import ssl
 import threading
@@ -184,6 +186,17 @@ def connect(endpoint: Endpoint, tls: Tls, deadline: float) -> http.client.HTTPCo
 def _connection(endpoint: Endpoint, tls: Tls, timeout_s: float) -> http.client.HTTPConnection:
     if endpoint.scheme == "http":
         return http.client.HTTPConnection(endpoint.host, endpoint.port, timeout=timeout_s)
+    context = _context(tls, tuple(map(_changed_at, (tls.cacert, tls.pool_ca))))
+    return http.client.HTTPSConnection(
+        endpoint.host, endpoint.port, timeout=timeout_s, context=context
+    )
+
+
+@functools.cache
+def _context(tls: Tls, _changed: tuple[int, ...]) -> ssl.SSLContext:
+    """Made anew only when its files have changed: loading the system's certificates takes longer
+    than a request, and a command that waits makes many.
+    """
     try:
         context = ssl.create_default_context(
             cafile=tls.cacert or None, cadata=tls.proved_ca or None
@@ -197,9 +210,14 @@ def _connection(endpoint: Endpoint, tls: Tls, timeout_s: float) -> http.client.H
     context.check_hostname = not tls.proved_ca
     if tls.insecure:
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
-    return http.client.HTTPSConnection(
-        endpoint.host, endpoint.port, timeout=timeout_s, context=context
-    )
+    return context
+
+
+def _changed_at(path: str) -> int:
+    try:
+        return os.stat(path).st_mtime_ns
+    except (OSError, ValueError):
+        return 0
 
 
 def _converse(
