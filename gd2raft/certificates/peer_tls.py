@@ -17,6 +17,7 @@ from pathlib import Path
 
 from gd2raft.certificates.issuing import CannotIssue, issue
 from gd2raft.certificates.orders import Issued, Order
+from gd2raft.core.lost_state import BEGIN_ANEW
 from gd2raft.durable_files import write_durably
 from gd2raft.rpc.link import DialerTls, ListenerTls, key_digest
 
@@ -58,7 +59,7 @@ async def open_tls(state: Path, peer_id: str, pool_id: str, pool_key: str) -> Pe
     except (CannotIssue, OSError, ValueError) as error:  # an SSLError is an OSError
         raise CannotIssue(
             f"this peer's key or certificate can't be used: {error}. "
-            f"If {key_file} is damaged, restore it from a backup"
+            f"If {key_file} is damaged, restore it from a backup; or {BEGIN_ANEW}"
         ) from error
 
 

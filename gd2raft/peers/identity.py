@@ -21,6 +21,7 @@ from pathlib import Path
 import msgspec
 import structlog
 
+from gd2raft.core.lost_state import BEGIN_ANEW
 from gd2raft.durable_files import write_durably
 
 FILE = "peer.json"
@@ -100,10 +101,7 @@ def load(folder: Path) -> Identity | None:
 
 
 def damaged(path: Path, why: str) -> str:
-    return (
-        f"{path} is damaged ({why}). Restore the file from a backup; or move the folder {path.parent} away, start the daemon "
-        "again, and on another peer let it take the lost one's place, bricks included: gd2 peer replace PEER ADDRESS"
-    )
+    return f"{path} is damaged ({why}). Restore the file from a backup; or {BEGIN_ANEW}"
 
 
 def _checksum(identity: Identity) -> str:
@@ -137,7 +135,7 @@ def load_secret(folder: Path, *, first_start: bool) -> str:
         raise IdentityError(
             f"{path} is missing, and it is one for the whole pool. Copy the file from another peer; "
             "a peer that is alone in its pool may take any 64 hexadecimal digits (openssl rand -hex 32). "
-            f"If {FILE} is lost too: move the folder away, start the daemon again, and on another peer: gd2 peer replace PEER ADDRESS"
+            f"If {FILE} is lost too: {BEGIN_ANEW}"
         ) from None
     except OSError as error:
         raise IdentityError(f"{path} can't be read: {error.strerror}") from error

@@ -16,6 +16,7 @@ from typing import Any
 from gd2raft.certificates.peer_tls import PeerTls, forget_others, open_tls
 from gd2raft.config import Config
 from gd2raft.core import model
+from gd2raft.core.lost_state import BEGIN_ANEW
 from gd2raft.core.plan import Request
 from gd2raft.peers import identity as identities
 from gd2raft.peers.identity import Identity
@@ -86,8 +87,7 @@ class PoolMembership:
             if any((self._state / "raft").glob("*/*")):
                 raise OrphanedLog(
                     f"{self._state / identities.FILE} is missing, but {self._state / 'raft'} holds the log of a pool. "
-                    "Restore the file from a backup, or move the folder away, start the daemon again, and on another peer let it take the lost one's place, "
-                    "bricks included: gd2 peer replace PEER ADDRESS"
+                    f"Restore the file from a backup; or {BEGIN_ANEW}"
                 )
             found = identities.save(self._state, identities.new_identity())
         identities.forget_other_pools(self._state, found.pool_id)

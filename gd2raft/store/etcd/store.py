@@ -15,6 +15,7 @@ import msgspec
 import structlog
 
 from gd2raft.core.kv import Commit, Result, Versioned
+from gd2raft.core.lost_state import CREATE_AGAIN
 from gd2raft.store.etcd.commits import Commits
 from gd2raft.store.etcd.election import Election
 from gd2raft.store.etcd.errors import EtcdError, Rejected
@@ -173,7 +174,8 @@ class EtcdStore:
         if not await self._mirror.load():
             raise StoreError(
                 f"etcd ({self._gateway}) holds no pool {self.pool} under {self._layout.pool.decode()}: is it another etcd than before, or was it "
-                "emptied? Restore etcd's backup; or move this peer's localstatedir away and let it join again as a new peer"
+                "emptied? Set etcdendpoints and etcdprefix as they were, or restore etcd's backup. Without one the pool is lost: "
+                f"on every peer move localstatedir away and start the daemon; probe the peers, {CREATE_AGAIN}"
             )
         await self._read_members()
 

@@ -7,14 +7,9 @@ BadMessage: what a peer sent is not a message of ours; it is dropped.
 
 from __future__ import annotations
 
-WAY_OUT = (
-    "The other peers hold the same data: stop the daemon, move the folder away that holds all its state (localstatedir), "
-    "start the daemon again, and on another peer let it take the lost one's place, bricks included: gd2 peer replace PEER ADDRESS "
-    "(PEER: the id, name or address that it had; ADDRESS: of this daemon). A pool of one has no other peers: there, once the folder is moved away, "
-    "gd2 cluster restore FILE brings back what gd2 cluster export saved."
-)
+from gd2raft.core.lost_state import BEGIN_ANEW
 
-
+WAY_OUT = f"The other peers hold the same data: stop the daemon, {BEGIN_ANEW}."
 NEWER = "a newer gd2raft wrote it"
 UPGRADE = "Upgrade this daemon: its pool uses what only newer ones understand."
 
