@@ -172,6 +172,15 @@ def load(arguments: Sequence[str]) -> tuple[Config, list[str]]:
     return checked(merged, path), warnings
 
 
+def of_daemon(file: str) -> Config:
+    """For commands that work on a daemon's folders: without `file`, what the service has.
+
+    Raises ConfigError.
+    """
+    file = file or (SERVICE_CONFIG if os.path.exists(SERVICE_CONFIG) else "")
+    return load(["--config", file] if file else [])[0]
+
+
 @functools.cache
 def parser() -> argparse.ArgumentParser:
     made = argparse.ArgumentParser(

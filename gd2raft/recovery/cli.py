@@ -21,7 +21,7 @@ from gd2raft.recovery import recover
 from gd2raft.recovery.recover import RecoveryRefused
 from gd2raft.store.raft import offline_log
 from gd2raft.store.raft.disk import DiskFull
-from gd2raft.store.raft.errors import SnapshotCorrupt, StorageError
+from gd2raft.store.raft.errors import NEWER, SnapshotCorrupt, StorageError
 from gd2raft.store.raft.offline_log import Salvaged
 
 WARNING = """\
@@ -38,11 +38,7 @@ def main(arguments: list[str]) -> int:
     options = parser().parse_args(arguments)
     state = Path()
     try:
-        state = Path(
-            configuration.load(["--config", options.config] if options.config else [])[
-                0
-            ].localstatedir
-        )
+        state = configuration.of_daemon(options.config).state
         lines, data = _WORK[options.work](state, options)
     except configuration.ConfigError as error:
         print(f"gd2raft: {error}", file=sys.stderr)
@@ -160,12 +156,12 @@ def restore(state: Path, options: argparse.Namespace) -> Outcome:
         raise RecoveryRefused(
             "say as which peer of the pool this one begins (as PEER: id, name or address)"
         )
+    found = export_in(needed(options))
     state.mkdir(parents=True, exist_ok=True, mode=0o700)
     with recover.stopped(state):
         restoring = recover.restore(state, needed(options), options.peer, revoke=options.revoke)
         invitation, revived = asyncio.run(restoring)
     lines, data = went_on(state, invitation)
-    found = offline_log.read_file(needed(options))
     if revived:
         lines.append(
             f"Warning: {revived}. To begin without them, move {state} away and repeat this with `revoke`."
@@ -190,6 +186,11 @@ def begun_at(state: Path) -> str:
 def went_on(state: Path, invitation: recover.PoolInvitation, since: str = "") -> Outcome:
     """`since`: when it was begun, if that was another command."""
     file = state / recover.INVITATION
+    following = (
+        "`gd2 cluster recover follow FILE`"
+        if invitation.former
+        else "move its state folder away, `gd2 cluster recover follow FILE as PEER` (PEER: its name in the export)"
+    )
     lines = [
         *(
             [
@@ -199,7 +200,7 @@ def went_on(state: Path, invitation: recover.PoolInvitation, since: str = "") ->
             else []
         ),
         f"This peer is a pool of one now ({invitation.pool_id}). Start its daemon: volumes and bricks are as they were.",
-        f"On every other peer: copy {file} there (it is secret), stop the daemon, `gd2 cluster recover follow FILE`, start the daemon.",
+        f"On every other peer: copy {file} there (it is secret), stop the daemon, {following}, start the daemon.",
         "Peers that are gone for good: `gd2 peer detach PEER force`, after their bricks were replaced.",
     ]
     return lines, {
@@ -234,15 +235,23 @@ def own_log(state: Path) -> list[str]:
 
 
 def verify(state: Path, options: argparse.Namespace) -> Outcome:
-    try:
-        found = offline_log.read_file(needed(options))
-    except SnapshotCorrupt as error:
-        raise RecoveryRefused(
-            f"{options.file} {error.trouble}: it is no whole export. Make a new one: gd2 cluster export FILE"
-        ) from error
-    except OSError as error:
-        raise RecoveryRefused(f"{options.file} can't be read: {error.strerror}") from error
+    found = export_in(needed(options))
     return ["The file is whole.", *lines_of(found), *caveats(found)], described(found)
+
+
+def export_in(file: Path) -> Salvaged:
+    """Raises RecoveryRefused: the way out of a damaged log snapshot is none for an export."""
+    try:
+        return offline_log.read_file(file)
+    except SnapshotCorrupt as error:
+        way_out = (
+            "upgrade gd2raft on this machine"
+            if NEWER in error.trouble
+            else "it is no whole export. Take another copy, or make a new one while a peer of the pool runs: gd2 cluster export FILE"
+        )
+        raise RecoveryRefused(f"{file} {error.trouble}: {way_out}") from error
+    except OSError as error:
+        raise RecoveryRefused(f"{file} can't be read: {error.strerror}") from error
 
 
 def needed(options: argparse.Namespace) -> Path:

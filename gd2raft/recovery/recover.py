@@ -36,6 +36,7 @@ from gd2raft.store.raft.offline_log import Salvaged
 
 INVITATION, ARCHIVE, IN_ETCD = "recovered-pool.json", "left", "in-etcd"
 FORMER_MAX = 16
+FOLLOW_AS = "gd2 cluster recover follow FILE as PEER"
 
 
 class RecoveryRefused(Exception):
@@ -68,7 +69,8 @@ def stopped(state: Path) -> Iterator[None]:
     """Keep daemons away from the folder. Raises RecoveryRefused when one runs."""
     if not state.is_dir():
         raise RecoveryRefused(
-            f"{state} is no folder: name the daemon's configuration with config FILE"
+            f"{state} is no folder: name the daemon's configuration with config FILE. "
+            f"If it was lost or moved away, follow a recovered pool: {FOLLOW_AS}"
         )
     descriptor = os.open(state / "lock", os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
     try:
@@ -184,7 +186,7 @@ async def _go_on(
     known = peers_of(found.frozen)
     if all(peer.id != peer_id for peer in known):
         raise RecoveryRefused(
-            f"the state that was found does not know the peer {peer_id}: it can't go on with it"
+            f"the state that was found does not know the peer {peer_id}: it can't go on with it. Begin on another peer"
         )
     pool_id, key = str(uuid.uuid4()), secrets.token_hex(32)
     frozen = offline_log.changed(found.frozen, lambda old: _renamed(old, pool_id))
@@ -301,17 +303,9 @@ def follow(state: Path, file: Path, text: str = "") -> str:
     identity = identities.load(state)
     if identity is None and not text:
         raise RecoveryRefused(f"{state} holds no peer: say which one this shall be (as PEER)")
-    if identity is not None and text and identity.peer_id != _named(invitation.peers, text).id:
-        raise RecoveryRefused(
-            f"{state} holds the peer {identity.peer_id}: it can't become another one"
-        )
+    if identity is not None:
+        _check_follows(state, identity, invitation, text)
     peer = _named(invitation.peers, identity.peer_id if identity is not None else text)
-    if identity is not None and identity.pool_id == invitation.pool_id:
-        raise RecoveryRefused("this peer is in that pool already: start its daemon")
-    if identity is not None and all(identity.pool_id != pool.pool_id for pool in invitation.former):
-        raise RecoveryRefused(
-            f"this peer is in the pool {identity.pool_id}, from which that one does not go on: nothing was changed"
-        )
     joined = Identity(
         peer_id=peer.id,
         pool_id=invitation.pool_id,
@@ -328,6 +322,26 @@ def follow(state: Path, file: Path, text: str = "") -> str:
         identities.save(state, joined)
     (state / recovery_notice.TOLD).unlink(missing_ok=True)
     return peer.id
+
+
+def _check_follows(state: Path, identity: Identity, invitation: PoolInvitation, text: str) -> None:
+    """Raises RecoveryRefused. A daemon that was started on an empty folder has made a peer in it."""
+    way_out = f"To give up what the folder holds, move it away; then: {FOLLOW_AS}"
+    if text and identity.peer_id != _named(invitation.peers, text).id:
+        raise RecoveryRefused(
+            f"{state} holds the peer {identity.peer_id}: it can't become another one. {way_out}"
+        )
+    if identity.pool_id == invitation.pool_id:
+        raise RecoveryRefused("this peer is in that pool already: start its daemon")
+    if all(identity.pool_id != pool.pool_id for pool in invitation.former):
+        raise RecoveryRefused(
+            f"the peer in {state} is in the pool {identity.pool_id}, from which that one does not go on: nothing was changed. {way_out}"
+        )
+    if all(identity.peer_id != peer.id for peer in invitation.peers):
+        raise RecoveryRefused(
+            f"the pool that went on does not know the peer {identity.peer_id}, which joined too late. "
+            f"To give up what it has, move {state} away, start the daemon, and probe it from that pool"
+        )
 
 
 def archive(state: Path, pool_id: str, made: list[Path]) -> None:

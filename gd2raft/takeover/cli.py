@@ -7,14 +7,13 @@ import contextlib
 import json
 import shlex
 import sys
-from pathlib import Path
 
 import msgspec
 import structlog
 
 from gd2raft import config as configuration
 from gd2raft.certificates.issuing import CannotIssue
-from gd2raft.config import SERVICE_CONFIG, Config
+from gd2raft.config import Config
 from gd2raft.core.wording import counted
 from gd2raft.peers.identity import IdentityError
 from gd2raft.recovery.recover import RecoveryRefused
@@ -49,8 +48,7 @@ def main(arguments: list[str]) -> int:
     options = parser().parse_args(arguments)
     structlog.configure(logger_factory=structlog.ReturnLoggerFactory())  # stdout is for the result
     try:
-        file = options.config or (SERVICE_CONFIG if Path(SERVICE_CONFIG).exists() else "")
-        config = configuration.load(["--config", file] if file else [])[0]
+        config = configuration.of_daemon(options.config)
         status, lines, data = _WORK[options.work](config, options)
     except configuration.ConfigError as error:
         print(f"gd2raft: {error}", file=sys.stderr)
