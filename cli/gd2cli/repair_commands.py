@@ -81,7 +81,9 @@ def reset_brick(session: Session, words: Parsed) -> None:
         )
         session.show(
             answer,
-            lambda _: f"volume reset-brick: {name}: the brick is away; commit brings it back",
+            lambda _: (
+                f"volume reset-brick: {name}: the brick is away; commit brings it back (with the data that it had: commit force)"
+            ),
         )
         return
     body = {"peerid": peer, "path": path, "force": words.flag("force")}

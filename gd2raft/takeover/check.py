@@ -18,6 +18,7 @@ from gd2raft.takeover.records import TYPES, volume_of
 IN_CLUSTER = "Peer in Cluster"
 ON = ("on", "enable", "yes", "true", "1")
 RESTART = "kill glusterd alone, and start it again (on Debian its service ends the bricks too, unless it has KillMode=process)"
+DETACH = "replace or remove its bricks, then: gluster peer detach {0} (with `force` if further peers are down or rejected)"
 HERE = "this peer"
 STARTED, QUOTAD = "1", "gluster/quotad"
 ALLOW = "auth.allow "
@@ -138,7 +139,7 @@ def _of_processes(folder: GlusterdFolder, running: frozenset[str]) -> Iterator[P
             yield Problem(
                 "brick-down",
                 f"bricks of volume {volume.name} don't run here, and gd2raft will start them: {', '.join(down)}",
-                f"if their disks are being worked on, end that first (gluster volume reset-brick {volume.name} ... commit)",
+                f"if their disks are being worked on, end that first; then: gluster volume reset-brick {volume.name} BRICK BRICK commit force",
             )
     limited = [v.name for v in started if v.info.get(quotas.ON) in ON and folder.own_bricks(v)]
     if limited and QUOTAD not in running:
@@ -260,14 +261,14 @@ def _of_peers(facts: Facts) -> Iterator[Problem]:
                 "peer-rejected",
                 f"{peer.name} is not in the cluster as it should be: {peer.state or 'unknown state'}",
                 f"its volumes may differ from those here: compare `gluster volume info`, and mend it first; "
-                f"or let it go: gluster peer detach {peer.name}",
+                f"or let it go: {DETACH.format(peer.name)}",
             )
         elif not peer.connected:
             yield Problem(
                 "peer-away",
                 f"{peer.name} is disconnected",
                 "start its daemon: gd2raft if it was taken over, else glusterd. "
-                f"If it is gone for good, replace or remove its bricks, then: gluster peer detach {peer.name}",
+                f"If it is gone for good, {DETACH.format(peer.name)}",
             )
 
 

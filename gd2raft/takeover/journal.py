@@ -62,7 +62,8 @@ def load(state: Path) -> Journal | None:
         return None
     except (OSError, msgspec.MsgspecError) as error:
         raise JournalError(
-            f"{state / FILE} can't be read: {error}; restore it from a backup"
+            f"{state / FILE} can't be read: {error}; restore it from a backup, or remove it: "
+            "`gd2 takeover undo` can write glusterd's folder anew"
         ) from error
 
 
