@@ -7,6 +7,7 @@ import contextlib
 import json
 import shlex
 import sys
+from pathlib import Path
 
 import msgspec
 import structlog
