@@ -36,7 +36,7 @@ def change(session: Session, volume: str, wanted: str, *, force: bool) -> None:
     """Brick after brick, until all speak it. Begun again, it goes on from where it was."""
     info = session.get("volumes", volume).data
     serves = info["state"] == "Started" and info["type"] != "Distribute"
-    users = clients(session, volume) if serves else set()
+    users = with_all(clients(session, volume)) if serves else set()
     if wanted == "on":
         session.confirm(
             f"Machines that mount {volume} need a certificate first (gd2 client certificate NAME)"
@@ -90,7 +90,7 @@ def is_healed(session: Session, volume: str, *, dispersed: bool) -> bool:
 def check_clients(session: Session, volume: str, users: set[str], wanted: str) -> None:
     """That nobody was lost, before more bricks follow. Raises Problem."""
     end = time.monotonic() + CLIENTS_S
-    while missing := users - clients(session, volume):
+    while missing := users & with_some(clients(session, volume)):
         if time.monotonic() > end:
             raise Problem(
                 f"not all clients talk to the bricks that changed: {', '.join(sorted(missing))}",
@@ -101,15 +101,28 @@ def check_clients(session: Session, volume: str, users: set[str], wanted: str) -
         time.sleep(LOOK_EVERY_S)
 
 
-def clients(session: Session, volume: str) -> set[str]:
-    """Machines that are connected to every brick."""
+def clients(session: Session, volume: str) -> list[set[str]]:
+    """For each brick, the machines that are connected to it."""
     found = []
     for brick in session.get("volumes", volume, "status", "clients").data:
         using = (
             c for c in (brick.get("details") or {}).get("client", []) if c["name"] not in SERVICES
         )
         found.append({c["hostname"].rpartition(":")[0] for c in using})
-    return set.intersection(*found) if found else set()
+    return found
+
+
+def with_all(clients: list[set[str]]) -> set[str]:
+    return set.intersection(*clients) if clients else set()
+
+
+def with_some(clients: list[set[str]]) -> set[str]:
+    """Machines that lack bricks. One that has none at all has unmounted: it is not waited for.
+
+    >>> with_some([{"whole"}, {"whole", "lost"}, {"whole", "lost"}])
+    {'lost'}
+    """
+    return set().union(*clients) - with_all(clients)
 
 
 def shown(volume: str, found: dict[str, Any], session: Session) -> str:

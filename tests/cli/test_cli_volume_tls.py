@@ -1,0 +1,35 @@
+"""gd2 volume tls: for which clients it waits before more bricks change."""
+
+import pytest
+
+from gd2cli import tls_commands
+
+pytestmark = pytest.mark.fast
+
+VOLUME = "/v1/volumes/v"
+
+
+def connected(*bricks):
+    told = [[{"name": "fuse", "hostname": f"{host}:1023"} for host in hosts] for hosts in bricks]
+    return 200, [{"details": {"client": clients}} for clients in told]
+
+
+@pytest.mark.parametrize(
+    ("afterwards", "code"),
+    [(connected([], []), 0), (connected([], ["web1"]), 1)],
+    ids=["unmounted", "without the changed brick"],
+)
+def test_only_a_client_that_lacks_bricks_stops_the_change(gd2, peer, monkeypatch, afterwards, code):
+    monkeypatch.setattr(tls_commands, "CLIENTS_S", 0.0)
+    peer.answers |= {
+        f"GET {VOLUME}": (200, {"state": "Started", "type": "Replicate"}),
+        f"GET {VOLUME}/status/clients": [connected(["web1"], ["web1"]), afterwards],
+        f"GET {VOLUME}/bricks": (200, [{"online": True}]),
+        f"GET {VOLUME}/heal-count": (200, []),
+        f"POST {VOLUME}/tls": (200, {}),
+        f"GET {VOLUME}/tls": [
+            (200, {"tls": tls, "certificates": ""}) for tls in ("changing", "off")
+        ],
+    }
+    result = gd2("volume", "tls", "v", "off", peers=peer)
+    assert (result.code, "web1" in result.err) == (code, bool(code))
