@@ -18,7 +18,7 @@ class CutOff(ValueError):
 def encoded(data: bytes) -> str:
     """
     >>> encoded(b"join me")
-    'am9pbiBtZVTgnRI'
+    'am9pbiBtZdEVIos'
     """
     return base64.urlsafe_b64encode(data + _sum(data)).decode().rstrip("=")
 

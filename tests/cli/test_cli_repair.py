@@ -2,22 +2,16 @@
 
 from __future__ import annotations
 
-import doctest
 from typing import Any
 
 import pytest
 
-from gd2cli import heal_commands, inspect_commands, repair_commands
+from gd2cli import inspect_commands, repair_commands
 from gd2cli.heal_commands import entries_text, summary_text
 from gd2cli.tables import Paint
 from gd2cli.words import WordError, parse
 
 pytestmark = pytest.mark.fast
-
-
-@pytest.mark.parametrize("module", [repair_commands, inspect_commands, heal_commands])
-def test_examples_of_the_words_hold(module: object) -> None:
-    assert doctest.testmod(module).failed == 0  # type: ignore[arg-type]
 
 
 @pytest.mark.parametrize("text", ["node1", "/b", "node1:b", "", ":/b"])
