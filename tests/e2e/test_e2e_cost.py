@@ -6,6 +6,7 @@ from __future__ import annotations
 
 import contextlib
 import re
+import signal
 from collections import Counter
 
 import pytest
@@ -76,8 +77,10 @@ def test_a_learner_that_starts_asks_the_leader_through_its_upstream(make_pool: M
     leader, voters = pool.leader(), pool[0].get("/v1/cluster/status")["voters"]
     learners = [peer for peer in pool.peers if peer.id not in voters]
     relays = [peer for peer in pool.peers if peer.id in voters and peer is not leader]
+    until(lambda: len({p.status["applied"] for p in pool.peers}) == 1, "all know who votes")
     for learner in learners:
-        learner.kill()
+        # after SIGKILL it lacks its last seconds, and follows the peer that probed it
+        learner.kill(signal.SIGTERM)
     pool.made("v", peers=[pool.peers.index(leader)], by=pool.peers.index(leader), started=False)
     before = sum(sent(peer)["store.read"] for peer in relays)
     for learner in learners:  # each follows another voter, so one of them not the leader

@@ -20,7 +20,6 @@ from gd2raft.gluster_cli.quota_list import write
 from gd2raft.gluster_cli.server import GlusterCli
 from gd2raft.gluster_cli.volume_info import described
 from gd2raft.rest.backend import BrickFacts
-from gd2raft.rest.diagnostics import BrickAnswer
 from gd2raft.rest.schemas import BrickStatus, VolumeInfo
 from gd2raft.sunrpc.backend import Caller, ConnectionInfo
 from gd2raft.sunrpc.dict_codec import decode_text_dict, encode_dict
@@ -269,7 +268,7 @@ def test_get_state_counts_the_clients_only_of_a_brick_that_has_some(rest: Rest) 
     rest.create("v1", "/1", force=True)
     listed = msgspec.convert(rest.get("/v1/volumes/v1/bricks").json[0], BrickStatus)
     brick = msgspec.structs.replace(listed, online=True)
-    answers = [BrickAnswer(info=brick.info, details={"client": [{}] * n}) for n in (0, 2)]
+    answers = [{"client": [{}] * n} for n in (0, 2)]
     assert [brick_lines(brick, told, PEER).get("client_count") for told in answers] == [None, 2]
 
 
