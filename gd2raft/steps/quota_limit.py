@@ -45,10 +45,21 @@ async def undo(context: StepContext, arguments: SetLimit) -> Facts:
         return {}
     # else it has been set through another peer while this undo had to wait
     if before.recorded in (None, _recorded(context, arguments)):
-        async with context.mounted(arguments.volume, CLIENT_PID, MOUNT_S) as root:
-            await in_thread(_restore, arguments, by_gfid(root, arguments.gfid), before)
+        await _set_back(context, arguments, before)
     await in_thread(notes.remove, context, _what(arguments))
     return {}
+
+
+async def _set_back(context: StepContext, arguments: SetLimit, before: Before) -> None:
+    """With bricks down it is left for later: a stuck command would hold the volume's lock against
+    those that bring them back.
+    """
+    try:
+        async with context.mounted(arguments.volume, CLIENT_PID, MOUNT_S) as root:
+            await in_thread(_restore, arguments, by_gfid(root, arguments.gfid), before)
+    except (OSError, StepFailed) as error:
+        why = error.strerror if isinstance(error, OSError) else error
+        raise DiskAway(f"the limit of {arguments.path} could not be set back: {why}") from error
 
 
 def _recorded(context: StepContext, arguments: SetLimit) -> str:
@@ -81,16 +92,8 @@ def _set(context: StepContext, arguments: SetLimit, folder: Path, recorded: str)
 
 
 def _restore(arguments: SetLimit, folder: Path, before: Before) -> None:
-    """With a brick down it is left for later: a stuck command would hold the volume's lock against
-    those that bring the brick back.
-    """
-    try:
-        if folder.is_dir():
-            _write(folder, arguments.name, before.value)
-    except OSError as error:
-        raise DiskAway(
-            f"the limit of {arguments.path} could not be set back: {error.strerror}"
-        ) from error
+    if folder.is_dir():
+        _write(folder, arguments.name, before.value)
 
 
 def _read(folder: Path, name: str) -> str:

@@ -17,7 +17,7 @@ from pool_kit import Pool
 from gd2raft.commands.step_kinds import LimitRoot, SetLimit
 from gd2raft.core import quotas
 from gd2raft.steps import quota_limit, quota_root
-from gd2raft.steps.step import StepFailed
+from gd2raft.steps.step import DiskAway, StepFailed
 
 pytestmark = [
     pytest.mark.fast,
@@ -39,12 +39,15 @@ class Context:
         self.directory.mkdir(parents=True)
         self.pool = Pool(1)
         self.view = self.pool.view
+        self.online = True
 
     @contextlib.asynccontextmanager
     async def mounted(
         self, volume: str, client_pid: int, timeout_s: float, shared: bool = False
     ) -> AsyncIterator[Path]:
         assert client_pid == -5, "the quota xlator refuses its attributes from other clients"
+        if not self.online:
+            raise StepFailed(f"volume {volume} is not there")
         yield self.root
 
     def run(self, step: Callable[..., Any], **more: Any) -> None:
@@ -122,3 +125,13 @@ def test_a_late_undo_leaves_a_limit_that_was_set_since(context: Context) -> None
     context.pool.store(quotas.bucket_key("v", GFID), quotas.QuotaLimits(limits=(since,)))
     context.run(quota_limit.undo, value=NEW)
     assert context.value() == NEW
+
+
+def test_an_undo_that_cant_mount_the_volume_is_left_for_later(context: Context) -> None:
+    context.run(quota_limit.do, value=NEW)
+    context.online = False
+    with pytest.raises(DiskAway, match="volume v is not there"):
+        context.run(quota_limit.undo, value=NEW)
+    context.online = True
+    context.run(quota_limit.undo, value=NEW)
+    assert context.value() == ""
