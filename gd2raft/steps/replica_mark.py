@@ -89,6 +89,7 @@ async def fill(context: StepContext, arguments: MarkReplica) -> Facts:
         except StepFailed as error:  # it may be starting
             problem = str(error)
         await asyncio.sleep(FILL_POLL_S)
+    context.keep_healing(arguments.volume)  # once it begins, one round doesn't fill the files
     raise StepFailed(
         f"self-heal of the new copies of {arguments.path} has not begun: {problem}",
         hint=f"the marks are kept, and it is tried again every ten minutes; look at: gd2 volume status {arguments.volume}; "

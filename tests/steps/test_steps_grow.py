@@ -151,6 +151,17 @@ def test_the_root_is_listed_again_until_self_heal_begins(
 
 
 @pytest.mark.real
+def test_self_heal_that_begins_too_late_is_kept_going_all_the_same(
+    brick: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(replica_mark, "FILL_REPLICA", SimpleNamespace(timeout_s=0))
+    kept: list[str] = []
+    with pytest.raises(StepFailed, match="has not begun"):
+        run("replica.fill", SimpleNamespace(keep_healing=kept.append), arguments(brick))
+    assert kept == ["v"]
+
+
+@pytest.mark.real
 def test_the_listed_root_is_a_link_to_the_lists_own_file(
     brick: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
