@@ -80,7 +80,7 @@ class Loop:
     async def make(self, part: MakeStorage) -> None:
         if is_mounted(part.mount):
             return
-        await asyncio.to_thread(check_mark, part.device_path, part.device)
+        await asyncio.to_thread(check_mark, part.device_path, Mark(part.device, self._peer_id))
         await self.unmake(part)
         draft = f"{command_lines.image(part)}.new"
         await asyncio.to_thread(make_sparse, draft, part.size)
@@ -90,7 +90,7 @@ class Loop:
 
     async def copy(self, part: CloneStorage, timeout_s: float) -> None:
         """The file of the source, whose file system stands still, is copied to a draft."""
-        await asyncio.to_thread(check_mark, part.device_path, part.device)
+        await asyncio.to_thread(check_mark, part.device_path, Mark(part.device, self._peer_id))
         await self.unmake(part)
         await run(command_lines.loop_copy(part), timeout_s)
 
@@ -116,7 +116,7 @@ class Loop:
 
     async def unmake(self, part: MakeStorage) -> None:
         await mounts.unmount(part.mount)
-        await asyncio.to_thread(check_mark, part.device_path, part.device)
+        await asyncio.to_thread(check_mark, part.device_path, Mark(part.device, self._peer_id))
         await asyncio.to_thread(remove, command_lines.image(part))
 
     async def undo_make(self, part: MakeStorage) -> None:
@@ -156,7 +156,8 @@ class Loop:
     def _measure(self, wanted: MeasureDevice) -> int:
         """What is free in the folder's file system, and what our files have of it already."""
         self._check_folder(wanted.path)
-        if (mark := read_mark(wanted.path)) is None or mark.device != wanted.device:
+        mark = device_mark(wanted.path, Mark(wanted.device, self._peer_id))
+        if mark is None or mark.device != wanted.device:
             raise ProvisionFailed(
                 f"folder {wanted.path} is not that of device {wanted.device}",
                 hint="is its disk mounted?",
@@ -232,19 +233,24 @@ def read_mark(folder: str) -> Mark | None:
         ) from error
 
 
-def check_mark(folder: str, device: str) -> None:
+def device_mark(folder: str, own: Mark) -> Mark | None:
+    """Of a folder that is a device already. Raises DeviceAway when it can't be read."""
+    try:
+        return read_mark(folder)
+    except UnreadableMark as error:
+        text = msgspec.json.encode(own).decode()
+        hint = f"is the device's disk mounted there, and well? If only this file is damaged, write into it: {text}"
+        raise DeviceAway(str(error), hint=hint) from error
+
+
+def check_mark(folder: str, own: Mark) -> None:
     """Raises DeviceAway when the device's disk isn't mounted at its folder, or another one is: what
     is made there is lost with the next mount, and what should be removed is not there but on the
     disk that is away."""
-    try:
-        mark = read_mark(folder)
-    except UnreadableMark as error:
+    mark = device_mark(folder, own)
+    if mark is None or mark.device != own.device:
         raise DeviceAway(
-            str(error), hint="is the device's disk mounted there, and well?"
-        ) from error
-    if mark is None or mark.device != device:
-        raise DeviceAway(
-            f"folder {folder} is not that of device {device}: {f'it is that of {mark.device}' if mark else 'it has no mark'}",
+            f"folder {folder} is not that of device {own.device}: {f'it is that of {mark.device}' if mark else 'it has no mark'}",
             hint="is the device's disk mounted there? When it is lost: `gd2 device set DEVICE failed` moves its bricks; then gd2 device remove DEVICE force",
         )
 

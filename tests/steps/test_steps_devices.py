@@ -20,7 +20,7 @@ from gd2raft.commands.step_kinds import DropDevice, MakeStorage, MeasureDevice, 
 from gd2raft.core.devices import Device
 from gd2raft.core.model import BrickClaim
 from gd2raft.devices import command_lines
-from gd2raft.devices.loop_device import MARK, Loop, Mark, make_sparse, write_mark
+from gd2raft.devices.loop_device import MARK, Loop, Mark, check_mark, make_sparse, write_mark
 from gd2raft.devices.lvm import Lvm, check_disk, facts_of
 from gd2raft.devices.run_command import DeviceAway, NotInstalled, ProvisionFailed, run
 from gd2raft.mount_table import is_mounted
@@ -392,3 +392,12 @@ def test_a_brick_in_a_file_is_made_mounted_again_and_taken_away(folder: Path) ->
             await work.mount(brick)
 
     asyncio.run(life())
+
+
+def test_a_damaged_mark_is_mended_as_its_error_says(tmp_path: Path) -> None:
+    own = Mark("d" * 32, ME)
+    (tmp_path / MARK).write_text("{")
+    with pytest.raises(DeviceAway) as caught:
+        check_mark(str(tmp_path), own)
+    (tmp_path / MARK).write_text(caught.value.hint.partition("write into it: ")[2] + "\n")
+    check_mark(str(tmp_path), own)
