@@ -5,6 +5,7 @@ StepFailed, and nothing of it ends the daemon.
 from __future__ import annotations
 
 import asyncio
+import reprlib
 from typing import Any
 
 import msgspec
@@ -51,7 +52,17 @@ async def call(
                 hint="is a disk of this peer full or read-only?",
             ) from error
         raise _broke(name, context, error) from error
-    return _checked(name, facts)
+    try:
+        return _checked(name, facts)
+    except StepFailed as error:
+        log.error(
+            "a step returned what can't be kept",
+            step=name,
+            transaction=context.transaction,
+            why=str(error),
+            facts=reprlib.repr(facts),
+        )
+        raise
 
 
 def _broke(name: str, context: StepContext, error: BaseException) -> StepFailed:

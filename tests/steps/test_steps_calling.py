@@ -11,6 +11,7 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
+from structlog.testing import capture_logs
 
 from gd2raft.core.plan import Arguments, StepKind
 from gd2raft.steps.calling import FACTS_BYTES_MAX, TEXT_CHARS_MAX, call
@@ -102,8 +103,9 @@ def test_an_error_of_the_disk_names_the_file() -> None:
 
 @pytest.mark.parametrize("facts", [None, [1], {"a": object()}, {"a": "x" * FACTS_BYTES_MAX}])
 def test_facts_that_are_no_small_map_are_refused_with_the_steps_name(facts: Any) -> None:
-    with pytest.raises(StepFailed, match=r"theirs\.do returned"):
+    with capture_logs() as logged, pytest.raises(StepFailed, match=r"theirs\.do returned"):
         result_of(lambda: facts)
+    assert [line["step"] for line in logged] == ["theirs.do"], "its hint sends to the log"
 
 
 def test_facts_are_the_same_on_the_leaders_peer_as_on_another() -> None:
