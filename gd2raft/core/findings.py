@@ -193,7 +193,7 @@ CODES = (
         "after about two minutes; never with `storage.health-check-interval` 0",
         "`gd2 volume status VOLUME` has its pid. In state T it is stopped: `kill -CONT PID`. "
         "In state D it waits for its disk: see `dmesg`, or `fsfreeze -u` if it was frozen. Otherwise `kill -9 PID`: it is started again",
-        "ssh {peer} ps -L -o pid,stat,wchan:30,comm -C glusterfsd",
+        "ssh {peer} ps -eLo pid,stat,wchan:30,comm | grep ' [DT]'",
     ),
     Code(
         "SPLIT_BRAIN",
