@@ -46,6 +46,7 @@ from gd2raft.peers.cluster_status import cluster_status
 from gd2raft.peers.peer_client import PeerClient
 from gd2raft.peers.pool_membership import PoolMembership
 from gd2raft.peers.reach import Reach
+from gd2raft.peers.store_backend import snapshot_command
 from gd2raft.peers.token_join import TokenJoin
 from gd2raft.process import installed
 from gd2raft.replication.null_log import NoLog
@@ -210,7 +211,8 @@ class DaemonApi:
             return (self._config.state / service_tls.FOLDER / "ca.pem").read_text()
         except OSError as error:
             raise Unavailable(
-                f"this peer has no certificate for HTTPS: {error.strerror}", hint="its log says why"
+                f"this peer has no certificate for HTTPS: {error.strerror}",
+                hint="restart its daemon: it makes one, or its log says why it can't",
             ) from error
 
     def export(self, *, with_secrets: bool) -> Iterator[bytes]:
@@ -218,7 +220,7 @@ class DaemonApi:
         if isinstance(log, NoLog):
             raise Refused(
                 "this pool keeps its state in etcd",
-                hint="etcdctl snapshot save FILE",
+                hint=snapshot_command(self._config),
                 code="in-etcd",
             )
         try:

@@ -115,7 +115,11 @@ class Context:
         try:
             return await self._world.gluster.mounted_from(volume, path)
         except BrickOpFailed as error:
-            raise StepFailed(str(error), hint=f"gd2 volume status {volume}") from error
+            hint = (
+                f"try again when brick {path} answers: gd2 volume status {volume} shows whether it "
+                "runs, `gd2 health` after two minutes whether it hangs"
+            )
+            raise StepFailed(str(error), hint=hint) from error
 
     async def brick_online(self, path: str, timeout_s: float) -> bool:
         return await self._world.gluster.brick_online(path, timeout_s)

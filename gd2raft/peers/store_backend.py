@@ -8,6 +8,7 @@ etcd is imported only by those who use it.
 from __future__ import annotations
 
 import contextlib
+import shlex
 from collections.abc import Callable
 from pathlib import Path
 from typing import TYPE_CHECKING, Protocol
@@ -154,3 +155,15 @@ async def forget(store: PoolStore, folder: Path) -> None:
     with contextlib.suppress(StoreError):
         await store.destroy()
         log.info("removed from etcd the pool that its last peer left", pool=store.pool)
+
+
+def snapshot_command(config: Config) -> str:
+    """What saves this pool's etcd, typed on this peer. etcdctl takes one endpoint for that."""
+    options = {
+        "endpoints": config.etcdendpoints.strip(", ").partition(",")[0].strip(),
+        "cacert": config.etcdcafile,
+        "cert": config.etcdcertfile,
+        "key": config.etcdkeyfile,
+    }
+    given = (f"--{name}={value}" for name, value in options.items() if value)
+    return shlex.join(("etcdctl", *given, "snapshot", "save", "FILE"))

@@ -69,7 +69,7 @@ def probe(pool: Pool, members: Sequence[Peer] = ()) -> None:
 def test_a_pool_in_etcd_forms_makes_volumes_and_goes_on_when_its_leader_is_killed(
     on_etcd: WithEtcd,
 ) -> None:
-    pool, _ = on_etcd(3)
+    pool, etcd = on_etcd(3)
     probe(pool)
     status = pool[1].status
     assert (status["store"], status["etcd-members"], status["voters"]) == (
@@ -78,6 +78,8 @@ def test_a_pool_in_etcd_forms_makes_volumes_and_goes_on_when_its_leader_is_kille
         [],
     )
     assert "etcd, members e0, e1, e2" in pool[1].gd2_done("cluster", "status").out
+    advice = f"etcdctl --endpoints={etcd.endpoints[0]} snapshot save FILE"
+    assert advice in pool[1].call("GET", "/v1/cluster/export").message
     pool.made("v1", replica=3)
     before = pool.online("v1")
     mount = pool.mount("v1")
