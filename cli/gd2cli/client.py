@@ -37,9 +37,10 @@ from gd2cli.wire import (
 PREFIX = "/v1"
 NOBODY = "no peer answered"
 IN_CLEAR = "asked without TLS"
-READ_S = 35.0
-WRITE_S = 130.0
-"""Longer than the server's own limit for a command: its answer says more than our silence."""
+READ_S, WRITE_S = 38.0, 130.0
+"""Longer than the server's own limits for a read and a command: its answer says more than our
+silence.
+"""
 SERVER_LIMIT_S = 600
 AGAIN_AFTER_S = 0.3
 OTHERS_S, ALONE_S, SENT_S = 2.0, 4.0, 10.0

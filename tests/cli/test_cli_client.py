@@ -19,8 +19,10 @@ from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
 from gd2cli import wire
-from gd2cli.client import Client
+from gd2cli.client import READ_S, WRITE_S, Client
 from gd2cli.settings import Settings
+from gd2raft.rest.backend import Limits
+from gd2raft.rest.server import HANDLER_GRACE_S
 
 START = "POST /v1/volumes/v1/start"
 NO_QUORUM = (503, error("no quorum", code="no-quorum", hint="start more voters"))
@@ -76,7 +78,7 @@ def test_a_read_goes_to_the_next_peer_when_the_first_takes_connections_and_answe
     began = time.monotonic()
     assert gd2("volume", "list", peers=[first, second]).out == "v1\n"
     assert gd2("volume", "list", peers=first).code == 1
-    assert time.monotonic() - began < 15, "its share of the time would be 17 s, and all of it 35 s"
+    assert time.monotonic() - began < 15, "its share of the time would be 19 s, and all of it 38 s"
 
 
 @pytest.mark.usefixtures("impatient")
@@ -406,3 +408,9 @@ def test_no_thread_outlives_its_exchange(peer, monkeypatch):
     peer.answers["GET /v1/volumes"] = lambda seen: (200, [volume_info()] * asking.wait(30))
     Client(Settings((wire.parse_endpoint(peer.url),), secret=SECRET.encode())).get("volumes")
     assert threads and not threads[0].is_alive()
+
+
+def test_it_waits_for_the_servers_own_word_that_the_time_is_over() -> None:
+    """Else a brick that hangs is told as a daemon that doesn't run."""
+    assert Limits().read_s + HANDLER_GRACE_S < READ_S
+    assert Limits().command_s + HANDLER_GRACE_S < WRITE_S
