@@ -55,6 +55,13 @@ CODES = (
         "ssh {peer} df -h",
     ),
     Code(
+        "ETCD_FULL",
+        Severity.ERROR,
+        "the pool is kept in etcd, whose database is full: reads go on, changes are refused",
+        "compact and defragment etcd, or raise its --quota-backend-bytes; then: etcdctl alarm disarm",
+        "gd2 cluster status",
+    ),
+    Code(
         "VOLUME_OFFLINE",
         Severity.ERROR,
         "too few bricks of some set of a volume are online: clients can't reach its files",
@@ -374,7 +381,7 @@ BY_NAME: Mapping[str, Code] = {code.name: code for code in CODES}
 ASKED_MAX = 50
 """In a pool with more peers online, only the voters are asked for their notices."""
 ON_REQUEST = frozenset(
-    {"DISK_FULL", "PEER_STRANGER", "LOG_LOST", "CLIENT_NO_DAEMON", "JOB_FAILING"}
+    {"DISK_FULL", "ETCD_FULL", "PEER_STRANGER", "LOG_LOST", "CLIENT_NO_DAEMON", "JOB_FAILING"}
     | {"PEER_UNREACHABLE", "BRICK_UNREACHABLE", "CLIENT_CUT_OFF", "MOUNT_FAILED", "CLOCK_SKEW"}
 )
 """Found by asking other peers, which a scrape never does: metrics leave them out."""

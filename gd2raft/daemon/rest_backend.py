@@ -46,7 +46,7 @@ from gd2raft.peers.cluster_status import cluster_status
 from gd2raft.peers.peer_client import PeerClient
 from gd2raft.peers.pool_membership import PoolMembership
 from gd2raft.peers.reach import Reach
-from gd2raft.peers.store_backend import snapshot_command
+from gd2raft.peers.store_backend import etcd_notices, snapshot_command
 from gd2raft.peers.token_join import TokenJoin
 from gd2raft.process import installed
 from gd2raft.replication.null_log import NoLog
@@ -197,6 +197,8 @@ class DaemonApi:
         asked = sorted(others - {self.peer_id})
         theirs = await asyncio.gather(*(self._peers.notices(p) for p in asked))
         ours = [*await self._machine.notices(), *member.notices()]
+        if not member.replicates:
+            ours += await etcd_notices(member.store)
         found = dict.fromkeys((n.code, n.peer_id, n.what) for ns in (ours, *theirs) for n in ns)
         return [{"code": code, "peer": peer, "what": what} for code, peer, what in found]
 

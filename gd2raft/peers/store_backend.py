@@ -145,6 +145,14 @@ async def unfit(config: Config, invitation: methods.Invitation) -> str:
     )
 
 
+async def etcd_notices(store: PoolStore) -> list[methods.Notice]:
+    """What health says of the etcd that this store is in."""
+    from gd2raft.store.etcd.store import EtcdStore
+
+    full = isinstance(store, EtcdStore) and await store.is_full()
+    return [methods.Notice("ETCD_FULL", "", "etcd's database is full")] if full else []
+
+
 async def forget(store: PoolStore, folder: Path) -> None:
     """Take a pool that its only peer has left out of etcd. The store is closed."""
     if not (folder / MARK).exists():

@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
 import pytest
+from kit.network import health_says, healthy
 from kit.peer import Peer
 from kit.pool import MakePool, Pool
 from kit.waiting import until
@@ -80,6 +81,10 @@ def test_a_pool_in_etcd_forms_makes_volumes_and_goes_on_when_its_leader_is_kille
     assert "etcd, members e0, e1, e2" in pool[1].gd2_done("cluster", "status").out
     advice = f"etcdctl --endpoints={etcd.endpoints[0]} snapshot save FILE"
     assert advice in pool[1].call("GET", "/v1/cluster/export").message
+    etcd.alarm("ACTIVATE")
+    health_says(pool[1], "ETCD_FULL")
+    etcd.alarm("DEACTIVATE")
+    healthy(pool[1])
     pool.made("v1", replica=3)
     before = pool.online("v1")
     mount = pool.mount("v1")

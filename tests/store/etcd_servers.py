@@ -7,6 +7,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import http.client
+import json
 import os
 import random
 import shutil
@@ -121,13 +122,18 @@ class EtcdServers:
             if process is not None and process.poll() is not None:
                 raise ChildProcessError((self._folder / f"e{number}.log").read_text()[-2000:])
             with contextlib.suppress(OSError, http.client.HTTPException):
-                if b'"true"' in self._health(number):
+                if b'"true"' in self._ask(number, "GET", "/health"):
                     return
             if time.monotonic() >= deadline:
                 raise AssertionError(f"etcd e{number} is not healthy within {START_S:.0f} s")
             time.sleep(0.05)
 
-    def _health(self, number: int) -> bytes:
+    def alarm(self, action: str) -> None:
+        """ACTIVATE or DEACTIVATE the one that a full database raises."""
+        body = {"action": action, "memberID": "1", "alarm": "NOSPACE"}
+        self._ask(0, "POST", "/v3/maintenance/alarm", json.dumps(body))
+
+    def _ask(self, number: int, method: str, path: str, body: str | None = None) -> bytes:
         place = self._places[number]
         connection = http.client.HTTPConnection(place.address, CLIENT, timeout=1)
         sock = place.connect(CLIENT, 1.0)
@@ -135,7 +141,7 @@ class EtcdServers:
             connection.sock = (
                 self.tls.wrap_socket(sock, server_hostname=place.address) if self.tls else sock
             )
-            connection.request("GET", "/health")
+            connection.request(method, path, body)
             return connection.getresponse().read()
         finally:
             connection.close()

@@ -32,6 +32,7 @@ IDLE_MAX = 8
 RANGE, TXN, WATCH = "/v3/kv/range", "/v3/kv/txn", "/v3/watch"
 GRANT, REVOKE, KEEP_ALIVE = "/v3/lease/grant", "/v3/lease/revoke", "/v3/lease/keepalive"
 MEMBERS = "/v3/cluster/member/list"
+ALARMS = "/v3/maintenance/alarm"
 
 
 class BadEndpoint(ValueError):

@@ -61,6 +61,14 @@ class MembersAnswer(msgspec.Struct, frozen=True):
     members: tuple[Member, ...] = ()
 
 
+class Alarm(msgspec.Struct, frozen=True):
+    alarm: str = ""
+
+
+class AlarmsAnswer(msgspec.Struct, frozen=True):
+    alarms: tuple[Alarm, ...] = ()
+
+
 class EtcdEvent(msgspec.Struct, frozen=True):
     """`type` is PUT (left out) or DELETE."""
 

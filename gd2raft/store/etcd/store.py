@@ -19,10 +19,11 @@ from gd2raft.core.lost_state import CREATE_AGAIN
 from gd2raft.store.etcd.commits import Commits
 from gd2raft.store.etcd.election import Election
 from gd2raft.store.etcd.errors import EtcdError, Rejected
-from gd2raft.store.etcd.gateway import MEMBERS, RANGE, TXN, Endpoint, Gateway
+from gd2raft.store.etcd.gateway import ALARMS, MEMBERS, RANGE, TXN, Endpoint, Gateway
 from gd2raft.store.etcd.layout import FORMAT, PREFIX, Layout
 from gd2raft.store.etcd.local_copy import CopyFile
 from gd2raft.store.etcd.messages import (
+    AlarmsAnswer,
     MembersAnswer,
     RangeAnswer,
     TxnAnswer,
@@ -184,6 +185,18 @@ class EtcdStore:
             MEMBERS, {}, MembersAnswer, timeout_s=self._settings.health_timeout_s
         )
         self._members = tuple(sorted(f"etcd:{member.name}" for member in members.members))
+
+    async def is_full(self) -> bool:
+        """Whether etcd refuses changes for want of space; False too when it can't be asked."""
+        if not self._answers:
+            return False
+        try:
+            raised = await self._gateway.call(
+                ALARMS, {}, AlarmsAnswer, timeout_s=self._settings.health_timeout_s
+            )
+        except EtcdError:
+            return False
+        return any(one.alarm == "NOSPACE" for one in raised.alarms)
 
     def _ended(self, task: asyncio.Task[None]) -> None:
         if not task.cancelled() and (error := task.exception()) is not None:
