@@ -23,7 +23,10 @@ from gd2raft.core.users import Role, Scope
 
 LOCK_WAIT_S = 5.0
 """How long a command waits for a held lock before it is refused (409), as GlusterD2 does."""
-REGAIN_QUORUM = "bring the other voters back, or etcd if the pool is kept there: `gd2 cluster status` shows which"
+REGAIN_QUORUM = (
+    "bring the other voters back, or etcd if the pool is kept there: `gd2 cluster status` shows which; "
+    "if the voters are gone for good: `gd2 cluster recover show`"
+)
 
 
 class CommandError(Exception):
