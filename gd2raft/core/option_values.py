@@ -152,13 +152,13 @@ def _percent_or_size(value: str, allowed: Range) -> None:
         return None
     if match and (unit == "b" or (unit and "." in match[1]) or not number.is_integer()):
         raise ValueRefused(
-            "is neither a percentage from 0% to 100% nor a size: a whole number, and KB, MB, GB, TB or PB"
+            "is neither a percentage below 100% nor a size: a whole number, and KB, MB, GB, TB or PB"
         )
     try:
         return _size(text, allowed)
     except ValueRefused as error:
         raise ValueRefused(
-            f"is neither a percentage from 0% to 100% nor a size in its range (as a size it {error})"
+            f"is neither a percentage below 100% nor a size in its range (as a size it {error})"
         ) from None
 
 

@@ -486,6 +486,8 @@ def test_cluster_status_is_one_screen_with_names_roles_and_lag(gd2, peer):
     assert "Revision:  9" in out
     assert [PEER_1, "node1", "leader", "Online"] in [line.split() for line in out.splitlines()]
     assert len(out.splitlines()) < 35
+    assert "more: gd2 peer list" in out and "learner999" not in out
+    assert "learner999" in gd2("peer", "list", peers=peer).out
 
 
 def test_cluster_status_says_which_peer_was_asked_and_whom_it_follows(gd2, peer):
@@ -567,6 +569,15 @@ def test_health_names_the_first_commands_to_type_once_each(gd2, peer):
     assert gd2("health", peers=peer).out.endswith(
         "  BRICK_OFFLINE: mend BRICK_OFFLINE\n    start a\n    start b\n    start c\n"
     )
+
+
+@pytest.mark.parametrize("healthy", [False, True])
+def test_json_has_the_findings_and_notices_that_do_not_fit_a_screen(gd2, peer, healthy):
+    found = [finding("SOME", f"number {i}") for i in range(32)]
+    peer.answers["GET /v1/health"] = (200, health_of(*found) | {"healthy": healthy})
+    told = gd2("health", peers=peer)
+    assert "... and 2 more (--json shows all)" in (told.err if healthy else told.out)
+    assert json.loads(gd2("health", "--json", peers=peer).out)["findings"] == found
 
 
 def test_notices_of_a_healthy_pool_go_to_standard_error(gd2, peer):
