@@ -30,13 +30,13 @@ class Changes:
         """Those whose key begins with one of these (each at least the whole first part of a key),
         in the order of the changes.
         """
-        if self.kinds.isdisjoint(kinds_of(prefixes)):
+        if self.kinds.isdisjoint(_kinds(prefixes)):
             return []
         return [event for event in self.events if event.key.startswith(prefixes)]
 
 
 @functools.cache
-def kinds_of(prefixes: tuple[str, ...]) -> frozenset[str]:
+def _kinds(prefixes: tuple[str, ...]) -> frozenset[str]:
     """The first parts. (They are always the same few, each of a listener.)"""
     return frozenset(prefix.partition("/")[0] for prefix in prefixes)
 
@@ -52,7 +52,7 @@ class Listener(NamedTuple):
 
     @classmethod
     def of(cls, listen: Callable[[Sequence[Event] | None], object], *about: str) -> Listener:
-        return cls(listen, about, kinds_of(about))
+        return cls(listen, about, _kinds(about))
 
 
 def tell(listeners: Iterable[Listener], changes: Changes | None) -> None:

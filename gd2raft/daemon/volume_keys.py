@@ -47,9 +47,7 @@ class Passwords:
 
     def on_events(self, events: Sequence[Event] | None) -> None:
         """None: anything may have changed."""
-        if events is None:
-            self._leads = self._pool.is_open and self._pool.leads()
-        if not self._leads:
+        if not (self._pool.is_open and self._pool.leads()):
             return
         view, names = self._pool.view(), None
         if events is not None and all(event.key.startswith(model.VOLUMES) for event in events):

@@ -18,7 +18,7 @@ import structlog
 
 from gd2raft.commands.registry import commands
 from gd2raft.core import features, model
-from gd2raft.core.changes import Changes, kinds_of
+from gd2raft.core.changes import Changes
 from gd2raft.core.kv import Commit, Event, Expect, Put, Versioned
 from gd2raft.core.membership import (
     FAN_OUT,
@@ -70,8 +70,6 @@ from gd2raft.transaction.resume import Resumer
 from gd2raft.transaction.step_runner import StepRunner
 
 CURRENT_RETRY_S = 0.5
-OWN_KINDS = kinds_of((model.CLUSTER, model.PEERS, model.TRANSACTIONS))
-"""Of the keys whose changes a member acts on itself."""
 
 log = structlog.get_logger("member")
 
@@ -232,8 +230,6 @@ class Member:
         """
         self.online_peers.validity.invalidate()
         self._around.changed(changes)
-        if changes is not None and OWN_KINDS.isdisjoint(changes.kinds):
-            return
         if changes is None or changes.under(model.CLUSTER) or changes.under(model.PEERS):
             self.upgrade.wake()
         if changes is None or changes.under(model.CLUSTER):
