@@ -149,9 +149,11 @@ def _of_pool(view: model.View, seen: Seen) -> Iterator[Finding]:
         what = f"the disk that holds the pool's state is full on peer {name}"
         yield Finding("DISK_FULL", what, About.PEER, name, peer_id)
     for notice in seen.notices:
-        if notice.code == "ETCD_FULL":
+        if notice.code not in BY_NAME:
+            continue  # of a newer daemon
+        if not notice.peer_id:
             yield Finding(notice.code, notice.what, About.POOL)
-        elif notice.code in BY_NAME:
+        else:
             name = _name(view, notice.peer_id)
             yield Finding(notice.code, notice.what, About.PEER, name, notice.peer_id)
     if not seen.quorum and not seen.voters:
