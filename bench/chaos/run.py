@@ -252,7 +252,7 @@ class Chaos:
                 thread.join(clients.GIVE_UP_S + 3 * ANSWER_S)
 
     def _start_clients(self, pool: Pool, stop: threading.Event) -> list[threading.Thread]:
-        prepare_decoding(msgspec.Struct)  # type: ignore[arg-type]  # appenders decode in threads
+        prepare_decoding(msgspec.Struct)  # appenders decode in threads
         count, threads = CLIENTS_PER_PEER * pool.size, []
         for number in range(count):
             seed = f"{self._options.seed} client {number}"

@@ -400,7 +400,7 @@ class BadRecord(ValueError):
     """A stored value that this daemon can't read: names the key and what is wrong with it."""
 
 
-def prepare_decoding(base: type[Record] = Record) -> None:
+def prepare_decoding(base: type[msgspec.Struct] = Record) -> None:
     """Call this before any thread may `load`. msgspec (0.22) analyses a type when it first decodes
     it, and a second thread that decodes the same type meanwhile crashes the process."""
     for type_ in base.__subclasses__():

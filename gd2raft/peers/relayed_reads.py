@@ -15,11 +15,11 @@ from gd2raft.replication.follower import Follower
 from gd2raft.replication.null_log import NoLog
 from gd2raft.rpc import methods
 from gd2raft.rpc.errors import RpcError
-from gd2raft.store.raft.forwarding import decode_answer
+from gd2raft.store.raft.forwarding import READ_INDEX, decode_answer
 from gd2raft.store.raft.raft_store import RaftStore
 
-READ_INDEX, RELAY = b"", b"relay"
-"""Payloads of store.read. A leader of any version takes the second for the first."""
+RELAY = b"relay"
+"""A payload of store.read, which a leader of any version takes for READ_INDEX."""
 
 
 class RelayedReads:

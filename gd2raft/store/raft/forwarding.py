@@ -22,6 +22,7 @@ from gd2raft.store.raft.callbacks import Forward
 from gd2raft.store.raft.client import Answer, Request
 from gd2raft.store.raft.proposer import Lost, NotProposed, Waiting
 
+READ_INDEX = b""
 ASK_CLOCK = b"clock"
 ASK_CLOCK_S = 1.0
 FRESH_S = 10.0

@@ -273,7 +273,7 @@ class RaftStore:
 
     async def forward_read(self, leader: str, deadline: float) -> int | None:
         """The leader's read index; None when it does not give one."""
-        reply = await self._links.forward_read(leader, b"", deadline - self.now())
+        reply = await self._links.forward_read(leader, forwarding.READ_INDEX, deadline - self.now())
         return forwarding.decode_answer(reply).index or None
 
     def require_running(self) -> None:
