@@ -6,11 +6,8 @@ to everything where net.ipv4.ip_nonlocal_bind is set, and being local opens the 
 
 from __future__ import annotations
 
-import contextlib
 import ipaddress
-import os
 import socket
-import struct
 from collections.abc import Callable
 
 from gd2raft.sunrpc.backend import ConnectionInfo
@@ -45,39 +42,6 @@ def is_local_address(host: str) -> bool:
         for entry in entries
         if entry.family in families
     )
-
-
-def is_of_root(info: ConnectionInfo) -> bool:
-    """Whether the other end, on this machine, is a process of root or of this daemon's own user.
-
-    The kernel says whose each socket is; a unix socket's user was asked when it came
-    (daemon/glusterd_socket.py).
-    """
-    if info.is_unix:
-        return True
-    wanted = {f"{address}:{info.peer_port:04X}" for address in _in_proc(info.peer_host)}
-    ours = {f"{address}:{info.local_port:04X}" for address in _in_proc(info.local_address)}
-    # again: the kernel may skip a line while other sockets come and go
-    for table in ("/proc/net/tcp", "/proc/net/tcp6") * 3:
-        with contextlib.suppress(OSError), open(table) as lines:
-            for line in lines:
-                fields = line.split()
-                # the last is the inode; 0: nobody's any more
-                if fields[1] in wanted and fields[2] in ours and fields[9] != "0":
-                    return int(fields[7]) in (0, os.geteuid())
-    return False
-
-
-def _in_proc(host: str) -> tuple[str, ...]:
-    """How /proc/net/tcp and tcp6 write an address: words of 32 bits, each in the machine's order.
-
-    >>> _in_proc("127.0.0.1")
-    ('0100007F', '0000000000000000FFFF00000100007F')
-    """
-    address = ipaddress.ip_address(host)
-    words = struct.unpack(f"={len(address.packed) // 4}I", address.packed)
-    text = "".join(f"{word:08X}" for word in words)
-    return (text, f"{0:016X}FFFF0000{text}") if address.version == 4 else (text,)
 
 
 def describe(

@@ -17,7 +17,6 @@ import msgspec
 
 from gd2raft.sunrpc import messages as m
 from gd2raft.sunrpc import portmap
-from gd2raft.sunrpc.addresses import is_of_root
 from gd2raft.sunrpc.backend import Backend, Caller, GetspecReply, GetspecRequest, Limits, Log
 from gd2raft.sunrpc.backend import Program as OtherProgram
 from gd2raft.sunrpc.connection import Connection, Watch
@@ -31,6 +30,7 @@ from gd2raft.sunrpc.oncrpc import (
     encode_success,
 )
 from gd2raft.sunrpc.recent_clients import RecentClients
+from gd2raft.sunrpc.socket_owner import is_of_root
 from gd2raft.sunrpc.xdr import Reader, XdrError, printable
 
 CALLBACK_PROGRAM, CALLBACK_VERSION, CALLBACK_FETCHSPEC = 52743234, 1, 1

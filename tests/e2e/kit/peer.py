@@ -30,7 +30,7 @@ REST_PORT, PEER_PORT = 24007, 24008
 STOP_S = 20.0
 LOG_TAIL_CHARS = 12_000
 NO_TIME_WAIT = struct.pack("ii", 1, 0)
-"""Each poll would leave a line in /proc/net/tcp, which daemons read for each local client."""
+"""Each poll would leave a socket behind for a minute."""
 
 
 class Answer(NamedTuple):
