@@ -105,11 +105,12 @@ class Hooks:
         (Every daemon does this while it starts, so each folder is read once.)
         """
         version = str(self._scripts.folder)
-        folders = [
-            folder
-            for folder in (str(self._top.parent), str(self._top), version)
-            if os.path.isdir(folder)
-        ]
+        # Others write into the folder above. It is looked at only for HOOKSDIR to come, or to be
+        # linked anew: of a folder that is moved or removed the kernel tells by itself.
+        above = (
+            [] if os.path.isdir(self._top) and not os.path.islink(self._top) else [self._top.parent]
+        )
+        folders = [path for path in map(str, (*above, self._top, version)) if os.path.isdir(path)]
         names = []
         for operation in OPERATIONS if version in folders else ():
             there = _listed(f"{version}/{operation}", folders)
