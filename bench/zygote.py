@@ -136,14 +136,14 @@ class Probe:
     def attach(self) -> None:
         """To the classes, before they are used: a child then has nothing to change."""
         from gd2raft.daemon import daemon
-        from gd2raft.peers import member, pool_switch
+        from gd2raft.peers import following, pool_switch
 
         noted, changed, make_parts = (
             pool_switch.PoolSwitch._committed,
             pool_switch.PoolSwitch._store_changed,
             daemon.Daemon._make_parts,
         )
-        fetched = member.Member._fetch_snapshot
+        fetched = following.Following._fetch_snapshot
 
         def committed(switch: pool_switch.PoolSwitch, frames: Any, hint: Any, opened: Any) -> None:
             noted(switch, frames, hint, opened)
@@ -158,10 +158,10 @@ class Probe:
             if switch.pool.is_open:
                 self._reached(switch.pool.store)
 
-        async def fetch_snapshot(member: member.Member, connection: Any) -> None:
+        async def fetch_snapshot(follows: following.Following, connection: Any) -> None:
             """A log snapshot takes the place of the state, without a change that would be told."""
-            await fetched(member, connection)
-            self._reached(member.store)
+            await fetched(follows, connection)
+            self._reached(follows._store)
 
         def make_parts_and_listen(daemon: daemon.Daemon) -> None:
             make_parts(daemon)
@@ -171,7 +171,7 @@ class Probe:
 
         pool_switch.PoolSwitch._committed = committed  # type: ignore[method-assign,assignment]
         pool_switch.PoolSwitch._store_changed = store_changed  # type: ignore[method-assign,assignment]
-        member.Member._fetch_snapshot = fetch_snapshot  # type: ignore[method-assign,assignment]
+        following.Following._fetch_snapshot = fetch_snapshot  # type: ignore[method-assign,assignment]
         daemon.Daemon._make_parts = make_parts_and_listen  # type: ignore[method-assign,assignment]
 
     def _reached(self, store: Store) -> None:

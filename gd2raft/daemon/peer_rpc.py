@@ -64,7 +64,7 @@ class PeerRpc:
             ),
             methods.FOLLOW_RUN: lambda c, m: pool.member.follower.on_entries(c, unpack(m.payload)),
             methods.FOLLOW_STATE: lambda c, m: pool.member.follower.on_state(c, m),
-            methods.FOLLOW_LEASE: lambda c, m: pool.member.on_lease(c, m),
+            methods.FOLLOW_LEASE: lambda c, m: pool.member.followers.on_lease(c, m),
             methods.FOLLOW_MISSED: self.on_missed,
             methods.FOLLOW_SNAPSHOT: self.on_snapshot,
             methods.COMMAND_RUN: self.on_command,
@@ -103,7 +103,7 @@ class PeerRpc:
         """At once, before anything that follows it on this connection; but a newcomer's waits until
         this peer knows it.
         """
-        reply = self._pool.member.on_follow(connection, request)
+        reply = self._pool.member.followers.on_follow(connection, request)
         return (
             self._follow_later(connection, request, reply) if reply.verdict == "unknown" else reply
         )
@@ -114,7 +114,7 @@ class PeerRpc:
         member = self._pool.member
         arrived = await member.member_list.arrives(connection.peer.peer_id, UNKNOWN_WAIT_S)
         return (
-            member.on_follow(connection, request)
+            member.followers.on_follow(connection, request)
             if arrived and member is self._pool.member and self._pool.is_member(connection)
             else unknown
         )

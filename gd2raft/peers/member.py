@@ -1,5 +1,5 @@
-"""This peer as a member of one pool: its store, who it follows and who follows it, commands and
-votes.
+"""This peer as a member of one pool: its store, and the parts that are told when the state or its
+role changes.
 
 Made anew when the peer joins another pool or is detached; the daemon around it (sockets, processes)
 stays.
@@ -8,8 +8,6 @@ stays.
 from __future__ import annotations
 
 import asyncio
-import itertools
-import random
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 
@@ -19,20 +17,17 @@ import structlog
 from gd2raft.commands.registry import commands
 from gd2raft.core import features, model
 from gd2raft.core.changes import Changes
-from gd2raft.core.kv import Commit, Event, Expect, Put, Versioned
+from gd2raft.core.kv import Commit, Event, Expect, Put
 from gd2raft.core.membership import (
     FAN_OUT,
-    VOTERS_MAX,
-    Candidate,
     VotersWished,
-    upstreams,
-    voters_wanted,
 )
 from gd2raft.core.options import OptionTable
 from gd2raft.core.phases import StepOutcome
 from gd2raft.gluster.hooks import Hooks
 from gd2raft.peers.autopilot import Autopilot
-from gd2raft.peers.exit_check import ExitCheck
+from gd2raft.peers.followers import Followers
+from gd2raft.peers.following import Following
 from gd2raft.peers.health_notices import HealthNotices
 from gd2raft.peers.identity import Identity
 from gd2raft.peers.leader_commands import LeaderCommands
@@ -45,21 +40,18 @@ from gd2raft.peers.relayed_reads import RelayedReads
 from gd2raft.peers.standing import Standing
 from gd2raft.peers.store_backend import PoolStore
 from gd2raft.peers.upgrade import PoolUpgrade
+from gd2raft.peers.vote_candidates import VoteCandidates
 from gd2raft.process import installed
 from gd2raft.replication.catch_up import Missed
-from gd2raft.replication.fan_out import FanOut
 from gd2raft.replication.feed import LARGE_POOL, Feed, State
-from gd2raft.replication.follower import Follower, Upstream
 from gd2raft.replication.null_log import NoLog
 from gd2raft.replication.raft_transport import RaftTransport
-from gd2raft.replication.snapshot_transfer import SnapshotServer, fetch_snapshot
+from gd2raft.replication.snapshot_transfer import SnapshotServer
 from gd2raft.rpc import methods
 from gd2raft.rpc.connection import Connection
-from gd2raft.rpc.errors import RpcError
 from gd2raft.rpc.pool import ConnectionPool
 from gd2raft.steps.registry import abilities, steps
 from gd2raft.store.interface import StoreError
-from gd2raft.store.raft.log import Entry
 from gd2raft.store.raft.raft_store import RaftStore
 from gd2raft.store.state_watch import StateWatch
 from gd2raft.tasks import cancel_tasks
@@ -93,8 +85,7 @@ class Surroundings:
 
 
 class Member:
-    """See the module's docstring. Implements Membership for this one pool, the Guide of the follower,
-    the Lead of the autopilot.
+    """Implements Membership for this one pool, and holds the parts that live as long as it does.
 
     `tls_key`: digest of this peer's public key. `log`: the store again when it replicates a log among the peers, None when the state is kept
     elsewhere: then every peer reads it there, nobody votes or learns here, and what peers follow is
@@ -132,24 +123,24 @@ class Member:
         self.online_peers = OnlinePeers(identity.peer_id)
         self.liveness = self.online_peers.liveness
         self.member_list = MemberList(store)
-        self._fed: Versioned | None = None  # the peers' guard when followers were last checked
         self.standing = Standing(self, self.member_list)
         self._seen_status: tuple[object, ...] = ()
         self._renewal = asyncio.Event()
         self.feed = Feed(self, self.log, self.liveness)
-        self._fan_out = FanOut(self.feed, self)
-        self._exit_check = ExitCheck(self._address_unless_following, self._exited)
         self.snapshots = SnapshotServer(self.log)
-        self.follower = Follower(
-            self, self, self._dial, self._fetch_snapshot, chance=random.Random()
-        )
+        self._watch = StateWatch(store, self._state_changed)
+        self.following = Following(self, self._watch, surroundings.connections, detached)
+        self.follower = self.following.follower
+        self.followers = Followers(self, surroundings.pool_changed)
         self.reads = RelayedReads(self, self.log, self.follower, surroundings.peers)
         self.missed = Missed(
-            self,
+            self.following,
             lambda: (leader := store.status().leader, self.address_of(leader)),
             surroundings.connections,
         )
-        self.autopilot = Autopilot(self.log, self, identity.peer_id, self.wished)
+        self.autopilot = Autopilot(
+            self.log, VoteCandidates(self, surroundings.peers), identity.peer_id, self.wished
+        )
         self.health_notices = HealthNotices(
             self.missing,
             surroundings.prober.ask,
@@ -176,7 +167,6 @@ class Member:
             expedite=self.expedite,
         )
         self._resumer = Resumer(store, self.engine.resume_all, self.feed.tell_all)
-        self._watch = StateWatch(store, self._state_changed)
         self._tasks: list[asyncio.Task[None]] = []
 
     # life
@@ -200,9 +190,8 @@ class Member:
     async def close(self) -> None:
         self.online_peers.validity.invalidate()
         self._watch.close()
-        self._fan_out.close()
+        await self.followers.close()
         await cancel_tasks(*self._tasks)
-        await self._exit_check.close()
         await self.autopilot.close()
         await self.follower.close()
         await self.missed.close()
@@ -297,14 +286,6 @@ class Member:
                 log.info("this peer's record could not be updated, trying again", why=str(error))
                 await asyncio.sleep(CURRENT_RETRY_S)
 
-    def leave_out_gone(self) -> None:
-        """Before entries are sent on: who is removed by one of them must not get what follows it."""
-        if (guard := self.store.get(PEERS_GUARD)) is not self._fed:
-            self._fed = guard
-            for peer_id in self.feed.followers:
-                if self.store.get(model.peer_key(peer_id)) is None:
-                    self.feed.drop(peer_id)
-
     def _note_membership(self, events: Sequence[Event] | None) -> None:
         """What happened to peers' records; None: anything may have."""
         now, first, leads = self._now(), not self.member_list.known_since, self.leads()
@@ -363,7 +344,7 @@ class Member:
                 self.health_notices.forget()
             if begins:  # at once: commands that come now ask who is online
                 self.online_peers.take_over(status.voters, self._now())
-                self._exit_check.suspect(self.online_peers.told_leader)
+                self.followers.exit_check.suspect(self.online_peers.told_leader)
             log.info(
                 "raft" if self.replicates else "etcd",
                 role=status.role,
@@ -393,34 +374,6 @@ class Member:
         """What this peer has to say of others, while it leads."""
         return self.health_notices.notices() if self.leads() else []
 
-    def candidates_for_vote(self) -> list[Candidate]:
-        now = self._now()
-        return [
-            Candidate(
-                id=peer.id,
-                zone=peer.zone or peer.id,
-                gone_s=0.0
-                if peer.id == self.identity.peer_id
-                else self.liveness.gone_s(
-                    peer.id, now, self.member_list.known_since.get(peer.id, now)
-                ),
-                seen_s=self.liveness.seen_s(peer.id, now),
-                unbroken=self.liveness.unbroken(peer.id),
-            )
-            for peer in self._peers_to_weigh()
-        ]
-
-    def _peers_to_weigh(self) -> list[model.Peer]:
-        """All; but in a large pool whose voters could be no better, these and a few others."""
-        view, online, voters, size = self.view(), self.online(), self.voters(), len(self.members())
-        if size > LARGE_POOL and len(voters) == voters_wanted(size, self.wished().voters):
-            voting = list(filter(None, map(view.peer, voters & online)))
-            if len({peer.zone or peer.id for peer in voting}) == len(voters):
-                others = list(itertools.islice((p for p in online if p not in voters), VOTERS_MAX))
-                if len(others) == VOTERS_MAX:  # or the pool would seem small, and want fewer
-                    return [*voting, *filter(None, map(view.peer, others))]
-        return view.peers()
-
     def wished(self) -> VotersWished:
         """How many voters the pool was told to have."""
         cluster = self.view().cluster()
@@ -440,21 +393,6 @@ class Member:
         """Who can lead."""
         return frozenset(self.store.status().voters) if self.replicates else self.members()
 
-    async def lag(self, peer_id: str) -> int:
-        """Entries that the peer lacks; very many when it doesn't answer."""
-        peer = self.view().peer(peer_id)
-        if peer is None:
-            return 1 << 60
-        try:
-            state = await self._around.connections.call(
-                peer.addresses[0], methods.PEER_STATE, methods.Empty(), 2.0, expect_peer_id=peer_id
-            )
-        except RpcError:
-            return 1 << 60
-        return max(0, self.store.status().commit_index - state.index)
-
-    # following (the follower's Guide)
-
     def expedite(self) -> None:
         """Something here waits for what is committed already."""
         if self.replicates and not self.votes():
@@ -463,148 +401,16 @@ class Member:
     def votes(self) -> bool:
         return self.store.status().role != "learner"
 
-    def member_since(self) -> int:
-        return self.identity.joined_index
-
-    def candidates(self) -> list[Upstream]:
-        status = self.store.status()
-        me = self.identity.peer_id
-        members = self.members()
-        if status.role != "learner":
-            chosen = (
-                [status.leader] if status.leader and status.leader != me else sorted(members - {me})
-            )
-        else:
-            chosen = [p for p in upstreams(me, self.known_voters(), members) if p != me] or sorted(
-                members - {me}
-            )
-            # Its log stands still while it is made a voter; if the leader leaves just then, the log
-            # may name only voters that are gone.
-            told = self.online_peers.told_voters
-            chosen += [p for p in told if p not in (me, *chosen, *self.known_voters())]
-        found = [Upstream(p, address) for p in chosen if (address := self.address_of(p))]
-        seeds = () if found and me in members else self.identity.seeds
-        return found + [Upstream("", address) for address in seeds]
-
-    @property
-    def last_applied(self) -> tuple[int, int]:
-        return self.store.last_applied
-
-    def take_entries(self, entries: Sequence[Entry]) -> bool:
-        self._watch.hold()
-        try:
-            return self.log.take_entries(entries)
-        finally:
-            self._watch.release()
-
-    async def accept_entries(self, entries: Sequence[Entry]) -> None:
-        await self.log.accept_entries(entries)
-
-    def below(self) -> frozenset[str]:
-        return self.liveness.below(self._now())
-
-    def heard(self, state: methods.PoolState | None) -> None:
-        if state is None:
-            if self.store.status().role == "learner" and self.online_peers.is_old(self._now()):
-                self.log.note_leader("", 0, False)
-            return
-        self.online_peers.hear(state, self._now())
-        self.standing.name((state.leader, *state.voters))
-        if self.store.status().role == "learner":
-            self.log.note_leader(state.leader, state.term, state.quorum)
-
-    def heard_again(self, now: float) -> None:
-        """The upstream sent something else: what it said last still holds, or it would have said
-        so.
-        """
-        self.online_peers.hear_again(now)
-
-    def removed(self) -> None:
-        self._detached("the pool says that it is no member (any more)")
-
     def address_of(self, peer_id: str) -> str:
         peer = self.view().peer(peer_id)
         return peer.addresses[0] if peer else ""
 
-    def others(self) -> list[model.Peer]:
-        """The other peers of the pool, those first that this one would follow."""
-        first = [upstream.peer_id for upstream in self.candidates()]
-        ranked = sorted(
-            self.members() - {self.identity.peer_id},
-            key=lambda p: (first.index(p) if p in first else len(first), p),
-        )
-        view = self.view()
-        return [peer for p in ranked if (peer := view.peer(p)) is not None]
-
-    async def _dial(self, address: str, peer_id: str) -> Connection:
-        self.standing.name([peer_id])
-        connections = self._around.connections
-        connection = await connections.dial(
-            address,
-            expect_peer_id=peer_id or None,
-            timeout_s=3.0,
-            on_close=lambda _: self.follower.wake(),
-        )
-        if not peer_id:
-            self.standing.name_seed(connection)
-        return connection
-
-    async def _fetch_snapshot(self, connection: Connection) -> None:
-        await fetch_snapshot(connection, self.log)
-
-    # being followed
-
-    def on_follow(
-        self, connection: Connection, request: methods.FollowRequest
-    ) -> methods.FollowReply:
-        peer_id = connection.peer.peer_id
-        status = self.store.status()
-        leader_address = self.address_of(status.leader) if status.leader else ""
-        if peer_id not in self.members():
-            index, _ = self.store.last_applied
-            removed = (
-                0 < request.member_since <= index
-                and status.quorum
-                and self.identity.peer_id in self.members()
-            )
-            return methods.FollowReply(
-                "removed" if removed else "unknown", status.leader, leader_address
-            )
-        if not request.frames and status.role != "leader":
-            return methods.FollowReply("not-leader", status.leader, leader_address)
-        if request.frames and self.log.entries_after(request.index, 1) is None:
-            return methods.FollowReply("snapshot", status.leader, leader_address)
-        self.feed.subscribe(
-            connection, peer_id, request.index, entries=request.frames, runs=request.runs
-        )
-        self.follower.came()
-        self._fan_out.follower_came()
-        return methods.FollowReply("ok", status.leader, leader_address)
-
-    def on_lease(self, connection: Connection, lease: methods.Lease) -> None:
-        self.feed.lease(connection, lease)
-        # the leader must hear who came before their old lease ends, and who went for its event
-        if lease.came or lease.below or lease.went:
-            self.follower.came()
-
     def on_connection_closed(self, connection: Connection) -> None:
-        if connection.peer.peer_id in self.feed.followers:
-            self._exit_check.suspect(connection.peer.peer_id)
-        self.feed.unsubscribe(connection)
+        self.followers.on_connection_closed(connection)
         self.snapshots.forget(connection)
         # others come and go: one that only asked, or found somebody else than it looked for
         if self.transport.came_by(connection):
             self.log.lost(connection.peer.peer_id)
-
-    def _address_unless_following(self, peer_id: str) -> str:
-        return "" if peer_id in self.feed.followers else self.address_of(peer_id)
-
-    def _exited(self, peer_id: str) -> None:
-        self.liveness.exited(peer_id)
-        self.feed.tell_all()
-        self._around.pool_changed()
-        if self.follower.upstream:
-            self.follower.wake()
 
     # soft state
 

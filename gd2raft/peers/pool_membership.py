@@ -143,7 +143,7 @@ class PoolMembership:
         return self.view().peer(self.peer_id)
 
     def others(self) -> list[model.Peer]:
-        return self.member.others()
+        return self.member.following.others()
 
     # who is a member of it: for the peer RPC
 

@@ -169,7 +169,7 @@ class PoolSwitch:
         for store in opened:
             ours = self.pool.is_open and self.pool.member.store is store
             if ours and (self.pool.member.feed.is_followed or store.is_voter):
-                self.pool.member.leave_out_gone()
+                self.pool.member.followers.leave_out_gone()
                 unfinished = len(entries) == 1 and leaves_open(store.last_events)
                 if unfinished or len(entries) > 1:
                     store.flush_commit()

@@ -382,10 +382,13 @@ class Feed:
         self, followers: Mapping[Connection, Subscriber], older_s: float, moved_s: float
     ) -> News:
         """What is to be said to whom of them: if there is news, or when nothing was said to it for
-        `older_s`; `moved_s` if the news are only who came and went.
+        `older_s`; `moved_s` if the news are only who came and went, or that an election has begun:
+        its result follows in a moment.
         """
         now, online, state = self._now(), self._member.online(), self._member.soft_state()
         news = News(now, state, online)
+        leader, _, quorum, _, _ = state
+        changed_s = moved_s if quorum and not leader else 0.0
         # by what was told before: mostly one for all
         encoded: dict[frozenset[str] | None, Notice] = {}
         for connection, subscriber in followers.items():
@@ -394,7 +397,7 @@ class Feed:
             if subscriber.told_online is not online and subscriber.told_online == online:
                 subscriber.told_online = online
             if (
-                subscriber.told != state
+                (subscriber.told != state and silent_s >= changed_s)
                 or silent_s >= older_s
                 or (subscriber.told_online is not online and silent_s >= moved_s)
             ):

@@ -237,14 +237,22 @@ class Follower:
             if self._guide.leads():
                 await self._pause(None)
                 continue
-            votes = self._guide.votes()
+            place, held = self._place(), False
             for upstream in self._targets():
-                if self._guide.leads() or self._guide.votes() != votes or await self._try(upstream):
+                held = await self._try(upstream)
+                if held or self._place() != place:
                     times = 1.0
-                    break  # who is right to follow may have changed meanwhile
+                    break
             self._guide.heard(None)
-            await self._pause(times * self._chance.uniform(*RETRY_S))
-            times = min(RETRY_GROWS * times, RETRY_TIMES_MAX)
+            # A voter goes to a new leader at once; the many learners of a lost upstream don't.
+            if self._place() == place or (held and not self._guide.votes()):
+                await self._pause(times * self._chance.uniform(*RETRY_S))
+                times = min(RETRY_GROWS * times, RETRY_TIMES_MAX)
+
+    def _place(self) -> tuple[bool, bool, list[Upstream]]:
+        """This peer's role, and a voter's first choice."""
+        votes = self._guide.votes()
+        return self._guide.leads(), votes, self._guide.candidates()[:1] if votes else []
 
     def _targets(self) -> list[Upstream]:
         hint, self._leader_hint = self._leader_hint, None
@@ -271,7 +279,8 @@ class Follower:
             log.debug("can't follow the upstream peer", upstream=upstream.address, error=str(error))
             return False
         try:
-            await self._follow(connection)
+            while await self._follow(connection):
+                pass
         except (RpcError, TimeoutError, OSError, ValueError) as error:
             # also: no space for what it sent, or no sense in it
             log.info(
@@ -288,7 +297,10 @@ class Follower:
             await connection.close("done following")
         return held
 
-    async def _follow(self, connection: Connection) -> None:
+    async def _follow(self, connection: Connection) -> bool:
+        """Whether to ask again on this connection: after a snapshot, and in another role. Its
+        upstream would begin to miss this peer while it dials anew.
+        """
         self._queue = asyncio.Queue()
         self._connection = connection
         self.upstream = connection.peer.peer_id
@@ -302,15 +314,19 @@ class Follower:
         reply = await connection.call(methods.FOLLOW_OPEN, request, timeout_s=OPEN_TIMEOUT_S)
         if reply.verdict == "snapshot":
             await self._fetch_snapshot(connection)
-            self._wake.set()  # open again at once, now from the snapshot's index
-            return
+            return self._sink.last_applied[0] > index
         if reply.verdict != "ok":
             self._refused(reply)
-            return
+            return False
         self._unknown_since = None
         self._held = True
         log.info("following", upstream=self.upstream, entries=request.frames, index=index)
-        await self._hold(connection, votes=not request.frames)
+        votes = not request.frames
+        await self._hold(connection, votes=votes)
+        if connection.closed or self._guide.leads() or self._guide.votes() == votes:
+            return False
+        candidates = [upstream.peer_id for upstream in self._guide.candidates()]
+        return not candidates or self.upstream in candidates
 
     def _refused(self, reply: methods.FollowReply) -> None:
         now = self._now()

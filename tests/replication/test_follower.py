@@ -33,8 +33,10 @@ class Line:
         self.closed = False
         self.remote = peer_id
         self.leases = 0
+        self.asked: list[Any] = []
 
     async def call(self, method: object, request: object, timeout_s: float) -> methods.FollowReply:
+        self.asked.append(request)
         return methods.FollowReply("ok", "v1", "")
 
     def notify(self, method: object, message: object) -> bool:
@@ -417,4 +419,46 @@ def test_who_sends_what_makes_no_sense_is_left_for_another(error: Exception) -> 
         peer.follower.on_entries(await peer.follows("v1", 1), entries_of(1))
         await peer.follows("v2", 2)
 
+    play(peer, body)
+
+
+def test_a_peer_that_is_given_a_vote_or_loses_it_keeps_its_connection_to_the_leader() -> None:
+    """On a busy machine the leader would miss it for longer than it waits, and call it down."""
+    peer, voting = Peer("v1"), [False]
+    peer.votes = lambda: voting[0]
+
+    async def body(peer: Peer) -> None:
+        line = await peer.follows("v1", 1)
+        for number, votes in enumerate((True, False), 2):
+            await until(peer.waits)
+            voting[0] = votes
+            peer.follower.wake()
+            await until(lambda number=number: len(line.asked) == number)
+        assert [request.frames for request in line.asked] == [True, False, True]
+        assert peer.lines == [line] and not line.closed
+
+    play(peer, body)
+
+
+def test_a_voter_goes_to_a_new_leader_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Not after it has asked everybody else, nor after a pause."""
+    monkeypatch.setattr(follower, "RETRY_S", (60.0, 60.0))
+    peer = Peer("l1", "l2", "l3")
+    peer.votes = lambda: True
+
+    async def dial(address: str, peer_id: str) -> Any:
+        peer.lines.append(Line(peer_id))
+        if peer_id.startswith("l"):
+            peer.wanted = ("v1",)  # elected meanwhile
+            raise OSError("it does not answer")
+        return peer.lines[-1]
+
+    async def body(peer: Peer) -> None:
+        await peer.follows("v1", 2)
+        peer.wanted = ("v2",)
+        peer.follower.wake()
+        await peer.follows("v2", 3)
+        assert [line.remote for line in peer.lines] == ["l1", "v1", "v2"]
+
+    peer.follower._dial = dial
     play(peer, body)

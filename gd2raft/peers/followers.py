@@ -1,0 +1,104 @@
+"""This peer as an upstream: who may follow it, and what it means when a follower goes.
+
+What they are sent is replication/feed.py's.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import Protocol
+
+from gd2raft.core import model
+from gd2raft.core.kv import Versioned
+from gd2raft.core.liveness import Liveness
+from gd2raft.membership import Membership
+from gd2raft.peers.exit_check import ExitCheck
+from gd2raft.peers.member_list import PEERS_GUARD
+from gd2raft.peers.store_backend import PoolStore
+from gd2raft.replication.fan_out import FanOut
+from gd2raft.replication.feed import Feed
+from gd2raft.replication.follower import Follower
+from gd2raft.replication.null_log import NoLog
+from gd2raft.rpc import methods
+from gd2raft.rpc.connection import Connection
+from gd2raft.store.raft.raft_store import RaftStore
+
+
+class Member(Membership, Protocol):
+    log: RaftStore | NoLog
+    feed: Feed
+    follower: Follower
+    liveness: Liveness
+
+    @property
+    def store(self) -> PoolStore: ...
+    def members(self) -> frozenset[str]: ...
+    def known_voters(self) -> Sequence[str]: ...
+
+
+class Followers:
+    """`went`: is told when a daemon was found to have exited."""
+
+    def __init__(self, member: Member, went: Callable[[], None]) -> None:
+        self._member = member
+        self._feed = member.feed
+        self._went = went
+        self._fed: Versioned | None = None  # the peers' guard when followers were last checked
+        self._fan_out = FanOut(member.feed, member)
+        self.exit_check = ExitCheck(self._address_unless_following, self._exited)
+
+    async def close(self) -> None:
+        self._fan_out.close()
+        await self.exit_check.close()
+
+    def on_follow(
+        self, connection: Connection, request: methods.FollowRequest
+    ) -> methods.FollowReply:
+        member, peer_id = self._member, connection.peer.peer_id
+        status, members = member.store.status(), member.members()
+        leader = status.leader, member.address_of(status.leader) if status.leader else ""
+        if peer_id not in members:
+            index, _ = member.store.last_applied
+            knows = 0 < request.member_since <= index and status.quorum
+            removed = knows and member.peer_id in members
+            return methods.FollowReply("removed" if removed else "unknown", *leader)
+        if not request.frames and status.role != "leader":
+            return methods.FollowReply("not-leader", *leader)
+        if request.frames and member.log.entries_after(request.index, 1) is None:
+            return methods.FollowReply("snapshot", *leader)
+        self._feed.subscribe(
+            connection, peer_id, request.index, entries=request.frames, runs=request.runs
+        )
+        member.follower.came()
+        self._fan_out.follower_came()
+        return methods.FollowReply("ok", *leader)
+
+    def on_lease(self, connection: Connection, lease: methods.Lease) -> None:
+        self._feed.lease(connection, lease)
+        # the leader must hear who came before their old lease ends, and who went for its event
+        if lease.came or lease.below or lease.went:
+            self._member.follower.came()
+
+    def on_connection_closed(self, connection: Connection) -> None:
+        if connection.peer.peer_id in self._feed.followers:
+            self.exit_check.suspect(connection.peer.peer_id)
+        self._feed.unsubscribe(connection)
+
+    def leave_out_gone(self) -> None:
+        """Before entries are sent on: who is removed by one of them must not get what follows it."""
+        store = self._member.store
+        if (guard := store.get(PEERS_GUARD)) is not self._fed:
+            self._fed = guard
+            for peer_id in self._feed.followers:
+                if store.get(model.peer_key(peer_id)) is None:
+                    self._feed.drop(peer_id)
+
+    def _address_unless_following(self, peer_id: str) -> str:
+        return "" if peer_id in self._feed.followers else self._member.address_of(peer_id)
+
+    def _exited(self, peer_id: str) -> None:
+        self._member.liveness.exited(peer_id)
+        self._feed.tell_all()
+        self._went()
+        if self._member.follower.upstream:
+            self._member.follower.wake()

@@ -1,0 +1,164 @@
+"""This peer as a follower: whom it follows, and where what it hears from there goes.
+
+The Guide and the Sink of replication/follower.py, which holds the connection.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import random
+from collections.abc import Callable, Sequence
+from typing import Protocol
+
+from gd2raft.core import model
+from gd2raft.core.membership import upstreams
+from gd2raft.membership import Membership
+from gd2raft.peers.identity import Identity
+from gd2raft.peers.online_peers import OnlinePeers
+from gd2raft.peers.standing import Standing
+from gd2raft.peers.store_backend import PoolStore
+from gd2raft.replication.follower import OPEN_TIMEOUT_S, Follower, Upstream
+from gd2raft.replication.null_log import NoLog
+from gd2raft.replication.snapshot_transfer import fetch_snapshot
+from gd2raft.rpc import methods
+from gd2raft.rpc.connection import Connection
+from gd2raft.rpc.pool import ConnectionPool
+from gd2raft.store.raft.log import Entry
+from gd2raft.store.raft.raft_store import RaftStore
+from gd2raft.store.state_watch import StateWatch
+
+ELECTION_S = 1.0
+"""So long a voter without a leader dials nobody: the handshakes would delay the election."""
+ASKED_MAX = 8
+"""Then it asks the voters and so many others a round who leads, and whether it was detached."""
+
+
+class Member(Membership, Protocol):
+    identity: Identity
+    log: RaftStore | NoLog
+    online_peers: OnlinePeers
+    standing: Standing
+
+    @property
+    def store(self) -> PoolStore: ...
+    def members(self) -> frozenset[str]: ...
+    def votes(self) -> bool: ...
+    def known_voters(self) -> Sequence[str]: ...
+
+
+class Following:
+    """`detached(why)`: the pool says that this peer is no member."""
+
+    def __init__(
+        self,
+        member: Member,
+        watch: StateWatch,
+        connections: ConnectionPool,
+        detached: Callable[[str], None],
+    ) -> None:
+        self._member = member
+        self._store = member.store
+        self._online = member.online_peers
+        self._watch = watch
+        self._connections = connections
+        self._detached = detached
+        self._now = asyncio.get_running_loop().time
+        self._leaderless_since: float | None = None
+        self._chance = random.Random()
+        self.leads = member.leads
+        self.votes = member.votes
+        self.accept_entries = member.log.accept_entries
+        self.heard_again = member.online_peers.hear_again
+        self.follower = Follower(self, self, self._dial, self._fetch_snapshot, chance=self._chance)
+
+    # whom
+
+    def candidates(self) -> list[Upstream]:
+        member = self._member
+        chosen = self._of_voter() if self.votes() else self._of_learner()
+        if chosen is None:
+            return []
+        found = [Upstream(p, address) for p in chosen if (address := member.address_of(p))]
+        seeds = () if found and member.peer_id in member.members() else member.identity.seeds
+        return found + [Upstream("", address) for address in seeds]
+
+    def _of_voter(self) -> list[str] | None:
+        """None: nobody, for the moment."""
+        status, me = self._store.status(), self._member.peer_id
+        if status.leader:
+            self._leaderless_since = None
+            return None if status.leader == me else [status.leader]
+        self._leaderless_since = self._leaderless_since or self._now()
+        if self._now() - self._leaderless_since < ELECTION_S:
+            return None
+        voters = sorted({*status.voters} - {me})
+        rest = sorted(self._member.members() - {me, *voters})
+        if len(rest) > ASKED_MAX:
+            rest[1:] = self._chance.sample(rest[1:], ASKED_MAX - 1)  # the first choice stays
+        return voters + rest
+
+    def _of_learner(self) -> list[str]:
+        me, members = self._member.peer_id, self._member.members()
+        voters = self._member.known_voters()
+        chosen = [p for p in upstreams(me, voters, members) if p != me] or sorted(members - {me})
+        # Its log stands still while it is made a voter; if the leader leaves just then, the log
+        # may name only voters that are gone.
+        return chosen + [p for p in self._online.told_voters if p not in (me, *chosen, *voters)]
+
+    def others(self) -> list[model.Peer]:
+        """The other peers of the pool, those first that this one would follow."""
+        first = [upstream.peer_id for upstream in self.candidates()]
+        ranked = sorted(
+            self._member.members() - {self._member.peer_id},
+            key=lambda p: (first.index(p) if p in first else len(first), p),
+        )
+        return list(filter(None, map(self._member.view().peer, ranked)))
+
+    async def _dial(self, address: str, peer_id: str) -> Connection:
+        self._member.standing.name([peer_id])
+        connection = await self._connections.dial(
+            address,
+            expect_peer_id=peer_id or None,
+            timeout_s=OPEN_TIMEOUT_S,
+            on_close=lambda _: self.follower.wake(),
+        )
+        if not peer_id:
+            self._member.standing.name_seed(connection)
+        return connection
+
+    # what it tells
+
+    def member_since(self) -> int:
+        return self._member.identity.joined_index
+
+    @property
+    def last_applied(self) -> tuple[int, int]:
+        return self._store.last_applied
+
+    def below(self) -> frozenset[str]:
+        return self._online.liveness.below(self._now())
+
+    # what it hears
+
+    def take_entries(self, entries: Sequence[Entry]) -> bool:
+        self._watch.hold()
+        try:
+            return self._member.log.take_entries(entries)
+        finally:
+            self._watch.release()
+
+    async def _fetch_snapshot(self, connection: Connection) -> None:
+        await fetch_snapshot(connection, self._member.log)
+
+    def heard(self, state: methods.PoolState | None) -> None:
+        if state is None:
+            if not self.votes() and self._online.is_old(self._now()):
+                self._member.log.note_leader("", 0, False)
+            return
+        self._online.hear(state, self._now())
+        self._member.standing.name((state.leader, *state.voters))
+        if not self.votes():
+            self._member.log.note_leader(state.leader, state.term, state.quorum)
+
+    def removed(self) -> None:
+        self._detached("the pool says that it is no member (any more)")

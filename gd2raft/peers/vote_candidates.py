@@ -1,0 +1,67 @@
+"""What the leader knows of each peer's fitness for a vote: the Lead of the autopilot."""
+
+from __future__ import annotations
+
+import asyncio
+import itertools
+from typing import Protocol
+
+from gd2raft.core import model
+from gd2raft.core.liveness import Liveness
+from gd2raft.core.membership import VOTERS_MAX, Candidate, VotersWished, voters_wanted
+from gd2raft.membership import Membership
+from gd2raft.peers.member_list import MemberList
+from gd2raft.peers.peer_client import PeerClient
+from gd2raft.replication.feed import LARGE_POOL
+
+UNKNOWN_LAG = 1 << 60
+
+
+class Member(Membership, Protocol):
+    liveness: Liveness
+    member_list: MemberList
+
+    def voters(self) -> frozenset[str]: ...
+    def wished(self) -> VotersWished: ...
+
+
+class VoteCandidates:
+    def __init__(self, member: Member, peers: PeerClient) -> None:
+        self._member = member
+        self._peers = peers
+        self.leads, self.voters, self.online = member.leads, member.voters, member.online
+
+    def candidates_for_vote(self) -> list[Candidate]:
+        now, liveness = asyncio.get_running_loop().time(), self._member.liveness
+        since = self._member.member_list.known_since
+        return [
+            Candidate(
+                id=peer.id,
+                zone=peer.zone or peer.id,
+                gone_s=0.0
+                if peer.id == self._member.peer_id
+                else liveness.gone_s(peer.id, now, since.get(peer.id, now)),
+                seen_s=liveness.seen_s(peer.id, now),
+                unbroken=liveness.unbroken(peer.id),
+            )
+            for peer in self._peers_to_weigh()
+        ]
+
+    def _peers_to_weigh(self) -> list[model.Peer]:
+        """All; but in a large pool whose voters could be no better, these and a few others."""
+        view, online, voters = self._member.view(), self.online(), self.voters()
+        size = len(self._member.member_list.members())
+        if size > LARGE_POOL and len(voters) == voters_wanted(size, self._member.wished().voters):
+            voting = list(filter(None, map(view.peer, voters & online)))
+            if len({peer.zone or peer.id for peer in voting}) == len(voters):
+                others = list(itertools.islice((p for p in online if p not in voters), VOTERS_MAX))
+                if len(others) == VOTERS_MAX:  # or the pool would seem small, and want fewer
+                    return [*voting, *filter(None, map(view.peer, others))]
+        return view.peers()
+
+    async def lag(self, peer_id: str) -> int:
+        """Entries that the peer lacks; very many when it doesn't answer."""
+        state = await self._peers.state(peer_id)
+        if state is None:
+            return UNKNOWN_LAG
+        return max(0, self._member.store.status().commit_index - state.index)
