@@ -41,8 +41,7 @@ def glusterds() -> Iterator[int]:
         if not entry.name.isdigit():
             continue
         with contextlib.suppress(OSError):
-            here = all(_same(entry, name) for name in ("mnt", "net"))
-            if here and (entry / "comm").read_text().strip() == "glusterd" and _alive(entry):
+            if (entry / "comm").read_text().strip() == "glusterd" and lives_here(entry):
                 yield int(entry.name)
 
 
@@ -50,12 +49,20 @@ def glusterd_runs() -> bool:
     return any(glusterds())
 
 
+def lives_here(process: Path) -> bool:
+    """Whether a thread of /proc/PID is left, in our namespaces. Raises OSError when it is gone.
+
+    A killed process looks like a zombie once its first thread has ended, but one that hangs on a
+    disk keeps its ports and files open.
+    """
+    for thread in (process / "task").iterdir():
+        with contextlib.suppress(OSError):  # one that has ended has no namespaces
+            return all(_same(thread, name) for name in ("mnt", "net"))
+    return False
+
+
 def _same(entry: Path, namespace: str) -> bool:
     return os.readlink(entry / "ns" / namespace) == os.readlink(f"/proc/self/ns/{namespace}")
-
-
-def _alive(entry: Path) -> bool:
-    return bool((entry / "cmdline").read_bytes())  # a zombie has none
 
 
 def command_of(pid: int) -> tuple[str, ...]:
@@ -80,7 +87,10 @@ def end_glusterd() -> None:
                 os.kill(pid, number)
         if _gone():
             return
-    raise ServiceError("glusterd does not end: look at it with ps; its disk may hang")
+    raise ServiceError(
+        "glusterd does not end: does a disk hang? Then `ps -eL -o pid,stat,comm` has a thread of it "
+        "in state D. Repeat this command when it has ended"
+    )
 
 
 def _gone() -> bool:
