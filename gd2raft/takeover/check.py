@@ -336,7 +336,7 @@ def _of_volume(volume: GlusterdVolume) -> Iterator[Problem]:
             yield Problem(
                 code,
                 f"volume {name} {what}, which gd2raft does not have",
-                WAYS_OUT.get(code, "move its data to another volume, and delete {0}").format(name),
+                WAYS_OUT[code].format(name),
             )
     try:
         if info["type"] in TYPES:
@@ -349,7 +349,13 @@ def _of_volume(volume: GlusterdVolume) -> Iterator[Problem]:
         )
 
 
+MOVE_DATA = (
+    "move its data to another volume, and delete {0}. Read the files with GlusterFS 5 or older: "
+    "later ones may mount it, but can't put them together"
+)
 WAYS_OUT = {
+    "tier": MOVE_DATA,
+    "stripe": MOVE_DATA,
     "rdma": "stop it, and: gluster volume set {0} config.transport tcp",
     "nfs": "export it with NFS-Ganesha, and: gluster volume set {0} nfs.disable on",
     "nfs-ganesha": "export it in NFS-Ganesha's own configuration, and: gluster nfs-ganesha disable. "

@@ -45,6 +45,8 @@ def test_everything_that_stands_against_it_is_told_at_once_with_its_name(tmp_pat
     }
     assert told.keys() == named.keys()
     assert all(name in told[code] for code, name in named.items()), told
+    (tier,) = (problem for problem in check.problems(facts) if problem.code == "tier")
+    assert "GlusterFS 5 or older" in tier.hint, "a later one would copy broken files"
 
 
 def test_a_copy_that_differs_is_named_with_the_peers_that_have_the_newest() -> None:
