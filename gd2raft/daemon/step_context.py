@@ -142,7 +142,8 @@ class Context:
                 self._world.gluster.volfiles.client_volfile(volume), volume
             )
         except AskFailed as error:
-            raise StepFailed(str(error), hint=f"gd2 volume heal {volume.name} info") from error
+            hint = error.hint or f"gd2 volume heal {volume.name} info"
+            raise StepFailed(str(error), hint=hint) from error
 
     async def ask(
         self, volume: model.Volume, ask: str, arguments: dict[str, Any], peers: list[str]
