@@ -63,10 +63,11 @@ def unavailable(error: StoreError) -> Unavailable:
 def stuck(record: Transaction, revision: int) -> Failed:
     """The answer to the caller of a transaction that is stuck since that revision."""
     first = record.problems[0] if record.problems else {}
+    how = f" ({first['hint']})" if first.get("hint") else ""
     return Failed(
         f"{record.command} failed ({record.cause.get('error', 'interrupted')}) and could not be undone"
         f" (transaction {record.id}): {first.get('error', '')}",
-        hint=f"mend that peer, then: gd2 transaction resume {record.id}; `gd2 transaction abort {record.id}` leaves it to the peer and frees its locks",
+        hint=f"mend that peer{how}, then: gd2 transaction resume {record.id}; `gd2 transaction abort {record.id}` leaves it to the peer and frees its locks",
         code="stuck",
         fields={
             "peer-id": first.get("peer", ""),

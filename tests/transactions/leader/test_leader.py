@@ -104,6 +104,16 @@ async def test_a_failed_step_is_told_with_peer_step_cause_and_hint(pool: EngineP
 
 
 @scenario
+async def test_the_advice_of_a_step_that_is_stuck_says_how_to_mend_its_peer(
+    pool: EnginePool,
+) -> None:
+    pool.fails = lambda step, undo: msgspec.structs.replace(broken(step), hint="upgrade it")
+    with pytest.raises(Failed, match="could not be undone") as caught:
+        await pool.run("volume-create", **CREATE)
+    assert "mend that peer (upgrade it), then" in caught.value.hint
+
+
+@scenario
 async def test_a_failed_undo_is_told_as_stuck_with_both_reasons_and_the_way_out(
     pool: EnginePool,
 ) -> None:
