@@ -90,6 +90,8 @@ class LeaderCommands:
             await self._keep_quorum_without(peer)
             await self._autopilot.retire(peer.id)
         except StoreError as error:
+            if self._store.status().role != "leader":
+                raise NotLeader(f"the leader changed: {error}") from error
             raise Refused(
                 f"peer {peer.hostname} votes and could not be relieved of it: {error}",
                 hint=f"try again; if it stays, {REGAIN_QUORUM}",
@@ -120,7 +122,7 @@ class LeaderCommands:
         if not successor:
             raise NotFound(
                 "this peer leads, and no other one can take over",
-                hint="bring another peer of the pool back first",
+                hint="try again when another peer is online and has caught up: `gd2 cluster status` shows the same revision on both",
                 http=503,
             )
         await self._store.transfer_leadership(successor)

@@ -127,3 +127,28 @@ def test_the_last_peer_of_a_pool_that_another_founded_can_join_again(make_pool: 
     until(lambda: len(founder.peers()) == 1, "the founder is a pool of one")
     until(lambda: founder.must("POST", "/v1/peers", {"addresses": [last.address]}), "it joins")
     pool.whole()
+
+
+DEPOSED = """
+from gd2raft.peers.leader_commands import LeaderCommands
+usual = LeaderCommands._without_vote
+async def deposed(self, peer, call):
+    heir = {*self._store.status().voters} - {peer.id, self._membership.peer_id}
+    if call.initiator == self._membership.peer_id:
+        await self._store.transfer_leadership(heir.pop())
+    return await usual(self, peer, call)
+LeaderCommands._without_vote = deposed
+"""
+"""A leader that is asked to detach a peer loses the lead just before it takes that peer's vote."""
+
+
+def test_nobody_is_told_to_ask_the_leader_when_it_changes_during_a_detach(
+    make_pool: MakePool,
+) -> None:
+    pool = make_pool(3)
+    for peer in pool.peers:
+        peer.altered(DEPOSED, after_imports=True)
+    asked = pool.start().form().leader()
+    leaver = next(peer for peer in pool.peers if peer is not asked)
+    asked.gd2_done("peer", "detach", leaver.address)
+    assert len(asked.peers()) == 2

@@ -566,7 +566,7 @@ class RaftStore:
     def require_leader(self) -> Voter:
         self.require_running()
         if self._voter is None or not self._voter.core.is_leader:
-            raise NoLeader("this peer does not lead: ask the leader")
+            raise NoLeader("this peer does not lead")
         return self._voter
 
     # the end

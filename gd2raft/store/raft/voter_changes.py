@@ -76,9 +76,7 @@ class VoterChanges:
         """
         voter = self._store.require_leader()
         if peer == self._store.peer:
-            raise StoreError(
-                "a leader does not remove itself: transfer the leadership first, then ask the new leader"
-            )
+            raise StoreError("a leader does not remove itself")
         if peer in voter.core.log.config.voters:
             await self._change_voters(
                 lambda voters: tuple(v for v in voters if v != peer), self._store.now() + timeout_s
