@@ -24,7 +24,6 @@ from gd2raft.core.findings import ASKED_MAX, Finding
 from gd2raft.core.kv import ABSENT, Commit, Event, Expect, Put
 from gd2raft.core.options import OptionTable
 from gd2raft.core.plan import (
-    REGAIN_QUORUM,
     Failed,
     Moved,
     OutcomeUnknown,
@@ -58,6 +57,7 @@ from gd2raft.store.interface import Watch as StoreWatch
 from gd2raft.store.raft import snapshot
 from gd2raft.tasks import wait_event
 from gd2raft.transaction.messages import Done
+from gd2raft.transaction.results import unavailable
 from gd2raft.transaction.wait_for_revision import ON_ITS_WAY_S, expected
 from gd2volgen.tables import option_table_of
 
@@ -313,7 +313,7 @@ class DaemonApi:
         except StoreOutcomeUnknown as error:
             raise OutcomeUnknown(str(error), hint="look before you try again") from error
         except StoreError as error:
-            raise Unavailable(str(error), hint=REGAIN_QUORUM) from error
+            raise unavailable(error) from error
         if result.outcome != "done":
             raise Moved("it was changed by another request meanwhile", hint="try again", http=409)
 

@@ -56,7 +56,7 @@ def unavailable(error: StoreError) -> Unavailable:
     """The answer when the store took no change: for want of voters, or of space or a sound disk."""
     if isinstance(error, NoQuorum | NoLeader):
         return Unavailable(str(error), hint=REGAIN_QUORUM)
-    hint = "ask another peer if the fault is this peer's; one of etcd has to be mended there"
+    hint = "try again, at another peer if this one's daemon stops; a fault of etcd has to be mended first"
     return Unavailable(str(error), hint=hint)
 
 

@@ -152,3 +152,22 @@ def test_nobody_is_told_to_ask_the_leader_when_it_changes_during_a_detach(
     leaver = next(peer for peer in pool.peers if peer is not asked)
     asked.gd2_done("peer", "detach", leaver.address)
     assert len(asked.peers()) == 2
+
+
+NO_COMMITS = """
+from gd2raft.store.raft.raft_store import RaftStore
+from gd2raft.store.interface import StoreError
+usual = RaftStore.commit
+async def busy(self, commit, **words):
+    if any(put.key.startswith("invitations/") for put in commit.put):
+        raise StoreError("too many commits are in flight")
+    return await usual(self, commit, **words)
+RaftStore.commit = busy
+"""
+
+
+def test_recovery_is_not_advised_while_the_pool_has_its_quorum(make_pool: MakePool) -> None:
+    pool = make_pool(1)
+    pool[0].altered(NO_COMMITS, after_imports=True)
+    told = pool.start()[0].gd2("peer", "invite").err
+    assert "in flight" in told and "try again" in told and "recover" not in told
