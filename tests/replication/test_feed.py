@@ -395,6 +395,12 @@ async def test_a_large_pool_is_not_woken_for_each_who_comes_but_a_new_leader_is_
     feed._member.soft_state = lambda: ("another", *STATE[1:])
     feed.tell_all()
     assert line.states[-1].leader == "another"
+    feed._member.soft_state = lambda: ("", *STATE[1:])
+    feed.tell_all()
+    assert line.states[-1].leader == "another", "an election wakes nobody, its result will"
+    feed._member.soft_state = lambda: ("", 4, False, *STATE[3:])
+    feed.tell_all()
+    assert not line.states[-1].quorum
 
 
 def test_what_changed_is_small_however_many_are_online() -> None:
