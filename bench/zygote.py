@@ -30,7 +30,7 @@ from bench import holes, immortal, warm
 from bench.board import Board
 
 if TYPE_CHECKING:
-    from gd2raft.daemon.daemon import Daemon
+    from gd2raft.daemon.parts import Parts
     from gd2raft.store.interface import Store
 
 PR_SET_PDEATHSIG = 1
@@ -131,17 +131,17 @@ class Probe:
     def __init__(self, board: Board) -> None:
         self._board = board
         self._zygote = os.getpid()
-        self._daemons: dict[int, Daemon] = {}
+        self._daemons: dict[int, Parts] = {}
 
     def attach(self) -> None:
         """To the classes, before they are used: a child then has nothing to change."""
-        from gd2raft.daemon import daemon
+        from gd2raft.daemon.parts import Parts
         from gd2raft.peers import following, pool_switch
 
         noted, changed, make_parts = (
             pool_switch.PoolSwitch._committed,
             pool_switch.PoolSwitch._store_changed,
-            daemon.Daemon._make_parts,
+            Parts.__init__,
         )
         fetched = following.Following._fetch_snapshot
 
@@ -163,27 +163,27 @@ class Probe:
             await fetched(follows, connection)
             self._reached(follows._store)
 
-        def make_parts_and_listen(daemon: daemon.Daemon) -> None:
-            make_parts(daemon)
+        def make_parts_and_listen(parts: Parts, *given: Any) -> None:
+            make_parts(parts, *given)
             if os.getpid() != self._zygote:
-                self._daemons[int(daemon.config.state.parent.name)] = daemon
+                self._daemons[int(parts.config.state.parent.name)] = parts
             asyncio.get_running_loop().add_signal_handler(signal.SIGUSR2, self._tell)
 
         pool_switch.PoolSwitch._committed = committed  # type: ignore[method-assign,assignment]
         pool_switch.PoolSwitch._store_changed = store_changed  # type: ignore[method-assign,assignment]
         following.Following._fetch_snapshot = fetch_snapshot  # type: ignore[method-assign,assignment]
-        daemon.Daemon._make_parts = make_parts_and_listen  # type: ignore[method-assign,assignment]
+        Parts.__init__ = make_parts_and_listen  # type: ignore[method-assign,assignment]
 
     def _reached(self, store: Store) -> None:
-        for number, daemon in self._daemons.items():
-            pool = daemon.switch.pool
+        for number, parts in self._daemons.items():
+            pool = parts.pool
             if pool.is_open and pool.member.store is store:
                 self._board.reached(number, store.revision, time.monotonic())
 
     def _tell(self) -> None:
-        for daemon in self._daemons.values():
-            place = daemon.config.state.parent
-            said = {method: tally.as_dict() for method, tally in daemon.traffic.by_method.items()}
+        for parts in self._daemons.values():
+            place = parts.config.state.parent
+            said = {method: tally.as_dict() for method, tally in parts.traffic.by_method.items()}
             new = place / "traffic.new"
             new.write_text(json.dumps(said))
             new.replace(place / "traffic.json")

@@ -1,7 +1,7 @@
 """What other peers may ask of this one as a member of their pool: the log, commands and steps.
 Messages of the RPC to the daemon's own types and back.
 
-Other parts answer for themselves: each has `handlers()`, and daemon.py joins them. How this peer
+Other parts answer for themselves: each has `handlers()`, and parts.py joins them. How this peer
 asks others is in peers/peer_client.py.
 """
 

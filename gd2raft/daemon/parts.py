@@ -1,0 +1,436 @@
+"""Makes the parts of a daemon, and hands each the others that it needs.
+
+The only place that knows them all. A new part is made in one of the `_make_` methods, and gets a line
+in `_connect` if it has `handlers()`, follows the state or has work of its own.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import random
+import secrets
+import socket
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from typing import Any, Protocol
+
+import structlog
+
+from gd2raft.certificates.service_tls import ServiceTls, Shown
+from gd2raft.certificates.volume_tls import Member, VolumeTls
+from gd2raft.config import Config
+from gd2raft.core import heketi, model, secret_changes, throughput
+from gd2raft.core.addresses import host_of, hosts_of
+from gd2raft.core.changes import Changes, Listener, tell, volumes_in
+from gd2raft.core.kv import Event
+from gd2raft.daemon import glusterd_socket, heap, volume_keys
+from gd2raft.daemon.device_evacuation import Evacuation
+from gd2raft.daemon.machine import Machine
+from gd2raft.daemon.metrics import DaemonMetrics
+from gd2raft.daemon.network_checks import NetworkChecks
+from gd2raft.daemon.peer_rpc import PeerRpc
+from gd2raft.daemon.request_facts import RequestFacts
+from gd2raft.daemon.rest_backend import DaemonApi
+from gd2raft.daemon.step_context import StepWorld
+from gd2raft.daemon.volume_queries import VolumeQueries
+from gd2raft.devices.manager import MOUNTS, Storage
+from gd2raft.gluster import tls_files
+from gd2raft.gluster.heal_trigger import HealTrigger
+from gd2raft.gluster.hooks import Hooks
+from gd2raft.gluster.reconciler import Reconciler
+from gd2raft.gluster.server_quorum import ServerQuorum
+from gd2raft.gluster.volfile_watch import VolfileWatch
+from gd2raft.gluster.volume_clients import volume_clients
+from gd2raft.gluster_cli.glusterd_info import GlusterdInfo
+from gd2raft.gluster_cli.server import GlusterCli
+from gd2raft.observe.observer import Observer
+from gd2raft.peers.address_change import Mover, Movers
+from gd2raft.peers.duplicate_identity import RUNS_TWICE, DuplicateIdentity
+from gd2raft.peers.member import Surroundings
+from gd2raft.peers.names import Names
+from gd2raft.peers.own_info import OwnInfo
+from gd2raft.peers.peer_client import PeerClient, explain
+from gd2raft.peers.pool_membership import PoolMembership
+from gd2raft.peers.pool_switch import PoolSwitch
+from gd2raft.peers.probe import Prober
+from gd2raft.peers.probed import Probed
+from gd2raft.peers.reach import Reach
+from gd2raft.peers.recovery_notice import RecoveryNotifier
+from gd2raft.peers.secret_change import SecretChange
+from gd2raft.peers.token_join import TokenJoin
+from gd2raft.peers.upgrade import is_too_old, too_old
+from gd2raft.process import ProcessManager
+from gd2raft.process.mount import MountPlace
+from gd2raft.rest.heketi.tokens import Keys
+from gd2raft.rest.server import RestServer
+from gd2raft.rpc.errors import HelloRefused, RemoteError
+from gd2raft.rpc.hello import HelloInfo, HelloPolicy, Refusal
+from gd2raft.rpc.pool import ConnectionPool
+from gd2raft.rpc.server import RpcServer
+from gd2raft.rpc.traffic import Traffic
+from gd2raft.steps import notes
+from gd2raft.steps.registry import steps
+from gd2raft.sunrpc.brickop import BrickOpClient
+from gd2raft.sunrpc.server import SunRpcServer
+from gd2raft.transaction.step_locks import StepLocks
+from gd2raft.transaction.step_runner import StepRunner
+from gd2raft.transaction.undo_worker import UndoWorker
+from gd2volgen.tables import option_table
+
+
+class Worker(Protocol):
+    """A part with work of its own. It is started once this peer is sure to run only here."""
+
+    def start(self) -> None: ...
+
+    async def close(self) -> None: ...
+
+
+class Parts:
+    def __init__(
+        self,
+        config: Config,
+        pool: PoolMembership,
+        spawn: volume_keys.Spawn,
+        stop: Callable[..., None],
+    ) -> None:
+        self.config = config
+        self.pool = pool
+        self._spawn = spawn
+        self._stop = stop
+        self.service_tls = ServiceTls(config.state, self._shown, public=Path(config.rundir))
+        self.traffic = Traffic()
+        self.names = Names()
+        self.hooks = Hooks(
+            folder=Path(config.hooksdir),
+            state=config.state,
+            membership=pool,
+            on_change=lambda: pool.member.renew(),
+        )
+        self.own_info = OwnInfo(config, pool, self.hooks)
+
+        self._make_peer_rpc(config, pool)
+        self._make_peer_changes(config, pool)
+        self._make_gluster(config, pool)
+        self._make_steps(config, pool)
+        self._make_pool_switch(config, pool)
+        self._make_servers(config, pool)
+        self._connect(config, pool)
+
+    def _make_peer_rpc(self, config: Config, pool: PoolMembership) -> None:
+        self.duplicates = DuplicateIdentity(
+            self.own_info.hello,
+            lambda peer_id: [(c.peer, c.remote) for c in self.rpc.connections_from(peer_id)],
+        )
+        self.policy = HelloPolicy(
+            own_info=self.own_info.hello,
+            key_for=self.own_info.key_for,
+            fits=pool.fits,
+            accept=self._accept_peer,
+            accept_join=lambda hello: None,
+            join_secret=self.own_info.join_secret,
+            token=lambda key_id: self.tokens.secret_of(key_id),
+            guest_key=pool.guest_key,
+        )
+        self.rpc = RpcServer(
+            config.peer_host,
+            config.peer_port,
+            self.policy,
+            {},
+            traffic=self.traffic,
+            explain=explain,
+            on_close=pool.connection_closed,
+            standing=pool,
+            tls=lambda: pool.tls.listener,
+            ready=pool.switched,
+        )
+        self.connections = ConnectionPool(
+            self.policy,
+            {},
+            local_address=config.peer_host or None,
+            traffic=self.traffic,
+            explain=explain,
+            on_refused=self._refused,
+            others=lambda at: (*pool.all_addresses(at), *self.names.remembered(at)),
+            standing=pool,
+            tls=lambda: pool.tls.dialer,
+            clear_text=pool.clear_text,
+        )
+        self.peers = PeerClient(pool, self.connections, self.rpc)
+
+    def _make_peer_changes(self, config: Config, pool: PoolMembership) -> None:
+        """Joining, new addresses, and the notice of a recovery."""
+        self.prober = Prober(self.connections, self.own_info.join_secret, config.store, self.names)
+        self.tokens = TokenJoin(
+            config, pool, self.prober, lambda request, user: self.api.add_peer(request, user)
+        )
+        self.movers = Movers(pool, self.connections, config.store)
+        self.mover = Mover(
+            pool,
+            self.connections,
+            lambda address: self.movers.record(pool.peer_id, self.own_info.instance, address),
+            self._refused,
+            lambda: self.gluster.changed(None),
+            host=config.peer_host,
+            port=config.peer_port,
+            client_port=config.client_port,
+            chance=random.Random(),
+        )
+        self.recovery_notifier = RecoveryNotifier(pool, self.policy, config.peer_host or None)
+
+    def _make_gluster(self, config: Config, pool: PoolMembership) -> None:
+        rundir, logdir = Path(config.rundir), Path(config.logdir)
+        client_host = config.client_host or "127.0.0.1"  # for GlusterFS's processes on this peer
+        self.processes = ProcessManager(
+            rundir=config.rundir,
+            logdir=config.logdir,
+            log=structlog.get_logger("process"),
+            terminate=terminate,
+            on_change=self._process_changed,
+            base_port=config.baseport,
+            max_port=config.maxport,
+        )
+        self.mounts = MountPlace(
+            host=client_host, port=config.client_port, rundir=rundir, logdir=logdir
+        )
+        self.quorum = ServerQuorum(
+            membership=pool,
+            running=lambda path: self.processes.status(path).online,
+            on_change=lambda: self.gluster.changed(None),
+        )
+        self.gluster = Reconciler(
+            membership=pool,
+            host=client_host,
+            port=config.client_port,
+            bind_address=config.client_host,
+            workdir=config.state,
+            processes=self.processes,
+            mounts=self.mounts,
+            misplaced=self.mover.misplaced,
+            quorum=self.quorum,
+            certificates=VolumeTls(config.state, self._member),
+        )
+        self.volfiles = VolfileWatch(
+            pool, lambda v: self.gluster.volfiles.client_volfile(v, trusted=False)
+        )
+        self.healing = HealTrigger(pool, self.processes)
+        self.queries = VolumeQueries(pool, self.peers, self.gluster, self.processes, self.mounts)
+
+    def _make_steps(self, config: Config, pool: PoolMembership) -> None:
+        """What runs the steps of transactions, and the devices that they work on."""
+        self.storage = Storage(
+            membership=pool,
+            folder=config.state / MOUNTS,
+            forbidden=(config.state, Path(config.rundir)),
+            on_mounted=lambda: self.gluster.changed(None),
+        )
+        self.evacuation = Evacuation(
+            membership=pool,
+            run=pool.run,
+            pending=self.queries.pending_heals,
+            heal=self.queries.launch_heal,
+        )
+        world = StepWorld(
+            config=config,
+            pool=pool,
+            gluster=self.gluster,
+            healing=self.healing,
+            hooks=self.hooks,
+            mounts=self.mounts,
+            storage=self.storage,
+            prober=self.prober,
+            queries=self.queries,
+        )
+        kinds, locks = {name: step.kind for name, step in steps().items()}, StepLocks()
+        self.undo_worker = UndoWorker(pool, world.do, kinds, locks, notes.NotesOnDisk(config.state))
+        self.step_runner = StepRunner(
+            pool, world.do, kinds, locks, self.undo_worker.make_way, lambda: pool.member.expedite()
+        )
+
+    def _make_pool_switch(self, config: Config, pool: PoolMembership) -> None:
+        surroundings = Surroundings(
+            connections=self.connections,
+            peers=self.peers,
+            steps=self.step_runner,
+            prober=self.prober,
+            hooks=self.hooks,
+            names=self.names,
+            options=option_table(),
+            changed=self._state_changed,
+            pool_changed=self._pool_changed,
+        )
+        self.switch = PoolSwitch(
+            config,
+            pool,
+            surroundings,
+            self.rpc,
+            self.duplicates,
+            switched=self._switched,
+            spawn=self._spawn,
+            stop=self._stop,
+        )
+
+    def _make_servers(self, config: Config, pool: PoolMembership) -> None:
+        """REST, ONC RPC of GlusterFS and its command, and the observer that they report from."""
+        facts = RequestFacts(
+            config, pool, self.prober, self.movers, self.queries, self.names, self.own_info.instance
+        )
+        self.machine = Machine(config, pool, self.processes)
+        reach = Reach(pool, self.connections, self.names)
+        self.network = NetworkChecks(
+            pool,
+            self.peers,
+            reach,
+            self.machine,
+            lambda volume: volume_clients(volume, pool.peer_id, self.processes, self.sunrpc),
+        )
+        self.api = DaemonApi(
+            config,
+            pool,
+            self.peers,
+            self.gluster,
+            self.queries,
+            facts,
+            self.machine,
+            self.tokens,
+            self.network,
+            reach,
+        )
+        self.rest = RestServer(
+            self.api,
+            auth_required=config.restauth,
+            heketi_keys=Keys(admin=config.heketi_admin_key, user=config.heketi_user_key),
+            metrics=DaemonMetrics(pool, self.processes, self.traffic),
+            quorum_lost_at=lambda: self.observer.quorum_lost_at(),
+        )
+        self.quota_list = glusterd_socket.quota_list(
+            config.glusterdsocket, self.mounts, self.gluster.serve_quota
+        )
+        self.glusterd_info = GlusterdInfo(pool)
+        cli = GlusterCli(self.api, self.rest.ask, lambda: secrets.token_hex(16), self.quota_list)
+        self.sunrpc = SunRpcServer(
+            self.gluster.volfiles, log=structlog.get_logger("sunrpc"), programs=[cli]
+        )
+        self.gluster.server = self.sunrpc
+        self.observer = Observer(
+            pool,
+            self.processes,
+            sunrpc=self.sunrpc,
+            host=config.client_host,
+            certificate_ends=tls_files.certificate_ends,
+            notices=self.machine.notices,
+            ask=self.queries.answer,
+            ask_clients=self.network.reports,
+        )
+        self.queries.asks[throughput.ASK] = self.observer.history.answer
+
+    def _connect(self, config: Config, pool: PoolMembership) -> None:
+        """Which parts answer peers, follow the state, have work of their own, and are closed."""
+        for part in (
+            PeerRpc(pool, self.step_runner, config.state, self.machine, self._stop),
+            Probed(config, pool, self.switch, self.own_info, self.tokens.is_of_token),
+            self.tokens,
+            self.movers,
+            self.network,
+            self.queries,
+            self.volfiles,
+        ):
+            self.rpc.serve(part.handlers())
+            self.connections.serve(part.handlers())
+        secret_change = SecretChange(pool, self.service_tls.wake, self._spawn)
+        self.passwords = volume_keys.Passwords(pool, self._spawn)
+        certificates = volume_keys.Certificates(pool, self.gluster.certificates, self._spawn)
+        self._listeners = [
+            Listener.of(self.passwords.on_events, *self.passwords.about),
+            Listener.of(certificates.on_events, *certificates.about),
+            Listener.of(secret_change.on_events, secret_changes.CHANGES, secret_changes.DUE),
+            Listener.of(self.undo_worker.on_events, model.LEFTOVERS, model.TRANSACTIONS),
+            Listener.of(self.storage.on_events, model.DEVICES, model.SPACES),
+            Listener.of(self.evacuation.on_events, model.DEVICES, model.SPACES),
+            Listener.of(self.rest.on_events, heketi.OPERATIONS),
+            Listener.of(self.glusterd_info.on_events, model.CLUSTER),
+            Listener.of(self.hooks.on_events, model.RESULTS),
+            Listener.of(self._peers_changed, model.PEERS),
+            Listener.of(heap.Trim().later, model.PEERS),
+            Listener.of(self.observer.on_events, *Observer.about),
+        ]
+        self.workers: list[Worker] = [
+            self.gluster,
+            self.hooks,
+            self.quorum,
+            self.undo_worker,
+            self.evacuation,
+            self.observer,
+        ]
+        self.to_close: list[Any] = [
+            *(self.names, self.rpc, self.connections, self.processes, self.switch, self.network),
+            *(self.storage, self.step_runner, *self.workers, self.healing, self.sunrpc, self.rest),
+        ]
+
+    # what happens to several parts
+
+    def _pool_changed(self) -> None:
+        self.observer.pool_changed()
+        self.passwords.pool_changed()
+
+    def _process_changed(self, key: str) -> None:
+        self.gluster.rebalances.process_changed(key)
+        self.observer.process_changed()
+
+    def _accept_peer(self, hello: HelloInfo) -> Refusal | None:
+        """A daemon that proved the pool's key: neither a second one of its peer, nor too old. (A
+        program that is no peer has no level.)
+        """
+        if (verdict := self.duplicates.verdict(hello)) or self.pool.is_guest(hello.peer_id):
+            return verdict
+        return too_old(self.pool.feature_level(), hello)
+
+    def _refused(self, error: HelloRefused | RemoteError) -> None:
+        if is_too_old(self.pool.peer_id, error.code, error.message):
+            self._stop(error.message)
+        if error.code == RUNS_TWICE and self.duplicates.refused(asyncio.get_running_loop().time()):
+            self._stop(error.message)
+
+    def _shown(self) -> Shown:
+        """For whom this peer's certificate for clients is."""
+        identity, record = self.pool.identity, self.pool.own_record()
+        names = (*hosts_of(record), *map(host_of, record.client_addresses)) if record else ()
+        hosts = ("localhost", "127.0.0.1", "::1", socket.gethostname(), self.config.client_host)
+        return Shown(
+            identity.pool_id,
+            (identity.pool_key, self.pool.secret),
+            identity.peer_id,
+            tuple(dict.fromkeys(host for host in (*hosts, *names) if host and host.isascii())),
+            secret_changes.chain(self.pool.view(), self.pool.secret),
+        )
+
+    def _member(self) -> Member:
+        identity = self.pool.identity
+        return Member(identity.pool_id, identity.pool_key, identity.peer_id)
+
+    def _switched(self) -> None:
+        self.service_tls.wake()
+        self.processes.claim_unknown()
+        self.gluster.changed(None)
+
+    def _peers_changed(self, events: Sequence[Event] | None) -> None:
+        own = model.peer_key(self.pool.peer_id)
+        if events is None or any(event.key == own for event in events):
+            self.service_tls.wake()
+            self.mover.wake()
+
+    def _state_changed(self, changes: Changes | None) -> None:
+        """None: anything may have changed. Bricks and clients follow, and what was left undone is
+        undone.
+        """
+        tell(self._listeners, changes)
+        if changes is not None and not (self.gluster.cares(changes) or self.volfiles.wanted):
+            return
+        names = None if changes is None else volumes_in(changes, self.pool.view)
+        if names is None or names:
+            self.gluster.changed(names)
+            self.volfiles.changed(names)
+
+
+async def terminate(socket_path: str, brick_path: str, timeout_s: float) -> None:
+    await BrickOpClient(socket_path, timeout_s=timeout_s).terminate(brick_path)
