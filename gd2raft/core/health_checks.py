@@ -92,6 +92,11 @@ def findings(view: model.View, seen: Seen, unreachable: Iterable[Finding] = ()) 
     return sorted(found, key=lambda finding: _RANK[finding.code])
 
 
+def reset_bricks(view: model.View) -> list[str]:
+    """Ids of the bricks that are offline by a command: their peers write it down seconds later."""
+    return [brick.id for volume in view.volumes() for brick in volume.bricks() if brick.reset]
+
+
 Said = Mapping[tuple[str, str, str], Condition]
 """What peers, and the leader for the pool, have written down: (code, whose, name) -> it."""
 

@@ -176,14 +176,9 @@ async def look(call: Call, status: Mapping[str, Any], quorum_lost_at: float) -> 
         quorum_lost_at=quorum_lost_at,
         disks_full=disks_full,
         notices=[Notice(n["code"], n["peer"], n["what"]) for n in notices],
-        bricks_down=dict.fromkeys(reset_bricks(view), "") | down,
+        bricks_down=dict.fromkeys(health_checks.reset_bricks(view), "") | down,
         failing=failing,
     )
-
-
-def reset_bricks(view: model.View) -> list[str]:
-    """Ids of the bricks that are offline by a command: their peers write it down seconds later."""
-    return [brick.id for volume in view.volumes() for brick in volume.bricks() if brick.reset]
 
 
 def volumes_to_ask_for(view: model.View) -> list[model.Volume]:
