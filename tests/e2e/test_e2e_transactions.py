@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 from kit.machine import run_well
 from kit.peer import Answer, Peer
-from kit.pool import MakePool, Pool, mark_of
+from kit.pool import MakePool, Pool, mark_of, open_pool
 from kit.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
@@ -125,13 +125,30 @@ class Cast:
         return str(self.asked.get(f"/v1/transactions/{identity}")["phase"])
 
 
+@pytest.fixture(scope="module")
+def four(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pool]:
+    with open_pool(4, tmp_path_factory.mktemp("p")) as made:
+        yield made.start().form()
+
+
 @pytest.fixture
-def cast(make_pool: MakePool) -> Iterator[Cast]:
-    found = Cast(make_pool(4).start().form())
+def cast(four: Pool) -> Iterator[Cast]:
+    # A step reaches a stopped peer only by a connection that the leader has already.
+    four.made("on-all", started=False)
+    four.remove("on-all")
+    four.settled()
+    found = Cast(four)
     yield found
     found.mend_disk()
     if found.slow.alive:
         found.go_on()
+    four.restore()
+
+
+@pytest.fixture
+def own_cast(make_pool: MakePool) -> Cast:
+    """For a test that kills the leader: who follows whom would change under the next one."""
+    return Cast(make_pool(4).start().form())
 
 
 def test_a_stuck_command_is_visible_holds_its_locks_and_ends_when_its_disk_is_mended(
@@ -252,7 +269,8 @@ def test_a_stopped_peer_does_not_hold_the_locks_of_a_committed_command_for_long(
     cast.pool.online("v1", by=cast.pool.peers.index(cast.asked))
 
 
-def test_a_key_is_done_once_although_the_leader_dies(cast: Cast) -> None:
+def test_a_key_is_done_once_although_the_leader_dies(own_cast: Cast) -> None:
+    cast = own_cast
     body = cast.body("v1", cast.asked, cast.slow)
     made = cast.asked.call("POST", "/v1/volumes", body, key="k1")
     assert made.status == 201
@@ -267,8 +285,9 @@ def test_a_key_is_done_once_although_the_leader_dies(cast: Cast) -> None:
 
 
 def test_a_command_whose_leader_dies_in_the_middle_is_undone_and_its_key_tells_so(
-    cast: Cast,
+    own_cast: Cast,
 ) -> None:
+    cast = own_cast
     cast.a_half_made_volume("v1")
     body = cast.body("v2", cast.asked, cast.slow, cast.dead)
     known = cast.asked.get("/v1/transactions")

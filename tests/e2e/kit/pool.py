@@ -6,6 +6,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import shutil
 import signal
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
@@ -213,6 +214,21 @@ class Pool:
             "all peers have the same state, without locks and transactions",
             seconds,
         )[0]
+
+    def restore(self) -> None:
+        """For the next test that shares it: all daemons run, and no volume or brick is left."""
+        for peer in self.peers:
+            if not peer.alive:
+                peer.start()
+        self.whole()
+        for name in self.settled():
+            self.remove(name)
+        self.settled()
+        until(lambda: not any(p.status["leftovers"] for p in self.peers), "all is undone")
+        until(lambda: not any(p.brick_pids() for p in self.peers), "no brick is left")
+        for peer in self.peers:
+            for folder in peer.bricks.iterdir():
+                shutil.rmtree(folder)
 
     def close(self) -> None:
         """Everything that was started ends; AssertionError when something stays."""
