@@ -162,7 +162,8 @@ def test_a_daemon_of_another_release_that_cannot_follow_the_pool_is_refused_and_
 ) -> None:
     pool = make_pool(2)
     pool[1].altered(
-        f"from gd2raft.core import model, gluster_versions as v; model.OP_VERSION_MIN, v.NEWEST = {lowest}, {highest}"
+        f"from gd2raft.core import model, gluster_versions as v; model.OP_VERSION_MIN, v.NEWEST = {lowest}, {highest}",
+        after_imports=True,
     )
     pool.start()
     for by, other in ((0, 1), (1, 0)):
@@ -258,27 +259,6 @@ def test_a_peer_that_is_down_is_detached_with_force_and_learns_of_it_when_it_ret
     assert len(stays.peers()) == 2
     assert probe(stays, gone.address)[0] == 201
     pool.whole()
-
-
-def test_the_leader_is_detached_like_any_other_peer_and_the_rest_goes_on_until_one_is_left(
-    make_pool: MakePool,
-) -> None:
-    pool = make_pool(3).start().form()
-    leader = pool.leader()
-    rest = [p for p in pool.peers if p is not leader]
-    rest[0].must("DELETE", f"/v1/peers/{leader.id}")
-    until(lambda: alone(leader), "the former leader is a pool of one")
-    pool.whole(rest)
-    by = pool.peers.index(rest[0])
-    pool.made("still", peers=[by], by=by)
-
-    # Two shrink to one, whichever of them leads.
-    leaves = rest[1]
-    rest[0].must("DELETE", f"/v1/peers/{leaves.id}")
-    until(lambda: alone(leaves), "the second one is a pool of one")
-    pool.whole(rest[:1])
-    assert pool.settled(rest[:1])["still"]["state"] == "Started"
-    pool.remove("still", by=by)
 
 
 def test_of_two_peers_the_dead_one_is_removed_by_the_one_that_still_has_the_say(

@@ -164,12 +164,20 @@ def test_the_voters_follow_the_size_of_the_pool_down_to_one_even_when_the_leader
 ) -> None:
     pool = make_pool(4).start().form()
     members = list(pool.peers)
-    for left in (3, 2, 1):
+    while len(members) > 1:
         leaves = pool.leader(members)
-        members = [p for p in members if p is not leaves]
+        members.remove(leaves)
+        by = pool.peers.index(members[0])
+        if len(members) == 1:
+            pool.made("still", peers=[by], by=by)
         members[0].must("DELETE", f"/v1/peers/{leaves.id}")
+        until(
+            lambda leaves=leaves: [p["id"] for p in leaves.peers()] == [leaves.id],
+            "the former leader is a pool of one",
+        )
         pool.whole(members)
-        assert len(members) == left
+    assert pool.settled(members)["still"]["state"] == "Started"
+    pool.remove("still", by=by)
 
 
 @pytest.mark.timeout(300)
@@ -317,7 +325,7 @@ node.Settings = partial(settings.Settings, heartbeat_s=1.0, election_min_s=5.0, 
 def test_a_change_asked_of_a_voter_does_not_wait_for_the_next_one(make_pool: MakePool) -> None:
     pool = make_pool(3)
     for peer in pool.peers:
-        peer.altered(SELDOM_TOLD)
+        peer.altered(SELDOM_TOLD, after_imports=True)
     pool.start().form()
     leader = pool.leader()
     asked = next(p for p in pool.peers if p is not leader)
