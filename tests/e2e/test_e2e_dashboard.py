@@ -20,6 +20,11 @@ pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
 NAME = "research_archive_of_the_department_of_computational_biology_2026"
 MARKUP = "<b>\"rack\"&'7'</b>"
 SHOWN_S = 2.0
+SHORT_SLOTS = """
+from gd2raft.observe import brick_history
+from gd2raft.rest.ui import history
+brick_history.SLOT_S = history.SLOT_S = 1.0
+"""
 NOTE_WHEN_RED = """
   window.red_at = null;
   const events = () => document.querySelectorAll(".events li.warn").length, before = events();
@@ -43,7 +48,7 @@ HEAL_TOTAL = """
 def test_a_night_on_duty(make_pool: MakePool) -> None:
     pool = make_pool(3)
     for peer in pool.peers:
-        peer.altered("import gd2raft.core.throughput as t; t.SLOT_S = 1.0")
+        peer.altered(SHORT_SLOTS, after_imports=True)
     pool.start()
     with open_page() as page:
         for part in (log_in, create, see_the_past, lose_a_brick, grow, delete, lose_the_quorum):

@@ -165,7 +165,7 @@ def test_port_24007_answers_https_and_glusterfs_within_tls(make_pool: MakePool) 
     peer = pool[0]
     days = peer.folder / "days"
     days.write_text("0")
-    peer.altered(CLOCK.format(days=str(days)))
+    peer.altered(CLOCK.format(days=str(days)), after_imports=True)
     pool.start()
     pool.made("v")
     authority = peer.state / "tls" / "services" / "ca.pem"
