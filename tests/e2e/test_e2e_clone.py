@@ -129,9 +129,7 @@ def healed(peer: Peer, volume: str, but: int = 0) -> bool:
     counts = {
         c["info"]["path"]: c.get("entries") for c in peer.get(f"/v1/volumes/{volume}/heal-count")
     }
-    assert all(count is not None and count <= but for count in counts.values()), peer.gd2(
-        "volume", "heal", volume, "info"
-    ).out
+    assert all(count is not None and count <= but for count in counts.values()), counts
     return True
 
 
@@ -162,11 +160,12 @@ def test_a_clone_is_what_its_source_was_at_one_moment_while_a_client_writes(
             lambda: healed(asked, "c1", but=2),
             "nothing waits to be healed but the file that was being made, and its folder",
             HEAL_S,
+            every=0.5,
         )
         assert is_of_one_moment(clone.path / "w", before, after)
         last = max((clone.path / "w").iterdir())
         until(lambda: made_anew(last), "the file that was being made can be made anew", HEAL_S)
-        until(lambda: healed(asked, "c1"), "nothing waits to be healed", HEAL_S)
+        until(lambda: healed(asked, "c1"), "nothing waits to be healed", HEAL_S, every=0.5)
         assert is_of_one_moment(clone.path / "w", before, after)
 
     (clone.path / "before" / "f0").write_text("of the clone")
@@ -221,6 +220,7 @@ def test_what_a_replica_lacks_is_healed_in_the_clone_too(equipped: Pool) -> None
         lambda: healed(asked, "c1") and (copy / "new").exists(),
         "nothing waits to be healed",
         HEAL_S,
+        every=0.5,
     )
     assert (copy / "old").read_text() == "new and longer" and not (copy / "gone").exists()
     asked.gd2_done("volume", "clone", "c1", "c2")
@@ -285,8 +285,9 @@ def test_a_clone_whose_leader_dies_in_the_middle_is_undone_and_writes_go_on(equi
 
 
 WITHOUT_CLONES = """
-from gd2raft.steps import storage_steps
+from gd2raft.steps import registry, storage_steps
 storage_steps.STEPS = tuple(code for code in storage_steps.STEPS if code.kind.name != "storage.copy")
+registry.steps.cache_clear()
 """
 
 
@@ -295,7 +296,7 @@ def test_a_daemon_from_before_there_were_clones_does_not_join_a_pool_with_one_un
 ) -> None:
     pool = make_pool(2)
     member, old = pool.peers
-    old.altered(WITHOUT_CLONES)
+    old.altered(WITHOUT_CLONES, after_imports=True)
     pool.start()
     member.machine.seen(disk_of(member)).mkdir()
     member.gd2_done(
