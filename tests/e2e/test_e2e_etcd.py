@@ -20,11 +20,9 @@ from tests.store.etcd_servers import EtcdServers, etcd_servers
 pytestmark = pytest.mark.real
 
 
-MEMBERS = 3
-
-WithEtcd = Callable[[int], tuple[Pool, EtcdServers]]
-"""size -> a pool that is not started yet, and an etcd of three members on machines of their own in
-the same network.
+WithEtcd = Callable[[int, int], tuple[Pool, EtcdServers]]
+"""(peers, members) -> a pool that is not started yet, and an etcd on machines of its own in the
+same network. The last spare machine is free.
 """
 
 
@@ -32,9 +30,9 @@ the same network.
 def with_etcd(make_pool: MakePool, tmp_path: Path) -> Iterator[WithEtcd]:
     with contextlib.ExitStack() as stack:
 
-        def make(size: int) -> tuple[Pool, EtcdServers]:
-            pool = make_pool(size, spare=MEMBERS + 1)
-            return pool, stack.enter_context(etcd_servers(tmp_path, places=pool.spare[:MEMBERS]))
+        def make(size: int, members: int) -> tuple[Pool, EtcdServers]:
+            pool = make_pool(size, spare=members + 1)
+            return pool, stack.enter_context(etcd_servers(tmp_path, places=pool.spare[:members]))
 
         yield make
 
@@ -43,8 +41,8 @@ def with_etcd(make_pool: MakePool, tmp_path: Path) -> Iterator[WithEtcd]:
 def on_etcd(with_etcd: WithEtcd) -> WithEtcd:
     """Started, with its state in that etcd."""
 
-    def make(size: int) -> tuple[Pool, EtcdServers]:
-        pool, etcd = with_etcd(size)
+    def make(size: int, members: int) -> tuple[Pool, EtcdServers]:
+        pool, etcd = with_etcd(size, members)
         for peer in pool.peers:
             keep_in(etcd, peer)
         return pool.start(), etcd
@@ -70,7 +68,7 @@ def probe(pool: Pool, members: Sequence[Peer] = ()) -> None:
 def test_a_pool_in_etcd_forms_makes_volumes_and_goes_on_when_its_leader_is_killed(
     on_etcd: WithEtcd,
 ) -> None:
-    pool, etcd = on_etcd(3)
+    pool, etcd = on_etcd(3, 3)
     probe(pool)
     status = pool[1].status
     assert (status["store"], status["etcd-members"], status["voters"]) == (
@@ -117,7 +115,7 @@ def test_a_pool_in_etcd_forms_makes_volumes_and_goes_on_when_its_leader_is_kille
 def test_without_etcd_changes_are_refused_reads_go_on_and_it_goes_on_by_itself(
     on_etcd: WithEtcd,
 ) -> None:
-    pool, etcd = on_etcd(2)
+    pool, etcd = on_etcd(2, 3)
     probe(pool)
     pool.made("v", started=False)
     for number in (0, 1):
@@ -136,7 +134,7 @@ def test_without_etcd_changes_are_refused_reads_go_on_and_it_goes_on_by_itself(
 
 
 def test_all_daemons_and_etcd_are_killed_and_come_back_with_everything(on_etcd: WithEtcd) -> None:
-    pool, etcd = on_etcd(2)
+    pool, etcd = on_etcd(2, 3)
     probe(pool)
     pool.made("v", replica=2)
     pids = pool.online("v")
@@ -156,15 +154,14 @@ def test_all_daemons_and_etcd_are_killed_and_come_back_with_everything(on_etcd: 
 def test_a_daemon_that_starts_while_etcd_is_away_serves_what_it_knew_and_catches_up(
     on_etcd: WithEtcd,
 ) -> None:
-    pool, etcd = on_etcd(2)
+    pool, etcd = on_etcd(2, 1)
     probe(pool)
     pool.made("v", replica=2)
     pids = pool.online("v")
     pool[1].kill(signal.SIGTERM)
     pool[0].must("POST", "/v1/volumes/v/options", {"options": {"network.ping-timeout": "17"}})
     revision = pool[0].status["revision"]
-    for number in range(3):
-        etcd.kill(number)
+    etcd.kill(0)
     pool[1].start().ready()
     status = pool[1].status
     assert (
@@ -173,8 +170,7 @@ def test_a_daemon_that_starts_while_etcd_is_away_serves_what_it_knew_and_catches
     assert pool[1].call("POST", "/v1/volumes/v/stop").status == 503
     mount = pool.mount("v", peer=1)
     (mount.path / "file").write_text("written while etcd was away")
-    for number in range(3):
-        etcd.start(number)
+    etcd.start(0)
     until(
         lambda: pool[1].status["quorum"] and pool[1].status["revision"] >= revision,
         "it has caught up",
@@ -185,7 +181,7 @@ def test_a_daemon_that_starts_while_etcd_is_away_serves_what_it_knew_and_catches
 def test_a_peer_is_detached_the_leader_too_and_is_a_pool_of_its_own_again(
     on_etcd: WithEtcd,
 ) -> None:
-    pool, _ = on_etcd(3)
+    pool, _ = on_etcd(3, 1)
     probe(pool)
     leader = pool.leader()
     stays = [peer for peer in pool.peers if peer is not leader]
@@ -204,8 +200,8 @@ def test_a_peer_is_detached_the_leader_too_and_is_a_pool_of_its_own_again(
 def test_a_daemon_with_another_store_or_another_etcd_does_not_join(
     with_etcd: WithEtcd, tmp_path: Path
 ) -> None:
-    pool, etcd = with_etcd(3)
-    with etcd_servers(tmp_path / "other", places=pool.spare[MEMBERS:]) as other:
+    pool, etcd = with_etcd(3, 1)
+    with etcd_servers(tmp_path / "other", places=pool.spare[-1:]) as other:
         keep_in(etcd, pool[0])
         keep_in(other, pool[2])
         pool.start()
@@ -222,7 +218,7 @@ def test_a_daemon_with_another_store_or_another_etcd_does_not_join(
 
 
 def test_a_pool_is_not_moved_from_one_store_to_the_other(with_etcd: WithEtcd) -> None:
-    pool, etcd = with_etcd(2)
+    pool, etcd = with_etcd(2, 1)
     keep_in(etcd, pool[1])
     pool.start()
     keep_in(etcd, pool[0])
