@@ -255,6 +255,9 @@ def test_a_copied_state_folder_at_another_address_does_not_take_the_peers_place(
 ) -> None:
     pool = make_pool(3, spare=1)
     copy = Peer(pool.spare[0])
+    copy.altered(
+        "import gd2raft.peers.duplicate_identity as d; d.PATIENCE_S = 5.0", after_imports=True
+    )
     pool.start().form()
     pool.made("v", replica=3)
     pool.online("v")
@@ -278,15 +281,19 @@ def test_a_copied_state_folder_at_another_address_does_not_take_the_peers_place(
     pool.whole()
 
 
-@pytest.mark.parametrize("killed", ["who moves", "who leads"])
 def test_kill_9_while_a_peer_moves_leaves_one_address_or_the_other_and_it_ends_at_the_new_one(
-    make_pool: MakePool, killed: str
+    make_pool: MakePool,
 ) -> None:
     pool = make_pool(3).start().form()
     pool.made("v", replica=3)
     pool.online("v")
+    move_with_kills(pool, 77, killed="who moves")
+    move_with_kills(pool, 78, killed="who leads")
+
+
+def move_with_kills(pool: Pool, host: int, killed: str) -> None:
     mover, leader = follower(pool), pool.leader()
-    mover_id, old, new = mover.id, mover.address, other_address(mover, 77)
+    mover_id, old, new = mover.id, mover.address, other_address(mover, host)
     mover.kill()
     settle_at(mover, new)
     for moment_s in (0.5, 1.0, 1.6):  # while it starts, finds the pool, is written down
