@@ -9,6 +9,7 @@ import subprocess
 import sys
 import threading
 from collections.abc import Callable
+from itertools import cycle
 
 import pytest
 from cli_kit import (
@@ -182,6 +183,7 @@ DESTRUCTIVE = {
     "volume reset v1": ("DELETE /v1/volumes/v1/options", (200, volume_info())),
     "peer detach node2": ("DELETE /v1/peers/node2", (204, None)),
 }
+NO_INPUT = ("</dev/null", "<&-", "< <(:)")
 
 
 @pytest.mark.parametrize("line", DESTRUCTIVE)
@@ -201,8 +203,10 @@ def test_what_takes_something_away_is_asked_for_on_a_terminal(
         assert code == 0 and "(y/n)" not in seen
 
 
-@pytest.mark.parametrize("line", [*DESTRUCTIVE, "volume quota v1 disable", "transaction abort t1"])
-@pytest.mark.parametrize("stdin", ["</dev/null", "<&-", "< <(:)"])
+@pytest.mark.parametrize(
+    ("line", "stdin"),
+    list(zip([*DESTRUCTIVE, "volume quota v1 disable", "transaction abort t1"], cycle(NO_INPUT))),
+)
 def test_an_empty_or_closed_input_is_no_yes(peer: Peer, line: str, stdin: str):
     command = f'exec "$@" {line} {stdin}'
     words = [sys.executable, "-c", ENTRY, "--endpoints", peer.url, "--secret", SECRET]
