@@ -80,11 +80,12 @@ def imported(tree: ast.AST) -> Iterator[str]:
 
 def wrong_packages(name: str, source: str) -> list[str]:
     """Packages that the file of this name (relative to the root) imports and may not."""
-    return sorted(
-        p
-        for p in set(imported(ast.parse(source)))
-        if p in ONLY_IN and not name.startswith(tuple(f"{f}/" for f in ONLY_IN[p]))
-    )
+    named = {
+        package
+        for package, folders in ONLY_IN.items()
+        if package in source and not name.startswith(tuple(f"{f}/" for f in folders))
+    }
+    return sorted(named.intersection(imported(ast.parse(source)))) if named else []
 
 
 def impure_calls(source: str) -> list[str]:

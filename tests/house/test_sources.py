@@ -5,6 +5,7 @@ length.
 from __future__ import annotations
 
 import ast
+import re
 import shutil
 import subprocess
 from pathlib import Path
@@ -31,6 +32,8 @@ TOP = {
 }
 LINES_MAX = 800  # 400 is the aim: past it a file mostly has two jobs; a protocol core may be long
 TEST_LINES_MAX = 800  # a list of sentences may be long
+PURPOSE = re.compile(r'(#.*\n|\n)*(r?"""\s*[^"\s]|\Z)')
+"""After comments a docstring, as the formatter writes it; or no code at all."""
 
 
 def sources() -> list[Path]:
@@ -41,11 +44,7 @@ def sources() -> list[Path]:
 
 
 def test_every_python_file_opens_with_its_purpose():
-    silent = [
-        str(p.relative_to(ROOT))
-        for p in sources()
-        if (tree := ast.parse(p.read_text())).body and not ast.get_docstring(tree)
-    ]
+    silent = [str(p.relative_to(ROOT)) for p in sources() if not PURPOSE.match(p.read_text())]
     assert silent == []
 
 
