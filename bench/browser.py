@@ -6,16 +6,16 @@ import contextlib
 import os
 from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from selenium.common.exceptions import WebDriverException
-from selenium.webdriver.chrome.options import Options
-from selenium.webdriver.chrome.service import Service
-from selenium.webdriver.chrome.webdriver import WebDriver
-from selenium.webdriver.remote.webelement import WebElement
 
 from bench.ours import CLIENT_PORT
 from bench.sides import wait_for
+
+if TYPE_CHECKING:
+    from selenium.webdriver.chrome.webdriver import WebDriver
+    from selenium.webdriver.remote.webelement import WebElement
 
 DRIVER = Path("/usr/bin/chromedriver")
 FLAGS = (
@@ -34,6 +34,11 @@ FIND = """const [css, text] = arguments;
 
 @contextlib.contextmanager
 def open_page() -> Iterator[Page]:
+    # here: every worker of the tests imports this file, and these take half a second
+    from selenium.webdriver.chrome.options import Options
+    from selenium.webdriver.chrome.service import Service
+    from selenium.webdriver.chrome.webdriver import WebDriver
+
     options = Options()
     for flag in (*FLAGS, *(["no-sandbox"] if os.geteuid() == 0 else [])):
         options.add_argument(f"--{flag}")
@@ -82,11 +87,11 @@ class Page:
         return found[0]
 
     def click(self, css: str, text: str = "") -> None:
-        self.find(css, text, WebElement.click)
+        self.find(css, text, lambda element: element.click())
 
     def type(self, name: str, text: str) -> None:
         """All but the last key is pasted: the page is drawn anew for each."""
-        field = self.find(f"[name={name}]", then=WebElement.clear)
+        field = self.find(f"[name={name}]", then=lambda element: element.clear())
         self.run("arguments[0].focus()", field)
         self.browser.execute_cdp_cmd("Input.insertText", {"text": text[:-1]})
         field.send_keys(text[-1:])
