@@ -179,10 +179,11 @@ class DaemonApi:
 
     async def full_disks(self) -> frozenset[str]:
         member = self._pool.member
+        unknown = not member.store.status().leader  # only a leader knows who is online
         voters = [
             p
             for p in (member.known_voters() if member.replicates else ())
-            if p != self.peer_id and p in member.online()
+            if p != self.peer_id and (unknown or p in member.online())
         ]
         full = await asyncio.gather(*(self._peers.disk_full(p) for p in voters))
         mine = {self.peer_id} if member.store.status().disk_full else set()

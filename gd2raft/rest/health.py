@@ -171,7 +171,7 @@ async def look(call: Call, status: Mapping[str, Any], quorum_lost_at: float) -> 
         quorum=status["quorum"],
         leader=status["leader"],
         voters=len(status["voters"]),
-        online=online,
+        online=online | disks_full,  # these have just answered
         asked=online if len(online) <= findings.ASKED_MAX else {api.peer_id},
         quorum_lost_at=quorum_lost_at,
         disks_full=disks_full,

@@ -144,3 +144,24 @@ def test_a_new_secret_that_cannot_be_written_is_written_later(make_pool: MakePoo
     run_well(machine, ["umount", auth])
     until(lambda: machine.seen(auth).read_text() != old, "the new secret is written")
     peer.gd2_done("volume", "list")
+
+
+def test_voters_that_cannot_elect_for_their_disks_are_named_for_that_and_not_as_offline(
+    make_pool: MakePool,
+) -> None:
+    pool = make_pool(3, "namespaces").start().form()
+    for peer in pool.peers:
+        peer.kill()
+    for peer in pool.peers:
+        for options in ("bind", "remount,bind,ro"):
+            run_well(peer.machine, ["mount", "-o", options, peer.state, peer.state])
+        peer.start()
+
+    def codes() -> list[str]:
+        return [f["code"] for f in pool[0].get("/v1/health")["findings"]]
+
+    until(lambda: codes().count("DISK_FULL") == 3, "all disks are named")
+    assert "PEER_OFFLINE" not in codes()
+    for peer in pool.peers:
+        run_well(peer.machine, ["mount", "-o", "remount,bind,rw", peer.state, peer.state])
+    healthy(pool[0])
