@@ -27,6 +27,8 @@ LOOKS = 5
 """Questions are quick: so many of each in a round."""
 SETTLED_S = 3.0
 """Neither a probe nor a detach shall pay for the new keys that follow the other."""
+LOOK_S = 0.005
+DETACHED, PROBED = "peer detach, until all agree", "peer probe, until all agree"
 ENDED = {"completed", "3", "7"}
 """Our word, and glusterd's numbers for a rebalance and a fix-layout."""
 NAMES = (
@@ -37,7 +39,7 @@ NAMES = (
     "profile stop", "top", "statedump", "barrier enable", "barrier disable", "quota enable", "quota limit", "quota list", "quota remove",
     "quota limit, after a pause", "quota list, after a pause", "quota remove, after a pause",
     "quota disable", "bitrot enable", "bitrot scrub status", "bitrot disable",
-    "peer detach", "peer probe", *map(typed.name_of, typed.ALL),
+    "peer detach", DETACHED, "peer probe", PROBED, *map(typed.name_of, typed.ALL),
 )  # fmt: skip
 
 
@@ -86,14 +88,16 @@ class EveryCommand(Round):
             side.reconnect()
         address = side.hosts[-1].address
 
-        def until_whole(size: int) -> None:
-            side.until_whole(size)
+        def until_whole(size: int, name: str = "", began: float = 0.0) -> None:
+            side.until_whole(size, every=LOOK_S)
+            if name:
+                self.samples.add(side.label, name, time.perf_counter() - began)
             time.sleep(SETTLED_S)
 
-        self._timed("peer detach", lambda: side.connection.detach(address))
-        until_whole(PEERS - 1)
-        self._timed("peer probe", lambda: side.connection.probe(address))
-        until_whole(PEERS)
+        began = self._timed("peer detach", lambda: side.connection.detach(address))
+        until_whole(PEERS - 1, DETACHED, began)
+        began = self._timed("peer probe", lambda: side.connection.probe(address))
+        until_whole(PEERS, PROBED, began)
         self._type(typed.DETACH)
         until_whole(PEERS - 1)
         self._type(typed.PROBE)

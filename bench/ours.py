@@ -277,12 +277,12 @@ class Gd2raft:
             self.peers[0].call("POST", "/v1/peers", {"addresses": [peer.host.address]})
         self.until_whole(self._size)
 
-    def until_whole(self, size: int) -> float:
+    def until_whole(self, size: int, every: float = 0.1) -> float:
         """Until the first `size` see each other and their voters: seconds."""
         return wait_for(
             "every peer sees the whole pool and its voters",
             lambda: all(self._sees_pool(peer, size) for peer in self.peers[:size]),
-            every=0.1,
+            every=every,
         )
 
     def _sees_pool(self, peer: Peer, size: int) -> bool:

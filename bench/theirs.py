@@ -116,14 +116,16 @@ class RealGlusterd:
         for number in numbers:
             self._peers[0].probe(self.hosts[number].address)
 
-    def until_whole(self, size: int, seconds: float = READY_DEADLINE_S) -> float:
+    def until_whole(
+        self, size: int, seconds: float = READY_DEADLINE_S, every: float = 0.05
+    ) -> float:
         """Until each of the first `size` sees the others, connected: seconds."""
         first = self._peers[:size]
         return wait_for(
             "every glusterd sees the others",
             lambda: all(_sees(peer, size - 1) for peer in first),
             seconds,
-            every=0.05,
+            every=every,
         )
 
     @property
