@@ -37,6 +37,7 @@ from gd2cli.wire import (
 PREFIX = "/v1"
 NOBODY = "no peer answered"
 IN_CLEAR = "asked without TLS"
+EXPOSED = "not asked: a secret would cross the network in clear"
 READ_S, WRITE_S = 38.0, 130.0
 """Longer than the server's own limits for a read and a command: its answer says more than our
 silence.
@@ -114,6 +115,7 @@ class _Attempt:
         self.method = method
         self.path = prefix + "".join(f"/{quote(p, safe='')}" for p in path)
         self.body = None if body is None else json.dumps(body).encode()
+        self.has_secret = isinstance(body, dict) and not {"token", "secret"}.isdisjoint(body)
         self.write = method != "GET"
         self.timeout_s = self.settings.timeout_s or (WRITE_S if self.write else READ_S)
         self.deadline = time.monotonic() + self.timeout_s
@@ -176,8 +178,9 @@ class _Attempt:
                 )
                 patience_s = SENT_S if alone else OTHERS_S
             way, tls = to_https.way_for(self.path, endpoint, self.settings)
-            if way.fallback and self.write and to_https.exposes(self.path, way):
-                raise NotSent("not asked: a secret would cross the network in clear")
+            guarded = (way.fallback and self.write) or (self.has_secret and not way.typed)
+            if guarded and to_https.exposes(self.path, way):
+                raise NotSent(EXPOSED)
             https = way._replace(scheme="https").url
             why = dict(self.notes).get(https, "")
             if way.scheme == "http" and why.startswith(UNTRUSTED):
@@ -298,7 +301,7 @@ class _Attempt:
             hint = "the daemon there hangs: is it stopped, or its disk stuck? --endpoints (or GD2_ENDPOINTS) names other peers"
         if lines and all(text.startswith(UNTRUSTED) for _, text in lines):
             hint = "nothing was sent; bricks and clients are not affected"
-        if any(text.startswith(NO_CACERT) for _, text in lines):
+        if any(text.startswith((NO_CACERT, EXPOSED)) for _, text in lines):
             hint = f"give --cacert a copy of {CA_FILE}"
         return Problem(NOBODY, hint=hint, lines=lines, trail=trail)
 

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import sys
 from typing import TYPE_CHECKING
 
 from gd2cli.spec import Spec
-from gd2cli.words import Grammar, Parsed, Word
+from gd2cli.words import Grammar, Parsed, Word, WordError
 
 if TYPE_CHECKING:
     from gd2cli.session import Session
@@ -32,12 +33,19 @@ def test(session: Session, words: Parsed) -> None:
 
 def body_of(words: Parsed) -> dict[str, str]:
     given = {name: words.text(name) for name in ("token", "secret")}
+    given |= {name: read_line(name) for name, value in given.items() if value == "-"}
     return {"url": words.name(0), **{name: value for name, value in given.items() if value}}
+
+
+def read_line(name: str) -> str:
+    if line := (sys.stdin.readline() if sys.stdin else "").removeprefix("\ufeff").strip():
+        return line
+    raise WordError(f"`{name} -` reads it from standard input, and there is nothing")
 
 
 HOW = (
     "Each event is a POST with glustereventsd's JSON. secret: it signs a token (HS256) for each, in the header Authorization; "
-    "token: that is sent as it is."
+    "token: that is sent as it is. - for either reads it from standard input, which keeps it out of the process list."
 )
 USAGE = Grammar(
     "URL [secret SECRET | token TOKEN]",

@@ -59,12 +59,13 @@ class BadEndpoint(ValueError):
 
 
 class Endpoint(NamedTuple):
-    """`fallback`: asked only when that host has turned HTTPS down."""
+    """`fallback`: asked only when that host has turned HTTPS down. `typed`: so was its scheme."""
 
     scheme: str
     host: str
     port: int
     fallback: bool = False
+    typed: bool = False
 
     @property
     def url(self) -> str:
@@ -126,7 +127,7 @@ def parse_endpoint(text: str, scheme: str = "http") -> Endpoint:
         or " " in host
     ):
         raise BadEndpoint(f"endpoint {text!r} has more than a host and a port")
-    return Endpoint(parts.scheme, host, port or PORT)
+    return Endpoint(parts.scheme, host, port or PORT, typed="://" in text)
 
 
 def exchange(

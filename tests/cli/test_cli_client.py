@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import datetime
 import http.client
+import io
 import ipaddress
 import socket
 import ssl
@@ -375,6 +376,18 @@ def test_a_daemon_without_https_is_asked_in_clear_but_is_sent_no_secret(gd2, pee
     result = gd2("user", "add", "al", "role", "viewer", "--insecure", peers=where)
     assert result.code == 1 and "in clear" in result.err
     assert {seen.method for seen in peer.seen} == {"GET"}
+
+
+def test_a_webhooks_token_goes_in_clear_only_where_http_was_typed(gd2, peer, monkeypatch):
+    words = "webhook", "add", "https://alerts.example.org/", "token", "-"
+    peer.answers["POST /v1/events/webhook"] = (200, {})
+    monkeypatch.setattr("sys.stdin", io.StringIO("\ufeffhush\r\nhush\n"))
+    result = gd2(*words, peers=peer.url.removeprefix("http://"))
+    assert result.code == 1 and "in clear" in result.err and "--cacert" in result.err
+    assert "POST" not in {seen.method for seen in peer.seen}
+    assert gd2(*words, peers=peer).code == 0
+    assert peer.seen[-1].body["token"] == "hush"
+    assert "standard input" in gd2(*words, peers=peer).err
 
 
 @pytest.mark.parametrize(
