@@ -11,8 +11,10 @@ from collections.abc import Iterator
 from gd2raft.commands.cluster_rekey import ClusterRekey
 from gd2raft.commands.cluster_set import ClusterSet
 from gd2raft.commands.health_mute import HealthMute
+from gd2raft.commands.peer_add import PeerAdd
 from gd2raft.commands.peer_remove import PeerRemove
 from gd2raft.commands.peer_replace import PeerReplace
+from gd2raft.commands.peers_add import PeersAdd
 from gd2raft.commands.volume_create import VolumeCreate
 from gd2raft.commands.volume_reset import VolumeReset
 from gd2raft.commands.volume_set import VolumeSet
@@ -55,6 +57,7 @@ def after(view: model.View, request: Request) -> list[str]:
 
 
 def _after(view: model.View, request: Request) -> Iterator[str]:
+    yield from _joined_in_clear(request)
     if isinstance(request, HealthMute) and request.code in ALWAYS_TOLD:
         yield f"{request.code} still counts: a pool isn't healthy while clients may be unable to use a volume"
     elif isinstance(request, ClusterSet):
@@ -69,6 +72,14 @@ def _after(view: model.View, request: Request) -> Iterator[str]:
         yield lifted_lists.still_in_effect(volume)
         yield idle_nfs_options(request.options, volume.options)
         yield volume_tls.pending(volume)
+
+
+def _joined_in_clear(request: Request) -> Iterator[str]:
+    """Possible only while the pool is upgraded from 0.1.0."""
+    one = [request.found] if isinstance(request, PeerAdd | PeerReplace) else []
+    for found in request.found if isinstance(request, PeersAdd) else one:
+        if found is not None and not found.tls_key:
+            yield f"{found.hostname} runs a gd2raft without TLS, and was sent the pool's secret in clear: when all peers are upgraded, run `gd2 cluster rekey`"
 
 
 def _idle_pool_options(view: model.View, request: ClusterSet) -> Iterator[str]:

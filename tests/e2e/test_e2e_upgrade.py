@@ -174,7 +174,9 @@ class Upgrade:
         shutil.rmtree(self.guest.state, ignore_errors=True)
         self.guest.program = program
         self.guest.start().ready()
-        by.gd2_done("peer", "probe", self.guest)
+        probed = by.gd2_done("peer", "probe", self.guest)
+        if by.program != self.old:
+            assert ("secret in clear" in probed.err) == ("SHA256" not in probed.out)
         self.pool.whole()
         by.gd2_done("peer", "detach", self.guest)
         self.pool.whole(self.members)
