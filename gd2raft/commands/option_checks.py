@@ -180,3 +180,14 @@ def check_family(options: Mapping[str, str], peers: Iterable[Peer]) -> None:
                 hint="give it one first; the pool notices it within 15 seconds",
                 code="bad-option",
             )
+
+
+def check_one_family(hosts: Iterable[str]) -> None:
+    """Raises Refused if bricks are called by addresses of both families: a volume has one."""
+    by_version = {address.version: address for address in map(ip_address, hosts) if address}
+    if len(by_version) > 1:
+        raise Refused(
+            f"no client would reach both {by_version[4]} and {by_version[6]}: a volume uses IPv4 or IPv6",
+            hint="call all bricks by addresses of one family, or by names that have one",
+            code="bad-brick",
+        )

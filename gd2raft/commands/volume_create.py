@@ -498,6 +498,7 @@ def options_of(
 ) -> dict[str, str]:
     """What glusterd stores on create, then what the request says (validated)."""
     stored = options.defaults_on_create(shape.type.value)
+    option_checks.check_one_family(b.host or b.peer.hostname for b in bricks)
     if any(only_ipv6(b.peer, b.host or b.peer.hostname, view.resolved) for b in bricks):
         stored[options.ADDRESS_FAMILY] = "inet6"  # its bricks listen on IPv4, too
     found = with_options(view, stored, request.options, shape.type.value, replicas=shape.set_size)

@@ -310,7 +310,7 @@ CODES = (
         "MOUNT_FAILED",
         Severity.INFO,
         "in the last ten minutes a client fetched a volfile from a peer, and left without asking "
-        "for that peer's bricks, or was refused as too old; or a mount on a former peer is connected to no brick",
+        "for that peer's bricks, or was refused as too old or by a brick's TLS; or a mount on a former peer is connected to no brick",
         "on the client, make the names of the bricks resolve to addresses that it reaches, and mount again",
         "gd2 volume info {volume}",
     ),

@@ -7,6 +7,7 @@ its size: the voters always, other peers and volumes in the order that the calle
 from __future__ import annotations
 
 import itertools
+import shlex
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Literal, NamedTuple
 
@@ -15,6 +16,7 @@ import msgspec
 from gd2raft.core import former_peers, model
 from gd2raft.core.addresses import ip_address, is_loopback
 from gd2raft.core.findings import About, Finding, brick_name
+from gd2raft.core.options import ADDRESS_FAMILY
 
 GROUP_MAX = 12
 """So many peers of the pool, or of a volume, all try each other."""
@@ -39,15 +41,40 @@ class Check(NamedTuple):
     volume: str = ""
 
 
+NEW_FILES = (
+    "give it the three files of `gd2 client certificate NAME` (or of your own authority) where its "
+    "GlusterFS looks for them, and mount again"
+)
+TLS_REFUSALS = {
+    "no-files": ("it showed no certificate", NEW_FILES),
+    "distrusts": ("its glusterfs.ca is not of the bricks' authority", NEW_FILES),
+    "distrusted": (
+        "its certificate is of another authority, was revoked or has expired",
+        NEW_FILES,
+    ),
+    "clock": (
+        "by its clock the bricks' certificates are not valid",
+        "set its clock; if that is right, renew the bricks' certificates. Then mount again",
+    ),
+    "not-allowed": (
+        "auth.ssl-allow lacks the name in its certificate, or auth.allow its address",
+        "add it with gd2 volume set, and mount again",
+    ),
+}
+"""Why a brick turns a client away, and the way out."""
+
+
 class BrickClients(msgspec.Struct, frozen=True):
     """Addresses of the clients that are `connected` to a brick, and of those that have lately
-    `asked` for its port. `mounts`: the connected ones that are FUSE mounts.
+    `asked` for its port. `mounts`: the connected ones that are FUSE mounts. `refused`: for those
+    whose last TLS handshake failed, a key of TLS_REFUSALS.
     """
 
     port: int
     connected: frozenset[str]
     asked: frozenset[str]
     mounts: frozenset[str] = frozenset()
+    refused: dict[str, str] = {}
 
 
 class VolumeClients(msgspec.Struct, frozen=True):
@@ -131,7 +158,15 @@ def of_checks(view: model.View, failed: Mapping[Check, str]) -> Iterator[Finding
         elif (brick := find_brick(view, volume, target)) is not None:
             name = brick_name(view, brick)
             what = f"volume {volume}: brick {name} can't be reached {who}"
-            yield Finding("BRICK_UNREACHABLE", what, About.BRICK, name, brick.peer_id, volume)
+            reset = shlex.join(("gd2", "volume", "reset-brick", volume, name))
+            rename = (
+                "give its host an address of that family, or call the brick by a HOST that has one: "
+                f"{reset} start; {reset} HOST:{shlex.quote(brick.path)} commit force"
+            )
+            do = rename if ADDRESS_FAMILY in who else ""
+            yield Finding(
+                "BRICK_UNREACHABLE", what, About.BRICK, name, brick.peer_id, volume, do=do
+            )
 
 
 def is_outside(view: model.View, host: str) -> bool:
@@ -187,6 +222,15 @@ def of_clients(
             why = _why_missing(view.brick_host(brick), bricks[brick.id], most - connected[brick.id])
             what = f"volume {volume.name}: brick {name} runs, but {why}"
             yield Finding("CLIENT_CUT_OFF", what, About.BRICK, name, brick.peer_id, volume.name)
+    turned_away = {h: why for seen in bricks.values() for h, why in seen.refused.items()}
+    for cause, (why, do) in TLS_REFUSALS.items():
+        if who := outside(h for h in turned_away if turned_away[h] == cause) - former - most:
+            what = (
+                f"volume {volume.name} talks TLS, and client {_listed(who)} did not get in: {why}"
+            )
+            yield Finding(
+                "MOUNT_FAILED", what, About.VOLUME, volume.name, volume=volume.name, do=do
+            )
     if old := {host for report in reports for host in report.too_old}:
         what = f"volume {volume.name}: client {_listed(old)} was refused: its GlusterFS is too old for options of the volume"
         do = f"upgrade it and mount again; or gd2 volume reset {volume.name} OPTION, for those that the daemon's log names (`a client is too old`)"

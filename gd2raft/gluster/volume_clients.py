@@ -8,7 +8,9 @@ from collections.abc import Mapping
 
 from gd2raft.core import model
 from gd2raft.core.addresses import canonical
+from gd2raft.core.option_values import truth
 from gd2raft.core.reachability import BrickClients, VolumeClients
+from gd2raft.gluster import tls_refusals
 from gd2raft.process import ProcessManager
 from gd2raft.sunrpc.brickop import BrickOpClient, BrickOpFailed, StatusOf
 from gd2raft.sunrpc.server import SunRpcServer
@@ -28,6 +30,7 @@ async def volume_clients(
     now, group = time.time(), f"client/{volume.name}"
     own = [b for b in volume.bricks() if b.peer_id == peer_id and processes.status(b.path).online]
     connected = await asyncio.gather(*(_connected(volume, brick, processes) for brick in own))
+    refused = await asyncio.gather(*(_refused(volume, b, processes, server) for b in own))
     served = [client for client in server.clients() if client.group == group]
     return VolumeClients(
         bricks={
@@ -36,8 +39,9 @@ async def volume_clients(
                 frozenset(host for host, _ in clients),
                 server.recent.asked(brick.path, now),
                 frozenset(host for host, name in clients if name.startswith("fuse")),
+                turned_away,
             )
-            for brick, clients in zip(own, connected, strict=True)
+            for brick, clients, turned_away in zip(own, connected, refused, strict=True)
             if clients is not None
         },
         mounted=frozenset(c.peer_host for c in served if now - c.connected_at > CONNECTING_S),
@@ -67,6 +71,17 @@ async def _connected(
     except BrickOpFailed:
         return None
     return None if reply.op_ret else _clients(reply.output)
+
+
+async def _refused(
+    volume: model.Volume, brick: model.Brick, processes: ProcessManager, server: SunRpcServer
+) -> dict[str, str]:
+    """Of the clients that have lately asked for the brick's port: the log knows older ones too."""
+    asked = server.recent.asked(brick.path, time.time())
+    if not asked or not (brick.tls or truth(volume.options.get("server.ssl", "off"))):
+        return {}
+    found = await asyncio.to_thread(tls_refusals.in_log, processes.log_of(brick.path))
+    return {client: cause for client, cause in found.items() if client in asked}
 
 
 def _clients(said: Mapping[str, str]) -> list[tuple[str, str]]:

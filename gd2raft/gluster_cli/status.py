@@ -34,7 +34,7 @@ SERVICES = {
     0x4000: "Snapshot Daemon",
 }
 NO_CLIENTS = "the brick refused it"
-"""A brick without a client refuses to list its clients."""
+"""What daemons before 0.5.0 say of a brick without a client."""
 NFS = 0x800
 FEATURES = {
     "Quota Daemon": "quota",

@@ -11,6 +11,8 @@ import asyncio
 from collections.abc import Mapping, Sequence
 from enum import IntEnum, IntFlag
 
+import msgspec
+
 from gd2raft.sunrpc import client
 from gd2raft.sunrpc.messages import BrickOpReply, brick_op_args
 from gd2raft.sunrpc.records import RecordError
@@ -88,11 +90,14 @@ class BrickOpClient:
         return await self.call(BrickOp.TERMINATE, brick)
 
     async def status(self, volume: str, brick: str, of: StatusOf) -> BrickOpReply:
-        return await self.call(
+        reply = await self.call(
             BrickOp.STATUS,
             brick,
             {"cmd": str(int(of | StatusOf.BRICK)), "volname": volume, "brick-name": brick},
         )
+        if of is StatusOf.CLIENTS and reply.op_ret and not reply.error:  # so it says "none"
+            return msgspec.structs.replace(reply, op_ret=0, output={"clientcount": "0"})
+        return reply
 
     async def xlator_info(self, brick: str, values: Mapping[str, str | bytes]) -> BrickOpReply:
         """io-stats of a brick: profile and top."""

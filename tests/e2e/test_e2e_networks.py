@@ -6,6 +6,7 @@ Each machine has a network, and an /etc/hosts, of its own; daemons have their de
 from __future__ import annotations
 
 import contextlib
+import re
 import shutil
 from concurrent.futures import ThreadPoolExecutor
 
@@ -169,6 +170,30 @@ def test_with_both_families_a_volume_has_that_of_its_names(make_pool: MakePool) 
     assert f"{first.address} has no IPv6 address" in replicated(
         pool, "mix", (first.address, "six2")
     )
+    health_says(first, "BRICK_UNREACHABLE", "has no IPv6 address")
+    advice = re.findall(r"gd2 (volume reset-brick [^;\n]*)", first.gd2("health").out)
+    for line in advice:
+        first.gd2_done(*line.replace("HOST", "six1").split())
+    with mounted(client, "six1:/mix", "xlator-option=*.address-family=inet6") as path:
+        reaches_all(path, "f", [peer.brick_folder("mix") for peer in pool.peers])
+
+    both = brick(first, first.address, "no"), brick(pool[1], "fd00::2", "no")
+    assert "IPv4 or IPv6" in first.gd2("volume", "create", "no", *both, "force").err
+
+
+def test_a_client_that_lacks_a_brick_of_a_distribute_volume_is_told(make_pool: MakePool) -> None:
+    """That brick has no client at all, which it says by a refusal."""
+    pool = defaults(make_pool(2, "namespaces", spare=1))
+    first, client = pool[0], pool.spare[0]
+    knows(client, f"{first.address} peer1")
+    pool.start()
+    probe(first, "peer2")
+    bricks = [brick(peer, f"peer{n}", "v") for n, peer in enumerate(pool.peers, 1)]
+    first.gd2_done("volume", "create", "v", *bricks, "force")
+    first.gd2_done("volume", "start", "v")
+    assert first.gd2_done("volume", "status", "v", "clients").out.count("no clients") == 2
+    with mounted(client, "peer1:/v"):
+        health_says(first, "CLIENT_CUT_OFF", "can't look up peer2")
 
 
 def test_commands_say_when_a_name_lacks_the_address_family(make_pool: MakePool) -> None:

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 from kit.machine import Machine, run_well, tmpfs
+from kit.network import health_says
 from kit.peer import Peer
 from kit.pool import MakePool, Pool
 from kit.traffic import Writer
@@ -96,15 +97,27 @@ def test_a_machine_mounts_with_a_certificate_of_the_pool_and_not_without(
         target = client.folder / "mount"
         target.mkdir()
         mount = ["mount", "-t", "glusterfs", f"{peer.address}:/v", target]
-        assert client.run(mount).returncode != 0
+
+        def turned_away(why: str) -> None:
+            assert client.run(mount).returncode != 0
+            health_says(peer, "MOUNT_FAILED", f"client {client.address} did not get in: {why}")
+
+        turned_away("it showed no certificate")
+        foreign = fill(Order("a company", "services", ("its own",), client.address))
+        certify(client, peer, "app0")
+        for end, text in zip(("key", "pem", "ca"), foreign, strict=True):
+            client.seen(LOOKED_FOR / f"glusterfs.{end}").write_text(text)
+            if end != "key":
+                turned_away("its glusterfs.ca" if end == "ca" else "its certificate is of another")
         certify(client, peer)
         run_well(client, mount)
         run_well(client, ["cp", "/etc/hostname", target / "file"])
         run_well(client, ["umount", target])
+        assert "MOUNT_FAILED" not in str(peer.get("/v1/health"))
 
         peer.gd2_done("volume", "set", "v", "auth.ssl-allow", "app1,app3")
         certify(client, peer, "app2")
-        assert client.run(mount).returncode != 0, "a name that auth.ssl-allow doesn't have"
+        turned_away("auth.ssl-allow lacks")
         certify(client, peer, "app3")
         run_well(client, mount)
         run_well(client, ["umount", target])

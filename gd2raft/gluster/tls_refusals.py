@@ -1,0 +1,56 @@
+"""Which clients a brick with TLS has turned away, and why. Only its log says that."""
+
+from __future__ import annotations
+
+import os
+import re
+
+from gd2raft.core.addresses import canonical
+
+TAIL_BYTES = 256 * 1024
+_BEGINS = re.compile(r"ssl_setup_connection_params\].* for peer (\S+):\d+")
+_ACCEPTED = "accepted client from"
+_CAUSES = {
+    "alert unknown ca": "distrusts",
+    "alert decrypt error": "distrusts",
+    "alert certificate expired": "clock",
+    "alert bad certificate": "clock",
+    "certificate verify failed": "distrusted",
+    "did not return a certificate": "no-files",
+    "unexpected eof": "no-files",
+    "Cannot authenticate client": "not-allowed",
+}
+"""What OpenSSL and GlusterFS write, and the keys of core.reachability.TLS_REFUSALS."""
+
+
+def in_log(path: str) -> dict[str, str]:
+    """See `refusals`; nothing when the log can't be read. Blocks."""
+    try:
+        with open(path, "rb") as file:
+            file.seek(max(0, os.fstat(file.fileno()).st_size - TAIL_BYTES))
+            return refusals(file.read(TAIL_BYTES).decode(errors="replace"))
+    except OSError:
+        return {}
+
+
+def refusals(text: str) -> dict[str, str]:
+    r"""The cause by address, of those whose last handshake failed. An error names no address: it is
+    of the handshake that began last.
+
+    >>> begins = "[socket.c:4287:ssl_setup_connection_params] ... for peer 10.0.0.2:49149\n"
+    >>> refusals(begins + "SSL routines::tlsv1 alert unknown ca")
+    {'10.0.0.2': 'distrusts'}
+    >>> refusals(begins + "accepted client from CTX_ID\nSSL routines::unexpected eof")
+    {}
+    """
+    found: dict[str, str] = {}
+    client = ""
+    for line in text.splitlines():
+        if begun := _BEGINS.search(line):
+            found.pop(client := canonical(begun[1]), None)
+        elif _ACCEPTED in line:
+            found.pop(client, None)
+            client = ""
+        elif client and (cause := next((c for said, c in _CAUSES.items() if said in line), "")):
+            found.setdefault(client, cause)
+    return found
