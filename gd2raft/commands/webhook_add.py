@@ -35,6 +35,7 @@ URL = re.compile(r"https?://(\[[0-9A-Fa-f:.]+\]|[^\s/?#@:\[\]]+)(:\d{1,5})?([/?]
 def check_url(url: str) -> None:
     """Raises Refused."""
     if not URL.fullmatch(url) or len(url) > URL_CHARS_MAX or not url.isprintable():
+        url = re.sub(r"(?<=//)[^/]*@", "USER:PASSWORD@", url[:URL_CHARS_MAX])
         raise Refused(
             f"{url[:200]!r} is not a URL that events can be sent to" if url else "no url is given",
             hint="for example https://alerts.example.com/gluster",

@@ -18,7 +18,9 @@ from gd2raft.commands.peers_add import PeersAdd
 from gd2raft.commands.volume_create import VolumeCreate
 from gd2raft.commands.volume_reset import VolumeReset
 from gd2raft.commands.volume_set import VolumeSet
+from gd2raft.commands.webhook_add import URL, WebhookAdd
 from gd2raft.core import exposure, lifted_lists, model, volume_tls
+from gd2raft.core.addresses import is_loopback
 from gd2raft.core.client_addresses import ALLOW, REJECT, host_names
 from gd2raft.core.findings import ALWAYS_TOLD
 from gd2raft.core.option_values import truth
@@ -60,6 +62,8 @@ def _after(view: model.View, request: Request) -> Iterator[str]:
     yield from _joined_in_clear(request)
     if isinstance(request, HealthMute) and request.code in ALWAYS_TOLD:
         yield f"{request.code} still counts: a pool isn't healthy while clients may be unable to use a volume"
+    elif isinstance(request, WebhookAdd) and request.token and _is_overheard(request.url):
+        yield "the token crosses the network in clear with each event: use an https:// URL"
     elif isinstance(request, ClusterSet):
         yield from _idle_pool_options(view, request)
     elif isinstance(request, PeerRemove):
@@ -72,6 +76,11 @@ def _after(view: model.View, request: Request) -> Iterator[str]:
         yield lifted_lists.still_in_effect(volume)
         yield idle_nfs_options(request.options, volume.options)
         yield volume_tls.pending(volume)
+
+
+def _is_overheard(url: str) -> bool:
+    found = URL.fullmatch(url)
+    return url.startswith("http://") and found is not None and not is_loopback(found[1].strip("[]"))
 
 
 def _joined_in_clear(request: Request) -> Iterator[str]:

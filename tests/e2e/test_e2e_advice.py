@@ -171,3 +171,13 @@ def test_recovery_is_not_advised_while_the_pool_has_its_quorum(make_pool: MakePo
     pool[0].altered(NO_COMMITS, after_imports=True)
     told = pool.start()[0].gd2("peer", "invite").err
     assert "in flight" in told and "try again" in told and "recover" not in told
+
+
+def test_secrets_of_a_webhook_are_not_repeated_and_their_way_in_clear_is_told(
+    make_pool: MakePool,
+) -> None:
+    peer = make_pool(1, "namespaces").start()[0]
+    assert "hush" not in peer.gd2("webhook", "add", "http://ann:hush@localhost/").err
+    for host, warned in ((peer.address, True), ("localhost", False), ("[::1]", False)):
+        added = peer.gd2_done("webhook", "add", f"http://{host}:9/", "token", "hush")
+        assert ("in clear" in added.err) == warned
