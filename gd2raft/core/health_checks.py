@@ -11,7 +11,16 @@ from typing import NamedTuple
 
 import msgspec
 
-from gd2raft.core import devices, exposure, jobs, model, takeover, volume_tls, webhooks
+from gd2raft.core import (
+    devices,
+    exposure,
+    jobs,
+    model,
+    takeover,
+    volume_authority,
+    volume_tls,
+    webhooks,
+)
 from gd2raft.core.availability import usable
 from gd2raft.core.conditions import MACHINE, POOL, Condition, of_peers
 from gd2raft.core.findings import BY_NAME, CODES, About, Finding, brick_name
@@ -254,7 +263,9 @@ def _of_security(view: model.View) -> Iterator[Finding]:
         what = f"a former peer knows the password of volume {name}"
         yield Finding("VOLUME_KEYS_KNOWN", what, About.VOLUME, name, volume=name)
     if what := exposure.known_authority(view):
-        yield Finding("CLIENT_KEYS_OLD", what, About.POOL)
+        renewing = (authority := volume_authority.find(view)) is not None and authority.renewing
+        do = "give each machine new files of `gd2 client certificate NAME`, then: gd2 client rekey commit"
+        yield Finding("CLIENT_KEYS_OLD", what, About.POOL, do=do if renewing else "")
     if what := exposure.restored(view):
         yield Finding("KEYS_RESTORED", what, About.POOL)
     if plain_http(view) == "on":

@@ -43,18 +43,18 @@ class Check(NamedTuple):
 
 NEW_FILES = (
     "give it the three files of `gd2 client certificate NAME` (or of your own authority) where its "
-    "GlusterFS looks for them, and mount again"
+    "GlusterFS looks for them; mount again if that has failed"
 )
 TLS_REFUSALS = {
     "no-files": ("it showed no certificate", NEW_FILES),
     "distrusts": ("its glusterfs.ca is not of the bricks' authority", NEW_FILES),
     "distrusted": (
-        "its certificate is of another authority, was revoked or has expired",
+        "its certificate is of another authority, revoked, or by the peer's clock expired or not valid yet",
         NEW_FILES,
     ),
     "clock": (
-        "by its clock the bricks' certificates are not valid",
-        "set its clock; if that is right, renew the bricks' certificates. Then mount again",
+        "by its clock the bricks' certificates or its glusterfs.ca are expired or not valid yet",
+        "set its clock; if that is right, renew what has expired. Then mount again",
     ),
     "not-allowed": (
         "auth.ssl-allow lacks the name in its certificate, or auth.allow its address",
@@ -285,7 +285,10 @@ def without_daemon(
 
 def _why_missing(host: str, seen: BrickClients, missing: set[str]) -> str:
     unknown = "" if ip_address(host) else f"can't look up {host}, or "
+    refused = {key: {h for h in missing if seen.refused.get(h) == key} for key in TLS_REFUSALS}
+    missing = missing.difference(*refused.values())
     causes = (
+        *((who, ", so ".join(TLS_REFUSALS[key])) for key, who in refused.items()),
         (missing - seen.asked, f"it {unknown}doesn't reach port 24007 of {host}"),
         (
             missing & seen.asked,

@@ -107,10 +107,14 @@ def clients(view: model.View, authority: Authority, generation: int) -> dict[str
     }
 
 
-def valid_names(view: model.View, authority: Authority) -> set[str]:
-    """Of the clients whose certificates bricks take, once a renewal has been committed."""
+def valid_clients(view: model.View, authority: Authority) -> list[Client]:
+    """Those whose certificates bricks take, once a renewal has been committed."""
     generations = {authority.generation, authority.for_clients[1]}
-    return {c.name for each in generations for c in clients(view, authority, each).values()}
+    return [c for each in generations for c in clients(view, authority, each).values()]
+
+
+def valid_names(view: model.View, authority: Authority) -> set[str]:
+    return {client.name for client in valid_clients(view, authority)}
 
 
 def not_renewed(view: model.View, authority: Authority) -> list[str]:

@@ -25,7 +25,7 @@ from gd2raft.commands.volume_reset import VolumeReset
 from gd2raft.commands.volume_reset_brick_commit import VolumeResetBrickCommit
 from gd2raft.commands.volume_set import VolumeSet
 from gd2raft.commands.volume_start import VolumeStart
-from gd2raft.commands.volume_tls import VolumeTls, next_bricks
+from gd2raft.commands.volume_tls import VolumeTls, has_own_certificates, next_bricks
 from gd2raft.core import model, reachability
 from gd2raft.core.findings import ASKED_MAX, Finding, brick_name
 from gd2raft.core.options import ADDRESS_FAMILY
@@ -34,6 +34,7 @@ from gd2raft.core.reachability import Check, VolumeClients
 from gd2raft.daemon.command_warnings import has_option
 from gd2raft.daemon.machine import Machine
 from gd2raft.daemon.peer_clocks import PeerClocks
+from gd2raft.gluster import tls_files
 from gd2raft.gluster.machine_notices import READ_ONLY_BRICK
 from gd2raft.peers.peer_client import PeerClient
 from gd2raft.peers.pool_membership import PoolMembership
@@ -99,10 +100,14 @@ class NetworkChecks:
         return await asyncio.shield(self._running)
 
     async def check(self, request: Request) -> None:
-        """Before a command: no change of TLS begins that a mount would not follow. Raises Refused."""
+        """Before a command: no change of TLS begins that a mount or self-heal would not follow. Raises Refused."""
         if not isinstance(request, VolumeTls) or request.force:
             return
-        volume = self._pool.view().volume(request.volume)
+        view = self._pool.view()
+        volume = view.volume(request.volume)
+        of_pool = request.tls == "on" and volume and not has_own_certificates(volume)
+        if of_pool and (outdated := tls_files.secure_access_outdated(view)):
+            raise Refused(f"this peer: {outdated}", hint="then repeat this", code="not-possible")
         if (
             volume is None
             or any(b.tls for b in volume.bricks())

@@ -80,7 +80,7 @@ def look(
             if (version := installed.replaced_version(process.pid))
         ],
         HOOK_UNUSABLE: list(hooks.troubles(hooksdir)),
-        TLS_UNUSABLE: list(_tls(volumes)),
+        TLS_UNUSABLE: list(_tls(view, volumes)),
         OPTIONS_UNUSABLE: list(_options(volumes, peer)) if peer else [],
     }
     return [
@@ -150,8 +150,10 @@ def _options(volumes: Sequence[model.Volume], peer: model.Peer) -> Iterator[str]
             )
 
 
-def _tls(volumes: Sequence[model.Volume]) -> Iterator[str]:
-    if trouble := tls_files.secure_access_trouble():
+def _tls(view: model.View, volumes: Sequence[model.Volume]) -> Iterator[str]:
+    if (trouble := tls_files.secure_access_trouble()) or (
+        any(v.tls for v in volumes) and (trouble := tls_files.secure_access_outdated(view))
+    ):
         yield trouble
     for volume in volumes:
         bricks, clients = (

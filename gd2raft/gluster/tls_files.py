@@ -14,7 +14,9 @@ from collections.abc import Mapping
 from datetime import UTC, datetime
 from pathlib import Path
 
+from gd2raft.core import model, volume_authority
 from gd2raft.core.option_values import truth
+from gd2raft.rpc.link import key_digest
 
 SERVER, CLIENT = "server.ssl", "client.ssl"
 FILES = {"ssl.own-cert": "pem", "ssl.private-key": "key", "ssl.ca-list": "ca"}
@@ -23,6 +25,9 @@ USUAL_FOLDER = "/etc/ssl"
 ASK_S = 10.0
 SECURE_ACCESS = Path("/var/lib/glusterd/secure-access")
 """Where it exists, GlusterFS's processes talk TLS to port 24007, with the machine's own files."""
+OF_A_POOL = b"gd2raft services"
+"""In the names of the authorities that a pool makes."""
+_PEM = re.compile(f"{ssl.PEM_HEADER}.*?{ssl.PEM_FOOTER}", re.DOTALL)
 
 
 def trouble(options: Mapping[str, str]) -> str:
@@ -44,6 +49,32 @@ def secure_access_trouble() -> str:
     if SECURE_ACCESS.exists() and (why := trouble({SERVER: "on"})):
         return f"{SECURE_ACCESS} makes GlusterFS talk TLS to the daemon, but {why}: no brick can start until that is mended, or secure-access is removed"
     return ""
+
+
+def secure_access_outdated(view: model.View) -> str:
+    """Why self-heal and mounts of this machine would fail on volumes with the pool's certificates:
+    its own files are of an earlier authority of the pool. "" when they aren't.
+    """
+    authority = volume_authority.find(view)
+    if not SECURE_ACCESS.exists() or (authority is not None and not authority.root):
+        return ""  # 0.2.0 recorded no clients
+    try:
+        shown = _certificates(Path(path := _default("pem")).read_text())
+    except (OSError, ValueError):
+        return ""  # secure_access_trouble says that
+    clients = volume_authority.valid_clients(view, authority) if authority else []
+    issuers = {key_digest(der) for client in clients for der in _certificates(client.issuer)}
+    if not any(OF_A_POOL in der for der in shown) or issuers & set(map(key_digest, shown)):
+        return ""
+    return (
+        f"with secure-access it needs files of the pool's present authority, and {path} is of an earlier one: "
+        "replace the three files of all peers and clients together (gd2 client certificate NAME)"
+    )
+
+
+def _certificates(text: str) -> list[bytes]:
+    """In DER. Raises ValueError."""
+    return [ssl.PEM_cert_to_DER_cert(pem) for pem in _PEM.findall(text)]
 
 
 def secure_access_context() -> ssl.SSLContext:

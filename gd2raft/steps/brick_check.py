@@ -93,7 +93,7 @@ def _check_tls(options: Mapping[str, str]) -> None:
     if trouble := tls_files.trouble(options):
         raise StepFailed(
             f"this peer can't talk TLS, and so no client could use the volume: {trouble}",
-            hint="every peer and client needs the files; or switch client.ssl and server.ssl off. force starts the bricks all the same",
+            hint="every peer and client needs the files, with certificates that have not expired; or switch client.ssl and server.ssl off. force starts the bricks all the same",
         )
 
 

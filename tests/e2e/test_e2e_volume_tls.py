@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 from kit.machine import Machine, run_well, tmpfs
-from kit.network import health_says
+from kit.network import health_says, healthy
 from kit.peer import Peer
 from kit.pool import MakePool, Pool
 from kit.traffic import Writer
@@ -190,3 +190,24 @@ def test_files_that_are_being_written_do_not_hold_a_dispersed_volume_back(
     until(lambda: peer.get("/v1/volumes/v/heal-count")[0]["entries"], "bricks list what is written")
     until(lambda: peer.must("POST", "/v1/volumes/v/tls", {"tls": "on"}), "the first brick changes")
     writer.end()
+
+
+def test_files_for_secure_access_that_have_ended_with_the_last_tls_volume_are_named(
+    make_pool: MakePool,
+) -> None:
+    pool = make_pool(1, "namespaces")
+    with tmpfs(pool[0].machine, LOOKED_FOR, "size=1m"):
+        peer = pool.start()[0]
+        certify(peer.machine, peer, "old")
+        run_well(peer.machine, ["touch", SECURE_ACCESS])
+        pool.made("v", peers=(0, 0), replica=2, started=False)
+        for wanted in ("on", "off"):
+            peer.gd2_done("volume", "tls", "v", wanted)
+        assert "is of an earlier one" in peer.gd2("volume", "tls", "v", "on").err
+        peer.gd2_done("volume", "tls", "v", "on", "force")
+        peer.gd2("volume", "start", "v")
+        health_says(peer, "TLS_UNUSABLE", "is of an earlier one")
+        certify(peer.machine, peer, "new")
+        healthy(peer)
+        until(lambda: peer.gd2("volume", "heal", "v").code == 0, "self-heal runs", every=1)
+        assert "not connected" not in peer.gd2_done("volume", "heal", "v", "info").out
