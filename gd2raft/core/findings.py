@@ -48,10 +48,10 @@ CODES = (
     Code(
         "DISK_FULL",
         Severity.ERROR,
-        "the disk that holds the pool's state is full on the peer that was asked, or on a voter "
+        "the disk that holds the pool's state is full or read-only on the peer that was asked, or on a voter "
         "(these are asked, for a second at most): it neither leads nor acknowledges before there "
-        "is space again",
-        "free space on the disk of that peer's state folder (localstatedir); it goes on by itself. One that is read-only: stop the daemon, repair and mount the disk, start it",
+        "is space again. Its bricks don't follow changes, and it serves no volume that has changed meanwhile: running mounts go to another peer, new ones have to name one",
+        "free space on the disk of that peer's state folder (localstatedir), or mount it writable; it goes on by itself. Stop the daemon first if the disk has to be repaired",
         "ssh {peer} df -h",
     ),
     Code(

@@ -160,7 +160,7 @@ def _of_split_brains(said: Said) -> Iterator[Finding]:
 def _of_pool(view: model.View, seen: Seen) -> Iterator[Finding]:
     for peer_id in sorted(seen.disks_full):
         name = _name(view, peer_id)
-        what = f"the disk that holds the pool's state is full on peer {name}"
+        what = f"the disk that holds the pool's state is read-only or full on peer {name}"
         yield Finding("DISK_FULL", what, About.PEER, name, peer_id)
     for notice in seen.notices:
         if notice.code not in BY_NAME:

@@ -32,11 +32,11 @@ BY_ADDRESS = (
 
 class Check(NamedTuple):
     """The peer `by` connects to the daemon of a peer, looks up the name of a peer, or connects to a
-    brick of `volume` as a client would. `by` and `target` are ids.
+    brick of `volume` as a client would, or to its thin arbiter. `by` and `target` are ids.
     """
 
     by: str
-    kind: Literal["peer", "name", "brick"]
+    kind: Literal["peer", "name", "brick", "thin-arbiter"]
     target: str
     volume: str = ""
 
@@ -128,6 +128,7 @@ def brick_checks(view: model.View, sample: Mapping[str, Sequence[str]]) -> list[
     tried: set[tuple[str, str]] = set()
     for volume in filter(None, map(view.volume, sorted(sample))):
         peers = sample[volume.name]
+        checks += thin_arbiter_checks(volume, peers[:1])
         for brick in (b for b in volume.bricks() if b.peer_id in peers):
             host = view.brick_host(brick)
             neighbour = peers[peers.index(brick.peer_id) - 1]
@@ -136,6 +137,15 @@ def brick_checks(view: model.View, sample: Mapping[str, Sequence[str]]) -> list[
                     tried.add((by, host))
                     checks.append(Check(by, "brick", brick.id, volume.name))
     return checks[:BRICK_CHECKS_MAX]
+
+
+def thin_arbiter_of(volume: model.Volume | None) -> model.ThinArbiter | None:
+    return volume.subvols[0].thin_arbiter if volume else None
+
+
+def thin_arbiter_checks(volume: model.Volume, peers: Iterable[str]) -> list[Check]:
+    """Its machine is no peer: the target is who asks."""
+    return [Check(by, "thin-arbiter", by, volume.name) for by in peers if thin_arbiter_of(volume)]
 
 
 def find_brick(view: model.View, volume: str, brick_id: str) -> model.Brick | None:
@@ -150,7 +160,13 @@ def of_checks(view: model.View, failed: Mapping[Check, str]) -> Iterator[Finding
         causes.setdefault(check._replace(by=""), {}).setdefault(why, []).append(view.host(check.by))
     for (_, kind, target, volume), by_cause in causes.items():
         who = "; ".join(f"from {_listed(peers)}: {why}" for why, peers in by_cause.items())
-        if kind != "brick":
+        if kind == "thin-arbiter":
+            if thin := thin_arbiter_of(view.volume(volume)):
+                name = f"{thin.host}:{thin.path}"
+                what = f"volume {volume}: writes fail once a brick is down, since thin arbiter {name} can't be reached {who}"
+                do = "start it on that machine (setup-thin-arbiter.sh), make its name resolve, and open its port"
+                yield Finding("BRICK_UNREACHABLE", what, About.BRICK, name, volume=volume, do=do)
+        elif kind != "brick":
             name = view.host(target)
             thing = f"peer {name}" if kind == "peer" else f"bricks named {name}:/PATH"
             what = f"{thing} can't be reached {who}"

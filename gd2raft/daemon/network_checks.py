@@ -161,7 +161,8 @@ class NetworkChecks:
         if isinstance(request, AFFECT_BRICKS) and (volume := view.volume(request.volume)):
             bricks = list(volume.bricks())[-reachability.GROUP_MAX :]
             checks = (Check(self._pool.peer_id, "brick", b.id, volume.name) for b in bricks)
-            return list(filter(self._is_possible, checks))
+            thin = reachability.thin_arbiter_checks(volume, [self._pool.peer_id])
+            return list(filter(self._is_possible, (*checks, *thin)))
         return []
 
     def _online(self) -> list[str]:
@@ -221,10 +222,12 @@ class NetworkChecks:
     def _is_possible(self, check: Check) -> bool:
         """Whether both ends are there: what is offline or stopped is reported as that."""
         view, target = self._pool.view(), check.target
-        if check.kind == "brick":
+        if check.volume:
             volume = view.volume(check.volume)
-            brick = reachability.find_brick(view, check.volume, check.target)
-            if volume is None or brick is None or volume.state is not model.VolumeState.STARTED:
+            if volume is None or volume.state is not model.VolumeState.STARTED:
+                return False
+        if check.kind == "brick":
+            if (brick := reachability.find_brick(view, check.volume, check.target)) is None:
                 return False
             target = brick.peer_id
         return {check.by, target} <= self._pool.online()

@@ -23,7 +23,7 @@ from gd2raft.core import heketi, model, secret_changes, throughput
 from gd2raft.core.addresses import host_of, hosts_of
 from gd2raft.core.changes import Changes, Listener, tell, volumes_in
 from gd2raft.core.kv import Event
-from gd2raft.daemon import glusterd_socket, heap, volume_keys
+from gd2raft.daemon import glusterd_socket, heap, stale_volfiles, volume_keys
 from gd2raft.daemon.device_evacuation import Evacuation
 from gd2raft.daemon.machine import Machine
 from gd2raft.daemon.metrics import DaemonMetrics
@@ -312,6 +312,9 @@ class Parts:
             self.gluster.volfiles, log=structlog.get_logger("sunrpc"), programs=[cli]
         )
         self.gluster.server = self.sunrpc
+        self.stale = stale_volfiles.StaleVolfiles(pool, self.peers, self.sunrpc)
+        self.sunrpc.withhold(self.stale.withholds)
+        self.queries.asks[stale_volfiles.ASK] = self.stale.answer
         self.observer = Observer(
             pool,
             self.processes,
@@ -364,7 +367,15 @@ class Parts:
         ]
         self.to_close: list[Any] = [
             *(self.names, self.rpc, self.connections, self.processes, self.switch, self.network),
-            *(self.storage, self.step_runner, *self.workers, self.healing, self.sunrpc, self.rest),
+            *(
+                self.storage,
+                self.step_runner,
+                *self.workers,
+                self.healing,
+                self.stale,
+                self.sunrpc,
+                self.rest,
+            ),
         ]
 
     # what happens to several parts

@@ -68,9 +68,7 @@ class VolfileServer:
         self._mount_readiness = MountReadiness(membership)
 
     async def await_bricks(self, key: str) -> None:
-        if (
-            volume := self._membership.view().volume(key.lstrip("/").removesuffix(".tcp"))
-        ) is not None:
+        if (volume := self._membership.view().volume(volume_of(key))) is not None:
             await self._mount_readiness.wait(volume)
 
     async def getspec(self, request: GetspecRequest) -> GetspecReply | None:
@@ -260,12 +258,17 @@ class VolfileServer:
         self._rebalances.event(op, info)
 
 
+def volume_of(key: str) -> str:
+    """The name in the key of a mount."""
+    return key.lstrip("/").removesuffix(".tcp")
+
+
 def is_of_mount(key: str) -> bool:
     """
     >>> [is_of_mount(key) for key in ("/v1", "v1.tcp", "shd/v1", "v1.node1.bricks-a")]
     [True, True, False, False]
     """
-    return not {"/", "."} & set(key.lstrip("/").removesuffix(".tcp"))
+    return not {"/", "."} & set(volume_of(key))
 
 
 def never_had_volumes(membership: Membership) -> bool:

@@ -13,10 +13,12 @@ from collections.abc import Sequence
 
 from gd2raft.core import model
 from gd2raft.core.addresses import host_of, ip_address, is_loopback, join_address, port_of
+from gd2raft.core.option_values import integer
 from gd2raft.core.options import ADDRESS_FAMILY
-from gd2raft.core.reachability import find_brick
+from gd2raft.core.reachability import find_brick, thin_arbiter_of
 from gd2raft.membership import Membership
 from gd2raft.peers.names import LOOKUP_S, DnsSilent, LookupFailed, Names
+from gd2raft.peers.service_detection import REST_OF_OURS, who_answers
 from gd2raft.rpc import methods
 from gd2raft.rpc.errors import HelloRefused, RpcError
 from gd2raft.rpc.hello import H_NOT_GD2R, H_WRONG_KEY, H_WRONG_PEER
@@ -30,6 +32,7 @@ SLICES = 10
 """CONNECT_S is waited in parts, so that a stall of this process is not blamed on the network."""
 CHECK_S = LOOKUP_S + ANSWER_S + CONNECT_S + 0.5
 SEED_S, SEEDS_MAX = 6.0, 32
+THIN_ARBITER_PORT = "client.ta-brick-port"
 SOMEBODY_ELSE = (H_WRONG_PEER, H_WRONG_KEY, H_NOT_GD2R)
 
 
@@ -46,6 +49,8 @@ class Reach:
                 return await self._peer(check.target, check.addresses)
             if check.kind == "brick":
                 return await self._brick(check.volume, check.target)
+            if check.kind == "thin-arbiter":
+                return await self._thin_arbiter(check.volume)
             if check.kind == "name" and (peer := self._membership.view().peer(check.target)):
                 await self._addresses(peer, peer.hostname)
             elif check.kind == "name" and check.addresses:  # its record is still on the way here
@@ -95,6 +100,17 @@ class Reach:
         own = peer.id == self._membership.peer_id
         tries = (_connect(ip, port) if own else _connect_brick(ip, port, brick.path) for ip in ips)
         return _unless_one_works(await asyncio.gather(*tries))
+
+    async def _thin_arbiter(self, name: str) -> str:
+        volume = self._membership.view().volume(name)
+        if volume is None or (thin := thin_arbiter_of(volume)) is None:
+            return ""
+        port = integer(volume.options.get(THIN_ARBITER_PORT, "24007"))
+        if problem := await self._port(join_address(thin.host, port)):
+            return problem
+        if thin.peer_id and await who_answers(thin.host, port) == REST_OF_OURS:
+            return f"gd2raft has port {port} there: it needs a machine that is no peer, or another port ({THIN_ARBITER_PORT})"
+        return ""
 
     async def _addresses(self, peer: model.Peer, host: str) -> tuple[str, ...]:
         """Raises LookupFailed, also when the name leads to another peer."""

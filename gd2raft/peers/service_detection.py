@@ -22,6 +22,7 @@ GF_DUMP, GF_DUMP_VERSION, GF_DUMP_ALL = 123451501, 1, 1
 PING = b"GET /ping HTTP/1.0\r\n\r\n"
 OURS = b"x-gluster-peer-id:"
 """A header of every reply."""
+REST_OF_OURS = "the REST of a gd2raft (its client port; peers use its peer port)"
 
 
 async def who_answers(host: str, port: int) -> str:
@@ -34,7 +35,7 @@ async def who_answers(host: str, port: int) -> str:
         return ""
     if heard.startswith(b"HTTP/"):
         if OURS in heard.lower():
-            return "the REST of a gd2raft (its client port; peers use its peer port)"
+            return REST_OF_OURS
         return "an HTTP server that is no gd2raft"
     call = frame(encode_call(XID, GF_DUMP, GF_DUMP_VERSION, GF_DUMP_ALL, bytes(8)))
     reply = await _ask(host, port, call) or b""

@@ -346,7 +346,7 @@ class Volfile(Message, frozen=True, array_like=True):
 
 class ReachCheck(Message, frozen=True, array_like=True):
     """`kind`: peer (connect to the daemon of peer `target` at one of `addresses`), name (look up
-    that peer's name), brick (connect to brick `target` of `volume`).
+    that peer's name), brick (connect to brick `target` of `volume`), thin-arbiter (to that of `volume`).
     """
 
     kind: Name

@@ -57,12 +57,13 @@ class Procedures:
     ) -> None:
         self.backend = backend
         self.recent = RecentClients()
+        self.withholds: Callable[[str], Awaitable[bool]] | None = None
         self._others = {program.number: program for program in others}
         self._limits = limits
         self._log = log
 
     async def answer(self, connection: Connection, record: bytes) -> bytes:
-        """The reply to one CALL record. Raises XdrError when its head can't be decoded."""
+        """The reply to one CALL record, b"" when it was hung up on. Raises XdrError when its head can't be decoded."""
         call = decode_call(record)
         if call.rpc_version != 2:
             return encode_rpc_mismatch(call.xid)
@@ -106,8 +107,12 @@ class Procedures:
         self, connection: Connection, call: Call, procedure: Procedure, args: Any
     ) -> bytes:
         try:
-            if isinstance(args, m.GetspecArgs) and connection.watch is None:
-                await self.backend.await_bricks(args.key)
+            if isinstance(args, m.GetspecArgs):
+                if self.withholds is not None and await self.withholds(args.key):
+                    connection.abort()  # a mount that is refused stays with this server
+                    return b""
+                if connection.watch is None:
+                    await self.backend.await_bricks(args.key)
             async with asyncio.timeout(self._limits.backend_s):
                 return encode_success(call.xid, await procedure.perform(self, connection, args))
         except Exception as error:  # whatever the backend does, this connection goes on

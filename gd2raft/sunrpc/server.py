@@ -11,7 +11,7 @@ import asyncio
 import itertools
 import socket
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 
 from gd2raft.sunrpc.addresses import describe, is_local_address, keep_alive
 from gd2raft.sunrpc.backend import Backend, ClientInfo, Limits, Log, Program
@@ -151,7 +151,9 @@ class SunRpcServer:
             if message_type(record) != CALL:
                 continue  # nobody answers a FETCHSPEC; one who does is harmless
             async with connection.answering:
-                connection.send(await self._procedures.answer(connection, record))
+                if not (reply := await self._procedures.answer(connection, record)):
+                    return
+                connection.send(reply)
             await connection.drain()
 
     async def _forget(self, connection: Connection) -> None:
@@ -219,6 +221,10 @@ class SunRpcServer:
             )
             return False
         return True
+
+    def withhold(self, concerned: Callable[[str], Awaitable[bool]]) -> None:
+        """From now on, who asks for the volfile of such a key is hung up on."""
+        self._procedures.withholds = concerned
 
     def hang_up(self, concerned: Callable[[str], bool]) -> None:
         """On those that have their answer to a GETSPEC of such a key."""

@@ -106,9 +106,10 @@ class StepRunner:
             await expected(store, call.revision, self._expedite)
             await store.wait_revision(call.revision, timeout_s=STATE_WAIT_S)
         except TimeoutError:
+            why = "; its disk is full or read-only" if store.status().disk_full else ""
             return self._not_now(
                 call,
-                f"this peer's state is too old: revision {store.revision}, {call.revision} is needed",
+                f"this peer's state is too old: revision {store.revision}, {call.revision} is needed{why}",
             )
         if (refusal := self._fenced_off(call)) is not None:
             return self._problem(call, refusal)

@@ -8,7 +8,7 @@ import shutil
 
 import pytest
 from kit.machine import run_well, tmpfs
-from kit.network import health_says, healthy
+from kit.network import health_says, healthy, mounted
 from kit.peer import Peer
 from kit.pool import MakePool
 from kit.waiting import until
@@ -165,3 +165,40 @@ def test_voters_that_cannot_elect_for_their_disks_are_named_for_that_and_not_as_
     for peer in pool.peers:
         run_well(peer.machine, ["mount", "-o", "remount,bind,rw", peer.state, peer.state])
     healthy(pool[0])
+
+
+def test_a_peer_that_cannot_follow_gives_no_mount_the_old_bricks_of_a_volume(
+    make_pool: MakePool,
+) -> None:
+    """Such a mount would miss the files on the new brick, and make them a second time."""
+    pool = make_pool(3, "namespaces", spare=1).start().form()
+    stuck, client = pool[0], pool.spare[0]
+    pool.made("v", peers=[1])
+    pool.made("same", peers=[1])
+    stuck.kill()
+    for options in ("bind", "remount,bind,ro"):
+        run_well(stuck.machine, ["mount", "-o", options, stuck.state, stuck.state])
+    stuck.start().ready()
+    folders = [peer.brick_folder("v") for peer in pool.peers[1:]]
+    with mounted(client, f"{stuck.address}:/v") as path:
+        until(lambda: pool[1].gd2_done("volume", "add-brick", "v", pool[2].brick("v")), "it grows")
+        until(
+            lambda: (
+                "fuse"
+                in str(pool[1].gd2_done("volume", "status", "v", "clients").out).split(
+                    pool[2].brick("v")
+                )[1]
+            ),
+            "the mount has the new brick from another peer",
+        )
+        (path / "new").mkdir()
+        assert all((folder / "new").is_dir() for folder in folders)
+    target = client.folder / "second"
+    target.mkdir()
+    mount = ["mount", "-t", "glusterfs", f"{stuck.address}:/v", target]
+    assert client.run(mount).returncode != 0
+    with mounted(client, f"{stuck.address}:/same") as path:
+        (path / "file").touch()
+    run_well(stuck.machine, ["mount", "-o", "remount,bind,rw", stuck.state, stuck.state])
+    until(lambda: client.run(mount).returncode == 0, "it serves the volume again")
+    run_well(client, ["umount", target])

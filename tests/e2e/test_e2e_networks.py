@@ -9,6 +9,7 @@ import contextlib
 import re
 import shutil
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 import pytest
 from kit.heketi import Heketi, HeketiError
@@ -323,3 +324,20 @@ def test_a_mount_at_boot_waits_until_enough_machines_are_up(make_pool: MakePool)
             peer.start()
         mount = mounting.result(60)
     (mount.path / "f").write_text("x")
+
+
+def test_a_thin_arbiter_that_cannot_be_reached_is_told_until_it_is(make_pool: MakePool) -> None:
+    pool = make_pool(1, "namespaces", spare=1).start()
+    peer, witness = pool[0], pool.spare[0]
+    bricks = peer.brick("a"), peer.brick("b"), "witness:/mnt/thin-arbiter"
+    peer.gd2_done("volume", "create", "t", "replica", 2, "thin-arbiter", 1, *bricks, "force")
+    assert "witness can't be looked up" in peer.gd2_done("volume", "start", "t").err
+    knows(peer.machine, f"{witness.address} witness")
+    health_says(peer, "BRICK_UNREACHABLE", "Connection refused")
+    (witness.folder / "ta/.glusterfs/indices").mkdir(parents=True)
+    text = Path("/etc/glusterfs/thin-arbiter.vol").read_text()
+    volfile = witness.folder / "ta.vol"
+    volfile.write_text(text.replace("/mnt/thin-arbiter", str(witness.folder / "ta")))
+    port = "--xlator-option=ta-server.transport.socket.listen-port=24007"
+    run_well(witness, ["glusterfsd", "--volfile-id=ta", "-f", volfile, port])
+    healthy(peer)
