@@ -3,8 +3,7 @@ state is full or read-only.
 
 A client that lacks a new brick misses the files that were moved there, and makes them a second
 time. So it is hung up on: a mount that runs goes to its next volfile server, a new one fails.
-Volumes that have not changed are
-served on, and so are all while no leader answers.
+Volumes that have not changed are served on, and so are all while no leader answers.
 """
 
 from __future__ import annotations
