@@ -72,6 +72,13 @@ class Liveness:
         elif came or went:
             lease.below = (lease.below | frozenset(came)) - frozenset(went)
 
+    def follows(self, peer: str, now: float) -> None:
+        """It has asked to follow, perhaps anew. Who still counts as below it does so until its first
+        lease says more: they would seem down for a moment.
+        """
+        lease = self._leases.get(peer)
+        self.lease(peer, None if lease is not None and lease.below_until > now else (), now)
+
     def lost(self, peer: str, now: float) -> None:
         """The connection to a follower broke."""
         if (lease := self._leases.get(peer)) is not None:

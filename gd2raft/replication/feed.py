@@ -163,7 +163,7 @@ class Feed:
         self._came += 1
         self._subscribers[connection] = subscriber
         self._followed.set()
-        self._liveness.lease(peer_id, (), self._now())
+        self._liveness.follows(peer_id, self._now())
         self.tell_all()
         if entries:
             self._spawn(self._catch_up(subscriber))

@@ -184,3 +184,14 @@ def test_a_peer_that_heard_nothing_for_a_while_does_not_forget_what_it_was_told(
     assert told.online == {"b", "c", "d"}
     told.hear(["a"], (), ())
     assert told.online == {"a"}
+
+
+def test_the_peers_below_a_relay_that_asks_anew_stay_online_but_do_not_come_back_with_it():
+    """As when it gets a vote: a command in that moment would find them offline."""
+    liveness = Liveness("leader")
+    liveness.lease("relay", ["below"], 100.0)
+    liveness.follows("relay", 101.0)
+    assert liveness.online(101.0) == {"leader", "relay", "below"}
+    liveness.lost("relay", 102.0)
+    liveness.follows("relay", 110.0)
+    assert liveness.online(110.0) == {"leader", "relay"}
