@@ -104,12 +104,12 @@ class VolfileServer:
             return node_services.reply(key, started, describer.describe, listed)
         if key.startswith(CRAWLED):
             return self._crawl_reply(view, key, describer)
-        if (volume := view.volume(key.removesuffix(".tcp"))) is not None:
+        if (volume := view.volume(volume_of(key))) is not None:
             return self._client_reply(request, volume, describer)
         return self._brick_reply(request, view, key, describer)
 
     def _remote_reply(self, request: GetspecRequest, key: str) -> GetspecReply | None:
-        volume = self._membership.view().volume(key.removesuffix(".tcp"))
+        volume = self._membership.view().volume(volume_of(key))
         if volume is None:
             return None
         return self._client_reply(request, volume, self._describer())
