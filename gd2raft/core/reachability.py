@@ -238,15 +238,7 @@ def of_clients(
             why = _why_missing(view.brick_host(brick), bricks[brick.id], most - connected[brick.id])
             what = f"volume {volume.name}: brick {name} runs, but {why}"
             yield Finding("CLIENT_CUT_OFF", what, About.BRICK, name, brick.peer_id, volume.name)
-    turned_away = {h: why for seen in bricks.values() for h, why in seen.refused.items()}
-    for cause, (why, do) in TLS_REFUSALS.items():
-        if who := outside(h for h in turned_away if turned_away[h] == cause) - former - most:
-            what = (
-                f"volume {volume.name} talks TLS, and client {_listed(who)} did not get in: {why}"
-            )
-            yield Finding(
-                "MOUNT_FAILED", what, About.VOLUME, volume.name, volume=volume.name, do=do
-            )
+    yield from _refused_by_tls(view, volume, bricks.values(), but=most | former)
     if old := {host for report in reports for host in report.too_old}:
         what = f"volume {volume.name}: client {_listed(old)} was refused: its GlusterFS is too old for options of the volume"
         do = f"upgrade it and mount again; or gd2 volume reset {volume.name} OPTION, for those that the daemon's log names (`a client is too old`)"
@@ -269,6 +261,20 @@ def of_clients(
             "let it in and that it reaches the bricks, and mount anew"
         )
         yield Finding("MOUNT_FAILED", what, About.VOLUME, volume.name, volume=volume.name, do=do)
+
+
+def _refused_by_tls(
+    view: model.View, volume: model.Volume, bricks: Iterable[BrickClients], but: set[str]
+) -> Iterator[Finding]:
+    refused = {host: cause for seen in bricks for host, cause in seen.refused.items()}
+    for cause, (why, do) in TLS_REFUSALS.items():
+        if who := {h for h in refused if refused[h] == cause and is_outside(view, h)} - but:
+            what = (
+                f"volume {volume.name} talks TLS, and client {_listed(who)} did not get in: {why}"
+            )
+            yield Finding(
+                "MOUNT_FAILED", what, About.VOLUME, volume.name, volume=volume.name, do=do
+            )
 
 
 def without_daemon(
