@@ -59,7 +59,10 @@ class BadEndpoint(ValueError):
 
 
 class Endpoint(NamedTuple):
-    """`fallback`: asked only when that host has turned HTTPS down. `typed`: so was its scheme."""
+    """`fallback`: asked only when that host has turned HTTPS down.
+
+    `typed`: the user wrote its scheme, and so has chosen clear text if that is http.
+    """
 
     scheme: str
     host: str

@@ -55,8 +55,9 @@ def secure_access_outdated(view: model.View) -> str:
     """Why self-heal and mounts of this machine would fail on volumes with the pool's certificates:
     its own files are of an earlier authority of the pool. "" when they aren't.
     """
-    authority = volume_authority.find(view)
-    if not SECURE_ACCESS.exists() or (authority is not None and not authority.root):
+    if not SECURE_ACCESS.exists():
+        return ""
+    if (authority := volume_authority.find(view)) is not None and not authority.root:
         return ""  # 0.2.0 recorded no clients
     try:
         shown = _certificates(Path(path := _default("pem")).read_text())
