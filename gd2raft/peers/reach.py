@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import os
-from collections.abc import Sequence
+from collections.abc import Awaitable, Iterable, Sequence
 
 from gd2raft.core import model
 from gd2raft.core.addresses import host_of, ip_address, is_loopback, join_address, port_of
@@ -32,6 +32,7 @@ SLICES = 10
 """CONNECT_S is waited in parts, so that a stall of this process is not blamed on the network."""
 CHECK_S = LOOKUP_S + ANSWER_S + CONNECT_S + 0.5
 SEED_S, SEEDS_MAX = 6.0, 32
+NAMED_MAX = 3
 THIN_ARBITER_PORT = "client.ta-brick-port"
 SOMEBODY_ELSE = (H_WRONG_PEER, H_WRONG_KEY, H_NOT_GD2R)
 
@@ -68,25 +69,29 @@ class Reach:
         return ""
 
     async def _peer(self, peer_id: str, addresses: Sequence[str]) -> str:
+        """By the shared connection, which spares a TLS handshake. One that was open before may be
+        older than a firewall, so a port is tried too."""
         if not addresses:
             return ""
+        address, shared = addresses[0], self._connections
+        was_open = address in shared
+        shared.forget([address])
         with contextlib.suppress(RpcError, OSError, TimeoutError):
             try:
-                async with asyncio.timeout(ANSWER_S):
-                    connection = await self._connections.dial(addresses[0], expect_peer_id=peer_id)
-                    connection.drop("asked")
-                return ""
+                ask = methods.JOIN_ASK
+                await shared.call(address, ask, methods.Empty(), ANSWER_S, expect_peer_id=peer_id)
             except HelloRefused as error:
                 return error.message if error.code in SOMEBODY_ELSE else ""
-        return _unless_one_works(await asyncio.gather(*map(self._port, addresses)))
+            if not was_open:
+                return ""
+        return await _unless_one_works(map(self._port, addresses))
 
     async def _port(self, address: str) -> str:
         try:
             ips = await self._names.resolve(host_of(address))
         except LookupFailed as error:
             return str(error)
-        port = port_of(address)
-        return _unless_one_works(await asyncio.gather(*(_connect(ip, port) for ip in ips)))
+        return await _unless_one_works(_connect(ip, port_of(address)) for ip in ips)
 
     async def _brick(self, name: str, brick_id: str) -> str:
         view = self._membership.view()
@@ -99,7 +104,7 @@ class Reach:
         # a brick logs each connection, and no firewall is between it and its own peer
         own = peer.id == self._membership.peer_id
         tries = (_connect(ip, port) if own else _connect_brick(ip, port, brick.path) for ip in ips)
-        return _unless_one_works(await asyncio.gather(*tries))
+        return await _unless_one_works(tries)
 
     async def _thin_arbiter(self, name: str) -> str:
         volume = self._membership.view().volume(name)
@@ -138,32 +143,21 @@ async def _of_family(names: Names, host: str, found: Sequence[str], family: str)
 
 async def why_no_brick(names: Names, host: str, family: str, ports: Sequence[int]) -> str:
     """Why a client here would not reach all these ports of a host; "" if it would, or might."""
-
-    async def of_port(port: int) -> str:
-        return _unless_one_works(await asyncio.gather(*(_connect(ip, port) for ip in ips)))
-
     try:
         ips = await _of_family(names, host, await names.resolve(host), family)
     except LookupFailed as error:
         return "" if isinstance(error, DnsSilent) else str(error)
-    return next(filter(None, await asyncio.gather(*map(of_port, ports))), "")
+    tries = (_unless_one_works([_connect(ip, port) for ip in ips]) for port in ports)
+    return next(filter(None, await asyncio.gather(*tries)), "")
 
 
 async def why_no_seed(seeds: Sequence[str]) -> str:
     """Why none of these members (HOST:PORT) takes a connection; "" as soon as one does."""
     if not await _connect(host_of(seeds[0]), port_of(seeds[0])):
         return ""
-    tries = [
-        asyncio.create_task(_connect(host_of(s), port_of(s), SEED_S)) for s in seeds[:SEEDS_MAX]
-    ]
-    try:
-        for ended in asyncio.as_completed(tries):
-            if not await ended:
-                return ""
-        return _unless_one_works([one.result() for one in tries[:3]])
-    finally:
-        for one in tries:
-            one.cancel()
+    return await _unless_one_works(
+        _connect(host_of(seed), port_of(seed), SEED_S) for seed in seeds[:SEEDS_MAX]
+    )
 
 
 async def _connect_brick(ip: str, daemon_port: int, path: str) -> str:
@@ -189,5 +183,14 @@ async def _connect(ip: str, port: int, timeout_s: float = CONNECT_S) -> str:
     return ""
 
 
-def _unless_one_works(problems: Sequence[str]) -> str:
-    return ", and ".join(dict.fromkeys(problems)) if all(problems) else ""
+async def _unless_one_works(tries: Iterable[Awaitable[str]]) -> str:
+    """The problems of the first few; "" as soon as one has none."""
+    running = [asyncio.ensure_future(one) for one in tries]
+    try:
+        for ended in asyncio.as_completed(running):
+            if not await ended:
+                return ""
+        return ", and ".join([*dict.fromkeys(one.result() for one in running)][:NAMED_MAX])
+    finally:
+        for one in running:
+            one.cancel()

@@ -98,6 +98,9 @@ class ConnectionPool:
     def __len__(self) -> int:
         return len(self._open)
 
+    def __contains__(self, address: str) -> bool:
+        return address in self._open
+
     def serve(self, handlers: Handlers) -> None:
         """Answer these methods too, on connections that were dialled here."""
         self._endpoint.serve(handlers)
