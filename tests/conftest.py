@@ -60,6 +60,7 @@ def pytest_configure(config: pytest.Config) -> None:
     # all workers together would get as much as a single brick.
     if hasattr(config, "workerinput"):
         os.setsid()
+        config.pluginmanager.import_plugin("admission")
     # The real glusterd runs this Python program dozens of times at each start: bench/namespaces.py.
     os.environ.setdefault("GD2_WITHOUT_GSYNCD", "1")
     hypothesis.settings.register_profile(

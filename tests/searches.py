@@ -2,6 +2,7 @@
 
 import hashlib
 import os
+import warnings
 from pathlib import Path
 
 import pytest
@@ -11,7 +12,13 @@ LONG = bool(os.environ.get("GD2_LONG"))
 long_only = pytest.mark.skipif(not LONG, reason="slow: GD2_LONG=1")
 
 
-def fingerprint(*patterns: str) -> str:
-    """Of these files of the checkout, for a slow test that runs when they have changed."""
-    files = sorted(file for pattern in patterns for file in ROOT.glob(pattern))
-    return hashlib.sha256(b"".join(file.read_bytes() for file in files)).hexdigest()[:16]
+def when_changed(tried: str, *patterns: str) -> pytest.MarkDecorator:
+    """For slow tests of these files of the checkout alone.
+
+    `tried`: their fingerprint when the tests last passed. A run with another one tells it.
+    """
+    files = sorted(file for pattern in patterns for file in ROOT.glob(pattern) if file.is_file())
+    now = hashlib.sha256(b"".join(file.read_bytes() for file in files)).hexdigest()[:16]
+    if now != tried:
+        warnings.warn(f"when these tests have passed, put {now} in place of {tried}", stacklevel=2)
+    return pytest.mark.skipif(now == tried and not LONG, reason="files unchanged: GD2_LONG=1")

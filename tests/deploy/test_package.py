@@ -1,49 +1,43 @@
 """The .deb on a machine with systemd as process 1: installed, upgraded, removed and purged, with a
 volume that is mounted all the while; then beside a glusterd that is in use.
+
+It takes minutes, so it runs when what only the package has was changed, or with GD2_LONG=1. In every
+run test_install_page.py installs the same wheels and unit, and test_takeover_systemd.py takes over.
 """
 
 from __future__ import annotations
 
 import shutil
 import subprocess
-import sys
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 from deploy_machines import ROOT
 from kit.waiting import until
-from searches import LONG, fingerprint
+from searches import when_changed
 from systemd_machine import SystemdMachine, systemd_machine, why_not
 from test_playbook import INSTALL_S
 
-pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
+PARTS = ("debian.py", "debian/*", "bundle.py", "systemd/*")
+pytestmark = [
+    pytest.mark.real,
+    pytest.mark.timeout(600),
+    when_changed("0", "requirements.lock", *(f"docs/deploy/package/{part}" for part in PARTS)),
+]
 
 DISK_BYTES, WAIT_S = 1 << 30, 60.0
 NEWER = "9.0.0"
 INSTALL = "apt-get install --yes --no-install-recommends"
 """Without a terminal, so a question would end it."""
 BRICKS = "pgrep -x glusterfsd"
-BUILT = "c19d29566391b28f"
-EVERY_PYTHON = LONG or fingerprint("docs/deploy/package/debian.py", "requirements.lock") != BUILT
-"""Fetching wheels for Pythons that the machine lacks is half of this test's time. It is left out
-while these files are as they were when that last worked."""
-FOR_OWN_PYTHON = f"""
-import sys
-sys.path.insert(0, "{ROOT}/docs/deploy/package")
-import debian
-debian.wheels_for = lambda python, here: [wheel for wheel in here if debian.fits(wheel, python)]
-debian.main(sys.argv[1:])
-"""
 
 
 @pytest.fixture
 def packages(tmp_path: Path) -> Path:
     """A folder with this version and a newer one."""
     folder = tmp_path
-    whole = EVERY_PYTHON or not Path(sys.executable).samefile("/usr/bin/python3")
-    build = (ROOT / "dev", "package") if whole else (sys.executable, "-c", FOR_OWN_PYTHON)
-    run("env", "DPKG_DEB_COMPRESSOR_TYPE=none", *build, folder / "now.deb")
+    run("env", "DPKG_DEB_COMPRESSOR_TYPE=none", ROOT / "dev", "package", folder / "now.deb")
     run("dpkg-deb", "--raw-extract", folder / "now.deb", folder / "tree")
     control = folder / "tree/DEBIAN/control"
     lines = control.read_text().splitlines()

@@ -1,8 +1,8 @@
 """docs/deploy, let loose on machines with roots of their own by ssh: a pool, a volume and a mount
 come out of nothing, are upgraded, and go again.
 
-It takes minutes, so it runs when the playbooks, the installer or the locked Ansible differ from
-TRIED, or with GD2_LONG=1. What they rely on is tested in every run: the bundle by
+It takes minutes, so it runs when the playbooks, the installer or the locked Ansible have
+changed, or with GD2_LONG=1. What they rely on is tested in every run: the bundle by
 test_install_page.py, the words and JSON of `gd2` by tests/released.
 """
 
@@ -13,7 +13,6 @@ import json
 import re
 import subprocess
 import tarfile
-import warnings
 import zipfile
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -22,7 +21,7 @@ from pathlib import Path
 import pytest
 from deploy_machines import DEPLOY, ROOT, Machines, machines
 from kit.waiting import until
-from searches import LONG, fingerprint
+from searches import when_changed
 
 from bench.namespaces import Host
 from gd2raft import __version__
@@ -50,17 +49,12 @@ rm /tmp/enough
 echo $n
 """
 RECAP = re.compile(r"^(\S+) +: ok=\d+ +changed=(\d+) +unreachable=(\d+) +failed=(\d+)", re.M)
-TRIED = "3d78d7548c175b1a"
-"""What FINGERPRINT was when all of this file last passed; a run with another one tells it."""
-
-
 PARTS = ("*.yml", "roles/**/*.*", "requirements.lock", ".ansible-lint", "package/install")
-FINGERPRINT = fingerprint(*(f"docs/deploy/{part}" for part in PARTS))
 
 pytestmark = [
     pytest.mark.real,
     pytest.mark.timeout(SLOW_S),
-    pytest.mark.skipif(FINGERPRINT == TRIED and not LONG, reason="unchanged playbooks: GD2_LONG=1"),
+    when_changed("3d78d7548c175b1a", *(f"docs/deploy/{part}" for part in PARTS)),
 ]
 
 
@@ -345,8 +339,6 @@ def test_a_pool_comes_out_of_nothing_is_left_alone_upgraded_and_removed(
     is_upgraded_under_a_client_at_work(there, another)
     loses_its_first_peer(there, before[0])
     is_removed_with_its_state(there, before)
-    if FINGERPRINT != TRIED:
-        warnings.warn(f'once ansible-lint has passed too: TRIED = "{FINGERPRINT}"', stacklevel=1)
 
 
 def test_ansible_lint_finds_nothing_by_its_production_profile(tools: None) -> None:

@@ -35,13 +35,17 @@ class Mount:
         self.log = target.with_suffix(".log")
 
     def attach(self) -> Mount:
+        """A machine that forks its programs also spares `mount`, whose script costs six times as
+        much as the client that it starts."""
         self.target.mkdir(parents=True)
-        source = f"{self.peer.address}:/{self.volume}"
-        done = self.peer.machine.run(
-            ["mount", "-t", "glusterfs", "-o", f"log-file={self.log}", source, str(self.target)]
-        )
-        assert done.returncode == 0, (
-            f"mount of {source}: {done.stderr or done.stdout}; {self.log_tail()}"
+        machine, server = self.peer.machine, self.peer.address
+        words = ["mount", "-t", "glusterfs", f"-olog-file={self.log}", f"{server}:/{self.volume}"]
+        if machine.forks:
+            words = ["glusterfs", f"--log-file={self.log}", "--process-name", "fuse"]
+            words += [f"--volfile-server={server}", f"--volfile-id=/{self.volume}"]
+        done = machine.run([*words, str(self.target)])
+        assert done.returncode == 0 and self.path.stat().st_ino == 1, (
+            f"mount of {self.volume} by {server}: {done.stderr or done.stdout}; {self.log_tail()}"
         )
         return self
 
