@@ -13,6 +13,7 @@ import fcntl
 import gc
 import os
 import random
+import re
 import shutil
 import signal
 import sys
@@ -177,15 +178,23 @@ def pytest_runtest_protocol(item: pytest.Item, nextitem: pytest.Item | None) -> 
     item.ihook.pytest_runtest_logstart(nodeid=item.nodeid, location=item.location)
     reports = runtestprotocol(item, nextitem=nextitem, log=False)
     if any(report.failed for report in reports) and not lacking_for_real():
-        first = next(report.longreprtext for report in reports if report.failed)
+        first = _cause(next(report for report in reports if report.failed))
         item._initrequest()  # type: ignore[attr-defined]
         reports = runtestprotocol(item, nextitem=nextitem, log=False)
         for report in reports:
-            report.user_properties.append(("failed once", first[-1500:]))
+            report.user_properties.append(("failed once", first))
     for report in reports:
         item.ihook.pytest_runtest_logreport(report=report)
     item.ihook.pytest_runtest_logfinish(nodeid=item.nodeid, location=item.location)
     return True
+
+
+def _cause(report: pytest.TestReport) -> str:
+    """The end of the traceback, and the last elections and warnings in each daemon's log."""
+    lines = [report.longreprtext[-1500:]]
+    for title, log in report.sections:
+        lines += [title, *re.findall(r".*(?:event='raft'|level='(?:warning|error)').*", log)[-8:]]
+    return "\n".join(lines)
 
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:

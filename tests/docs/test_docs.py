@@ -4,9 +4,10 @@ commands are understood, and those marked so are run.
 
 from __future__ import annotations
 
+import contextlib
+import itertools
 import re
 import shlex
-import shutil
 import subprocess
 import sys
 import tempfile
@@ -17,10 +18,9 @@ import click
 import pytest
 from docs_console import ROOT, Block, blocks, steps
 from docs_shell import BIN, COMMAND_S, Said, Shell
-from kit.machine import Loopback
-from kit.waiting import until
+from kit.peer import REST_PORT
+from kit.pool import Pool, open_pool
 
-from bench import demo
 from gd2cli import main
 from gd2cli.tree import WordsCommand
 from gd2cli.words import words_of
@@ -96,55 +96,25 @@ def test_every_link_between_our_docs_leads_somewhere(path: Path) -> None:
 
 
 @pytest.fixture
-def folder() -> Iterator[Path]:
-    """Short, because sockets are made below it."""
-    made = Path(tempfile.mkdtemp(prefix="gd2-guide-"))
-    for n in range(1, PEERS + 1):
-        (made / f"{n}" / "bricks" / "b1").mkdir(parents=True)
-        (made / f"{n}" / "bricks" / "b2").mkdir()
-        (made / f"{n}" / "bricks" / "devices").mkdir()
-    yield made
-    demo.end_all(made)
-    for mount in made.glob("*/state/mounts/*"):  # of a test that failed
-        subprocess.run(["umount", mount], check=False, capture_output=True)
-    shutil.rmtree(made, ignore_errors=True)
+def pool() -> Iterator[Pool]:
+    """Three fresh daemons. Their folder is short, because sockets are made below it."""
+    with (
+        tempfile.TemporaryDirectory(prefix="gd2-guide-") as folder,
+        open_pool(PEERS, Path(folder), "loopback") as made,
+    ):
+        for peer, name in itertools.product(made.peers, ("b1", "b2", "devices")):
+            peer.brick_folder(name).mkdir()
+        yield made.start()
 
 
-@pytest.fixture
-def pool(folder: Path) -> Iterator[tuple[Shell, str]]:
-    """A shell in which gd2 asks the first of three fresh daemons, and the net they are in."""
-    net = f"127.{demo.free_net(PEERS)}.0."
-    shell = Shell(folder, GD2_ENDPOINTS=f"http://{net}1:24007")
-    try:
-        for n in range(1, PEERS + 1):
-            here = folder / f"{n}"
-            dirs = f"--localstatedir {here}/state --rundir {here}/run --logdir {here}/log"
-            dirs += f" --hooksdir {here}/hooks"  # not the scripts of this machine
-            shell.run(
-                f"gd2raft {dirs} --peeraddress {net}{n}:24008 --clientaddress {net}{n}:24007 < /dev/null > /dev/null 2>&1 &"
-            )
-        for n in range(1, PEERS + 1):
-            until_done(
-                shell,
-                f"gd2 --endpoints http://{net}{n}:24007 --secret-file {folder}/{n}/state/auth health",
-            )
-        shell.run(f'export GD2_AUTH_SECRET="$(cat {folder}/1/state/auth)"')
-        yield shell, net
-    finally:
-        shell.close()
-
-
-def until_done(shell: Shell, command: str) -> None:
-    until(lambda: shell.run(command).code == 0, command, COMMAND_S, every=1.0)
-
-
-def on_this_machine(command: str, folder: Path, net: str) -> str:
+def on_this_machine(command: str, pool: Pool) -> str:
     """nodeN is an address, its /bricks a folder; the bricks of the test may lie on the root file
     system.
     """
-    command = re.sub(r"node(\d):/bricks/", rf"{net}\1:{folder}/\1/bricks/", command)
-    command = re.sub(r"node(\d) /bricks/", rf"{net}\1 {folder}/\1/bricks/", command)
-    command = re.sub(r"\bnode(\d)\b", rf"{net}\1", command).replace(" /backup/", f" {folder}/")
+    for number, peer in enumerate(pool.peers, 1):
+        command = re.sub(rf"(?<=node{number}[: ])/bricks/", f"{peer.bricks}/", command)
+        command = re.sub(rf"\bnode{number}\b", peer.address, command)
+    command = command.replace(" /backup/", f" {pool[0].folder}/")
     return (
         f"{command} --allow-root-dir"
         if re.match("gd2 volume (create|add-brick) (?!.*--size)", command)
@@ -159,19 +129,19 @@ def runnable() -> list[Block]:
 
 @pytest.mark.real
 def test_the_commands_that_are_marked_so_work_in_their_order(
-    pool: tuple[Shell, str], folder: Path, monkeypatch: pytest.MonkeyPatch
+    pool: Pool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A `gd2` that needs no shell is a fork (kit/forked.py); the quickstart executes each."""
-    shell, net = pool
-    monkeypatch.chdir(folder)
-    for name in ("GD2_ENDPOINTS", "GD2_AUTH_SECRET", "NO_COLOR"):
-        monkeypatch.setenv(name, *shell.run(f"printenv {name}").lines)
-    here = Loopback(f"{net}1", folder)
-    for block in runnable():
-        for step in block.steps:
-            command = on_this_machine(step.command, folder, net)
+    first = pool[0]
+    monkeypatch.chdir(first.folder)
+    monkeypatch.setenv("GD2_ENDPOINTS", f"http://{first.address}:{REST_PORT}")
+    monkeypatch.setenv("GD2_AUTH_SECRET", (first.state / "auth").read_text().strip())
+    monkeypatch.setenv("NO_COLOR", "1")
+    with contextlib.closing(Shell(first.folder)) as shell:
+        for step in (step for block in runnable() for step in block.steps):
+            command = on_this_machine(step.command, pool)
             if re.fullmatch(r"gd2 [\w .,:/=%-]*", command):
-                done = here.run([BIN / "gd2", *command.split()[1:]], COMMAND_S)
+                done = first.machine.run([BIN / "gd2", *command.split()[1:]], COMMAND_S)
                 said = Said(done.returncode, tuple((done.stdout + done.stderr).splitlines()))
             else:
                 said = shell.run(command)

@@ -78,7 +78,7 @@ def look(shell: Shell, step: Step) -> Said:
         said = shell.run(step.command)
         if same(step, said) or time.monotonic() > deadline or not ONLY_LOOKS.match(step.command):
             return said
-        time.sleep(0.3)  # a person's pause between two looks
+        time.sleep(1.0)  # a person's pause between two looks
 
 
 def test_every_command_of_the_tour_prints_what_the_page_shows(shell: Shell, folder: Path) -> None:
