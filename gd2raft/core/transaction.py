@@ -25,21 +25,17 @@ from typing import Any
 import msgspec
 
 from gd2raft.core import model
+from gd2raft.core.endings import ABANDONED, describe, error_of, filled_in, left_behind, leftovers
 from gd2raft.core.kv import ABSENT, Commit, Expect, Put
 from gd2raft.core.phases import (
     POSSIBLE,
-    Leftover,
     Phase,
     Remembered,
     StepOutcome,
     StepProblem,
     Transaction,
-    Undo,
     details_of,
-    held_on,
-    touched,
 )
-from gd2raft.core.phases import RESULTS_KEPT as RESULTS_KEPT
 from gd2raft.core.plan import Barrier, Change, Plan, Step, StepKind, make_commit
 
 
@@ -249,7 +245,7 @@ class Life:
         the locks.
         """
         self._at = _At.CHANGE
-        expect = self._expectations_to_begin() if first else (Expect(self._txn_key, self.revision),)
+        expect = self._expectations_to_begin() if first else self._unmoved
         changes = tuple(self._with_facts(c) for c in (*self._claims_if(first), *self.plan.changes))
         commit = make_commit(self._reader, expect, changes)
         if not self.plan.after:
@@ -294,11 +290,7 @@ class Life:
 
     def _propose_end(self) -> Instruction:
         self._at = _At.END
-        self._move(None)
-        commit = make_commit(self._reader, (Expect(self._txn_key, self.revision),), self.plan.last)
-        return Propose(
-            _and(commit, put=(self._result_put(),), delete=(*self._locks, self._txn_key))
-        )
+        return self._propose_last(self.plan.last)
 
     # undoing
 
@@ -312,14 +304,9 @@ class Life:
         cause = (
             details_of(self._problems[0])
             if self._problems
-            else self.record.cause or details_of(_ABANDONED)
+            else self.record.cause or details_of(ABANDONED)
         )
-        self.record = msgspec.structs.replace(
-            self.record, undone=tuple(sorted(self._undone)), cause=cause
-        )
-        return Propose(
-            Commit((Expect(self._txn_key, self.revision),), (self._record_put(Phase.UNDOING),))
-        )
+        return self._propose_phase(Phase.UNDOING, cause=cause)
 
     def _to_undo(self, barriers: Iterable[int]) -> Iterator[tuple[int, Step]]:
         """(number, step) of what is to be undone, last first."""
@@ -351,73 +338,32 @@ class Life:
                 grave.append(problem)
         if grave:
             self._problems += grave
-            return self._propose_stuck(grave)
+            self._at = _At.ABORT
+            # record, locks and claims are kept, and say why, until somebody clears it
+            return self._propose_phase(Phase.STUCK, problems=tuple(map(details_of, grave)))
         return self._next_undo()
-
-    def _propose_stuck(self, problems: list[StepProblem]) -> Instruction:
-        """Keep record, locks and claims, and say why, until somebody clears it."""
-        self._at = _At.ABORT
-        details = tuple(details_of(p) for p in problems)
-        self.record = msgspec.structs.replace(
-            self.record, problems=details, undone=tuple(sorted(self._undone))
-        )
-        return Propose(
-            Commit((Expect(self._txn_key, self.revision),), (self._record_put(Phase.STUCK),))
-        )
 
     def _propose_abort(self) -> Instruction:
         """Everything is undone, or left for its peer: free it."""
         self._at = _At.ABORT
+        self._problems += [left_behind(problem) for _, problem in self._left]
+        claims = (Change(c.key) for c in self.plan.claims)
+        left = leftovers(self.record, self.plan, self._left, self._reader)
+        return self._propose_last((*claims, *left))
+
+    def _propose_last(self, changes: tuple[Change, ...]) -> Instruction:
+        """The commit that ends it: its answer takes the place of record and locks."""
         self._move(None)
-        claims = tuple(Change(c.key) for c in self.plan.claims)
-        left = tuple(
-            Change(key, msgspec.to_builtins(leftover))
-            for key, leftover in self._leftovers().items()
-        )
-        self._problems += [_left_behind(problem) for _, problem in self._left]
-        commit = make_commit(
-            self._reader, (Expect(self._txn_key, self.revision),), (*claims, *left)
-        )
+        commit = make_commit(self._reader, self._unmoved, changes)
         return Propose(
             _and(commit, put=(self._result_put(),), delete=(*self._locks, self._txn_key))
         )
 
-    def _leftovers(self) -> dict[str, Leftover]:
-        """key -> what a peer has to undo by itself. A peer that has left the pool meanwhile, or
-        does so with this abort, is not waited for."""
-        undo: dict[str, list[Undo]] = {}
-        away: dict[str, bool] = {}
-        claimed = {claim.key for claim in self.plan.claims}
-        for step, problem in self._left:
-            if (key := model.peer_key(step.peer_id)) not in claimed and self._reader.get(
-                key
-            ) is not None:
-                undo.setdefault(step.peer_id, []).append(
-                    Undo(
-                        kind=step.kind,
-                        arguments=step.arguments,
-                        error=problem.error,
-                        meaning=problem.meaning,
-                    )
-                )
-                away[step.peer_id] = away.get(step.peer_id, True) and problem.away
-        record, held = self.record, {}
-        for peer, steps in undo.items():
-            held[peer] = (
-                touched((u.kind, u.arguments) for u in steps)
-                if away[peer]
-                else held_on(self.plan, peer)
-            )
-        return {
-            model.leftovers_prefix(peer) + record.id: Leftover(
-                transaction=record.id,
-                command=record.command,
-                since=record.started,
-                undo=tuple(steps),
-                held=held[peer],
-            )
-            for peer, steps in undo.items()
-        }
+    def _propose_phase(self, phase: Phase, **fields: Any) -> Instruction:
+        """The commit that only rewrites its record, with what is undone by now."""
+        undone = tuple(sorted(self._undone))
+        self.record = msgspec.structs.replace(self.record, undone=undone, **fields)
+        return Propose(Commit(self._unmoved, (self._record_put(phase),)))
 
     def _finish(self, outcome: str) -> Finish:
         self._at = _At.ENDED
@@ -428,6 +374,10 @@ class Life:
     @property
     def _txn_key(self) -> str:
         return model.TRANSACTIONS + self.record.id
+
+    @property
+    def _unmoved(self) -> tuple[Expect, ...]:
+        return (Expect(self._txn_key, self.revision),)
 
     @property
     def _locks(self) -> tuple[str, ...]:
@@ -459,7 +409,7 @@ class Life:
         self._phase = phase
 
     def _result_put(self) -> Put:
-        error = self._error()
+        error = error_of(self.record, self._problems, undone=self.undone)
         self.remembered = Remembered(
             command=self.record.command,
             revision=self.revision,
@@ -471,43 +421,6 @@ class Life:
         )
         return Put(model.RESULTS + self.record.id, model.dump(self.remembered))
 
-    def _error(self) -> dict[str, Any] | None:
-        """What its caller is told: why it was undone, or what of its effect is missing.
-
-        None: it did what it should.
-        """
-        grave = [p for p in self._problems if not p.unreachable]
-        if self._at is _At.ABORT:
-            cause = self.record.cause or details_of(
-                self._problems[0] if self._problems else _ABANDONED
-            )
-            message = cause["error"]
-        elif grave:
-            cause = details_of(grave[0])
-            message = f"{self.record.command} is committed, but its effect isn't complete yet: {cause['error']}"
-        else:
-            return None
-        host = {"peer": cause["host"]} if cause.get("host") else {}
-        return {
-            "message": message,
-            "peer-id": cause["peer"],
-            **host,
-            **{name: cause[name] for name in ("step", "error", "hint")},
-        }
-
-
-_ABANDONED = StepProblem(
-    peer_id="",
-    step="",
-    error="it was interrupted before its changes, and undone",
-    hint="try again, over REST with another Idempotency-Key",  # the same one gets this again
-)
-
-
-def _left_behind(problem: StepProblem) -> StepProblem:
-    meaning = f"{problem.meaning}; the peer undoes that by itself when it can"
-    return msgspec.structs.replace(problem, meaning=meaning, unreachable=True)
-
 
 def _and(commit: Commit, *, put: tuple[Put, ...] = (), delete: tuple[str, ...] = ()) -> Commit:
     return Commit(commit.expect, (*commit.put, *put), (*commit.delete, *delete))
@@ -515,19 +428,3 @@ def _and(commit: Commit, *, put: tuple[Put, ...] = (), delete: tuple[str, ...] =
 
 def steps_of(barriers: tuple[Barrier, ...]) -> tuple[Step, ...]:
     return tuple(step for barrier in barriers for step in barrier)
-
-
-def describe(problem: StepProblem) -> str:
-    """For the user: where, what is so there now, and why."""
-    where = f"peer {problem.host or problem.peer_id}: " if problem.peer_id else ""
-    return where + (f"{problem.meaning} ({problem.error})" if problem.meaning else problem.error)
-
-
-def filled_in(text: str, step: Step) -> str:
-    """A text of a StepKind with the step's arguments in it; "" when it has no such argument (a
-    daemon of another version planned it).
-    """
-    try:
-        return text.format_map(step.arguments)
-    except (KeyError, ValueError, IndexError, AttributeError):
-        return ""

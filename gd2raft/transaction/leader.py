@@ -18,6 +18,7 @@ import structlog
 
 from gd2raft.commands.hooked import hooked
 from gd2raft.core import command_events, events, model, server_quorum, takeover
+from gd2raft.core.endings import describe
 from gd2raft.core.kv import Commit, Put, TooLarge
 from gd2raft.core.phases import (
     RESULTS_KEPT,
@@ -42,7 +43,7 @@ from gd2raft.core.plan import (
     Unavailable,
     View,
 )
-from gd2raft.core.transaction import Finish, Instruction, Life, Propose, Run, describe
+from gd2raft.core.transaction import Finish, Instruction, Life, Propose, Run
 from gd2raft.membership import Membership
 from gd2raft.store.interface import OutcomeUnknown as StoreOutcomeUnknown
 from gd2raft.store.interface import StoreError
