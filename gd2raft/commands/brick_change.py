@@ -6,6 +6,7 @@ from __future__ import annotations
 
 import msgspec
 
+from gd2raft.commands.new_bricks import normalise
 from gd2raft.commands.step_kinds import (
     BRICK_REDUNDANT,
     KEEP_HEALING,
@@ -14,7 +15,6 @@ from gd2raft.commands.step_kinds import (
     KeepHealing,
     MarkPendingHeal,
 )
-from gd2raft.commands.volume_create import normalise
 from gd2raft.core import model, plan
 from gd2raft.core.findings import brick_name
 from gd2raft.core.plan import Refused, View

@@ -1,14 +1,16 @@
-"""Values of options that only some volumes can have: what depends on the volume's bricks, which the
-option table can't say. PURE.
+"""The options that a volume is to get, checked by the option table, and by what that can't say:
+what depends on the volume's bricks. PURE.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from gd2raft.core import option_conflicts
+from gd2raft.commands import op_versions
+from gd2raft.core import option_conflicts, options
 from gd2raft.core.addresses import hosts_of, ip_address
 from gd2raft.core.model import Peer, Volume
+from gd2raft.core.option_conflicts import implied
 from gd2raft.core.option_values import ValueRefused, integer
 from gd2raft.core.options import ADDRESS_FAMILY, user_xlators
 from gd2raft.core.plan import Refused, View
@@ -51,6 +53,40 @@ BELOW_A_USERS_XLATOR = (
 """Where `user.xlator.NAME` can put an xlator: on top of one of these of a brick, whether the volume
 has it or not.
 """
+
+
+def with_options(
+    view: View,
+    stored: dict[str, str],
+    wanted: dict[str, str],
+    volume_type: options.VolumeType,
+    *,
+    replicas: int,
+) -> dict[str, str]:
+    """`stored` plus the wanted options, checked one by one and together; Refused with the reason."""
+    changed = dict(stored)
+    names = []
+    try:
+        for name, value in wanted.items():
+            full, kept = options.resolve(
+                view.options,
+                op_versions.meant(view, name),
+                value,
+                volume_type,
+                replicas=replicas if volume_type == "replicate" else 1,
+            )
+            if full in view.options.options:
+                op_versions.check_option(view, view.options.options[full])
+            changed[full] = kept
+            names.append(full)
+        options.check_together(view.options, changed, names)
+    except options.OptionRefused as error:
+        raise Refused(
+            str(error), code="bad-option", hint="`gd2 volume set help` lists the options"
+        ) from error
+    changed |= implied({name: changed[name] for name in names}, stored)
+    check_usable(view, stored, changed)
+    return changed
 
 
 def check(volume: Volume, changed: Mapping[str, str]) -> None:

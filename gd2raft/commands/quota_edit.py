@@ -5,8 +5,8 @@ how often to warn.
 from __future__ import annotations
 
 from gd2raft.commands import quota
+from gd2raft.commands.option_checks import with_options
 from gd2raft.commands.volume_change import change_volume
-from gd2raft.commands.volume_create import with_options
 from gd2raft.core import quotas
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 

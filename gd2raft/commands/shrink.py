@@ -5,7 +5,7 @@ from __future__ import annotations
 import msgspec
 
 from gd2raft.commands import layout
-from gd2raft.commands.volume_create import normalise
+from gd2raft.commands.new_bricks import normalise
 from gd2raft.core import jobs, model
 from gd2raft.core.exposure import some
 from gd2raft.core.findings import brick_name

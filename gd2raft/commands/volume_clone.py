@@ -12,7 +12,7 @@ from collections.abc import Iterator
 
 import msgspec
 
-from gd2raft.commands import lookup, old_daemons, shrink, sizing
+from gd2raft.commands import lookup, new_bricks, old_daemons, shrink, sizing
 from gd2raft.commands import volume_create as create
 from gd2raft.commands.brick_change import reset_commit
 from gd2raft.commands.step_kinds import (
@@ -59,8 +59,8 @@ def plan_clone(view: View, request: VolumeClone, ids: Ids) -> Plan:
     check_source(view, source)
     copies = tuple(copies_of(view, source, ids))
     check_space(view, copies)
-    places = [create.resolve(view, sizing.place_of(copy.spot)) for copy in copies]
-    create.check_bricks(view, request.name, places)
+    places = [new_bricks.resolve(view, sizing.place_of(copy.spot)) for copy in copies]
+    new_bricks.check_bricks(view, request.name, places)
     # last: nobody is to stop a job or give up limits for a clone that is refused anyway
     shrink.check_nothing_pending(view, source)
     check_no_quota(source)
@@ -73,11 +73,11 @@ def plan_clone(view: View, request: VolumeClone, ids: Ids) -> Plan:
         tuple(THAW_STORAGE.at(b.peer_id, part) for b, part in zip(fresh, copied, strict=True)),
         tuple(PREPARE_BRICK.at(b.peer_id, prepare_of(volume, b)) for b in fresh),
     )
-    facts = create.claims_with_facts(view, volume, fresh, 3 * len(fresh))
+    facts = new_bricks.claims_with_facts(view, volume, fresh, 3 * len(fresh))
     return Plan(
         locks=tuple(sorted((f"volume/{source.name}", f"volume/{volume.name}"))),
         claims=(
-            *(create.claim(volume.name, b) for b in fresh),
+            *(new_bricks.claim(volume.name, b) for b in fresh),
             *sizing.claims(volume.name, (c.spot for c in copies)),
         ),
         before=before,

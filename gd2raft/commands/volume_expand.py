@@ -11,7 +11,16 @@ from __future__ import annotations
 
 import msgspec
 
-from gd2raft.commands import brick_change, layout, lookup, option_checks, quota, shrink, sizing
+from gd2raft.commands import (
+    brick_change,
+    layout,
+    lookup,
+    new_bricks,
+    option_checks,
+    quota,
+    shrink,
+    sizing,
+)
 from gd2raft.commands import volume_create as create
 from gd2raft.commands.hooked import around
 from gd2raft.commands.step_kinds import (
@@ -65,11 +74,11 @@ def plan_expand(view: View, request: VolumeExpand, ids: Ids) -> Plan:
     ]
     places = [sizing.place_of(spot) for spot in spots] or named
     shape = shape_of(volume, request, len(places))
-    placed = [create.resolve(view, p) for p in places]
-    create.check_flags(request.flags)
-    create.check_bricks(view, volume.name, placed)
+    placed = [new_bricks.resolve(view, p) for p in places]
+    new_bricks.check_flags(request.flags)
+    new_bricks.check_bricks(view, volume.name, placed)
     sizing.relied_on(view, spots)
-    fresh = new_bricks(volume, shape, placed, ids, spots)
+    fresh = records_of(volume, shape, placed, ids, spots)
     grown = msgspec.structs.replace(
         grow(volume, shape, fresh), capacity=volume.capacity + request.size
     )
@@ -218,10 +227,10 @@ def check_arbiter(volume: Volume, request: VolumeExpand, now: int) -> None:
         )
 
 
-def new_bricks(
+def records_of(
     volume: Volume,
     shape: Shape,
-    placed: list[create.Placed],
+    placed: list[new_bricks.Placed],
     ids: Ids,
     spots: tuple[Spot, ...] = (),
 ) -> list[Brick]:
@@ -305,7 +314,7 @@ def steps_and_changes(
     shape: Shape,
     spots: tuple[Spot, ...],
 ) -> Plan:
-    prepare = tuple(create.prepare_step(volume, b, request.force, request.flags) for b in fresh)
+    prepare = tuple(new_bricks.prepare_step(volume, b, request.force, request.flags) for b in fresh)
     good = (
         good_copies(volume, grown, fresh)
         if shape.raised and volume.state is VolumeState.STARTED
@@ -321,11 +330,14 @@ def steps_and_changes(
         for b, _ in good
     )
     make = sizing.make(spots)
-    facts = create.claims_with_facts(view, volume, fresh, len(looks) + len(make))
+    facts = new_bricks.claims_with_facts(view, volume, fresh, len(looks) + len(make))
     first, after, last = in_order(view, volume, grown, fresh, good)
     return Plan(
         locks=(f"volume/{volume.name}",),
-        claims=(*(create.claim(volume.name, b) for b in fresh), *sizing.claims(volume.name, spots)),
+        claims=(
+            *(new_bricks.claim(volume.name, b) for b in fresh),
+            *sizing.claims(volume.name, spots),
+        ),
         before=tuple(
             barrier
             for barrier in (

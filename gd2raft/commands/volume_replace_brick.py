@@ -14,9 +14,7 @@ from typing import Annotated
 import msgspec
 
 from gd2raft.commands import brick_change, layout, lookup, shrink, sizing
-from gd2raft.commands.step_kinds import HOLD_BRICK, HoldBrick
-from gd2raft.commands.volume_change import follow_on_peers
-from gd2raft.commands.volume_create import (
+from gd2raft.commands.new_bricks import (
     Placed,
     check_claims,
     check_flags,
@@ -27,6 +25,8 @@ from gd2raft.commands.volume_create import (
     prepare_step,
     resolve,
 )
+from gd2raft.commands.step_kinds import HOLD_BRICK, HoldBrick
+from gd2raft.commands.volume_change import follow_on_peers
 from gd2raft.core import devices, model, plan
 from gd2raft.core.placement import Spot
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View

@@ -10,9 +10,9 @@ import msgspec
 
 from gd2raft.commands import brick_change, lookup
 from gd2raft.commands.layout import BrickPlace
+from gd2raft.commands.new_bricks import claims_with_facts, resolve
 from gd2raft.commands.step_kinds import PREPARE_BRICK, PrepareBrick
 from gd2raft.commands.volume_change import follow_on_peers
-from gd2raft.commands.volume_create import claims_with_facts, resolve
 from gd2raft.core import model, plan
 from gd2raft.core.findings import brick_name
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View

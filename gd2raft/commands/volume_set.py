@@ -6,8 +6,8 @@ import msgspec
 
 from gd2raft.commands import lookup, option_checks
 from gd2raft.commands.hooked import around, pairs
+from gd2raft.commands.option_checks import with_options
 from gd2raft.commands.volume_change import change_volume
-from gd2raft.commands.volume_create import with_options
 from gd2raft.core import lifted_lists, model, volume_tls
 from gd2raft.core.options import ADDRESS_FAMILY
 from gd2raft.core.plan import Command, Ids, NotFound, Plan, Refused, Request, Route, View

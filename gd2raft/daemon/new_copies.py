@@ -12,8 +12,7 @@ import contextlib
 from collections.abc import AsyncIterator, Mapping, Sequence
 from typing import Any
 
-from gd2raft.commands import layout, lookup
-from gd2raft.commands import volume_create as create
+from gd2raft.commands import layout, lookup, new_bricks
 from gd2raft.commands.volume_expand import VolumeExpand, as_it_is
 from gd2raft.commands.volume_replace_brick import VolumeReplaceBrick
 from gd2raft.config import Config
@@ -42,7 +41,7 @@ class NewCopies:
         """Raises Refused. All else that is wrong with the request is left for its plan to say."""
         try:
             volume = lookup.started_volume(view, request.volume)
-            placed = [create.resolve(view, place) for place in _places(volume, request)]
+            placed = [new_bricks.resolve(view, place) for place in _places(volume, request)]
         except CommandError:
             return
         hosts = {view.told_host(new.peer.id, new.host): new.peer.id for new in placed}

@@ -1,0 +1,275 @@
+"""Bricks that a command is about to make: whose they are, whether they may be there, and the claims
+and steps that make them. PURE.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+import msgspec
+
+from gd2raft.commands import layout, lookup, sizing
+from gd2raft.commands.layout import shown
+from gd2raft.commands.step_kinds import PREPARE_BRICK, PrepareBrick
+from gd2raft.core import devices, model, plan
+from gd2raft.core.addresses import (
+    canonical,
+    hosts_of,
+    identifies,
+    ip_address,
+    is_loopback,
+)
+from gd2raft.core.features import enabled
+from gd2raft.core.heketi import STORAGE
+from gd2raft.core.paths import overlap, within
+from gd2raft.core.plan import NotFound, Refused, View
+
+PATH_MAX = 4095
+COMPONENT_MAX = 255
+VOLFILE_NAME_MAX = 255
+FLAGS = frozenset({"create-brick-dir", "reuse-bricks", "allow-root-dir", "allow-mount-as-brick"})
+
+
+class Placed(msgspec.Struct, frozen=True):
+    """A brick of the request with its peer found and its path normalised.
+
+    `host`: what clients are told (model.Brick).
+    """
+
+    peer: model.Peer
+    path: str
+    arbiter: bool
+    host: str = ""
+
+
+def resolve(view: View, brick: layout.BrickPlace) -> Placed:
+    found = view.find_peers(brick.peer)
+    where = f"brick {shown(brick.peer)}:{shown(brick.path)}"
+    if len(found) > 1:
+        raise lookup.ambiguous(f"{where}: {shown(brick.peer)}", found)
+    check_reachable(brick, found)
+    if not found:
+        raise NotFound(
+            f"{where}: there is no peer {shown(brick.peer)!r} in the pool",
+            hint="`gd2 peer list` shows the peers; add one with `gd2 peer probe`",
+            code="peer-not-found",
+            http=400,
+        )
+    if len(namesakes := called_so(view, found[0], brick.peer)) > 1:
+        raise lookup.ambiguous(f"{where}: {shown(brick.peer)}", namesakes)
+    return Placed(
+        found[0], normalise(brick.path), brick.arbiter, chosen_host(view, found[0], brick.peer)
+    )
+
+
+def called_so(view: View, peer: model.Peer, text: str) -> list[model.Peer]:
+    """The machines with this host name, unless the peer was probed by it or it leads there: clones
+    of one image all have the name that the first of them goes by.
+    """
+    name = canonical(text)
+    if ip_address(name) is not None or name == canonical(peer.hostname):
+        return [peer]
+    ips = filter(identifies, view.resolved.get(name, ()))
+    if name not in map(canonical, peer.own_names) or peer in map(view.find_peer, ips):
+        return [peer]
+    return [other for other in view.peers() if name in map(canonical, other.own_names)]
+
+
+def chosen_host(view: View, peer: model.Peer, text: str) -> str:
+    """The name that a user gave a peer for clients, here or in heketi's topology; "" when there is
+    none, or when older daemons would tell them another one.
+    """
+    if text == peer.id and not (text := peer.metadata.get(STORAGE, "")):
+        return ""
+    host = model.host_of(text).rstrip(".")
+    host = canonical(host) if ip_address(host) is not None else host
+    layout.check_host(host)
+    return host if enabled(view, "chosen-hosts") else ""
+
+
+def check_reachable(brick: layout.BrickPlace, found: Sequence[model.Peer]) -> None:
+    """A loopback address is that of a peer for nobody else, unless the pool knows it by this one."""
+    known = {canonical(name) for peer in found for name in hosts_of(peer)}
+    if is_loopback(brick.peer) and canonical(model.host_of(brick.peer)) not in known:
+        raise Refused(
+            f"brick {shown(brick.peer)}:{shown(brick.path)}: {shown(brick.peer)} is not an address that other peers can reach",
+            hint="name the peer by its own address"
+            + "".join(f": {peer.hostname}:{shown(brick.path)}" for peer in found),
+            code="bad-brick",
+        )
+
+
+def normalise(path: str) -> str:
+    """A brick path as it is stored: absolute, no double or trailing slashes. Raises Refused."""
+    if not path.startswith("/"):
+        raise Refused(
+            f"brick path {shown(path)!r} is not absolute",
+            hint="bricks are PEER:/path",
+            code="bad-brick",
+        )
+    parts = [p for p in path.split("/") if p]
+    if not parts:
+        raise Refused(
+            "brick path / is not possible", hint="use a folder of its own", code="bad-brick"
+        )
+    if any(p in (".", "..") for p in parts) or any(
+        c.isspace() or not c.isprintable() or c in '`"\\' for c in path
+    ):
+        raise Refused(
+            f"brick path {path!r} contains '.', '..', white space, quotes, backticks, backslashes or control characters, which volfiles can't carry",
+            code="bad-brick",
+        )
+    if any(len(p.encode()) > COMPONENT_MAX for p in parts):
+        raise Refused(
+            f"brick path has a component of more than {COMPONENT_MAX} bytes: {path[:80]}...",
+            code="bad-brick",
+        )
+    clean = "/" + "/".join(parts)
+    if len(clean.encode()) > PATH_MAX:
+        raise Refused(
+            f"brick path of {len(clean.encode())} bytes, at most {PATH_MAX} are possible",
+            code="bad-brick",
+        )
+    return clean
+
+
+def check_flags(flags: dict[str, bool]) -> None:
+    if unknown := sorted(set(flags) - FLAGS):
+        raise Refused(
+            f"unknown flag {unknown[0]!r}",
+            hint="known flags: " + ", ".join(sorted(FLAGS)),
+            code="bad-flag",
+        )
+
+
+def check_bricks(view: View, volume: str, bricks: list[Placed]) -> None:
+    check_volfile_ids(view.volume(volume), bricks)
+    seen: set[tuple[str, str]] = set()
+    for brick in bricks:
+        where = f"{brick.peer.hostname}:{shown(brick.path)}"
+        if (brick.peer.id, brick.path) in seen:
+            raise Refused(
+                f"duplicate brick entry {where}", hint="name each brick once", code="bad-brick"
+            )
+        seen.add((brick.peer.id, brick.path))
+        name = f"{volume}.{brick.peer.hostname}.{brick.path[1:].replace('/', '-')}.vol"
+        if len(name.encode()) > VOLFILE_NAME_MAX:
+            raise Refused(
+                f"brick {where}: volume name, host and path are too long together ({len(name.encode())} bytes, {VOLFILE_NAME_MAX} fit)",
+                code="bad-brick",
+            )
+        check_claims(view, brick)
+        check_within(bricks, brick)
+        if brick.peer.id not in view.online:
+            raise Refused(
+                f"brick {where}: peer {brick.peer.hostname} ({brick.peer.id}) is not online",
+                hint="start its daemon, or choose another peer; `gd2 peer status` shows who is online",
+                code="peer-offline",
+                http=500,
+            )
+    check_no_device(view, bricks)
+
+
+def check_volfile_ids(volume: model.Volume | None, bricks: list[Placed]) -> None:
+    """A brick asks for its volfile by its path with - for /: two of a peer must differ in that."""
+    paths = {
+        (b.peer_id, b.path.replace("/", "-")): b.path for b in (volume.bricks() if volume else ())
+    }
+    for brick in bricks:
+        other = paths.setdefault((brick.peer.id, brick.path.replace("/", "-")), brick.path)
+        if other != brick.path:
+            raise Refused(
+                f"brick {brick.peer.hostname}:{shown(brick.path)} would get the volfile of {shown(other)}: GlusterFS doesn't tell / from - in a path",
+                hint="use another folder",
+                code="bad-brick",
+            )
+
+
+def check_claims(view: View, brick: Placed) -> None:
+    """No brick inside, around or equal to one that is in use, even with force."""
+    for path, held in view.bricks_near(brick.peer.id, brick.path):
+        if path == brick.path:
+            raise Refused(
+                f"brick {brick.peer.hostname}:{shown(brick.path)} is already used by volume {held.volume}",
+                hint="use another folder",
+                code="brick-in-use",
+            )
+        raise Refused(
+            f"brick {brick.peer.hostname}:{shown(brick.path)} may be containing or be contained by an existing brick, {shown(path)} of volume {held.volume}",
+            hint="use a folder outside of it",
+            code="brick-in-use",
+        )
+
+
+def check_no_device(view: View, bricks: list[Placed]) -> None:
+    """No brick inside, around or equal to the folder of a device, even with force: what is free
+    there is for bricks by size.
+    """
+    folders: dict[str, list[str]] = {}
+    for device in devices.all_devices(view.glance):  # the peer looks again
+        folders.setdefault(device.peer_id, []).append(device.path)
+    for brick in bricks:
+        for folder in folders.get(brick.peer.id, ()):
+            if overlap(brick.path, folder):
+                raise Refused(
+                    f"brick {brick.peer.hostname}:{shown(brick.path)} may be containing or be contained by device {folder} of that peer",
+                    hint="use a folder outside of it, or let the brick be placed there: volume create NAME --size SIZE",
+                    code="device-in-use",
+                )
+
+
+def check_within(bricks: list[Placed], brick: Placed) -> None:
+    for other in bricks:
+        if other.peer.id == brick.peer.id and within(other.path, brick.path):
+            raise Refused(
+                f"brick {brick.peer.hostname}:{shown(brick.path)} is contained by another brick of this request, {shown(other.path)}",
+                code="bad-brick",
+            )
+
+
+def claim(volume: str, brick: model.Brick) -> plan.Change:
+    return plan.Change(
+        model.brick_key(brick.peer_id, brick.path),
+        msgspec.to_builtins(model.BrickClaim(volume=volume, brick=brick.id)),
+    )
+
+
+def claims_with_facts(
+    view: View, volume: model.Volume, bricks: Iterable[model.Brick], first_step: int
+) -> tuple[plan.Change, ...]:
+    """The claims again, with what the steps that prepared the bricks (from `first_step` on) found."""
+    return tuple(
+        plan.put(
+            view,
+            model.brick_key(b.peer_id, b.path),
+            model.BrickClaim(volume=volume.name, brick=b.id),
+            facts_from=i,
+        )
+        for i, b in enumerate(bricks, first_step)
+    )
+
+
+def prepare_step(
+    volume: model.Volume,
+    brick: model.Brick,
+    force: bool,
+    flags: dict[str, bool],
+    *,
+    empty: bool = False,
+) -> plan.Step:
+    if brick.device:
+        return PREPARE_BRICK.at(brick.peer_id, sizing.provisioned(volume, brick, empty=empty))
+    return PREPARE_BRICK.at(
+        brick.peer_id,
+        PrepareBrick(
+            volume=volume.name,
+            volume_id=volume.id,
+            path=brick.path,
+            force=force,
+            create_folder=force or flags.get("create-brick-dir", False),
+            allow_root=force or flags.get("allow-root-dir", False),
+            allow_mount=force or flags.get("allow-mount-as-brick", False),
+            reuse=flags.get("reuse-bricks", False),
+            empty=empty,
+        ),
+    )
