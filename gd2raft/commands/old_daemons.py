@@ -9,7 +9,7 @@ replica would not find what the others note of it.
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 
 from gd2raft.commands.step_kinds import COPY_STORAGE
 from gd2raft.core import features, model
@@ -33,6 +33,16 @@ def check_feature_level(cluster: model.Cluster, hostname: str, steps: Sequence[s
             f"peer {hostname} runs gd2raft {features.version_of(steps)}, which goes to feature level {level}; the pool is at {cluster.feature_level}",
             hint=HINT,
             code="incompatible-version",
+        )
+
+
+def check_can_do(hostname: str, steps: Sequence[str], wanted: Iterable[str]) -> None:
+    """Raises Refused when a daemon with these steps lacks one. With none, nothing is known of it."""
+    if steps and (missing := [kind for kind in wanted if kind not in steps]):
+        raise Refused(
+            f"peer {hostname} can't do {min(missing)} yet",
+            hint="upgrade its daemon, or install there what brings it (a package of your own), and start it again",
+            code="old-peer",
         )
 
 

@@ -68,13 +68,8 @@ def plan_replace(view: View, request: PeerReplace, ids: Ids) -> Plan:
     for volume in volumes:
         check_volume(view, volume, old, request.force)
     before, after = brick_steps(view, volumes, old, new, request.force)
-    missing = {s.kind for b in before for s in b if s.peer_id == new.id} - set(found.steps)
-    if found.steps and missing:
-        raise Refused(
-            f"peer {found.hostname} can't do {min(missing)} yet",
-            hint="upgrade its daemon, or install there what brings it (a package of your own), and start it again",
-            code="old-peer",
-        )
+    its_steps = (s.kind for barrier in before for s in barrier if s.peer_id == new.id)
+    old_daemons.check_can_do(found.hostname, found.steps, its_steps)
     claims = view.brick_claims(old.id)
     held = old_daemons.locks(view.peers(), [new])
     looks = before[0] if before else ()

@@ -10,7 +10,9 @@ from typing import Any
 
 import structlog
 
-from gd2raft.core.plan import Command, CommandError, Failed, Plan, StepKind
+from gd2raft.commands.old_daemons import check_can_do
+from gd2raft.core.plan import Command, CommandError, Failed, Plan, StepKind, View
+from gd2raft.core.transaction import steps_of
 from gd2raft.store.interface import StoreError
 
 TEXT_CHARS_MAX = 1000
@@ -51,9 +53,17 @@ def check_result(command: Command[Any], plan: Plan) -> None:
     )
 
 
+def check_steps(plan: Plan, view: View, kinds: Mapping[str, StepKind[Any]]) -> None:
+    """Every step must exist here and, as far as is known, on its peer. Raises Refused."""
+    for step in steps_of(plan.before + plan.after):
+        assert step.kind in kinds, f"plan names an unknown step {step.kind!r}"
+        if (peer := view.peer(step.peer_id)) is not None:
+            check_can_do(peer.hostname, peer.steps, [step.kind])
+
+
 def check_undoable(plan: Plan, kinds: Mapping[str, StepKind[Any]]) -> None:
     """Else it would be found out by the first command that fails, which would be stuck for it."""
-    for step in (s for barrier in plan.before for s in barrier):
+    for step in steps_of(plan.before):
         assert kinds[step.kind].undoable, (
             f"step {step.kind} stands before the changes: it needs undoable=True and an undo"
         )

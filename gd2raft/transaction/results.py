@@ -5,8 +5,8 @@ call, wherever it is asked.
 from __future__ import annotations
 
 from gd2raft.core import model
-from gd2raft.core.phases import Remembered, Transaction
-from gd2raft.core.plan import REGAIN_QUORUM, Failed, Refused, Unavailable
+from gd2raft.core.phases import Phase, Remembered, Transaction
+from gd2raft.core.plan import REGAIN_QUORUM, Conflict, Failed, Refused, Unavailable
 from gd2raft.store.interface import NoLeader, NoQuorum, Store, StoreError
 from gd2raft.transaction.messages import CommandCall, Done
 
@@ -76,4 +76,22 @@ def stuck(record: Transaction, revision: int) -> Failed:
             "transaction": record.id,
         },
         revision=revision,
+    )
+
+
+def locked(store: Store, name: str, now: float) -> Conflict:
+    """The answer when another command holds this lock for too long."""
+    message = f"could not obtain lock {name}: another conflicting transaction may be in progress"
+    if (held := model.View(store).lock(name)) is None:
+        return Conflict(message, hint="try again later", code="locked", fields={"lock": name})
+    record = model.read(store, model.TRANSACTIONS + held.transaction, Transaction)
+    stays = record is not None and record.phase is Phase.STUCK
+    look = f"gd2 transaction show {held.transaction}"
+    return Conflict(
+        f"{message} ({held.owner}, {'stuck for' if stays else 'for'} {max(0.0, now - held.since):.0f} s)",
+        hint=f"it does not end by itself: {look}, then resume or abort it"
+        if stays
+        else f"try again later, or look at it: {look}",
+        code="locked",
+        fields={"lock": name, "owner": held.owner, "transaction": held.transaction},
     )

@@ -40,7 +40,7 @@ from gd2raft.core.plan import (
 )
 from gd2raft.store.interface import StoreError
 from gd2raft.store.raft.raft_store import RaftStore
-from gd2raft.transaction import initiator, leader, step_runner, undo_worker
+from gd2raft.transaction import driver, initiator, leader, step_runner, undo_worker
 from gd2raft.transaction.messages import CommandCall, Done, StepCall
 from gd2raft.transaction.step_locks import StepLocks
 from tests.memberships import KnownPool
@@ -455,11 +455,11 @@ def _of_the_simulation(world: Transactions) -> Iterator[None]:
         NAMESPACE_URL=uuid.NAMESPACE_URL,
     )
     replaced: Sequence[tuple[Any, str, Any]] = [
-        *((module, "time", clock) for module in (leader, initiator, step_runner)),
+        *((module, "time", clock) for module in (leader, driver, initiator, step_runner)),
         *((module, "uuid", ids) for module in (leader, initiator)),
         *(
             (module, "log", _Silent(world))
-            for module in (leader, initiator, step_runner, undo_worker)
+            for module in (leader, driver, initiator, step_runner, undo_worker)
         ),
     ]
     before = [(module, name, getattr(module, name)) for module, name, _ in replaced]

@@ -13,7 +13,7 @@ from gd2raft.core.liveness import LEASE_S
 from gd2raft.core.phases import MOVES, POSSIBLE, Phase
 from gd2raft.core.plan import LOCK_WAIT_S
 from gd2raft.rpc.limits import RpcLimits
-from gd2raft.transaction import leader, undo_worker
+from gd2raft.transaction import driver, undo_worker
 
 pytestmark = pytest.mark.fast
 
@@ -46,9 +46,9 @@ def test_what_is_committed_is_never_undone_again() -> None:
     [
         (r"waited for up to (\d+) s", LOCK_WAIT_S),
         (r"offline for (\d+) s", LEASE_S),
-        (r"commit has (\d+) s", leader.COMMIT_TIMEOUT_S),
+        (r"commit has (\d+) s", driver.COMMIT_TIMEOUT_S),
         (r"tries its undos again every (\d+) s", undo_worker.RETRY_S),
-        (r"last (\d+) answers", leader.RESULTS_KEPT),
+        (r"last (\d+) answers", driver.RESULTS_KEPT),
         (r"takes to notice \((\d+) s\)", LEASE_S),
         (r"lost after (\d+) s of silence", RpcLimits().dead_after_s),
     ],

@@ -27,7 +27,7 @@ from gd2raft.core.plan import (
     View,
 )
 from gd2raft.store.interface import StoreError
-from gd2raft.transaction import initiator, leader
+from gd2raft.transaction import driver, initiator, leader
 from gd2raft.transaction.messages import StepCall
 
 pytestmark = pytest.mark.fast
@@ -193,9 +193,9 @@ async def test_a_plan_that_does_not_name_what_its_route_replies_with_is_broken_b
     pool: EnginePool,
 ) -> None:
     engine = pool.engines[0]
-    engine._commands = {
+    engine._planner._commands = {
         "test": msgspec.structs.replace(
-            engine._commands["test"], route=Route("POST", "/v1/test", 200, "volume")
+            engine._planner._commands["test"], route=Route("POST", "/v1/test", 200, "volume")
         )
     }
     pool.plan_of = lambda view, request, ids: Plan(result={"name": "v"})
@@ -451,7 +451,7 @@ async def test_a_change_whose_effect_is_not_complete_is_told_so_the_second_time_
 
 @scenario
 async def test_old_answers_are_forgotten_when_there_are_too_many(pool: EnginePool) -> None:
-    leader_kept, leader.RESULTS_KEPT = leader.RESULTS_KEPT, 10
+    leader_kept, driver.RESULTS_KEPT = driver.RESULTS_KEPT, 10
     try:
         pool.plan_of = lambda view, request, ids: Plan(changes=(Change("options/x", {}),))
         for number in range(250):
@@ -463,7 +463,7 @@ async def test_old_answers_are_forgotten_when_there_are_too_many(pool: EnginePoo
         await pool.run("test", key="0")
         assert len(pool.records.state.list(model.EVENTS)) == 251, "a key used again has its event"
     finally:
-        leader.RESULTS_KEPT = leader_kept
+        driver.RESULTS_KEPT = leader_kept
 
 
 @scenario

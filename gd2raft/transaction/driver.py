@@ -1,0 +1,196 @@
+"""Does what a transaction that has been planned asks for, on the leader: commits, and runs steps.
+
+It decides nothing: each instruction comes from core.transaction.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Mapping
+from typing import Any
+
+import msgspec
+import structlog
+
+from gd2raft.core import command_events, events, model
+from gd2raft.core.endings import describe
+from gd2raft.core.kv import Commit, Put, TooLarge
+from gd2raft.core.phases import (
+    RESULTS_KEPT,
+    StepOutcome,
+    StepProblem,
+)
+from gd2raft.core.plan import (
+    OutcomeUnknown,
+    Refused,
+    Step,
+    StepKind,
+)
+from gd2raft.core.transaction import Finish, Instruction, Life, Propose, Run
+from gd2raft.membership import Membership
+from gd2raft.store.interface import OutcomeUnknown as StoreOutcomeUnknown
+from gd2raft.store.interface import StoreError
+from gd2raft.tasks import cancel_tasks
+from gd2raft.transaction.messages import NotLeader, RunStep, StepCall
+from gd2raft.transaction.results import unavailable
+
+LOOK_EVERY_S = 0.5
+UNSEEN_S = 1.0
+"""A step on a peer that is offline for so long is not waited for."""
+COMMIT_TIMEOUT_S = 10.0
+UNKNOWN_STEP_TIMEOUT_S = 60.0
+
+log = structlog.get_logger("engine")
+
+
+class Driver:
+    """`driven`: the transactions that are moved on here, not those that a task only waits for."""
+
+    def __init__(
+        self, membership: Membership, run_step: RunStep, step_kinds: Mapping[str, StepKind[Any]]
+    ) -> None:
+        self._membership = membership
+        self._store = membership.store
+        self._run_step = run_step
+        self._step_kinds = step_kinds
+        self._results = -1  # number of remembered results, -1: not counted yet
+        self.driven: set[str] = set()
+
+    def check_leading(self) -> None:
+        if self._store.status().role != "leader":
+            raise NotLeader(f"peer {self._membership.peer_id} doesn't lead")
+
+    async def drive(self, life: Life, instruction: Instruction) -> Finish:
+        """Raises CommandError when it can't go on here; the record is then taken up again by
+        `resume_all`, here or elsewhere.
+        """
+        identity = life.record.id
+        self.driven.add(identity)
+        try:
+            while not isinstance(instruction, Finish):
+                if isinstance(instruction, Propose):
+                    instruction = await self._propose(life, instruction.commit)
+                else:
+                    outcomes = await self._run(life, instruction)
+                    instruction = life.taken_over() if outcomes is None else life.ran(outcomes)
+        finally:
+            self.driven.discard(identity)
+        if instruction.outcome == "stuck":
+            log.error(
+                "a failed command could not be undone",
+                transaction=identity,
+                problems=[describe(p) for p in instruction.problems],
+            )
+        return instruction
+
+    async def _propose(self, life: Life, commit: Commit) -> Instruction:
+        begun = life.revision > 0
+        try:
+            self.check_leading()
+            commit = self._with_event(life, self._with_pruned(commit))
+            result = await self._store.commit(commit, timeout_s=COMMIT_TIMEOUT_S)
+        except NotLeader as error:
+            raise (
+                OutcomeUnknown("the leader changed while the command ran") if begun else error
+            ) from error
+        except StoreOutcomeUnknown as error:
+            raise OutcomeUnknown(str(error)) from error
+        except (TooLarge, StoreError) as error:
+            if begun:
+                raise OutcomeUnknown(f"the command was begun, then: {error}") from error
+            if isinstance(error, TooLarge):
+                raise Refused(str(error), code="too-large") from error
+            raise unavailable(error) from error
+        return (
+            life.committed(result.revision)
+            if result.outcome == "done"
+            else life.conflicted(result.moved)
+        )
+
+    def _with_event(self, life: Life, commit: Commit) -> Commit:
+        """The commit that ends a command brings its event."""
+        if life.remembered is None:
+            return commit
+        event = command_events.event_of(
+            life.record, life.remembered, undone=life.undone, now=time.time()
+        )
+        # an Idempotency-Key may be used again while its first event is still kept
+        put = Put(f"{model.EVENTS}{life.record.id}.{self._store.revision}", events.encoded(event))
+        return Commit(commit.expect, (*commit.put, put), commit.delete)
+
+    def _with_pruned(self, commit: Commit) -> Commit:
+        """Forget the oldest results when there are too many, in the same commit that adds one."""
+        added = sum(p.key.startswith(model.RESULTS) for p in commit.put)
+        if not added:
+            return commit
+        if self._results < 0 or self._results > RESULTS_KEPT + 100:
+            items = sorted(self._store.list(model.RESULTS), key=lambda item: item[1].created)
+            old = tuple(key for key, _ in items[: max(0, len(items) - RESULTS_KEPT)])
+            self._results = len(items) - len(old) + added
+            return Commit(commit.expect, commit.put, (*commit.delete, *old))
+        self._results += added
+        return commit
+
+    async def _run(self, life: Life, run: Run) -> tuple[StepOutcome, ...] | None:
+        """None: the record has moved meanwhile, so nobody waits for these steps any more."""
+        tasks = [asyncio.create_task(self._run_one(life, step, run)) for step in run.steps]
+        key = model.TRANSACTIONS + life.record.id
+        watch = self._store.watch(key)
+        moving: asyncio.Future[Any] = asyncio.ensure_future(watch.__anext__())
+        try:
+            while not all(task.done() for task in tasks):
+                await asyncio.wait(
+                    [moving, *(t for t in tasks if not t.done())],
+                    timeout=LOOK_EVERY_S,
+                    return_when=asyncio.FIRST_COMPLETED,
+                )
+                item = self._store.get(key)
+                if item is None or item.modified != run.revision:
+                    return None
+                if moving.done():
+                    # too many changes to remember is no reason to stop: the record was looked at
+                    moving.exception()
+                    moving = asyncio.ensure_future(asyncio.sleep(LOOK_EVERY_S))
+            return tuple([await task for task in tasks])
+        finally:
+            watch.close()
+            await cancel_tasks(moving, *tasks)
+
+    async def _run_one(self, life: Life, step: Step, run: Run) -> StepOutcome:
+        kind = self._step_kinds.get(step.kind)  # None: a daemon of another version has planned it
+        call = StepCall(
+            transaction=life.record.id,
+            revision=run.revision,
+            kind=step.kind,
+            # the next leader must name the same step
+            arguments=msgspec.json.encode(step.arguments, order="deterministic"),
+            undo=run.undo,
+            request_id=life.record.request_id,
+            timeout_s=kind.timeout_s if kind else UNKNOWN_STEP_TIMEOUT_S,
+        )
+        if run.undo and self._store.get(model.peer_key(step.peer_id)) is None:
+            return StepOutcome()  # it isn't in the pool any more: what it has is its own affair
+        return await self._run_while_online(step, call)
+
+    async def _run_while_online(self, step: Step, call: StepCall) -> StepOutcome:
+        """A peer that dies or hangs holds locks for no longer than it takes to notice. One that
+        need not be there isn't even asked when it is down; one that must be is, because a new
+        leader may not have seen it yet."""
+        down = StepProblem(
+            peer_id=step.peer_id, step=step.kind, error="the peer is down", unreachable=True
+        )
+        if not step.must and step.peer_id not in self._membership.online():
+            return StepOutcome(problem=msgspec.structs.replace(down, begun=call.undo))
+        task = asyncio.ensure_future(self._run_step(step.peer_id, call))
+        seen = time.monotonic()
+        try:
+            while time.monotonic() - seen < UNSEEN_S:
+                await asyncio.wait([task], timeout=LOOK_EVERY_S)
+                if task.done():
+                    return task.result()
+                if step.peer_id in self._membership.online():
+                    seen = time.monotonic()
+            return StepOutcome(problem=down)
+        finally:
+            task.cancel()

@@ -1,0 +1,114 @@
+"""From a call to a transaction that is ready to begin: the command's plan on the leader's state,
+and what every plan has to pass. It waits for nothing, and changes nothing.
+"""
+
+from __future__ import annotations
+
+from typing import Any, NamedTuple
+
+import msgspec
+
+from gd2raft.commands.hooked import hooked
+from gd2raft.core import command_events, model, server_quorum, takeover
+from gd2raft.core.phases import (
+    Phase,
+    Transaction,
+    plan_fields,
+)
+from gd2raft.core.plan import (
+    Command,
+    Ids,
+    Moved,
+    Refused,
+    StepKind,
+    View,
+)
+from gd2raft.core.transaction import Life
+from gd2raft.membership import Membership
+from gd2raft.transaction.messages import CommandCall
+from gd2raft.transaction.plan_checks import check_result, check_steps, check_undoable
+
+
+class Asked(NamedTuple):
+    """A call with its command found and its request read."""
+
+    call: CommandCall
+    command: Command[Any]
+    request: object
+
+
+class Planner:
+    """`step_kinds`: every step that a plan may name."""
+
+    def __init__(
+        self,
+        membership: Membership,
+        commands: dict[str, Command[Any]],
+        step_kinds: dict[str, StepKind[Any]],
+        options: object,
+    ) -> None:
+        self._membership = membership
+        self._store = membership.store
+        self._commands = commands
+        self._step_kinds = step_kinds
+        self._options = options
+        self._cache: model.Cache = {}
+
+    def decoded(self, call: CommandCall) -> Asked:
+        """Raises Refused."""
+        command = self._commands.get(call.command)
+        if command is None:
+            raise Refused(
+                f"command {call.command!r} is not known to the leader",
+                hint="are all peers of one version, and have all the package that brings it? A daemon finds a new package when it is restarted",
+                code="unknown-command",
+            )
+        try:
+            return Asked(call, command, msgspec.json.decode(call.request, type=command.request))
+        except msgspec.MsgspecError as error:
+            raise Refused(
+                f"the request of {command.name} is malformed: {error}", code="bad-request"
+            ) from error
+
+    def life(self, asked: Asked, ids: Ids) -> Life:
+        """Raises Refused, and whatever a broken plan does."""
+        call, command, request = asked
+        view = View(
+            self._store,
+            self._cache,
+            online=self._membership.online(),
+            options=self._options,
+            initiator=call.initiator,
+            resolved=call.resolved,
+        )
+        for expect in call.expect:
+            item = view.reader.get(expect.key)
+            if (revision := item.modified if item else 0) != expect.modified:
+                raise Moved(
+                    f"it was changed at revision {revision}, not at the one in If-Match",
+                    hint="get it again and decide anew",
+                    fields={"etag": f'"{revision}"'},
+                )
+        takeover.check(view, command.name)
+
+        plan = hooked(view, command.plan(view, request, ids))
+        server_quorum.check(view, plan)
+        check_result(command, plan)
+        check_steps(plan, view, self._step_kinds)
+        check_undoable(plan, self._step_kinds)
+        record = Transaction(
+            id=call.id,
+            command=call.command,
+            phase=Phase.PREPARING,
+            **plan_fields(plan),
+            initiator=call.initiator,
+            started=ids.now,
+            request_id=call.request_id,
+            user=call.user,
+            digest=call.digest,
+            about=command_events.about(view.glance, plan, call.command, request),
+        )
+        owner = f"{call.command} of {call.request_id}"
+        return Life(
+            record, plan, view.expectations, self._store, owner=owner, kinds=self._step_kinds
+        )
