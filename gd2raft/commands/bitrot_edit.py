@@ -6,7 +6,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from gd2raft.commands import bitrot
+from gd2raft.commands import bitrot, refusals
 from gd2raft.commands.volume_change import change_volume
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 
@@ -37,11 +37,7 @@ def plan_edit(view: View, request: BitrotEdit, ids: Ids) -> Plan:
         hint = "signing-time, signer-threads, scrub-throttle, scrub-frequency, scrub"
         raise Refused("nothing is given to change", hint=hint, code="bad-request")
     if wanted.get(bitrot.SCRUB) == bitrot.option(volume, bitrot.SCRUB):
-        raise Refused(
-            f"scrub of volume {volume.name} is already {request.scrub}d",
-            hint="there is nothing to do",
-            code="already-so",
-        )
+        raise refusals.already_so(f"scrub of volume {volume.name} is already {request.scrub}d")
     return change_volume(view, volume, options={**volume.options, **wanted})
 
 

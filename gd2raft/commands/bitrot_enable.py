@@ -4,9 +4,9 @@ and compared with their signatures.
 
 from __future__ import annotations
 
-from gd2raft.commands import bitrot, lookup
+from gd2raft.commands import bitrot, lookup, refusals
 from gd2raft.commands.volume_change import change_volume
-from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.plan import Command, Ids, Plan, Request, Route, View
 
 
 class BitrotEnable(Request, frozen=True, kw_only=True):
@@ -16,11 +16,7 @@ class BitrotEnable(Request, frozen=True, kw_only=True):
 def plan_enable(view: View, request: BitrotEnable, ids: Ids) -> Plan:
     volume = lookup.started_volume(view, request.volume)
     if bitrot.is_on(volume):
-        raise Refused(
-            f"bitrot of volume {volume.name} is already enabled",
-            hint="there is nothing to do",
-            code="already-so",
-        )
+        raise refusals.already_so(f"bitrot of volume {volume.name} is already enabled")
     return change_volume(
         view,
         volume,

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from gd2raft.core import secret_changes
-from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core import features, secret_changes
+from gd2raft.core.plan import Command, Ids, Plan, Request, Route, View
 
 
 class ClusterRekey(Request, frozen=True, kw_only=True):
@@ -11,13 +11,12 @@ class ClusterRekey(Request, frozen=True, kw_only=True):
 
 
 def plan_rekey(view: View, request: ClusterRekey, ids: Ids) -> Plan:
-    if not (changes := secret_changes.due(view, "")):
-        raise Refused(
-            "the secret can't change yet: not all peers have a daemon that would follow",
-            hint="gd2 cluster upgrade shows what is waited for",
-            code="old-peer",
-        )
-    return Plan(changes=changes)
+    features.require(
+        view,
+        "secret-changes",
+        "the secret can't change yet: not all peers have a daemon that would follow",
+    )
+    return Plan(changes=secret_changes.due(view, ""))
 
 
 COMMAND = Command(

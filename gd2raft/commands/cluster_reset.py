@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from gd2raft.commands import refusals
 from gd2raft.commands.hooked import pool_wide
 from gd2raft.commands.volume_reset import check_chosen
 from gd2raft.core import model, options, plan
@@ -31,10 +32,8 @@ def plan_reset(view: View, request: ClusterReset, ids: Ids) -> Plan:
 def named(view: View, stored: dict[str, str], name: str, if_set: bool) -> str:
     if name in stored:
         return name
-    try:
+    with refusals.of_options():
         found = options.find(view.options, name)
-    except options.OptionRefused as error:
-        raise Refused(str(error), code="bad-option") from error
     if found.scope != "pool":
         raise Refused(
             f"option {found.name} is not valid for all volumes",

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
-from gd2raft.commands import lookup, old_daemons, op_versions
+from gd2raft.commands import lookup, old_daemons, op_versions, refusals
 from gd2raft.commands.hooked import pairs, pool_wide
 from gd2raft.core import model, options, plan
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
@@ -21,7 +21,7 @@ def plan_set(view: View, request: ClusterSet, ids: Ids) -> Plan:
         raise Refused("no options are given", code="bad-option")
     stored = dict(view.global_options())
     names: list[str] = []
-    try:
+    with refusals.of_options(refusals.OPTIONS_HELP):
         for name, value in request.options.items():
             full, kept = options.resolve(
                 view.options, name, value, None, op_version=lookup.op_version(view)
@@ -29,10 +29,6 @@ def plan_set(view: View, request: ClusterSet, ids: Ids) -> Plan:
             stored[full] = kept
             names.append(full)
         options.check_together(view.options, stored, names)
-    except options.OptionRefused as error:
-        raise Refused(
-            str(error), code="bad-option", hint="`gd2 volume set help` lists the options"
-        ) from error
     changes, locks = [], ["options"]
     if OP_VERSION in stored:
         locks.append(old_daemons.OP_VERSION_LOCK)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from gd2raft.commands import lookup
+from gd2raft.commands import lookup, refusals
 from gd2raft.commands.device_tags import check_tags
 from gd2raft.commands.layout import shown
 from gd2raft.commands.step_kinds import SET_UP_DEVICE, SetUpDevice
@@ -53,13 +53,7 @@ def plan_add(view: View, request: DeviceAdd, ids: Ids) -> Plan:
             f"peer {peer.hostname} has {len(mine)} devices, at most {DEVICES_MAX} are possible",
             code="too-many",
         )
-    if peer.id not in view.online:
-        raise Refused(
-            f"peer {peer.hostname} ({peer.id}) is not online",
-            hint="start its daemon first",
-            code="peer-offline",
-            http=500,
-        )
+    refusals.check_online(view, peer.id, f"peer {peer.hostname} ({peer.id})")
     device = Device(
         id=devices.hex_of(ids.uuid()),
         peer_id=peer.id,

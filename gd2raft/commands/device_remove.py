@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from gd2raft.commands import lookup
+from gd2raft.commands import lookup, refusals
 from gd2raft.commands.step_kinds import DROP_DEVICE, DropDevice
 from gd2raft.core import devices, plan
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
@@ -23,14 +23,10 @@ def plan_remove(view: View, request: DeviceRemove, ids: Ids) -> Plan:
     device = lookup.device(view, request.peer, request.device)
     held = devices.spaces(view, device.id)
     check_empty(device, held, request.force)
-    host = view.host(device.peer_id)
-    if device.peer_id not in view.online and not request.force:
-        raise Refused(
-            f"peer {host} of device {device.path} is not online",
-            hint="start its daemon, or force: what is on the disk stays",
-            code="peer-offline",
-            http=500,
-        )
+    if not request.force:
+        who = f"peer {view.host(device.peer_id)} of device {device.path}"
+        hint = "start its daemon, or force: what is on the disk stays"
+        refusals.check_online(view, device.peer_id, who, hint)
     drop = DropDevice(provisioner=device.provisioner, device=device.id, path=device.path)
     return Plan(
         locks=(f"devices/{device.peer_id}",),

@@ -7,10 +7,10 @@ from __future__ import annotations
 
 import msgspec
 
-from gd2raft.commands import lookup
+from gd2raft.commands import lookup, refusals
 from gd2raft.commands.step_kinds import MEASURE_DEVICE, MeasureDevice
 from gd2raft.core import devices, plan
-from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.plan import Command, Ids, Plan, Request, Route, View
 
 
 class DeviceResync(Request, frozen=True, kw_only=True):
@@ -20,13 +20,9 @@ class DeviceResync(Request, frozen=True, kw_only=True):
 
 def plan_resync(view: View, request: DeviceResync, ids: Ids) -> Plan:
     device = lookup.device(view, request.peer, request.device)
-    if device.peer_id not in view.online:
-        raise Refused(
-            f"peer {view.host(device.peer_id)} of device {device.path} is not online",
-            hint="start its daemon first",
-            code="peer-offline",
-            http=500,
-        )
+    refusals.check_online(
+        view, device.peer_id, f"peer {view.glance.host(device.peer_id)} of device {device.path}"
+    )
     measure = MeasureDevice(
         provisioner=device.provisioner,
         device=device.id,

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Sequence
 
 import msgspec
 
-from gd2raft.commands import layout, lookup, sizing
+from gd2raft.commands import layout, lookup, refusals, sizing
 from gd2raft.commands.layout import shown
 from gd2raft.commands.step_kinds import PREPARE_BRICK, PrepareBrick
 from gd2raft.core import devices, model, plan
@@ -160,13 +160,12 @@ def check_bricks(view: View, volume: str, bricks: list[Placed]) -> None:
             )
         check_claims(view, brick)
         check_within(bricks, brick)
-        if brick.peer.id not in view.online:
-            raise Refused(
-                f"brick {where}: peer {brick.peer.hostname} ({brick.peer.id}) is not online",
-                hint="start its daemon, or choose another peer; `gd2 peer status` shows who is online",
-                code="peer-offline",
-                http=500,
-            )
+        refusals.check_online(
+            view,
+            brick.peer.id,
+            f"brick {where}: peer {brick.peer.hostname} ({brick.peer.id})",
+            "start its daemon, or choose another peer; `gd2 peer status` shows who is online",
+        )
     check_no_device(view, bricks)
 
 

@@ -6,7 +6,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from gd2raft.commands import op_versions
+from gd2raft.commands import op_versions, refusals
 from gd2raft.core import option_conflicts, options
 from gd2raft.core.addresses import hosts_of, ip_address
 from gd2raft.core.model import Peer, Volume
@@ -66,7 +66,7 @@ def with_options(
     """`stored` plus the wanted options, checked one by one and together; Refused with the reason."""
     changed = dict(stored)
     names = []
-    try:
+    with refusals.of_options(refusals.OPTIONS_HELP):
         for name, value in wanted.items():
             full, kept = options.resolve(
                 view.options,
@@ -80,10 +80,6 @@ def with_options(
             changed[full] = kept
             names.append(full)
         options.check_together(view.options, changed, names)
-    except options.OptionRefused as error:
-        raise Refused(
-            str(error), code="bad-option", hint="`gd2 volume set help` lists the options"
-        ) from error
     changed |= implied({name: changed[name] for name in names}, stored)
     check_usable(view, stored, changed)
     return changed

@@ -6,6 +6,7 @@ from __future__ import annotations
 
 import re
 
+from gd2raft.commands import refusals
 from gd2raft.core import model, options, plan
 from gd2raft.core.plan import Command, Conflict, Ids, Plan, Refused, Request, Route, View
 
@@ -70,12 +71,8 @@ def checked(view: View, request: OptionGroupCreate) -> dict[str, str]:
         if options.is_user_option(option.name):
             found[option.name] = option.onvalue
             continue
-        try:
+        with refusals.of_options(refusals.OPTIONS_HELP):
             known = options.find(view.options, option.name)
-        except options.OptionRefused as error:
-            raise Refused(
-                str(error), hint="`gd2 volume set help` lists the options", code="bad-option"
-            ) from error
         if known.scope != "volume":
             raise Refused(f"option {known.name} is one of the whole pool", code="bad-option")
         found[known.name] = option.onvalue

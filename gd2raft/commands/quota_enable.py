@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from gd2raft.commands import lookup
+from gd2raft.commands import lookup, refusals
 from gd2raft.commands.volume_change import change_volume
 from gd2raft.core import quotas
-from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.plan import Command, Ids, Plan, Request, Route, View
 
 
 class QuotaEnable(Request, frozen=True, kw_only=True):
@@ -17,11 +17,7 @@ class QuotaEnable(Request, frozen=True, kw_only=True):
 def plan_enable(view: View, request: QuotaEnable, ids: Ids) -> Plan:
     volume = lookup.started_volume(view, request.volume)
     if quotas.is_on(volume):
-        raise Refused(
-            f"quota of volume {volume.name} is already enabled",
-            hint="there is nothing to do",
-            code="already-so",
-        )
+        raise refusals.already_so(f"quota of volume {volume.name} is already enabled")
     on = dict.fromkeys((quotas.ON, quotas.INODES_ON, quotas.DEEM_STATFS), "on")
     return change_volume(
         view,

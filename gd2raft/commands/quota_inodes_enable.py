@@ -5,10 +5,10 @@ Quota does that by itself; a volume that came from an old GlusterFS may not.
 
 from __future__ import annotations
 
-from gd2raft.commands import quota
+from gd2raft.commands import quota, refusals
 from gd2raft.commands.volume_change import change_volume
 from gd2raft.core import quotas
-from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.plan import Command, Ids, Plan, Request, Route, View
 
 
 class QuotaInodesEnable(Request, frozen=True, kw_only=True):
@@ -18,11 +18,7 @@ class QuotaInodesEnable(Request, frozen=True, kw_only=True):
 def plan_enable(view: View, request: QuotaInodesEnable, ids: Ids) -> Plan:
     volume = quota.quota_volume(view, request.volume)
     if volume.options.get(quotas.INODES_ON) == "on":
-        raise Refused(
-            f"inode quota of volume {volume.name} is already enabled",
-            hint="there is nothing to do",
-            code="already-so",
-        )
+        raise refusals.already_so(f"inode quota of volume {volume.name} is already enabled")
     return change_volume(
         view,
         volume,

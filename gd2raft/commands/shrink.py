@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 import msgspec
 
 from gd2raft.commands import layout
@@ -162,7 +164,7 @@ def check_nothing_pending(view: View, volume: Volume) -> None:
     """No remove-brick before its commit or stop, no rebalance under way. Raises Conflict."""
     if pending(volume):
         raise still_pending(volume)
-    _check_no_job(view, volume)
+    check_no_job(view, volume)
 
 
 def check_not_migrating(view: View, volume: Volume, brick: Brick) -> None:
@@ -172,7 +174,7 @@ def check_not_migrating(view: View, volume: Volume, brick: Brick) -> None:
     leaving = next(s for s in volume.subvols if any(b.id == brick.id for b in s.bricks))
     if any(b.decommissioned for b in leaving.bricks):
         raise still_pending(volume)
-    _check_no_job(view, volume)
+    check_no_job(view, volume)
 
 
 def still_pending(volume: Volume) -> Conflict:
@@ -183,9 +185,9 @@ def still_pending(volume: Volume) -> Conflict:
     )
 
 
-def _check_no_job(view: View, volume: Volume) -> None:
+def check_no_job(view: View, volume: Volume, refusal: type[Refused] = Conflict) -> None:
     if (job := jobs.under_way(view, volume)) is not None:
-        raise Conflict(
+        raise refusal(
             f"a {job.kind.value} of volume {volume.name} is in progress",
             hint=wait_or_stop(volume),
             code="job-under-way",
@@ -220,13 +222,15 @@ def check_pending(view: View, volume: Volume, leaving: list[Brick]) -> None:
         )
 
 
-def check_online(view: View, peer_ids: list[str] | tuple[str, ...], what: str) -> None:
+def check_online(
+    view: View, peer_ids: Iterable[str], what: str, hint: str = "start their daemons first"
+) -> None:
     """Raises Refused with the names of those that are down."""
     down = [p for p in dict.fromkeys(peer_ids) if p not in view.online]
     if down:
         names = ", ".join(f"{peer.hostname} ({p})" if (peer := view.peer(p)) else p for p in down)
         raise Refused(
             f"{what} on peers that are down: {names}",
-            hint="start their daemons first",
+            hint=hint,
             code="peer-offline",
         )

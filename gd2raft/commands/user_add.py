@@ -35,12 +35,9 @@ def plan_add(view: View, request: UserAdd, ids: Ids) -> Plan:
             + ", ".join(RESERVED),
             code="bad-name",
         )
-    if not features.enabled(view, "users"):
-        raise Refused(
-            "there can be no users yet: not all peers have a daemon that knows them",
-            hint="gd2 cluster upgrade shows what is waited for",
-            code="old-peer",
-        )
+    features.require(
+        view, "users", "there can be no users yet: not all peers have a daemon that knows them"
+    )
     if users.find(view, name) is not None:
         raise Conflict(
             f"user {name} exists already",

@@ -4,9 +4,9 @@ let them go again.
 
 from __future__ import annotations
 
-from gd2raft.commands import lookup
+from gd2raft.commands import lookup, refusals
 from gd2raft.commands.volume_change import change_volume
-from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.plan import Command, Ids, Plan, Request, Route, View
 
 OPTION = "features.barrier"
 
@@ -22,11 +22,7 @@ def plan_barrier(view: View, request: VolumeBarrier, ids: Ids) -> Plan:
     volume = lookup.started_volume(view, request.volume)
     word = "enable" if request.enable else "disable"
     if volume.options.get(OPTION, "disable") == word:
-        raise Refused(
-            f"barrier of volume {volume.name} is already {word}d",
-            hint="there is nothing to do",
-            code="already-so",
-        )
+        raise refusals.already_so(f"barrier of volume {volume.name} is already {word}d")
     return change_volume(view, volume, options={**volume.options, OPTION: word}, wait=True)
 
 

@@ -7,7 +7,7 @@ others.
 
 from __future__ import annotations
 
-from gd2raft.commands import lookup, sizing
+from gd2raft.commands import lookup, shrink, sizing
 from gd2raft.commands.hooked import around
 from gd2raft.commands.job_start import forgotten
 from gd2raft.commands.volume_change import follow_on_peers
@@ -32,14 +32,9 @@ def plan_delete(view: View, request: VolumeDelete, ids: Ids) -> Plan:
             hint=f"stop it first: gd2 volume stop {volume.name}",
             code="started",
         )
-    down = [p for p in volume.peer_ids() if p not in view.online]
-    if down and not request.force:
-        names = ", ".join(describe(view, p) for p in down)
-        raise Refused(
-            f"volume {volume.name} has bricks on peers that are down: {names}",
-            hint="start their daemons, or delete with force: they forget the volume when they return",
-            code="peer-offline",
-        )
+    if not request.force:
+        hint = "start their daemons, or delete with force: they forget the volume when they return"
+        shrink.check_online(view, volume.peer_ids(), f"volume {volume.name} has bricks", hint)
     claims = tuple(plan.delete(model.brick_key(b.peer_id, b.path)) for b in volume.bricks())
     return Plan(
         locks=(f"volume/{volume.name}",),
@@ -54,11 +49,6 @@ def plan_delete(view: View, request: VolumeDelete, ids: Ids) -> Plan:
         result={"volume": volume.name},
         hook=around("delete", volume),
     )
-
-
-def describe(view: View, peer_id: str) -> str:
-    peer = view.peer(peer_id)
-    return f"{peer.hostname} ({peer_id})" if peer else peer_id
 
 
 COMMAND = Command(

@@ -31,7 +31,7 @@ from gd2raft.commands.step_kinds import (
     MarkReplica,
 )
 from gd2raft.commands.volume_change import follow_on_peers
-from gd2raft.core import jobs, model, plan
+from gd2raft.core import model, plan
 from gd2raft.core.model import Brick, BrickType, Subvolume, SubvolumeType, Volume, VolumeState
 from gd2raft.core.placement import Spot
 from gd2raft.core.plan import Command, Conflict, Ids, Plan, Refused, Request, Route, View
@@ -66,7 +66,7 @@ class Shape(msgspec.Struct, frozen=True):
 
 def plan_expand(view: View, request: VolumeExpand, ids: Ids) -> Plan:
     volume = lookup.volume(view, request.volume)
-    check_quiet(view, volume)
+    shrink.check_no_job(view, volume)
     spots = spots_of(view, volume, request, ids)
     named = [
         layout.parse_brick(b) if isinstance(b, str) else layout.BrickPlace(b.peerid, b.path)
@@ -105,15 +105,6 @@ def spots_of(view: View, volume: Volume, request: VolumeExpand, ids: Ids) -> tup
             code="bad-layout",
         )
     return sizing.further(view, volume, request.size, request.distribute, ids)
-
-
-def check_quiet(view: View, volume: Volume) -> None:
-    if (job := jobs.under_way(view, volume)) is not None:
-        raise Conflict(
-            f"a {job.kind.value} of volume {volume.name} is in progress",
-            hint=shrink.wait_or_stop(volume),
-            code="job-under-way",
-        )
 
 
 def shape_of(volume: Volume, request: VolumeExpand, count: int) -> Shape:

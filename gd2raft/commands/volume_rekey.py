@@ -59,12 +59,9 @@ def plan_rekey(view: View, request: VolumeRekey, ids: Ids) -> Plan:
 
 def check_all_follow(view: View) -> None:
     """Raises Refused."""
-    if not features.enabled(view, "live-keys"):
-        raise Refused(
-            "not all peers have a daemon that can change keys while volumes run",
-            hint="gd2 cluster upgrade shows what is waited for",
-            code="old-peer",
-        )
+    features.require(
+        view, "live-keys", "not all peers have a daemon that can change keys while volumes run"
+    )
 
 
 COMMAND = Command(

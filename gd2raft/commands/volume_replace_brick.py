@@ -13,7 +13,7 @@ from typing import Annotated
 
 import msgspec
 
-from gd2raft.commands import brick_change, layout, lookup, shrink, sizing
+from gd2raft.commands import brick_change, layout, lookup, refusals, shrink, sizing
 from gd2raft.commands.new_bricks import (
     Placed,
     check_claims,
@@ -166,13 +166,9 @@ def check_place(
         )
     check_claims(view, place)
     check_no_device(view, [place])
-    if place.peer.id not in view.online:
-        raise Refused(
-            f"brick {where}: peer {place.peer.hostname} is not online",
-            hint="choose another peer",
-            code="peer-offline",
-            http=500,
-        )
+    refusals.check_online(
+        view, place.peer.id, f"brick {where}: peer {place.peer.hostname}", "choose another peer"
+    )
     if not request.force and any(b.peer_id == place.peer.id for b in position.others):
         raise Refused(
             f"brick {where}: another copy of the same data is on that peer",

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from gd2raft.commands import bitrot, lookup, op_versions, option_checks
+from gd2raft.commands import bitrot, lookup, op_versions, option_checks, refusals
 from gd2raft.commands.hooked import around
 from gd2raft.commands.volume_change import change_volume
 from gd2raft.core import lifted_lists, model, options, quotas, volume_tls
@@ -75,12 +75,10 @@ def named(view: View, volume: model.Volume, name: str, request: VolumeReset) -> 
         return name  # user.* options, and those that a newer daemon set
     if options.is_user_option(name):
         raise not_set(volume, name)
-    try:
+    with refusals.of_options():
         option = options.find(view.options, op_versions.meant(view, name))
         if option.name not in volume.options:
             options.check_op_version(option, lookup.op_version(view))
-    except options.OptionRefused as error:
-        raise Refused(str(error), code="bad-option") from error
     if option.scope != "volume":
         raise Refused(
             f"option {option.name} is not valid for a single volume",

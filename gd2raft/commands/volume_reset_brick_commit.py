@@ -8,7 +8,7 @@ from typing import Annotated
 
 import msgspec
 
-from gd2raft.commands import brick_change, lookup
+from gd2raft.commands import brick_change, lookup, refusals
 from gd2raft.commands.layout import BrickPlace
 from gd2raft.commands.new_bricks import claims_with_facts, resolve
 from gd2raft.commands.step_kinds import PREPARE_BRICK, PrepareBrick
@@ -56,13 +56,7 @@ def plan_commit(view: View, request: VolumeResetBrickCommit, ids: Ids) -> Plan:
             hint=f"start first: gd2 volume reset-brick {volume.name} {brick_name(view, brick)} start",
             code="not-reset",
         )
-    if brick.peer_id not in view.online:
-        raise Refused(
-            f"the peer of brick {brick.path} is not online",
-            hint="start its daemon first",
-            code="peer-offline",
-            http=500,
-        )
+    refusals.check_online(view, brick.peer_id, f"the peer of brick {brick.path}")
     back = msgspec.structs.replace(brick, reset=False, host=new_host(view, brick, request.hostname))
     changed = brick_change.with_brick(volume, brick, back)
     before: list[plan.Barrier] = [(prepare(request, volume, brick),)]

@@ -5,7 +5,7 @@ from __future__ import annotations
 from gd2raft.commands import lookup, shrink
 from gd2raft.commands.hooked import around
 from gd2raft.commands.volume_change import change_volume
-from gd2raft.core import jobs, model
+from gd2raft.core import model
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 
 
@@ -25,12 +25,8 @@ def plan_stop(view: View, request: VolumeStop, ids: Ids) -> Plan:
             hint="there is nothing to stop",
             code="not-started",
         )
-    if not request.force and (job := jobs.under_way(view, volume)) is not None:
-        raise Refused(
-            f"a {job.kind.value} of volume {volume.name} is in progress",
-            hint=shrink.wait_or_stop(volume),
-            code="job-under-way",
-        )
+    if not request.force:
+        shrink.check_no_job(view, volume, Refused)
     return change_volume(
         view,
         volume,

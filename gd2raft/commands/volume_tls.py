@@ -89,12 +89,7 @@ def authority_change(
 
 def check(view: View, volume: model.Volume, wanted: Spoken) -> None:
     """Raises Refused."""
-    if not features.enabled(view, "volume-tls"):
-        raise Refused(
-            "not all peers have a daemon that can do this",
-            hint="gd2 cluster upgrade shows what is waited for",
-            code="old-peer",
-        )
+    features.require(view, "volume-tls", "not all peers have a daemon that can do this")
     settled = not (volume.running_tls or any(brick.tls for brick in volume.bricks()))
     if wanted == "on" and settled and has_own_certificates(volume):
         raise Refused(

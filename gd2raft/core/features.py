@@ -11,10 +11,9 @@ To hold a feature back until all peers understand it:
 2. Ask where it would begin to matter, before anything is stored or sent that an old daemon can't
    read. In a command's plan this also makes the commit rely on the answer:
 
-       if not enabled(view, "my-feature"):
-           raise Refused("...", hint="gd2 cluster upgrade shows what is waited for", code="old-peer")
+       require(view, "my-feature", "...")
 
-   or go on as before, when the old way still does.
+   or ask `enabled`, and go on as before when the old way still does.
 3. Reading it needs no question: what is stored is there because the level allowed it.
 
 A new field that old daemons may pass over needs none of this: they keep the keys that they don't
@@ -31,6 +30,7 @@ from collections.abc import Iterable, Mapping, Sequence, Set
 from typing import Any, Literal, get_args
 
 from gd2raft.core import model
+from gd2raft.core.plan import Refused
 from gd2raft.core.wording import counted
 
 LEVELS: Mapping[int, str] = {1: "0.1.0", 2: "0.2.0", 3: "0.3.0"}
@@ -90,6 +90,12 @@ def enabled(view: model.View, feature: Feature) -> bool:
     """Whether all peers understand it, now and for good."""
     cluster = view.cluster()
     return cluster is not None and cluster.feature_level >= FEATURES[feature]
+
+
+def require(view: model.View, feature: Feature, refusal: str) -> None:
+    """Raises Refused with this message unless it is enabled."""
+    if not enabled(view, feature):
+        raise Refused(refusal, hint="gd2 cluster upgrade shows what is waited for", code="old-peer")
 
 
 def marks(version: str) -> tuple[str, str]:
