@@ -130,13 +130,7 @@ def mark_pending(volume: model.Volume, position: Position, peer_id: str, path: s
 
 def with_brick(volume: model.Volume, old: model.Brick, new: model.Brick) -> model.Volume:
     """The volume with `new` in the place of `old`."""
-    subvols = tuple(
-        msgspec.structs.replace(s, bricks=tuple(new if b.id == old.id else b for b in s.bricks))
-        if old in s.bricks
-        else s
-        for s in volume.subvols
-    )
-    return msgspec.structs.replace(volume, subvols=subvols)
+    return volume.with_bricks(lambda brick: new if brick.id == old.id else brick)
 
 
 def heal(volume: model.Volume) -> plan.Barrier:

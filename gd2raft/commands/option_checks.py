@@ -7,7 +7,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 
 from gd2raft.commands import op_versions, refusals
-from gd2raft.core import option_conflicts, options
+from gd2raft.core import model, option_conflicts, options
 from gd2raft.core.addresses import hosts_of, ip_address
 from gd2raft.core.model import Peer, Volume
 from gd2raft.core.option_conflicts import implied
@@ -59,7 +59,7 @@ def with_options(
     view: View,
     stored: dict[str, str],
     wanted: dict[str, str],
-    volume_type: options.VolumeType,
+    volume_type: model.VolumeType,
     *,
     replicas: int,
 ) -> dict[str, str]:

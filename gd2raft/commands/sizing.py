@@ -198,10 +198,10 @@ def further(view: View, volume: model.Volume, size: int, sets: int, ids: Ids) ->
     Raises Refused, NoSpace.
     """
     first, sizing = volume.subvols[0], volume.sizing or model.Sizing()
-    set_size = 1 if volume.kind == "distribute" else len(first.bricks)
+
     like = layout.Layout(
         type=first.type,
-        set_size=set_size,
+        set_size=volume.set_size,
         bricks=(),
         arbiter=first.arbiter_count,
         redundancy=first.redundancy_count,

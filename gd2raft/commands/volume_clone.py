@@ -177,18 +177,13 @@ def clone_of(
         )
         for c in copies
     }
-    subvols = tuple(
-        msgspec.structs.replace(s, bricks=tuple(fresh[b.id] for b in s.bricks))
-        for s in source.subvols
-    )
     return msgspec.structs.replace(
-        source,
+        source.with_bricks(lambda brick: fresh[brick.id]),
         id=request.identity or ids.uuid(),
         name=request.name,
         state=model.VolumeState.CREATED,
         username=ids.uuid(),
         password=ids.uuid(),
-        subvols=subvols,
         options={
             key: value for key, value in source.options.items() if key not in OPTIONS_LEFT_OUT
         },

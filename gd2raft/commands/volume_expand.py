@@ -127,8 +127,7 @@ def shape_of(volume: Volume, request: VolumeExpand, count: int) -> Shape:
         )
     if (request.replica or request.arbiter) and not as_it_is(volume, request):
         return raise_of(volume, request, count)
-    first = volume.subvols[0]
-    size = 1 if volume.kind == "distribute" else len(first.bricks)
+    first, size = volume.subvols[0], volume.set_size
     if count % size:
         word = "replica" if volume.kind == "replicate" else "disperse"
         raise Refused(

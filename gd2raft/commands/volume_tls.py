@@ -64,7 +64,9 @@ def plan_tls(view: View, request: VolumeTls, ids: Ids) -> Plan:
             result={"volume": volume.name},
         )
     check_can_change_over(view, volume, bricks)
-    away, back = changed(volume, bricks, request)
+    # while the processes of these bricks are away, and once they are back
+    away = changed(volume, bricks, tls=request.tls, reset=True)
+    back = changed(volume, bricks, tls=request.tls)
     key = model.volume_key(volume.name)
     return Plan(
         locks=(f"volume/{volume.name}",),
@@ -129,28 +131,16 @@ def online(volume: model.Volume, healed: list[str] | tuple[str, ...]) -> plan.Ba
     )
 
 
-def changed(
-    volume: model.Volume, bricks: list[model.Brick], request: VolumeTls
-) -> tuple[model.Volume, model.Volume]:
-    """The volume while the processes of these bricks are away, and once they are back."""
-    away = back = volume
-    for brick in bricks:
-        new = msgspec.structs.replace(brick, tls=request.tls)
-        back = brick_change.with_brick(back, brick, new)
-        away = brick_change.with_brick(away, brick, msgspec.structs.replace(new, reset=True))
-    return away, back
+def changed(volume: model.Volume, bricks: list[model.Brick], **fields: object) -> model.Volume:
+    return volume.with_bricks(lambda b: msgspec.structs.replace(b, **fields) if b in bricks else b)
 
 
 def finished(volume: model.Volume, request: VolumeTls) -> model.Volume:
     """What the bricks spoke each for itself is the volume's from now on."""
     options = {name: value for name, value in volume.options.items() if name not in OPTIONS}
     on = request.tls == "on"
-    for brick in tuple(volume.bricks()):
-        if brick.tls:
-            plain = msgspec.structs.replace(brick, tls="")
-            volume = brick_change.with_brick(volume, brick, plain)
     return msgspec.structs.replace(
-        volume,
+        volume.with_bricks(lambda brick: msgspec.structs.replace(brick, tls="")),
         options=options | (dict.fromkeys(OPTIONS, "on") if on else {}),
         tls=volume.tls if on else "",
         running_tls={},

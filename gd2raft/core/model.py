@@ -313,17 +313,7 @@ class View:
 
     def as_told(self, volume: Volume) -> Volume:
         """The volume with the host of each brick that clients are told."""
-        subvols = tuple(
-            msgspec.structs.replace(
-                subvol,
-                bricks=tuple(
-                    msgspec.structs.replace(brick, host=self.brick_host(brick))
-                    for brick in subvol.bricks
-                ),
-            )
-            for subvol in volume.subvols
-        )
-        return msgspec.structs.replace(volume, subvols=subvols)
+        return volume.with_bricks(lambda b: msgspec.structs.replace(b, host=self.brick_host(b)))
 
     def told_host(self, peer_id: str, chosen: str) -> str:
         """The same by its peer's id ("" for none of this pool) and the name that was chosen for it."""

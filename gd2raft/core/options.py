@@ -24,8 +24,8 @@ from gd2raft.core.option_values import (
     integer,
     truth,
 )
+from gd2raft.core.records import VolumeType
 
-VolumeType = Literal["distribute", "replicate", "disperse"]
 VALUE_BYTES_MAX = 4096
 NAME_CHARS_MAX = 255
 TEXTS = frozenset({"any", "str", "path", "xlator", "dot-name", "address-list", "priority-list"})

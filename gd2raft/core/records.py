@@ -7,7 +7,7 @@ the daemon names them (`model.Volume`).
 from __future__ import annotations
 
 import enum
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Literal
 
 import msgspec
@@ -215,6 +215,19 @@ class Volume(Record, frozen=True, kw_only=True, omit_defaults=True):
     def bricks(self) -> Iterator[Brick]:
         for subvol in self.subvols:
             yield from subvol.bricks
+
+    def with_bricks(self, changed: Callable[[Brick], Brick]) -> Volume:
+        """With what `changed` makes of each brick."""
+        subvols = tuple(
+            msgspec.structs.replace(subvol, bricks=tuple(map(changed, subvol.bricks)))
+            for subvol in self.subvols
+        )
+        return msgspec.structs.replace(self, subvols=subvols)
+
+    @property
+    def set_size(self) -> int:
+        """How many bricks belong together: 1 in a distribute volume."""
+        return 1 if self.kind == "distribute" else len(self.subvols[0].bricks)
 
     @property
     def brick_index_next(self) -> int:

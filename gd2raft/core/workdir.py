@@ -12,8 +12,13 @@ from collections.abc import Callable
 
 from gd2raft.core import model
 
-_TYPES = {"distribute": 0, "replicate": 2, "disperse": 4}
-_STATES = {model.VolumeState.CREATED: 0, model.VolumeState.STARTED: 1, model.VolumeState.STOPPED: 2}
+TYPES = {
+    model.SubvolumeType.DISTRIBUTE: 0,
+    model.SubvolumeType.REPLICATE: 2,
+    model.SubvolumeType.DISPERSE: 4,
+}
+STATES = {model.VolumeState.CREATED: 0, model.VolumeState.STARTED: 1, model.VolumeState.STOPPED: 2}
+"""glusterd's numbers."""
 _NAME_BYTES_MAX = 255
 
 
@@ -29,25 +34,32 @@ def files(volume: model.Volume, host: Callable[[str], str]) -> dict[str, str]:
     return found
 
 
-def info(volume: model.Volume, host: Callable[[str], str]) -> str:
+def shape(volume: model.Volume) -> dict[str, int]:
+    """The first lines of `info`."""
     first = volume.subvols[0]
-    bricks = list(volume.bricks())
-    lines = {
-        "type": _TYPES[volume.kind],
-        "count": len(bricks),
-        "status": _STATES[volume.state],
-        "sub_count": len(first.bricks) if volume.kind != "distribute" else 1,
+    return {
+        "type": TYPES[first.type],
+        "count": sum(1 for _ in volume.bricks()),
+        "status": STATES[volume.state],
+        "sub_count": volume.set_size,
         "replica_count": first.replica_count or 1,
         "arbiter_count": first.arbiter_count,
         "disperse_count": first.disperse_count,
         "redundancy_count": first.redundancy_count,
-        "transport-type": 0,
-        "volume-id": volume.id,
-        "quota-version": volume.quota_version,
-        **volume.options,
-        **{f"brick-{i}": brick_name(brick, host) for i, brick in enumerate(bricks)},
     }
-    return _text(lines)
+
+
+def info(volume: model.Volume, host: Callable[[str], str]) -> str:
+    return _text(
+        {
+            **shape(volume),
+            "transport-type": 0,
+            "volume-id": volume.id,
+            "quota-version": volume.quota_version,
+            **volume.options,
+            **{f"brick-{i}": brick_name(brick, host) for i, brick in enumerate(volume.bricks())},
+        }
+    )
 
 
 def brick_text(volume: model.Volume, brick: model.Brick, host: Callable[[str], str]) -> str:

@@ -5,7 +5,6 @@ from __future__ import annotations
 
 import re
 
-from gd2raft.core import model
 from gd2raft.core.plan import CommandError
 from gd2raft.gluster_cli.call import Call
 
@@ -136,7 +135,7 @@ def count_to_add(call: Call, _error: CommandError) -> str:
     if (volume := call.view().volume(call.text("volname"))) is None:
         return ""
     count, wanted = call.number("count"), call.number("replica-count")
-    size = set_size(volume)
+    size = volume.set_size
     sets = sum(len(subvol.bricks) for subvol in volume.subvols) // size
     if wanted and volume.kind == "disperse":
         return f"Volume {volume.name} cannot be converted from dispersed to replicated-dispersed"
@@ -155,7 +154,7 @@ def count_to_remove(call: Call, error: CommandError) -> str:
     if (volume := call.view().volume(call.text("volname"))) is None:
         return ""
     count, wanted = call.number("count"), call.number("replica-count")
-    size, sets, name = set_size(volume), len(volume.subvols), volume.name
+    size, sets, name = volume.set_size, len(volume.subvols), volume.name
     kind = "replica" if volume.kind == "replicate" else volume.kind
     if wanted and volume.kind != "replicate":
         return f"replica count ({wanted}) option given for non replicate volume {name}"
@@ -187,7 +186,3 @@ def count_to_remove(call: Call, error: CommandError) -> str:
     if count % size:
         return f"Remove brick incorrect brick count of {count} for {kind} {size}"
     return f"Bricks not from same subvol for {kind}" if error.code == "bad-layout" else ""
-
-
-def set_size(volume: model.Volume) -> int:
-    return 1 if volume.kind == "distribute" else len(volume.subvols[0].bricks)

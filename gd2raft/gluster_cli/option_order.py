@@ -127,7 +127,6 @@ AGAIN = {
 }
 """(name, which time) -> default, of those that stand for two xlators with two defaults, or whose
 xlator has another default than a new volume is given."""
-GLUSTER_11 = 110000
 GONE_IN_11 = frozenset({"nfs.disable"})
 OF_POOL = (
     "cluster.server-quorum-ratio",

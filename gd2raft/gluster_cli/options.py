@@ -10,6 +10,7 @@ from typing import Any
 
 from gd2raft.commands import lookup
 from gd2raft.core import options
+from gd2raft.core.gluster_versions import GLUSTERFS_11
 from gd2raft.core.plan import CommandError
 from gd2raft.gluster_cli import option_order, option_words
 from gd2raft.gluster_cli.call import Call, Refusal
@@ -133,10 +134,10 @@ async def all_options(call: Call, name: str) -> list[tuple[str, str]]:
     known, view = await of_volume(call, name), call.view()
     given = {**view.global_options(), **lookup.volume(view, name).options}
     table, me = call.api.option_table.options, view.peer(call.api.peer_id)
-    if me is not None and me.op_version_max >= option_order.GLUSTER_11:
+    if me is not None and me.op_version_max >= GLUSTERFS_11:
         absent = option_order.GONE_IN_11
     else:
-        newer = (o.name for o in table.values() if o.op_version >= option_order.GLUSTER_11)
+        newer = (o.name for o in table.values() if o.op_version >= GLUSTERFS_11)
         absent = frozenset(newer)
     times: Counter[str] = Counter()
     found = []

@@ -2,18 +2,12 @@
 
 from __future__ import annotations
 
-from gd2raft.core import model
+from gd2raft.core import model, workdir
 from gd2raft.gluster_cli.call import NO_VOLUME, Call, Refusal
 from gd2raft.gluster_cli.wire import Values
 from gd2raft.rest import schemas
 from gd2raft.rest.schemas import VolumeInfo
 
-STATES = {
-    model.VolumeState.CREATED: "0",
-    model.VolumeState.STARTED: "1",
-    model.VolumeState.STOPPED: "2",
-}
-TYPES = {"Distribute": "0", "Replicate": "2", "Disperse": "4"}
 COUNTS_SETS = 110000
 """From GlusterFS 11 on `dist_count` is the number of sets; before, of the bricks of one."""
 HIDDEN = (
@@ -59,8 +53,8 @@ def described(info: VolumeInfo, options: dict[str, str], op_version: int) -> dic
     size = 1 if first.type == "Distribute" else len(first.bricks)
     found = {
         "name": info.name,
-        "type": TYPES[first.type],
-        "status": STATES[info.state],
+        "type": str(workdir.TYPES[model.SubvolumeType(first.type.lower())]),
+        "status": str(workdir.STATES[info.state]),
         "brick_count": str(len(bricks)),
         "dist_count": str(len(bricks) // size if op_version >= COUNTS_SETS else size),
         "replica_count": str(max(1, info.replica_count)),

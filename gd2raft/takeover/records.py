@@ -12,22 +12,14 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from gd2raft.commands.layout import Layout, subvolumes
 from gd2raft.config import Config, join_address
-from gd2raft.core import model, takeover
+from gd2raft.core import model, takeover, workdir
 from gd2raft.core.features import FEATURE_LEVEL
 from gd2raft.core.kv import Commit, KeyValueState, Operation, Put
 from gd2raft.takeover import rebalances
 from gd2raft.takeover.folder import GlusterdFolder, GlusterdVolume, Values
 
-TYPES = {
-    "0": model.SubvolumeType.DISTRIBUTE,
-    "2": model.SubvolumeType.REPLICATE,
-    "4": model.SubvolumeType.DISPERSE,
-}
-STATES = {
-    "0": model.VolumeState.CREATED,
-    "1": model.VolumeState.STARTED,
-    "2": model.VolumeState.STOPPED,
-}
+TYPES = {str(number): kind for kind, number in workdir.TYPES.items()}
+STATES = {str(number): state for state, number in workdir.STATES.items()}
 OPTIONS_VERSION = "global-option-version"
 
 

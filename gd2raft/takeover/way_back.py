@@ -13,7 +13,8 @@ from collections.abc import Iterable, Mapping, Sequence
 
 import msgspec
 
-from gd2raft.core import glusterd_versions, model, quota_conf, quotas, takeover
+from gd2raft.core import glusterd_versions, model, quota_conf, quotas, takeover, workdir
+from gd2raft.core.gluster_versions import GLUSTERFS_11
 from gd2raft.core.glusterd_versions import Version, Versions, VolumeVersion, newest
 from gd2raft.core.server_quorum import TYPE as QUORUM_TYPE
 from gd2raft.takeover import rebalances
@@ -26,8 +27,6 @@ from gd2raft.takeover.folder import (
 )
 from gd2raft.takeover.records import (
     OPTIONS_VERSION,
-    STATES,
-    TYPES,
     is_option,
     probed_names,
     volume_of,
@@ -87,7 +86,7 @@ def files(view: model.View, known: GlusterdFolder, left: Mapping[str, bytes]) ->
     before = {old.name: old for old in known.volumes}
     found |= {f"vols/{name}": None for name in before.keys() - volumes.keys()}
     me = view.peer(known.own["UUID"])
-    discarded = NOT_IN_11 if me is not None and me.op_version_max >= 110000 else ()
+    discarded = NOT_IN_11 if me is not None and me.op_version_max >= GLUSTERFS_11 else ()
     for volume in volumes.values():
         old = before.get(volume.name)
         folder = f"vols/{volume.name}"
@@ -237,16 +236,13 @@ def _volume(
 
 def essence(volume: model.Volume) -> model.Volume:
     """What glusterd knows of it. Its server quorum is off until all glusterds are there."""
-    subvols = tuple(
-        msgspec.structs.replace(s, bricks=tuple(_bare(b) for b in s.bricks)) for s in volume.subvols
-    )
     return model.Volume(
         id=volume.id,
         name=volume.name,
         state=volume.state,
         username=volume.username,
         password=volume.password,
-        subvols=subvols,
+        subvols=volume.with_bricks(_bare).subvols,
         options=options_of(volume),
         quota_version=volume.quota_version,
     )
@@ -272,25 +268,15 @@ def options_of(volume: model.Volume) -> Values:
 
 
 def info(volume: model.Volume, before: Values, bricks: Iterable[str]) -> Values:
-    first = volume.subvols[0]
-    spread = volume.kind == "distribute"
+
     kept = {
         key: value
         for key, value in before.items()
         if not is_option(key)
         and not key.startswith(("brick-", "ta-brick-", "arbiter_count", "thin_arbiter_count"))
     }
-    types = {kind: number for number, kind in TYPES.items()}
-    states = {state: number for number, state in STATES.items()}
     now = {
-        "type": types[first.type],
-        "count": sum(1 for _ in volume.bricks()),
-        "status": states[volume.state],
-        "sub_count": 1 if spread else len(first.bricks),
-        "replica_count": first.replica_count or 1,
-        **({"arbiter_count": first.arbiter_count} if first.arbiter_count else {}),
-        "disperse_count": first.disperse_count,
-        "redundancy_count": first.redundancy_count,
+        **{key: n for key, n in workdir.shape(volume).items() if n or key != "arbiter_count"},
         "volume-id": volume.id,
         "username": volume.username,
         "password": volume.password,

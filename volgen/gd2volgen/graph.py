@@ -12,6 +12,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from gd2raft.core.client_addresses import as_glusterfs_reads
+from gd2raft.core.gluster_versions import GLUSTERFS_11
 from gd2raft.core.option_values import ValueRefused, size_bytes
 from gd2raft.core.options import is_on, user_xlators
 from gd2volgen.description import BrickDescription, Description, Subvol
@@ -19,7 +20,6 @@ from gd2volgen.tables import Layer, graph_table, option_table, targets
 
 PARALLEL_READDIR = "performance.parallel-readdir"
 RDA_CACHE_LIMIT = "performance.rda-cache-limit"
-GLUSTERFS_11 = 110000
 
 Facts = frozenset[str]
 NO_FACTS: Facts = frozenset()
