@@ -4,7 +4,7 @@ hard they are scrubbed, pause and resume.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Collection
 
 from gd2raft.commands import bitrot, refusals
 from gd2raft.commands.volume_change import change_volume
@@ -13,6 +13,8 @@ from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 THROTTLES = ("lazy", "normal", "aggressive")
 FREQUENCIES = ("hourly", "daily", "weekly", "biweekly", "monthly", "minute")
 """`minute`: for tests, as in GlusterFS."""
+
+SCRUBS = {"pause": bitrot.PAUSED, "resume": bitrot.ACTIVE}
 SECONDS_MAX, THREADS_MAX = 1_000_000_000, 1024
 
 
@@ -43,37 +45,28 @@ def plan_edit(view: View, request: BitrotEdit, ids: Ids) -> Plan:
 
 def options_of(request: BitrotEdit) -> dict[str, str]:
     """Raises Refused."""
-    given: tuple[tuple[str, str, int | str | None, Callable[[str, int | str], str]], ...] = (
-        (bitrot.EXPIRY, "signing-time", request.signing_time, number(SECONDS_MAX)),
-        (bitrot.SIGNERS, "signer-threads", request.signer_threads, number(THREADS_MAX)),
-        (bitrot.THROTTLE, "scrub-throttle", request.scrub_throttle or None, word(THROTTLES)),
-        (bitrot.FREQUENCY, "scrub-frequency", request.scrub_frequency or None, word(FREQUENCIES)),
-        (bitrot.SCRUB, "scrub", request.scrub or None, word(("pause", "resume"))),
-    )
-    wanted = {option: read(name, value) for option, name, value, read in given if value is not None}
-    if bitrot.SCRUB in wanted:
-        wanted[bitrot.SCRUB] = bitrot.PAUSED if request.scrub == "pause" else bitrot.ACTIVE
-    return wanted
+    wanted = {
+        bitrot.EXPIRY: number("signing-time", request.signing_time, SECONDS_MAX),
+        bitrot.SIGNERS: number("signer-threads", request.signer_threads, THREADS_MAX),
+        bitrot.THROTTLE: word("scrub-throttle", request.scrub_throttle, THROTTLES),
+        bitrot.FREQUENCY: word("scrub-frequency", request.scrub_frequency, FREQUENCIES),
+        bitrot.SCRUB: SCRUBS.get(word("scrub", request.scrub, SCRUBS), ""),
+    }
+    return {option: value for option, value in wanted.items() if value}
 
 
-def number(most: int) -> Callable[[str, int | str], str]:
-    def read(name: str, value: int | str) -> str:
-        if not isinstance(value, int) or not 1 <= value <= most:
-            raise Refused(f"{name} {value} is out of range", hint=f"1 to {most}", code="bad-option")
-        return str(value)
-
-    return read
+def number(name: str, value: int | None, most: int) -> str:
+    if value is not None and not 1 <= value <= most:
+        raise Refused(f"{name} {value} is out of range", hint=f"1 to {most}", code="bad-option")
+    return str(value or "")
 
 
-def word(known: tuple[str, ...]) -> Callable[[str, int | str], str]:
-    def read(name: str, value: int | str) -> str:
-        if value not in known:
-            raise Refused(
-                f"{name} {str(value)[:60]!r} is not known", hint=", ".join(known), code="bad-option"
-            )
-        return str(value)
-
-    return read
+def word(name: str, value: str, known: Collection[str]) -> str:
+    if value and value not in known:
+        raise Refused(
+            f"{name} {value[:60]!r} is not known", hint=", ".join(known), code="bad-option"
+        )
+    return value
 
 
 COMMAND = Command(

@@ -20,7 +20,11 @@ class DeviceEdit(Request, frozen=True, kw_only=True):
 
 def plan_edit(view: View, request: DeviceEdit, ids: Ids) -> Plan:
     device = lookup.device(view, request.peer, request.device)
-    changed = msgspec.structs.replace(device, state=request.state, note="")
+    return change_device(view, device, state=request.state, note="")
+
+
+def change_device(view: View, device: devices.Device, **fields: object) -> Plan:
+    changed = msgspec.structs.replace(device, **fields)
     return Plan(
         locks=(f"device/{device.id}",),
         changes=(plan.put(view, devices.device_key(device.id), changed),),

@@ -5,11 +5,9 @@ from __future__ import annotations
 import re
 from typing import Literal
 
-import msgspec
-
 from gd2raft.commands import lookup
+from gd2raft.commands.device_edit import change_device
 from gd2raft.commands.layout import shown
-from gd2raft.core import devices, plan
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 
 TAGS_MAX, NAME_MAX, VALUE_MAX = 32, 32, 64
@@ -29,13 +27,8 @@ class DeviceTags(Request, frozen=True, kw_only=True):
 
 def plan_tags(view: View, request: DeviceTags, ids: Ids) -> Plan:
     device = lookup.device(view, request.peer, request.device)
-    changed = msgspec.structs.replace(
-        device, tags=tags_after(device.tags, request.change_type, request.tags)
-    )
-    return Plan(
-        locks=(f"device/{device.id}",),
-        changes=(plan.put(view, devices.device_key(device.id), changed),),
-        result={"device": device.id},
+    return change_device(
+        view, device, tags=tags_after(device.tags, request.change_type, request.tags)
     )
 
 

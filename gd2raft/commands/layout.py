@@ -5,7 +5,8 @@ bricks. PURE.
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, TypeVar
 
 import msgspec
 
@@ -19,6 +20,8 @@ if TYPE_CHECKING:
 DISPERSE_DATA_MAX = 16
 BRICKS_MAX = 1024
 SHOWN_MAX = 300
+
+T = TypeVar("T")
 
 
 class BrickPlace(msgspec.Struct, frozen=True):
@@ -162,6 +165,14 @@ def check_multiple(bricks: int, size: int, word: str) -> None:
         )
 
 
+def in_sets(bricks: Sequence[T], size: int) -> list[tuple[T, ...]]:
+    """
+    >>> in_sets("abcd", 2)
+    [('a', 'b'), ('c', 'd')]
+    """
+    return [tuple(bricks[i : i + size]) for i in range(0, len(bricks), size)]
+
+
 def default_redundancy(disperse: int) -> int:
     """The largest redundancy-preserving power of two of data bricks, as GlusterD2 chooses it.
 
@@ -222,25 +233,14 @@ def of_subvols(subvols: list[SubvolRequest]) -> Layout:
     layouts = [_of_subvol(s) for s in subvols]
     first = layouts[0]
     for number, layout in enumerate(layouts, 1):
-        if (layout.type, layout.set_size, layout.arbiter, layout.redundancy) != (
-            first.type,
-            first.set_size,
-            first.arbiter,
-            first.redundancy,
-        ):
+        if msgspec.structs.replace(layout, bricks=first.bricks) != first:
             raise Refused(
                 f"subvolume {number} has another shape than the first",
                 hint="all subvolumes of a volume are alike",
                 code="bad-layout",
             )
     bricks = tuple(b for layout in layouts for b in layout.bricks)
-    return Layout(
-        type=first.type,
-        set_size=first.set_size,
-        bricks=bricks,
-        arbiter=first.arbiter,
-        redundancy=first.redundancy,
-    )
+    return msgspec.structs.replace(first, bricks=bricks)
 
 
 def _of_subvol(subvol: SubvolRequest) -> Layout:
@@ -337,12 +337,12 @@ def subvolumes(
     return tuple(
         Subvolume(
             type=layout.type,
-            bricks=tuple(bricks[i : i + size]),
+            bricks=own,
             replica_count=size if replicate else 0,
             arbiter_count=layout.arbiter,
             disperse_count=0 if replicate else size,
             redundancy_count=layout.redundancy,
             thin_arbiter=thin_arbiter,
         )
-        for i in range(0, len(bricks), size)
+        for own in in_sets(bricks, size)
     )

@@ -22,7 +22,8 @@ from gd2raft.core.addresses import (
 from gd2raft.core.features import enabled
 from gd2raft.core.heketi import STORAGE
 from gd2raft.core.paths import overlap, within
-from gd2raft.core.plan import NotFound, Refused, View
+from gd2raft.core.placement import Spot
+from gd2raft.core.plan import Ids, NotFound, Refused, View
 
 PATH_MAX = 4095
 COMPONENT_MAX = 255
@@ -224,6 +225,35 @@ def check_within(bricks: list[Placed], brick: Placed) -> None:
                 f"brick {brick.peer.hostname}:{shown(brick.path)} is contained by another brick of this request, {shown(other.path)}",
                 code="bad-brick",
             )
+
+
+def check_spread(kind: model.SubvolumeType, sets: Iterable[Sequence[str]]) -> None:
+    """Bricks of one replica or disperse set (ids of their peers) belong on different peers."""
+    if kind is not model.SubvolumeType.DISTRIBUTE and any(len(set(s)) != len(s) for s in sets):
+        raise Refused(
+            f"multiple bricks of a {kind.value} volume are present on the same peer",
+            hint="this setup is not optimal: one machine down takes several copies; spread the bricks, or add force",
+            code="same-peer",
+        )
+
+
+def records(
+    bricks: Sequence[Placed], spots: Sequence[Spot], ids: Ids, first_index: int = 0
+) -> list[model.Brick]:
+    """`spots`: of the bricks when they were placed by size."""
+    return [
+        model.Brick(
+            id=spots[i].brick if spots else ids.uuid(),
+            peer_id=b.peer.id,
+            path=b.path,
+            index=first_index + i,
+            type=model.BrickType.ARBITER if b.arbiter else model.BrickType.BRICK,
+            device=spots[i].device.id if spots else "",
+            size=spots[i].size if spots else 0,
+            host=b.host,
+        )
+        for i, b in enumerate(bricks)
+    ]
 
 
 def claim(volume: str, brick: model.Brick) -> plan.Change:

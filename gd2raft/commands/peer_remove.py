@@ -28,24 +28,32 @@ class PeerRemove(Request, frozen=True, kw_only=True):
 def plan_remove(view: View, request: PeerRemove, ids: Ids) -> Plan:
     peer = lookup.peer(view, request.peer)
     check_removable(view, peer, request.force)
-    dismiss = DISMISS_PEER.at(
-        view.initiator, DismissPeer(address=peer.addresses[0], peer_id=peer.id), must=False
-    )
-    # what it had to undo for the pool is its own affair now
-    left = view.reader.list(model.leftovers_prefix(peer.id))
+
     return Plan(
         locks=(f"peer/{peer.id}",),
         changes=(
-            plan.delete(model.peer_key(peer.id)),
-            *(plan.delete(key) for key, _ in left),
-            *devices.gone_with(view, peer.id),
-            plan.delete(conditions.key_of(peer.id)),
-            *former_peers.recorded(view, peer),
+            *forgotten(view, peer),
             *(() if request.keep_secret else secret_changes.due(view, peer.id)),
         ),
-        after=((dismiss,),),
+        after=(dismissal(view, peer),),
         result={"peer": peer.id},
     )
+
+
+def forgotten(view: View, peer: model.Peer) -> tuple[plan.Change, ...]:
+    """The changes by which a peer leaves. What it had to undo for the pool is its own affair now."""
+    return (
+        plan.delete(model.peer_key(peer.id)),
+        *(plan.delete(key) for key, _ in view.reader.list(model.leftovers_prefix(peer.id))),
+        *devices.gone_with(view, peer.id),
+        plan.delete(conditions.key_of(peer.id)),
+        *former_peers.recorded(view, peer),
+    )
+
+
+def dismissal(view: View, peer: model.Peer) -> plan.Barrier:
+    whom = DismissPeer(address=peer.addresses[0], peer_id=peer.id)
+    return (DISMISS_PEER.at(view.initiator, whom, must=False),)
 
 
 def check_removable(view: View, peer: model.Peer, force: bool) -> None:

@@ -16,27 +16,25 @@ from typing import Annotated
 
 import msgspec
 
-from gd2raft.commands import brick_change, lookup, old_daemons, op_versions
+from gd2raft.commands import brick_change, lookup, old_daemons, op_versions, peer_remove
 from gd2raft.commands.peer_add import FoundPeer, check_found
 from gd2raft.commands.step_kinds import (
     ADMIT_PEER,
     BRICK_RECOVERABLE,
     CHECK_BRICK,
-    DISMISS_PEER,
     FILL_REPLICA,
     MARK_REPLACED,
     MARK_REPLICA,
     PREPARE_BRICK,
     BrickRecoverable,
     CheckBrick,
-    DismissPeer,
     InvitePeer,
     MarkReplaced,
     MarkReplica,
     PrepareBrick,
 )
 from gd2raft.commands.volume_change import follow_on_peers
-from gd2raft.core import conditions, devices, former_peers, invitations, model, plan
+from gd2raft.core import invitations, model, plan
 from gd2raft.core.addresses import canonical, hosts_of
 from gd2raft.core.heketi import STORAGE
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
@@ -80,7 +78,7 @@ def plan_replace(view: View, request: PeerReplace, ids: Ids) -> Plan:
         for i, s in enumerate(looks, 1 + len(checks))
         if s.kind == PREPARE_BRICK.name
     }
-    left = view.reader.list(model.leftovers_prefix(old.id))
+    handed = [handed_over(volume, old, new) for volume in volumes]
     admit = ADMIT_PEER.at(view.initiator, InvitePeer(address=found.address, peer_id=new.id))
     return Plan(
         locks=tuple(
@@ -92,33 +90,19 @@ def plan_replace(view: View, request: PeerReplace, ids: Ids) -> Plan:
         before=((admit,), *((checks,) if checks else ()), *before),
         changes=(
             *op_versions.lowered_for(view, [new]),
-            *(plan.put(view, model.volume_key(v.name), handed_over(v, old, new)) for v in volumes),
+            *(plan.put(view, model.volume_key(v.name), v) for v in handed),
             *(
                 plan.put(view, model.brick_key(new.id, path), claim, facts_from=made.get(path, -1))
                 for path, claim in claims.items()
             ),
             *(plan.delete(model.brick_key(old.id, path)) for path in claims),
-            *(plan.delete(key) for key, _ in left),
-            plan.delete(model.peer_key(old.id)),
-            *devices.gone_with(view, old.id),
-            plan.delete(conditions.key_of(old.id)),
-            *former_peers.recorded(view, old),
+            *peer_remove.forgotten(view, old),
             *invitations.used(view, request.invitation, found.hostname, ids.now),
         ),
         after=(
-            *(
-                follow_on_peers(v)
-                for v in (handed_over(v, old, new) for v in volumes)
-                if is_started(v)
-            ),
+            *map(follow_on_peers, filter(is_started, handed)),
             *after,
-            (
-                DISMISS_PEER.at(
-                    view.initiator,
-                    DismissPeer(address=old.addresses[0], peer_id=old.id),
-                    must=False,
-                ),
-            ),
+            peer_remove.dismissal(view, old),
         ),
         result={"peer": new.id},
     )

@@ -15,11 +15,13 @@ from gd2raft.commands.new_bricks import (
     check_bricks,
     check_flags,
     check_reachable,
+    check_spread,
     chosen_host,
     claim,
     claims_with_facts,
     normalise,
     prepare_step,
+    records,
     resolve,
 )
 from gd2raft.core import model, options, plan
@@ -126,7 +128,7 @@ def plan_create(view: View, request: VolumeCreate, ids: Ids) -> Plan:
     bricks = [resolve(view, brick) for brick in shape.bricks]
     check_bricks(view, request.name, bricks)
     if not request.force:
-        check_spread(shape, bricks)
+        check_spread(shape.type, layout.in_sets([b.peer.id for b in bricks], shape.set_size))
     sizing.relied_on(view, spots)
     volume = build_volume(view, request, shape, bricks, ids, spots)
     check_size(volume)
@@ -205,50 +207,23 @@ def check_metadata(metadata: dict[str, str]) -> None:
         )
 
 
-def check_spread(shape: layout.Layout, bricks: list[Placed]) -> None:
-    """Bricks of one replica or disperse set belong on different peers, unless forced."""
-    if shape.set_size == 1:
-        return
-    for first in range(0, len(bricks), shape.set_size):
-        peers = [b.peer.id for b in bricks[first : first + shape.set_size]]
-        if len(set(peers)) != len(peers):
-            raise Refused(
-                f"multiple bricks of a {shape.type.value} volume are present on the same peer",
-                hint="this setup is not optimal: one machine down takes several copies; spread the bricks, or add force",
-                code="same-peer",
-            )
-
-
 def build_volume(
     view: View,
     request: VolumeCreate,
     shape: layout.Layout,
     bricks: list[Placed],
     ids: Ids,
-    spots: tuple[Spot, ...] = (),
+    spots: tuple[Spot, ...],
 ) -> model.Volume:
     """`spots`: of the bricks when they were placed by size."""
-    records = [
-        model.Brick(
-            id=spots[i].brick if spots else ids.uuid(),
-            peer_id=b.peer.id,
-            path=b.path,
-            index=i,
-            type=model.BrickType.ARBITER if b.arbiter else model.BrickType.BRICK,
-            device=spots[i].device.id if spots else "",
-            size=spots[i].size if spots else 0,
-            host=b.host,
-        )
-        for i, b in enumerate(bricks)
-    ]
-    volume_id = request.identity or ids.uuid()
+    made = records(bricks, spots, ids)
     return model.Volume(
-        id=volume_id,
+        id=request.identity or ids.uuid(),
         name=request.name,
         state=model.VolumeState.CREATED,
         username=ids.uuid(),
         password=ids.uuid(),
-        subvols=layout.subvolumes(shape, records, thin_arbiter(view, shape)),
+        subvols=layout.subvolumes(shape, made, thin_arbiter(view, shape)),
         options=options_of(view, request, shape, bricks),
         metadata=request.metadata,
         capacity=request.size,

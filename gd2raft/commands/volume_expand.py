@@ -32,7 +32,7 @@ from gd2raft.commands.step_kinds import (
 )
 from gd2raft.commands.volume_change import follow_on_peers
 from gd2raft.core import model, plan
-from gd2raft.core.model import Brick, BrickType, Subvolume, SubvolumeType, Volume, VolumeState
+from gd2raft.core.model import Brick, Subvolume, SubvolumeType, Volume, VolumeState
 from gd2raft.core.placement import Spot
 from gd2raft.core.plan import Command, Conflict, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.wording import counted
@@ -84,7 +84,8 @@ def plan_expand(view: View, request: VolumeExpand, ids: Ids) -> Plan:
     )
     option_checks.check_reshaped(grown)
     if not request.force:
-        check_spread(grown, fresh)
+        sets = (s.bricks for s in grown.subvols if not set(fresh).isdisjoint(s.bricks))
+        new_bricks.check_spread(grown.subvols[0].type, ([b.peer_id for b in s] for s in sets))
     return steps_and_changes(view, request, volume, grown, fresh, shape, spots)
 
 
@@ -222,26 +223,18 @@ def records_of(
     shape: Shape,
     placed: list[new_bricks.Placed],
     ids: Ids,
-    spots: tuple[Spot, ...] = (),
+    spots: tuple[Spot, ...],
 ) -> list[Brick]:
     """Records of the bricks; their numbers go on from the highest that is in use."""
     first = volume.subvols[0]
     # the last of so many is the arbiter, where there is one
     of_each = shape.raised or len(first.bricks)
     arbiter = shape.arbiter if shape.raised else bool(first.arbiter_count)
-    return [
-        Brick(
-            id=spots[i].brick if spots else ids.uuid(),
-            peer_id=place.peer.id,
-            path=place.path,
-            index=volume.brick_index_next + i,
-            type=BrickType.ARBITER if arbiter and i % of_each == of_each - 1 else BrickType.BRICK,
-            device=spots[i].device.id if spots else "",
-            size=spots[i].size if spots else 0,
-            host=place.host,
-        )
+    marked = [
+        msgspec.structs.replace(place, arbiter=arbiter and i % of_each == of_each - 1)
         for i, place in enumerate(placed)
     ]
+    return new_bricks.records(marked, spots, ids, volume.brick_index_next)
 
 
 def grow(volume: Volume, shape: Shape, fresh: list[Brick]) -> Volume:
@@ -266,8 +259,7 @@ def grow(volume: Volume, shape: Shape, fresh: list[Brick]) -> Volume:
     elif volume.kind == "distribute":
         subvols = (msgspec.structs.replace(first, bricks=(*first.bricks, *fresh)),)
     else:
-        size = len(first.bricks)
-        further = (tuple(fresh[i : i + size]) for i in range(0, len(fresh), size))
+        further = layout.in_sets(fresh, volume.set_size)
         subvols = (
             *volume.subvols,
             *(msgspec.structs.replace(first, bricks=bricks) for bricks in further),
@@ -276,23 +268,6 @@ def grow(volume: Volume, shape: Shape, fresh: list[Brick]) -> Volume:
     if subvols[0].type is SubvolumeType.REPLICATE and volume.kind != "replicate":
         options = {**options, shrink.CLIENT_IO_THREADS: "off"}
     return msgspec.structs.replace(volume, subvols=subvols, options=options)
-
-
-def check_spread(grown: Volume, fresh: list[Brick]) -> None:
-    """Bricks of one set belong on different peers, unless forced."""
-    new = {b.id for b in fresh}
-    for subvol in grown.subvols:
-        peers = [b.peer_id for b in subvol.bricks]
-        if (
-            subvol.type is not SubvolumeType.DISTRIBUTE
-            and len(set(peers)) != len(peers)
-            and any(b.id in new for b in subvol.bricks)
-        ):
-            raise Refused(
-                f"multiple bricks of a {subvol.type.value} volume are present on the same peer",
-                hint="this setup is not optimal: one machine down takes several copies; spread the bricks, or add force",
-                code="same-peer",
-            )
 
 
 def steps_and_changes(

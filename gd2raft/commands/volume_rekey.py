@@ -12,7 +12,7 @@ import msgspec
 
 from gd2raft.commands import lookup
 from gd2raft.commands.step_kinds import BRICK_PASSWORD, BrickPassword
-from gd2raft.commands.volume_change import follow_on_peers
+from gd2raft.commands.volume_change import change_volume, follow_on_peers
 from gd2raft.core import features, jobs, model, plan, secret_changes
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.requests import ADDED
@@ -31,11 +31,7 @@ def plan_rekey(view: View, request: VolumeRekey, ids: Ids) -> Plan:
     new = msgspec.structs.replace(
         volume, username=ids.uuid(), password=ids.uuid(), rekeyed=changed_at
     )
-    stored = Plan(
-        locks=(f"volume/{volume.name}",),
-        changes=(plan.put(view, key, new),),
-        result={"volume": volume.name},
-    )
+    stored = change_volume(view, new)
     if volume.state is not model.VolumeState.STARTED:
         return stored
     check_all_follow(view)
