@@ -11,9 +11,9 @@ from msgspec.structs import replace
 
 from gd2raft.commands.volume_rekey import check_all_follow
 from gd2raft.core import plan, volume_authority
-from gd2raft.core.exposure import some
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.volume_authority import KEY, Authority
+from gd2raft.core.wording import some
 
 DELETED_MAX = 2000
 """Records of old certificates in one commit. Those that stay have no effect."""

@@ -6,7 +6,7 @@ from gd2raft.commands import lookup, refusals
 from gd2raft.commands.step_kinds import DROP_DEVICE, DropDevice
 from gd2raft.core import devices, plan
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
-from gd2raft.core.wording import counted
+from gd2raft.core.wording import counted, some
 
 
 class DeviceRemove(Request, frozen=True, kw_only=True):
@@ -43,7 +43,7 @@ def check_empty(device: devices.Device, held: list[devices.Space], force: bool) 
     if bricks := [space for space in held if not space.leaving]:
         volumes = sorted({space.volume for space in bricks})
         raise Refused(
-            f"device {device.path} has {counted(len(bricks), 'brick')}, of {', '.join(volumes[:5])}{', ...' if len(volumes) > 5 else ''}",
+            f"device {device.path} has {counted(len(bricks), 'brick')}, of {some(volumes, 5)}",
             hint="delete these volumes, or move the bricks away: gd2 device set DEVICE failed; a distribute volume needs add-brick and remove-brick instead",
             code="has-bricks",
             http=403,

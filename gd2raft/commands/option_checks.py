@@ -14,6 +14,7 @@ from gd2raft.core.option_conflicts import implied
 from gd2raft.core.option_values import ValueRefused, integer
 from gd2raft.core.options import ADDRESS_FAMILY, user_xlators
 from gd2raft.core.plan import Refused, View
+from gd2raft.core.wording import some
 
 READ_SUBVOLUME = "cluster.read-subvolume"
 READ_INDEX = "cluster.read-subvolume-index"
@@ -96,7 +97,7 @@ def check(volume: Volume, changed: Mapping[str, str]) -> None:
     if (name := changed.get(READ_SUBVOLUME)) is not None and name not in (known := clients(volume)):
         raise Refused(
             f"option {READ_SUBVOLUME}: {name[:300]!r} is not a brick's xlator of volume {volume.name}",
-            hint=f"one of {', '.join(known[:6])}{', ...' if len(known) > 6 else ''}",
+            hint=f"one of {some(known, 6)}",
             code="bad-option",
         )
     if (count := number(changed, DIRECTORY_SPREAD)) is not None and count > (

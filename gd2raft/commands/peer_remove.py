@@ -12,7 +12,7 @@ from gd2raft.commands.step_kinds import DISMISS_PEER, DismissPeer
 from gd2raft.core import conditions, devices, former_peers, model, plan, secret_changes
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.requests import ADDED
-from gd2raft.core.wording import counted
+from gd2raft.core.wording import counted, some
 
 
 class PeerRemove(Request, frozen=True, kw_only=True):
@@ -66,7 +66,7 @@ def check_removable(view: View, peer: model.Peer, force: bool) -> None:
     if claims := view.brick_claims(peer.id):
         volumes = sorted({c.volume for c in claims.values()})
         raise Refused(
-            f"peer {peer.hostname} has {counted(len(claims), 'brick')} of {'volume' if len(volumes) == 1 else 'volumes'} {', '.join(volumes[:5])}{', ...' if len(volumes) > 5 else ''}",
+            f"peer {peer.hostname} has {counted(len(claims), 'brick')} of {'volume' if len(volumes) == 1 else 'volumes'} {some(volumes, 5)}",
             hint="delete these volumes or replace the bricks first",
             code="has-bricks",
             http=403,

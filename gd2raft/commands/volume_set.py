@@ -55,15 +55,15 @@ def group_options(view: View, name: str) -> dict[str, str]:
     if name in view.options.groups:
         return dict(view.options.groups[name])
     key = model.option_group_key(name)
-    item = view.reader.get(key) if len(key) < 300 else None
-    if item is None:
+    group = model.read(view.reader, key, model.OptionGroup) if len(key) < 300 else None
+    if group is None:
         known = ", ".join(sorted(view.options.groups))
         raise NotFound(
             f"there is no group of options {name[:80]!r}",
             hint=f"GlusterFS brings {known}; one of your own is a file in /var/lib/glusterd/groups (beside hooksdir) on the peer that is asked",
             code="group-not-found",
         )
-    return model.load(key, item.value, model.OptionGroup).options
+    return group.options
 
 
 COMMAND = Command(

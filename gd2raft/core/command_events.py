@@ -13,6 +13,7 @@ from gd2raft.core.plan import Change, Plan
 from gd2raft.core.quotas import SOFT_DEFAULT
 from gd2raft.core.users import USERS
 from gd2raft.core.webhooks import WEBHOOKS, without_secrets
+from gd2raft.core.wording import listed
 
 NAMES: Mapping[str, str] = {
     "peer-add": "PEER_ATTACH",
@@ -167,9 +168,7 @@ def _bricks(volume: Mapping[str, Any]) -> Iterator[tuple[str, tuple[str, str]]]:
 
 def _places(view: model.View, bricks: list[tuple[str, str]]) -> str:
     """In gluster's words, the first ones by name."""
-    named = " ".join(f"{view.host(peer)}:{path}" for peer, path in bricks[:BRICKS_NAMED])
-    more = len(bricks) - BRICKS_NAMED
-    return f"{named} and {more} more" if more > 0 else named
+    return listed([f"{view.host(peer)}:{path}" for peer, path in bricks], BRICKS_NAMED, " ")
 
 
 def _of_peer(view: model.View, change: Change) -> dict[str, str]:

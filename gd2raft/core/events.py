@@ -170,14 +170,10 @@ def text_of(event: Event) -> str:
     """For people, in one line."""
     if text := _of_many_peers(event):
         return text
-    kind = KINDS.get(event.name)
-    if kind is not None:
-        try:
-            text = kind.text.format_map(event.data)
-            text += f": {error}" if (error := event.data.get("error")) else ""
-        except (KeyError, ValueError, IndexError):  # of a daemon of another version
-            text = _plain(event)
-    else:
+    try:
+        text = KINDS[event.name].text.format_map(event.data)
+        text += f": {error}" if (error := event.data.get("error")) else ""
+    except (KeyError, ValueError, IndexError):  # it has no text, or is of another version's daemon
         text = _plain(event)
     return f"{text} ({event.count} times)" if event.count > 1 else text
 

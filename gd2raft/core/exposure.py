@@ -17,8 +17,7 @@ from gd2raft.core import (
 from gd2raft.core.features import enabled
 from gd2raft.core.option_values import truth
 from gd2raft.core.peer_access import is_squashed
-
-NAMES_SHOWN = 10
+from gd2raft.core.wording import some
 
 
 def is_guarded(volume: model.Volume) -> bool:
@@ -141,7 +140,3 @@ def warnings(view: model.View, *, kept: bool) -> Iterator[str]:
 def _keeps_connections(volume: model.Volume) -> bool:
     checks_again = truth(volume.options.get("server.dynamic-auth", "on"))
     return not checks_again and (bool(volume.tls) or is_guarded(volume))
-
-
-def some(names: Sequence[str]) -> str:
-    return ", ".join(names[:NAMES_SHOWN]) + (", ..." if len(names) > NAMES_SHOWN else "")

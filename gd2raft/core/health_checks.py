@@ -128,18 +128,17 @@ def _of_conditions(view: model.View, said: Said, seen: Seen) -> Iterator[Finding
     told = {(notice.code, notice.peer_id) for notice in seen.notices}
     for (code, peer_id, name), condition in said.items():
         host, volume = view.host(peer_id), condition.volume
+        why = f": {condition.why}" if condition.why else ""
         if name == MACHINE:
             if code in BY_NAME and peer_id not in seen.asked and (code, peer_id) not in told:
                 yield Finding(code, condition.why, About.PEER, _name(view, peer_id), peer_id)
         elif code == "SERVICE_OFFLINE":
-            why = f": {condition.why}" if condition.why else ""
             what = f"{name} on peer {host}{why}"
             yield Finding(code, what, About.SERVICE, name, peer_id, since=condition.since)
         elif code == "CERTIFICATE_ENDS":
             what = f"the certificate of volume {volume} on peer {host}: {condition.why}"
             yield Finding(code, what, About.VOLUME, volume, peer_id, volume, condition.since)
         elif code in _OF_BRICKS:
-            why = f": {condition.why}" if condition.why else ""
             found = find_brick(view, volume, condition.brick)
             brick = brick_name(view, found) if found else f"{host}:{name}"
             what = f"volume {volume}: brick {brick}{_OF_BRICKS[code]}{why}"
@@ -170,11 +169,12 @@ def _of_pool(view: model.View, seen: Seen) -> Iterator[Finding]:
         else:
             name = _name(view, notice.peer_id)
             yield Finding(notice.code, notice.what, About.PEER, name, notice.peer_id)
-    if not seen.quorum and not seen.voters:
-        what = "the pool's store can't be reached, or has no quorum"
-        yield Finding("NO_QUORUM", what, About.POOL, since=seen.quorum_lost_at)
-    elif not seen.quorum:
-        what = f"most of the {seen.voters} voters can't be reached"
+    if not seen.quorum:
+        what = (
+            f"most of the {seen.voters} voters can't be reached"
+            if seen.voters
+            else "the pool's store can't be reached, or has no quorum"
+        )
         yield Finding("NO_QUORUM", what, About.POOL, since=seen.quorum_lost_at)
     elif not seen.leader:
         yield Finding("NO_LEADER", "no leader is known", About.POOL)
@@ -239,8 +239,7 @@ def of_webhooks(view: model.View) -> Iterator[Finding]:
 
 
 def _of_transactions(view: model.View) -> Iterator[Finding]:
-    for key, item in view.reader.list(model.TRANSACTIONS):
-        record = model.load(key, item.value, Transaction)
+    for record in model.read_all(view.reader, model.TRANSACTIONS, Transaction):
         if record.phase is Phase.STUCK:
             what = f"{record.command} ({record.id})"
             yield Finding(

@@ -127,8 +127,8 @@ def withdrawn(view: plan.View) -> Iterator[plan.Change]:
 
 def over(view: model.View, now: float) -> Sequence[tuple[str, int]]:
     """Those that nobody asks for any more: their keys, and the revisions of these."""
-    found = []
-    for key, item in view.reader.list(INVITATIONS):
-        if model.load(key, item.value, Invitation).until + KEPT_S < now:
-            found.append((key, item.modified))
-    return found
+    return [
+        (key, item.modified)
+        for key, item in view.reader.list(INVITATIONS)
+        if model.load(key, item.value, Invitation).until + KEPT_S < now
+    ]

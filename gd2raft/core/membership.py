@@ -72,13 +72,12 @@ def next_voter_change(
     leader: str,
     *,
     configured: int = 0,
-    stable_s: float = STABLE_S,
     dead_s: float = 60.0,
 ) -> VoterChange | None:
     """The one change to make now, or None. One at a time; never one that leaves the living voters
     without a majority.
 
-    A learner is stable after `stable_s` online without a break. Only while voters are missing,
+    A learner is stable after STABLE_S online without a break. Only while voters are missing,
     one that has just joined will do too.
     """
     known = {c.id: c for c in candidates}
@@ -96,7 +95,7 @@ def next_voter_change(
             )
         return VoterChange("remove", voter, "it is not a member of the pool any more")
     if len(members) < wanted:
-        chosen = _best(candidates, voters, stable_s) or _newcomer(candidates, voters)
+        chosen = _best(candidates, voters) or _newcomer(candidates, voters)
         return (
             VoterChange("add", chosen.id, f"{wanted} voters are wanted, there are {len(members)}")
             if chosen
@@ -110,16 +109,14 @@ def next_voter_change(
             "remove", leaving[0], f"{wanted} voters are wanted, there are {len(members)}"
         )
     dead = [v for v in silent if known[v].gone_s >= dead_s]
-    if dead and (chosen := _best(candidates, voters - {dead[0]}, stable_s)) is not None:
+    if dead and (chosen := _best(candidates, voters - {dead[0]})) is not None:
         return VoterChange(
             "add", chosen.id, f"voter {dead[0]} is gone for {known[dead[0]].gone_s:.0f} s"
         )
-    return None if silent else _spread(candidates, voters, stable_s)
+    return None if silent else _spread(candidates, voters)
 
 
-def _spread(
-    candidates: Iterable[Candidate], voters: frozenset[str], stable_s: float
-) -> VoterChange | None:
+def _spread(candidates: Iterable[Candidate], voters: frozenset[str]) -> VoterChange | None:
     """Add a learner of a zone with at least two voters fewer than the most crowded one, which loses
     one of them next.
 
@@ -127,7 +124,7 @@ def _spread(
     one that doesn't lead.
     """
     zones = Counter(c.zone for c in candidates if c.id in voters)
-    chosen = _best(candidates, voters, stable_s)
+    chosen = _best(candidates, voters)
     if chosen is None or not zones:
         return None
     crowded = min(zones, key=lambda zone: (-zones[zone], zone))
@@ -140,11 +137,9 @@ def _spread(
     )
 
 
-def _best(
-    candidates: Iterable[Candidate], voters: frozenset[str], stable_s: float
-) -> Candidate | None:
+def _best(candidates: Iterable[Candidate], voters: frozenset[str]) -> Candidate | None:
     """The learner to promote: online, stable, in the zone with the fewest voters."""
-    return _sparsest([c for c in candidates if c.seen_s >= stable_s], candidates, voters)
+    return _sparsest([c for c in candidates if c.seen_s >= STABLE_S], candidates, voters)
 
 
 def _newcomer(candidates: Iterable[Candidate], voters: frozenset[str]) -> Candidate | None:
@@ -167,25 +162,23 @@ def _crowd(known: Mapping[str, Candidate], voters: frozenset[str], voter: str) -
     return sum(known[v].zone == known[voter].zone for v in voters)
 
 
-def upstreams(
-    peer: str, voters: Iterable[str], peers: Iterable[str], fan_out: int = FAN_OUT
-) -> list[str]:
+def upstreams(peer: str, voters: Iterable[str], peers: Iterable[str]) -> list[str]:
     """Whom a peer follows, the first choice first; the voters are everyone's last resort."""
     ranked_voters = sorted(voters)
     learners = sorted(set(peers) - set(ranked_voters))
     if peer not in learners or not ranked_voters:
         return [v for v in ranked_voters if v != peer]
-    return choices(learners.index(peer), ranked_voters, learners, fan_out)
+    return choices(learners.index(peer), ranked_voters, learners)
 
 
-def choices(rank: int, voters: list[str], learners: list[str], fan_out: int = FAN_OUT) -> list[str]:
+def choices(rank: int, voters: list[str], learners: list[str]) -> list[str]:
     """Whom the learner of this rank follows; both lists are sorted, there is a voter.
 
-    The first voters*fan_out learners follow voters, the others follow learners: a tree that every
+    The first voters*FAN_OUT learners follow voters, the others follow learners: a tree that every
     peer computes alike.
     """
-    direct = len(voters) * fan_out
-    parent = [learners[(rank - direct) // fan_out]] if rank >= direct else []
+    direct = len(voters) * FAN_OUT
+    parent = [learners[(rank - direct) // FAN_OUT]] if rank >= direct else []
     return [*parent, *_turned(voters, rank)]
 
 

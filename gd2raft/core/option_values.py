@@ -76,9 +76,10 @@ def check_value(
         raise ValueRefused(f"is not valid, allowed are {', '.join(values)}")
     if values and not value.strip().isdecimal():
         raise ValueRefused(f"is not valid, allowed are {', '.join(values)} or a number")
-    reader = _READERS.get(kind)
-    if reader:
-        reader(value, (low, high))
+    if kind in _READERS:
+        _READERS[kind](value, (low, high))
+    elif kind in _FORMS and not re.fullmatch(_FORMS[kind][0], value):
+        raise ValueRefused(_FORMS[kind][1])
 
 
 def size_bytes(value: str) -> float:
@@ -135,17 +136,13 @@ def percentage(value: str) -> float:
     return _real(text)
 
 
-def _percent(value: str, _: Range) -> None:
-    percentage(value)
-
-
 def _percent_or_size(value: str, allowed: Range) -> None:
     """Below 100 a number is a percentage, from there on a number of bytes, whatever follows it."""
     text = value.strip()
-    if text.endswith("%") and percentage(text) == 100:
-        raise ValueRefused("would be read by GlusterFS as 100 bytes: give less than 100%")
     if text.endswith("%"):
-        return _percent(text, allowed)
+        if percentage(text) == 100:
+            raise ValueRefused("would be read by GlusterFS as 100 bytes: give less than 100%")
+        return None
     match = _PERCENT_OR_SIZE.fullmatch(text) if len(text) <= INTEGER_CHARS_MAX else None
     number, unit = (_real(match[1]), match[2].lower()) if match else (-1.0, "")
     if number.is_integer() and 0 <= number <= 100 and not unit:
@@ -155,15 +152,11 @@ def _percent_or_size(value: str, allowed: Range) -> None:
             "is neither a percentage below 100% nor a size: a whole number, and KB, MB, GB, TB or PB"
         )
     try:
-        return _size(text, allowed)
+        return _in_range(size_bytes(text), allowed)
     except ValueRefused as error:
         raise ValueRefused(
             f"is neither a percentage below 100% nor a size in its range (as a size it {error})"
         ) from None
-
-
-def _size(value: str, allowed: Range) -> None:
-    _in_range(size_bytes(value), allowed)
 
 
 def seconds(value: str) -> int:
@@ -187,25 +180,6 @@ def in_seconds(value: str) -> str:
     return str(int(total)) if total.is_integer() else value
 
 
-def _time(value: str, allowed: Range) -> None:
-    _int(str(seconds(value)), allowed)
-
-
-def _priority_list(value: str, _: Range) -> None:
-    if not re.fullmatch(r"(?:[^:,]+:[0-9]{1,4}(?:,|$))+", value):
-        raise ValueRefused("is not a valid list of PATTERN:PRIORITY, as in *.jpg:2,*.html:1")
-
-
-def _path(value: str, _: Range) -> None:
-    if not value.startswith("/") or "../" in value:
-        raise ValueRefused("is not an absolute path without ../ in it")
-
-
-def _dot_name(value: str, _: Range) -> None:
-    if not re.fullmatch(r"\.[^/\s]+", value) or value == "..":
-        raise ValueRefused("is not valid: it must start with a dot, and have no slash or space")
-
-
 def _in_range(number: float, allowed: Range) -> None:
     low, high = allowed
     if (low is not None and number < low) or (high is not None and number > high):
@@ -221,11 +195,6 @@ def _range_text(allowed: Range) -> str:
     if high is None:
         return f", allowed is {low} or more"
     return f", allowed is {low} to {high}" if low is not None else f", allowed is at most {high}"
-
-
-def _mode(value: str, _: Range) -> None:
-    if not re.fullmatch(r"0*[0-7]{1,3}", value):
-        raise ValueRefused("is not a valid file mode, allowed is 0000 to 0777")
 
 
 def as_meant(kind: str, value: str) -> str:
@@ -245,17 +214,26 @@ def as_meant(kind: str, value: str) -> str:
     return value
 
 
-_READERS: dict[str, Callable[[str, Range], None]] = {
+_READERS: dict[str, Callable[[str, Range], object]] = {
     "bool": _bool,
     "int": _int,
-    "double": _double,
-    "percent": _percent,
-    "percent-or-size": _percent_or_size,
-    "size": _size,
-    "time": _time,
-    "path": _path,
     "str-or-int": _int,
-    "dot-name": _dot_name,
-    "mode": _mode,
-    "priority-list": _priority_list,
+    "double": _double,
+    "percent": lambda value, _: percentage(value),
+    "percent-or-size": _percent_or_size,
+    "size": lambda value, allowed: _in_range(size_bytes(value), allowed),
+    "time": lambda value, allowed: _int(str(seconds(value)), allowed),
 }
+_FORMS = {
+    "path": (r"(?s)(?!.*\.\./)/.*", "is not an absolute path without ../ in it"),
+    "dot-name": (
+        r"(?!\.\.$)\.[^/\s]+",
+        "is not valid: it must start with a dot, and have no slash or space",
+    ),
+    "mode": (r"0*[0-7]{1,3}", "is not a valid file mode, allowed is 0000 to 0777"),
+    "priority-list": (
+        r"(?:[^:,]+:[0-9]{1,4}(?:,|$))+",
+        "is not a valid list of PATTERN:PRIORITY, as in *.jpg:2,*.html:1",
+    ),
+}
+"""Kinds of which a pattern says all, and what is said of a value that doesn't match."""

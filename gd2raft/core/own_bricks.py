@@ -12,6 +12,7 @@ from collections.abc import Iterable, Mapping
 from gd2raft.core import model
 from gd2raft.core.addresses import canonical, host_of, hosts_of, identifies, ip_address, short
 from gd2raft.core.client_addresses import ALLOW, REJECT, rejected, with_loopback
+from gd2raft.core.wording import listed
 
 
 def allowing(view: model.View, volume: model.Volume, peer_id: str = "") -> Mapping[str, str]:
@@ -41,9 +42,9 @@ def rejected_peers(volume: model.Volume, peers: Iterable[model.Peer]) -> str:
     ]
     if not names:
         return ""
-    more = f" and {len(names) - 1} more" if names[1:] else ""
+
     return (
-        f"{REJECT} shuts out self-heal, quota and rebalance of peer {names[0]}{more}: take peers "
+        f"{REJECT} shuts out self-heal, quota and rebalance of peer {listed(names, 1)}: take peers "
         f"out of it, or name the clients in {ALLOW} instead, which never hinders these"
     )
 

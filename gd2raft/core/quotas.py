@@ -72,11 +72,10 @@ def bucket(view: model.View, volume: str, gfid: str) -> tuple[QuotaLimit, ...]:
 
 def limits(view: model.View, volume: str) -> list[QuotaLimit]:
     """All of a volume, by path."""
-    items = view.reader.list(f"{model.QUOTAS}{volume}/")
-    found = [
-        limit for key, item in items for limit in model.load(key, item.value, QuotaLimits).limits
-    ]
-    return sorted(found, key=lambda limit: limit.path)
+    buckets = model.read_all(view.reader, f"{model.QUOTAS}{volume}/", QuotaLimits)
+    return sorted(
+        (limit for each in buckets for limit in each.limits), key=lambda limit: limit.path
+    )
 
 
 def find(view: model.View, volume: str, gfid: str) -> QuotaLimit | None:

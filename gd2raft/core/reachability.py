@@ -17,6 +17,7 @@ from gd2raft.core import former_peers, model
 from gd2raft.core.addresses import ip_address, is_loopback
 from gd2raft.core.findings import About, Finding, brick_name
 from gd2raft.core.options import ADDRESS_FAMILY
+from gd2raft.core.wording import listed
 
 GROUP_MAX = 12
 """So many peers of the pool, or of a volume, all try each other."""
@@ -321,10 +322,4 @@ def _why_missing(host: str, seen: BrickClients, missing: set[str]) -> str:
 
 
 def _listed(names: Iterable[str]) -> str:
-    """
-    >>> _listed("gfedcba")
-    'a, b, c, d, e and 2 more'
-    """
-    ordered = sorted(names)
-    more = f" and {len(ordered) - NAMED_MAX} more" if len(ordered) > NAMED_MAX else ""
-    return ", ".join(ordered[:NAMED_MAX]) + more
+    return listed(sorted(names), NAMED_MAX)

@@ -41,8 +41,8 @@ def key_of(secret: str) -> str:
 
 def latest(view: model.View, secret: str) -> str:
     """What became of a secret: itself, if it is still the pool's."""
-    while (item := view.reader.get(key := key_of(secret))) is not None:
-        secret = following(secret, model.load(key, item.value, Change).salt)
+    while (change := model.read(view.reader, key_of(secret), Change)) is not None:
+        secret = following(secret, change.salt)
     return secret
 
 

@@ -57,13 +57,8 @@ def hooks(view: model.View) -> list[Hook]:
     found = []
     for key, item in view.reader.list(WEBHOOKS):
         webhook = model.load(key, item.value, Webhook)
-        known = view.reader.get(REACHED + webhook.url)
-        reached = (
-            Reached(revision=item.created, number=NUMBER_MAX)
-            if known is None
-            else model.load(REACHED, known.value, Reached)
-        )
-        found.append(Hook(webhook, reached))
+        reached = model.read(view.reader, REACHED + webhook.url, Reached)
+        found.append(Hook(webhook, reached or Reached(revision=item.created, number=NUMBER_MAX)))
     return found
 
 

@@ -1,6 +1,8 @@
-"""Numbers with their nouns in messages. PURE."""
+"""Numbers with their nouns, and lists that may be long, in messages. PURE."""
 
 from __future__ import annotations
+
+from collections.abc import Sequence
 
 
 def counted(number: int, noun: str) -> str:
@@ -9,3 +11,19 @@ def counted(number: int, noun: str) -> str:
     ('1 brick', '3 bricks')
     """
     return f"{number} {noun}" + ("" if number == 1 else "s")
+
+
+def some(names: Sequence[str], most: int = 10) -> str:
+    """
+    >>> some("abc", 2)
+    'a, b, ...'
+    """
+    return ", ".join(names[:most]) + (", ..." if len(names) > most else "")
+
+
+def listed(names: Sequence[str], most: int, separator: str = ", ") -> str:
+    """
+    >>> listed("abcde", 2)
+    'a, b and 3 more'
+    """
+    return separator.join(names[:most]) + (f" and {len(names) - most} more" if names[most:] else "")

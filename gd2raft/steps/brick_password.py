@@ -10,6 +10,7 @@ from gd2raft.commands.step_kinds import BRICK_PASSWORD, BrickPassword
 from gd2raft.core import exposure
 from gd2raft.core.addresses import canonical, hosts_of, is_loopback
 from gd2raft.core.peer_access import is_squashed
+from gd2raft.core.wording import some
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, nothing_to_undo
 
 
@@ -24,7 +25,7 @@ async def do(context: StepContext, arguments: BrickPassword) -> Facts:
     peers = {canonical(host) for peer in view.peers() for host in hosts_of(peer)}
     if held := [host for host in needing if host in peers or is_loopback(host)]:
         raise StepFailed(
-            f"mounts of {volume.name} on peers depend on its present password: {exposure.some(held)}",
+            f"mounts of {volume.name} on peers depend on its present password: {some(held)}",
             hint=f"unless they are mounted with no-root-squash, or auth.allow lacks them: gd2 volume rekey {volume.name} force"
             if is_squashed(volume)
             else "add these addresses to auth.allow, and they go on; or unmount them",
