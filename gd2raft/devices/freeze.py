@@ -13,7 +13,7 @@ import contextlib
 import os
 import time
 
-from gd2raft.devices.run_command import SYSTEM_PATH, ProvisionFailed, Words
+from gd2raft.devices.run_command import ProvisionFailed, Words, system_environment
 from gd2raft.mount_table import is_mounted
 
 HOLD_S = 10
@@ -105,17 +105,13 @@ def words(descriptor: int) -> Words:
 
 async def _start(descriptor: int) -> asyncio.subprocess.Process:
     pipe = asyncio.subprocess.PIPE
-    environment = {
-        **os.environ,
-        "PATH": f"{os.environ.get('PATH', '')}:{SYSTEM_PATH}",
-        "LC_ALL": "C",
-    }
+
     return await asyncio.create_subprocess_exec(
         *words(descriptor),
         stdin=pipe,
         stdout=pipe,
         stderr=pipe,
-        env=environment,
+        env=system_environment(),
         start_new_session=True,
         pass_fds=(descriptor,),
     )

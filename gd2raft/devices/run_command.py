@@ -39,10 +39,14 @@ class DeviceAway(ProvisionFailed):
     """The device's disk isn't there, or answers nothing but errors."""
 
 
-async def run_all(commands: Iterable[Words], timeout_s: float = COMMAND_S) -> None:
+async def run_all(commands: Iterable[Words]) -> None:
     """One after the other, until one fails."""
     for words in commands:
-        await run(words, timeout_s)
+        await run(words)
+
+
+def system_environment() -> dict[str, str]:
+    return {**os.environ, "PATH": f"{os.environ.get('PATH', '')}:{SYSTEM_PATH}", "LC_ALL": "C"}
 
 
 async def run(words: Sequence[str], timeout_s: float = COMMAND_S) -> str:
@@ -50,11 +54,7 @@ async def run(words: Sequence[str], timeout_s: float = COMMAND_S) -> str:
 
     Raises ProvisionFailed: it is not there, it failed, it did not end (then it is killed).
     """
-    environment = {
-        **os.environ,
-        "PATH": f"{os.environ.get('PATH', '')}:{SYSTEM_PATH}",
-        "LC_ALL": "C",
-    }
+
     pipe = asyncio.subprocess.PIPE
     try:
         process = await asyncio.create_subprocess_exec(
@@ -62,7 +62,7 @@ async def run(words: Sequence[str], timeout_s: float = COMMAND_S) -> str:
             stdin=asyncio.subprocess.DEVNULL,
             stdout=pipe,
             stderr=pipe,
-            env=environment,
+            env=system_environment(),
             start_new_session=True,
         )
     except FileNotFoundError:

@@ -7,7 +7,6 @@ from __future__ import annotations
 import asyncio
 import time
 from functools import partial
-from typing import Any
 
 import msgspec
 
@@ -33,7 +32,9 @@ async def do(context: StepContext, arguments: BrickRedundant) -> Facts:
     assert volume is not None, "the volume is locked"
     number = arguments.subvolume
     if isinstance(arguments, BrickRecoverable):
-        there = await marks_on(context, arguments.successor, volume, number, arguments.leaving)
+        there = await marks_on(
+            context, [arguments.successor], volume, number, bricks=arguments.leaving
+        )
         if there.keys() == set(arguments.leaving) and not any(m.lost for m in there.values()):
             return {}
     deadline = time.monotonic() + HEAL_S
@@ -50,10 +51,13 @@ async def do(context: StepContext, arguments: BrickRedundant) -> Facts:
 
 
 async def marks_on(
-    context: StepContext, peer_id: str, volume: model.Volume, number: int, bricks: list[str]
+    context: StepContext, peers: list[str], volume: model.Volume, number: int, **more: list[str]
 ) -> Found:
-    """What a peer finds on its disks of `bricks` (ids) of set `number`, which are not its own yet."""
-    answer = await context.ask(volume, "heal-marks", {"set": number, "bricks": bricks}, [peer_id])
+    """What these peers find on their disks of set `number`.
+
+    `bricks`: of these (ids), which are not their own yet. `gfids`: of these files.
+    """
+    answer = await context.ask(volume, "heal-marks", {"set": number, **more}, peers)
     return msgspec.convert(answer, dict[str, Marks])
 
 
@@ -66,12 +70,7 @@ async def _behind(
     look: self-heal may finish the sampled files meanwhile, and have others left.
     """
     subvol = volume.subvols[number]
-    peers = list({b.peer_id for b in subvol.bricks})
-
-    async def marks(**more: Any) -> Found:
-        answer = await context.ask(volume, "heal-marks", {"set": number, **more}, peers)
-        return msgspec.convert(answer, dict[str, Marks])
-
+    marks = partial(marks_on, context, list({b.peer_id for b in subvol.bricks}), volume, number)
     found = await marks()
     if subvol.type is model.SubvolumeType.REPLICATE:
         return heal_sources.replicas_behind(subvol, leaving, found), found

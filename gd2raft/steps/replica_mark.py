@@ -50,22 +50,17 @@ async def _is_heal_source(context: StepContext, arguments: MarkReplaced) -> bool
     assert volume is not None, "the volume is locked"
     for number, subvol in enumerate(volume.subvols):
         if bricks := [b.id for b in subvol.bricks if volume.pending_name(b) in arguments.clients]:
-            found = await marks_on(context, arguments.successor, volume, number, bricks)
+            found = await marks_on(context, [arguments.successor], volume, number, bricks=bricks)
             return any(marks.pending for marks in found.values())
     return False
 
 
 async def undo(context: StepContext, arguments: MarkReplica) -> Facts:
     volume = context.view().volume(arguments.volume)
-    bricks = (
-        []
-        if volume is None
-        else [
-            b for b in volume.bricks() if (b.peer_id, b.path) == (context.peer_id, arguments.path)
-        ]
-    )
+    if volume is None or arguments.lasting:
+        return {}
     # else nobody looks at the mark any more
-    if volume is not None and bricks and not arguments.lasting:
+    if any((b.peer_id, b.path) == (context.peer_id, arguments.path) for b in volume.bricks()):
         await in_thread(_unmark, arguments, uuid.UUID(volume.id).bytes)
     return {}
 

@@ -137,14 +137,15 @@ class StepContext(Protocol):
 
 
 A = TypeVar("A", bound=Arguments)
+Code = Callable[[StepContext, Any], Awaitable[Facts]]
 
 
 class StepCode(msgspec.Struct, Generic[A], frozen=True):
     """A step kind with its code. `undo` is None for steps that stand after the changes only."""
 
     kind: StepKind[A]
-    do: Callable[[StepContext, Any], Awaitable[Facts]]
-    undo: Callable[[StepContext, Any], Awaitable[Facts]] | None = None
+    do: Code
+    undo: Code | None = None
 
 
 async def nothing_to_undo(context: StepContext, arguments: Arguments) -> Facts:

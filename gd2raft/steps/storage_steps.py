@@ -4,6 +4,9 @@ this peer and the bricks on them (devices/).
 
 from __future__ import annotations
 
+from collections.abc import Awaitable, Callable
+from typing import Any
+
 from gd2raft.commands.step_kinds import (
     COPY_STORAGE,
     DROP_DEVICE,
@@ -13,17 +16,13 @@ from gd2raft.commands.step_kinds import (
     MEASURE_DEVICE,
     SET_UP_DEVICE,
     THAW_STORAGE,
-    CloneStorage,
-    DropDevice,
     FreeStorage,
-    FreezeStorage,
-    MakeStorage,
-    MeasureDevice,
     SetUpDevice,
 )
 from gd2raft.core import devices
+from gd2raft.devices.manager import Storage
 from gd2raft.steps import brick_paths
-from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, nothing_to_undo
+from gd2raft.steps.step import Code, Facts, StepCode, StepContext, StepFailed, nothing_to_undo
 from gd2raft.steps.threads import in_thread
 
 
@@ -55,62 +54,27 @@ def check_place(path: str, others: list[str], bricks: list[str]) -> None:
         )
 
 
-async def take_back(context: StepContext, arguments: SetUpDevice) -> Facts:
-    await context.storage.undo_set_up(arguments)
-    return {}
-
-
-async def measure(context: StepContext, arguments: MeasureDevice) -> Facts:
-    return await context.storage.measure(arguments)
-
-
-async def drop(context: StepContext, arguments: DropDevice) -> Facts:
-    await context.storage.drop(arguments)
-    return {}
-
-
-async def make(context: StepContext, arguments: MakeStorage) -> Facts:
-    await context.storage.make(arguments)
-    return {}
-
-
-async def unmake(context: StepContext, arguments: MakeStorage) -> Facts:
-    await context.storage.undo_make(arguments)
-    return {}
-
-
-async def freeze(context: StepContext, arguments: FreezeStorage) -> Facts:
-    await context.storage.freeze(arguments)
-    return {}
-
-
-async def let_go(context: StepContext, arguments: FreezeStorage) -> Facts:
-    await context.storage.undo_freeze(arguments)
-    return {}
-
-
-async def copy(context: StepContext, arguments: CloneStorage) -> Facts:
-    await context.storage.copy(arguments)
-    return {}
-
-
-async def thaw(context: StepContext, arguments: CloneStorage) -> Facts:
-    await context.storage.thaw(arguments)
-    return {}
-
-
 async def free(context: StepContext, arguments: FreeStorage) -> Facts:
     await context.storage.free(arguments.spaces)
     return {}
 
 
+def by_storage(method: Callable[[Storage, Any], Awaitable[Facts | None]]) -> Code:
+    """The code of a step that is one call of this peer's Storage."""
+
+    async def run(context: StepContext, arguments: Any) -> Facts:
+        return await method(context.storage, arguments) or {}
+
+    return run
+
+
 STEPS = (
-    StepCode(SET_UP_DEVICE, set_up, take_back),
-    StepCode(MEASURE_DEVICE, measure, nothing_to_undo),
-    StepCode(DROP_DEVICE, drop),
-    StepCode(MAKE_STORAGE, make, unmake),
-    StepCode(FREEZE_STORAGE, freeze, let_go),
-    StepCode(COPY_STORAGE, copy, unmake),
-    StepCode(THAW_STORAGE, thaw, unmake),
+    StepCode(SET_UP_DEVICE, set_up, by_storage(Storage.undo_set_up)),
+    StepCode(MEASURE_DEVICE, by_storage(Storage.measure), nothing_to_undo),
+    StepCode(DROP_DEVICE, by_storage(Storage.drop)),
+    StepCode(MAKE_STORAGE, by_storage(Storage.make), by_storage(Storage.undo_make)),
+    StepCode(FREEZE_STORAGE, by_storage(Storage.freeze), by_storage(Storage.undo_freeze)),
+    StepCode(COPY_STORAGE, by_storage(Storage.copy), by_storage(Storage.undo_make)),
+    StepCode(THAW_STORAGE, by_storage(Storage.thaw), by_storage(Storage.undo_make)),
     StepCode(FREE_STORAGE, free),
 )

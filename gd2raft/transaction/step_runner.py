@@ -155,16 +155,9 @@ class StepRunner:
 
     def _not_now(self, call: StepCall, error: str) -> StepOutcome:
         """An undo that wasn't tried hasn't failed: it is left to this peer, as if it were down."""
-        peer_id = self._membership.peer_id
-        return StepOutcome(
-            problem=StepProblem(peer_id=peer_id, step=call.kind, error=error, unreachable=call.undo)
-        )
+        return self._problem(call, error, unreachable=call.undo)
 
-    def _problem(
-        self, call: StepCall, error: str, *, hint: str = "", away: bool = False
-    ) -> StepOutcome:
-        return StepOutcome(
-            problem=StepProblem(
-                peer_id=self._membership.peer_id, step=call.kind, error=error, hint=hint, away=away
-            )
-        )
+    def _problem(self, call: StepCall, error: str, **more: Any) -> StepOutcome:
+        """`more`: further fields of the StepProblem."""
+        me = self._membership.peer_id
+        return StepOutcome(problem=StepProblem(peer_id=me, step=call.kind, error=error, **more))
