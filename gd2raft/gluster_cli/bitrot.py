@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from gd2raft.gluster_cli.call import Call, Refusal
-from gd2raft.gluster_cli.peers import by_age
+from gd2raft.gluster_cli.peers import other_peers
 from gd2raft.gluster_cli.volume_changes import change
 from gd2raft.gluster_cli.wire import Values
 from gd2raft.rest.bitrot import ScrubNode, ScrubStatus
@@ -39,7 +39,7 @@ async def scrub_status(call: Call) -> Values:
     """This peer's first."""
     found: ScrubStatus = await call.get("/v1/volumes/{volume}/bitrot/scrubstatus")
     me = call.api.peer_id
-    order = [me, *(peer.id for peer in by_age(call.view()) if peer.id != me)]
+    order = [me, *(peer.id for peer in other_peers(call))]
     nodes = [node for node in found.nodes if node.node in call.api.online()]
     rows = {
         "features.scrub": found.state,

@@ -86,10 +86,6 @@ class Call:
         value = self.values.get(name, "")
         return int(value) if value.isascii() and value.isdigit() and len(value) < 19 else default
 
-    def numbered(self, name: str, count: int, first: int = 1) -> list[str]:
-        """Values of NAME1, NAME2, ..."""
-        return [self.text(f"{name}{n}") for n in range(first, first + count)]
-
     # REST: {volume} in a path is the command's own, unless `fields` names another
 
     async def get(self, path: str, query: Mapping[str, str] | None = None, **fields: str) -> Any:

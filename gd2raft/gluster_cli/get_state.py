@@ -6,6 +6,7 @@ Of bricks it has this peer's own, as with glusterd: a peer that hangs must not h
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import os
 import time
 from collections.abc import Iterable, Iterator, Mapping
@@ -19,7 +20,7 @@ from gd2raft.core.option_values import truth
 from gd2raft.core.plan import CommandError
 from gd2raft.gluster_cli.call import Call, Refusal
 from gd2raft.gluster_cli.options import all_options, numbered
-from gd2raft.gluster_cli.peers import by_age, names_of
+from gd2raft.gluster_cli.peers import names_of, other_peers
 from gd2raft.gluster_cli.rebalance import is_task, status_of
 from gd2raft.gluster_cli.services import own_services
 from gd2raft.gluster_cli.wire import Values
@@ -109,10 +110,8 @@ async def ask(call: Call, volume: model.Volume, *, detail: bool) -> VolumeState:
         clients = told[me].value
     job: JobInfo | None = None
     if jobs.of_volume(call.view(), volume) is not None:
-        try:
+        with contextlib.suppress(CommandError):  # another has taken its place meanwhile
             job = await call.get("/v1/jobs/{job}", job=volume.job)
-        except CommandError:
-            job = None  # another has taken its place meanwhile
     return VolumeState(
         info=volume_info(view, volume),
         bricks=[brick_status(volume, b, hosts, facts.get(b.id)) for b in volume.bricks()],
@@ -137,9 +136,9 @@ def state_lines(call: Call, volumes: list[VolumeState]) -> Iterator[str]:
     yield from (f"op-version: {cluster.op_version if cluster else ''}", "", "[Global options]")
     yield from (f"{name}: {value}" for name, value in view.global_options().items())
     yield from ("", "[Peers]")
-    others = [peer for peer in by_age(view) if peer.id != me]
+
     online = call.api.online()
-    for number, peer in enumerate(others, 1):
+    for number, peer in enumerate(other_peers(call), 1):
         yield from prefixed(f"Peer{number}.", peer_lines(peer, online=peer.id in online))
     yield from ("", "[Volumes]")
     for number, volume in enumerate(volumes, 1):

@@ -5,6 +5,7 @@ only.)
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Mapping
+from functools import partial
 
 from gd2raft.commands import lookup
 from gd2raft.core import model
@@ -38,34 +39,24 @@ def check_crawled(volume: model.Volume) -> None:
         )
 
 
-def launch(kind: str) -> Callable[[Call], Awaitable[Values]]:
-    async def run(call: Call) -> Values:
-        await call.change("POST", "/v1/volumes/{volume}/heal", query={"type": kind})
-        return {}
-
-    return run
+async def launch(kind: str, call: Call) -> Values:
+    await call.change("POST", "/v1/volumes/{volume}/heal", query={"type": kind})
+    return {}
 
 
-def switch(value: str) -> Callable[[Call], Awaitable[Values]]:
-    async def run(call: Call) -> Values:
-        volume = lookup.volume(call.view(), call.text("volname"))
-        if (option := SHD_OPTIONS.get(volume.kind)) is None:
-            raise Refusal("operation failed", 0)
-        return await change(call, "options", {"options": {option: value}})
-
-    return run
+async def switch(value: str, call: Call) -> Values:
+    volume = lookup.volume(call.view(), call.text("volname"))
+    if (option := SHD_OPTIONS.get(volume.kind)) is None:
+        raise Refusal("operation failed", 0)
+    return await change(call, "options", {"options": {option: value}})
 
 
-def granular(value: str) -> Callable[[Call], Awaitable[Values]]:
-    async def run(call: Call) -> Values:
-        return await change(call, "options", {"options": {"cluster.granular-entry-heal": value}})
-
-    return run
+async def granular(value: str, call: Call) -> Values:
+    return await change(call, "options", {"options": {"cluster.granular-entry-heal": value}})
 
 
 async def count(call: Call) -> Values:
-    found: list[HealCount] = await call.get("/v1/volumes/{volume}/heal-count")
-    return await counted(call, found)
+    return await counted(call, await call.get("/v1/volumes/{volume}/heal-count"))
 
 
 async def count_of_set(call: Call) -> Values:
@@ -120,13 +111,13 @@ async def statistics(call: Call) -> Values:
 
 
 OPERATIONS: Mapping[int, Callable[[Call], Awaitable[Values]]] = {
-    1: launch("index"),
-    2: launch("full"),
+    1: partial(launch, "index"),
+    2: partial(launch, "full"),
     7: statistics,
     8: count,
     9: count_of_set,
-    12: switch("enable"),
-    13: switch("disable"),
-    15: granular("enable"),
-    16: granular("disable"),
+    12: partial(switch, "enable"),
+    13: partial(switch, "disable"),
+    15: partial(granular, "enable"),
+    16: partial(granular, "disable"),
 }

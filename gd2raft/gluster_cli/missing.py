@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import errno
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Mapping
 
 from gd2raft.commands import lookup
 from gd2raft.gluster_cli.call import NO_VOLUME, NOT_SUPPORTED, Call, Refusal
@@ -42,8 +42,5 @@ async def mount(call: Call) -> Values:
     raise Refusal("mounts by glusterd are not supported by gd2raft", errno.ENOENT)
 
 
-def refused(what: str) -> Callable[[Call], Awaitable[Values]]:
-    async def run(call: Call) -> Values:
-        raise Refusal(f"{what} not supported by gd2raft", NOT_SUPPORTED)
-
-    return run
+async def refused(what: str, call: Call) -> Values:
+    raise Refusal(f"{what} not supported by gd2raft", NOT_SUPPORTED)

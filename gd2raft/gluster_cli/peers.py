@@ -18,20 +18,22 @@ LOOPBACK = ("127.0.0.1", "::1")
 MEMBER = {"state": "Peer in Cluster", "stateId": "3"}
 
 
-def by_age(view: model.View) -> list[model.Peer]:
-    """The peers, those first that joined first: glusterd lists them so."""
+def other_peers(call: Call) -> list[model.Peer]:
+    """The other peers, those first that joined first: glusterd lists them so."""
+    view = call.view()
     joined = {key: item.created for key, item in view.reader.list(model.PEERS)}
-    return sorted(view.peers(), key=lambda peer: joined.get(model.peer_key(peer.id), 0))
+    peers = (peer for peer in view.peers() if peer.id != call.api.peer_id)
+    return sorted(peers, key=lambda peer: joined.get(model.peer_key(peer.id), 0))
 
 
 async def peer_list(call: Call) -> Values:
     online, me = call.api.online(), call.api.peer_id
-    others = [peer for peer in by_age(call.view()) if peer.id != me]
+    peers = other_peers(call)
     found: dict[str, str] = {}
-    for number, peer in enumerate(others, 1):
+    for number, peer in enumerate(peers, 1):
         for name, value in described(peer, online=peer.id in online).items():
             found[f"friend{number}.{name}"] = value
-    count = len(others)
+    count = len(peers)
     if call.number("flags") == ALL:
         count += 1
         found |= {

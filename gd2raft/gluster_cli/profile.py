@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Any
 
 from gd2raft.core.fops import FOPS
@@ -36,11 +36,16 @@ async def profile(call: Call) -> Values:
     option = INFOS.get(call.number("info-op", 1), "info") + "-peek" * call.number("peek")
     path = "/v1/volumes/{volume}/profile/{option}"
     found: list[BrickAnswer] = await call.get(path, option=option)
-    found = [one for one in found if not one.error]  # glusterd leaves them out, too
-    rows = {"count": str(len(found))}
-    for number, one in enumerate(found, 1):
-        rows |= {f"{number}-{key}": value for key, value in counted(one, option).items()}
-    return rows
+    return by_brick(found, lambda one: counted(one, option))
+
+
+def by_brick(found: list[BrickAnswer], row: Callable[[BrickAnswer], Values]) -> Values:
+    rows = [row(one) for one in found if not one.error]  # glusterd leaves them out, too
+    return {"count": str(len(rows))} | {
+        f"{number}-{key}": value
+        for number, each in enumerate(rows, 1)
+        for key, value in each.items()
+    }
 
 
 def counted(one: BrickAnswer, option: str) -> Values:
@@ -85,11 +90,7 @@ async def top(call: Call) -> Values:
     if blocks := call.number("blk-cnt"):
         query |= {"bs": str(call.number("blk-size")), "blocks": str(blocks)}
     found: list[BrickAnswer] = await call.get("/v1/volumes/{volume}/top/{of}", query, of=what)
-    found = [one for one in found if not one.error]
-    rows = {"count": str(len(found))}
-    for n, one in enumerate(found, 1):
-        rows |= {f"{n}-{key}": value for key, value in busiest(one, number).items()}
-    return rows
+    return by_brick(found, lambda one: busiest(one, number))
 
 
 def busiest(one: BrickAnswer, number: int) -> Values:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Mapping
+from functools import partial
 from typing import Any
 
 from gd2raft.commands import quota as quotas
@@ -28,58 +29,35 @@ async def quota(call: Call) -> Values:
     return await run(call)
 
 
-async def change(call: Call, method: str, path: str, body: Mapping[str, Any]) -> Values:
-    volume: VolumeInfo = await call.change(method, path, body)
+async def change(
+    method: str, path: str, call: Call, body: Mapping[str, Any] | None = None
+) -> Values:
+    volume: VolumeInfo = await call.change(method, path, body or {})
     return {"vol-id": volume.id}
 
 
-async def enable(call: Call) -> Values:
-    return await change(call, "POST", OF_VOLUME, {})
-
-
-async def enable_objects(call: Call) -> Values:
-    return await change(call, "POST", f"{OF_VOLUME}/inodes", {})
-
-
-async def disable(call: Call) -> Values:
-    return await change(call, "DELETE", OF_VOLUME, {})
-
-
-async def limit_usage(call: Call) -> Values:
-    return await limit(call, {"size": call.text("hard-limit")})
-
-
-async def limit_objects(call: Call) -> Values:
-    return await limit(call, {"objects": call.number("hard-limit")})
-
-
-async def limit(call: Call, bound: Mapping[str, Any]) -> Values:
-    body = {"path": call.text("path"), **bound}
+async def limit(call: Call, *, objects: bool) -> Values:
+    hard = {"objects": call.number("hard-limit")} if objects else {"size": call.text("hard-limit")}
+    body = {"path": call.text("path"), **hard}
     if soft := call.values.get("soft-limit", "").strip().rstrip("%"):
         body["soft-percent"] = int(float(soft))
-    return await change(call, "POST", LIMIT, body)
+    return await change("POST", LIMIT, call, body)
 
 
-def remove(*, objects: bool) -> Callable[[Call], Awaitable[Values]]:
-    async def run(call: Call) -> Values:
-        return await change(call, "DELETE", LIMIT, {"path": call.text("path"), "objects": objects})
-
-    return run
+async def remove(call: Call, *, objects: bool) -> Values:
+    return await change("DELETE", LIMIT, call, {"path": call.text("path"), "objects": objects})
 
 
-def setting(name: str) -> Callable[[Call], Awaitable[Values]]:
-    async def run(call: Call) -> Values:
-        value = call.text("value")
-        try:
-            return await change(call, "POST", SETTINGS, {name: value})
-        except plan.CommandError as error:
-            option = call.api.option_table.options[f"features.{name}"]
-            volume = call.view().volume(call.text("volname"))
-            if error.code == "bad-option" and (words := wrong_value(option, value, volume)):
-                raise Refusal(words) from error
-            raise
-
-    return run
+async def setting(name: str, call: Call) -> Values:
+    value = call.text("value")
+    try:
+        return await change("POST", SETTINGS, call, {name: value})
+    except plan.CommandError as error:
+        option = call.api.option_table.options[f"features.{name}"]
+        volume = call.view().volume(call.text("volname"))
+        if error.code == "bad-option" and (words := wrong_value(option, value, volume)):
+            raise Refusal(words) from error
+        raise
 
 
 async def listed(call: Call) -> Values:
@@ -101,17 +79,17 @@ async def listed(call: Call) -> Values:
 
 
 OPERATIONS: Mapping[int, Callable[[Call], Awaitable[Values]]] = {
-    1: enable,
-    2: disable,
-    3: limit_usage,
-    4: remove(objects=False),
+    1: partial(change, "POST", OF_VOLUME),
+    2: partial(change, "DELETE", OF_VOLUME),
+    3: partial(limit, objects=False),
+    4: partial(remove, objects=False),
     5: listed,
-    7: setting("alert-time"),
-    8: setting("soft-timeout"),
-    9: setting("hard-timeout"),
-    10: setting("default-soft-limit"),
-    12: limit_objects,
+    7: partial(setting, "alert-time"),
+    8: partial(setting, "soft-timeout"),
+    9: partial(setting, "hard-timeout"),
+    10: partial(setting, "default-soft-limit"),
+    12: partial(limit, objects=True),
     13: listed,
-    14: remove(objects=True),
-    15: enable_objects,
+    14: partial(remove, objects=True),
+    15: partial(change, "POST", f"{OF_VOLUME}/inodes"),
 }

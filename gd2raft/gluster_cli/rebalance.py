@@ -11,7 +11,7 @@ from gd2raft.core import jobs
 from gd2raft.core.plan import CommandError
 from gd2raft.gluster_cli.brick_words import named, place
 from gd2raft.gluster_cli.call import Call, Refusal
-from gd2raft.gluster_cli.peers import by_age
+from gd2raft.gluster_cli.peers import other_peers
 from gd2raft.gluster_cli.wire import Values
 from gd2raft.rest.jobs import JobInfo, JobPart
 
@@ -90,7 +90,7 @@ def progress(call: Call, job: JobInfo) -> Values:
     """Each peer's, this one's last. One that has no part has not started, and isn't shown."""
     parts = {part.peer_id: part for part in job.parts}
     me = call.api.peer_id
-    peers = [peer for peer in by_age(call.view()) if peer.id != me]
+    peers = other_peers(call)
     peers += [peer for peer in call.view().peers() if peer.id == me]
     found = {"count": str(len(peers))}
     for number, peer in enumerate(peers, 1):

@@ -12,7 +12,7 @@ from gd2raft.core import jobs, model
 from gd2raft.core.option_values import truth
 from gd2raft.gluster_cli.brick_words import place
 from gd2raft.gluster_cli.call import NOT_SUPPORTED, Call, Refusal
-from gd2raft.gluster_cli.peers import by_age
+from gd2raft.gluster_cli.peers import other_peers
 from gd2raft.gluster_cli.rebalance import is_task, status_of
 from gd2raft.gluster_cli.services import volume_services
 from gd2raft.gluster_cli.wire import Values
@@ -185,7 +185,7 @@ async def service_rows(call: Call, volume: model.Volume, only: str) -> list[dict
     """This peer's first, then those that joined last."""
     found = await volume_services(call, volume)
     me = call.api.peer_id
-    order = [me, *(peer.id for peer in reversed(by_age(call.view())) if peer.id != me)]
+    order = [me, *(peer.id for peer in reversed(other_peers(call)))]
     found = [one for one in found if one.name and not one.error and only in ("", one.name)]
     found = [one for one in found if one.name != HEALS or not why_not(HEALS, volume)]
     found.sort(key=lambda one: order.index(one.peer_id) if one.peer_id in order else len(order))

@@ -5,6 +5,7 @@ prints.
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Mapping
+from functools import partial
 from typing import NamedTuple
 
 from gd2raft.gluster_cli import (
@@ -70,12 +71,12 @@ PROCEDURES: Mapping[int, Procedure] = {
     34: Procedure(upkeep.clear_locks),
     35: Procedure(system.uuid_reset),
     36: Procedure(system.uuid_get, for_all=True, echo=False),
-    37: Procedure(missing.refused("copying files to all peers is")),
-    38: Procedure(missing.refused("running commands on all peers is")),
+    37: Procedure(partial(missing.refused, "copying files to all peers is")),
+    38: Procedure(partial(missing.refused, "running commands on all peers is")),
     39: Procedure(missing.snapshot),
     40: Procedure(volume_changes.barrier, changes=True),
     41: Procedure(options.get_options),
-    42: Procedure(missing.refused("NFS-Ganesha is")),
+    42: Procedure(partial(missing.refused, "NFS-Ganesha is")),
     43: Procedure(bitrot.bitrot, changes=True),
     46: Procedure(get_state.get_state),
     47: Procedure(volume_changes.reset_brick, changes=True),

@@ -32,7 +32,7 @@ START, COMMIT, FORCED = 1, 2, 5
 
 
 async def create(call: Call) -> Values:
-    shape = {word: count for word, key in SHAPE.items() if (count := call.number(key))}
+
     volume: VolumeInfo = await call.change(
         "POST",
         "/v1/volumes",
@@ -42,7 +42,7 @@ async def create(call: Call) -> Values:
             "flags": AS_GLUSTERD,
             "transport": call.values.get("transport", "tcp"),
             "force": call.number("force") == FORCE,
-            **shape,
+            **shape(call, *SHAPE),
         },
     )
     return {"volume-id": volume.id}
@@ -64,24 +64,22 @@ async def delete(call: Call) -> Values:
 
 
 async def add_brick(call: Call) -> Values:
-    counts = {"replica": "replica-count", "arbiter": "arbiter-count"}
-    shape = {word: count for word, key in counts.items() if (count := call.number(key))}
+
     body = {
         "bricks": call.text("bricks").split(),
         "flags": AS_GLUSTERD,
         "force": call.number("force") == FORCE,
-        **shape,
+        **shape(call, "replica", "arbiter"),
     }
     return await change(call, "expand", body)
 
 
 async def remove_brick(call: Call) -> Values:
     """start, commit and force; status and stop come with rebalance's (rebalance.py)."""
-    what, bricks = call.number("command"), call.numbered("brick", call.number("count"))
+    what = call.number("command")
+    bricks = [call.text(f"brick{n}") for n in range(1, call.number("count") + 1)]
     name = call.text("volname")
-    body: dict[str, Any] = {"bricks": bricks}
-    if replica := call.number("replica-count"):
-        body["replica"] = replica
+    body: dict[str, Any] = {"bricks": bricks, **shape(call, "replica")}
     if what == START:
         path = "/v1/volumes/{volume}/remove-brick/start"
         job: JobInfo = await call.change("POST", path, body, BRIEFLY, volume=name)
@@ -145,3 +143,8 @@ async def change(call: Call, what: str, body: dict[str, Any]) -> Values:
 
 def forced(call: Call) -> bool:
     return bool(call.number("flags") & FORCE)
+
+
+def shape(call: Call, *words: str) -> dict[str, int]:
+    """The counts of these words of SHAPE, as far as they were given."""
+    return {word: count for word in words if (count := call.number(SHAPE[word]))}
