@@ -109,14 +109,12 @@ class _Maker:
     def _options_for(self, type_: str, facts: Facts) -> tuple[_Entry, ...]:
         key = (type_, facts)
         if key not in self._entries:
-            found: dict[str, _Entry] = {}
-            for entry in (
+            layers = (
                 *self._by_rule(type_, facts, False),
                 *self._by_table(type_, facts),
                 *self._by_rule(type_, facts, True),
-            ):
-                found[entry.option] = entry
-            self._entries[key] = tuple(found.values())
+            )
+            self._entries[key] = tuple({entry.option: entry for entry in layers}.values())
         return self._entries[key]
 
     def _by_rule(self, type_: str, facts: Facts, after: bool) -> Iterator[_Entry]:

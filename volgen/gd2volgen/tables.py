@@ -69,12 +69,9 @@ def _read(name: str) -> dict[str, object]:
 @cache
 def option_table() -> OptionTable:
     """Every option of GlusterFS 10.3 and 11.1 that a volume or a pool can have."""
-    rows = _read("options.toml")
+    rows = msgspec.convert(_read("options.toml"), dict[str, dict[str, object]])
     return OptionTable(
-        {
-            name: msgspec.convert({"name": name} | dict(_row(row)), Option)
-            for name, row in rows.items()
-        },
+        {name: msgspec.convert({"name": name} | row, Option) for name, row in rows.items()},
         option_groups(),
     )
 
@@ -83,10 +80,6 @@ def option_table() -> OptionTable:
 def option_table_of(op_version: int) -> OptionTable:
     """With the defaults of the GlusterFS that goes up to this op-version."""
     return with_defaults_of_11(option_table()) if op_version >= GLUSTERFS_11 else option_table()
-
-
-def _row(row: object) -> dict[str, object]:
-    return msgspec.convert(row, dict[str, object])
 
 
 @cache
