@@ -44,10 +44,7 @@ def setting(session: Session, name: str, word: str, value: str) -> None:
 
 def scrub(session: Session, name: str, word: str, value: str) -> None:
     if value == "status":
-        session.show(
-            session.get("volumes", name, "bitrot", "scrubstatus"),
-            lambda status: status_text(status, session.paint),
-        )
+        session.report("volumes", name, "bitrot", "scrubstatus", text=status_text)
     elif value == "ondemand":
         answer = session.write("POST", "volumes", name, "bitrot", "scrubondemand")
         advice = f"what it finds: gd2 volume bitrot {name} scrub status"

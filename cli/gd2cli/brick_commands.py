@@ -7,7 +7,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from gd2cli.problems import Problem
-from gd2cli.repair_commands import ACCEPT_LOSS, accepted_loss
+from gd2cli.repair_commands import ACCEPT_LOSS
 from gd2cli.sizes import parse_size
 from gd2cli.spec import Spec
 from gd2cli.tables import Cell, Paint, size, table
@@ -89,7 +89,7 @@ def remove_brick(session: Session, words: Parsed) -> None:
         session.confirm(
             "Files that are only on these bricks will be lost to the volume (they stay in the bricks' folders)."
         )
-        body |= {"force": True, **accepted_loss(words)}
+        body |= {"force": True, **words.given("accept-loss")}
     elif action == "commit":
         session.confirm(f"The bricks will leave volume {name}.")
     answer = session.write(
@@ -136,9 +136,7 @@ def path_of(brick: str) -> str:
 def rebalance(session: Session, words: Parsed) -> None:
     action, name = action_of(words, REBALANCE_ACTIONS, REBALANCE_USAGE), words.name(0)
     if action == "status":
-        session.show(
-            session.get("volumes", name, "rebalance"), lambda job: job_text(job, session.paint)
-        )
+        session.report("volumes", name, "rebalance", text=job_text)
         return
     body = {}
     if action == "start":
@@ -177,7 +175,7 @@ def list_jobs(session: Session, words: Parsed) -> None:
 
 
 def show_job(session: Session, words: Parsed) -> None:
-    session.show(session.get("jobs", words.name(0)), lambda job: job_text(job, session.paint))
+    session.report("jobs", words.name(0), text=job_text)
 
 
 def status_cell(status: str) -> Cell:

@@ -39,12 +39,11 @@ def add(session: Session, words: Parsed) -> None:
 
 def list_devices(session: Session, words: Parsed) -> None:
     path = ("devices", words.name(0)) if words.name(0) else ("devices",)
-    session.show(session.get(*path), lambda found: device_table(found, session.paint))
+    session.report(*path, text=device_table)
 
 
 def info(session: Session, words: Parsed) -> None:
-    answer = session.get("devices", *place_of(session, words.name(0)))
-    session.show(answer, lambda device: device_text(device, session.paint))
+    session.report("devices", *place_of(session, words.name(0)), text=device_text)
 
 
 def remove(session: Session, words: Parsed) -> None:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from gd2cli.problems import clean
@@ -9,7 +11,7 @@ from gd2cli.repair_commands import brick_of
 from gd2cli.spec import Spec
 from gd2cli.tables import Cell, Paint, table
 from gd2cli.volume_text import begun_text, brick_name
-from gd2cli.words import Grammar, Parsed, WordError
+from gd2cli.words import Grammar, Parsed, WordError, check_word
 
 if TYPE_CHECKING:
     from gd2cli.session import Session
@@ -19,26 +21,14 @@ USAGE = (
     "split-brain bigger-file FILE | latest-mtime FILE | source-brick BRICK [FILE]]"
 )
 SHD = {"Disperse": "cluster.disperse-self-heal-daemon", "Replicate": "cluster.self-heal-daemon"}
+INFOS = {"": "info", "summary": "info-summary", "split-brain": "split-brain-info"}
 MARKS = {"split-brain": "Is in split-brain", "possibly-healing": "Possibly undergoing heal"}
 
 
 def heal(session: Session, words: Parsed) -> None:
     name, rest = words.name(0), list(words.rest)
     first = rest.pop(0) if rest else ""
-    if first in ("", "full"):
-        begin(session, name, first or "index", rest)
-    elif first in ("enable", "disable"):
-        switch(session, name, first, rest)
-    elif first == "granular-entry-heal":
-        granular(session, name, rest)
-    elif first == "info":
-        info(session, name, rest)
-    elif first == "statistics":
-        statistics(session, name, rest)
-    elif first == "split-brain":
-        split_brain(session, name, rest)
-    else:
-        raise WordError(f"unexpected word {first!r}", USAGE)
+    ACTIONS[check_word(first, ACTIONS, USAGE)](session, name, rest)
 
 
 def nothing_more(rest: list[str]) -> None:
@@ -46,14 +36,14 @@ def nothing_more(rest: list[str]) -> None:
         raise WordError(f"unexpected word {rest[0]!r}", USAGE)
 
 
-def begin(session: Session, name: str, kind: str, rest: list[str]) -> None:
+def begin(kind: str, session: Session, name: str, rest: list[str]) -> None:
     nothing_more(rest)
     answer = session.write("POST", "volumes", name, "heal", query={"type": kind})
     advice = f"how far it is: gd2 volume heal {name} info summary"
     session.show(answer, lambda done: begun_text(f"volume heal: {name}: {kind} heal", done, advice))
 
 
-def switch(session: Session, name: str, word: str, rest: list[str]) -> None:
+def switch(value: str, session: Session, name: str, rest: list[str]) -> None:
     nothing_more(rest)
     kind = session.get("volumes", name).data["type"].rpartition("-")[2]
     option = SHD.get(kind, SHD["Replicate"])
@@ -62,11 +52,9 @@ def switch(session: Session, name: str, word: str, rest: list[str]) -> None:
         "volumes",
         name,
         "options",
-        body={"options": {option: "on" if word == "enable" else "off"}},
+        body={"options": {option: value}},
     )
-    session.show(
-        answer, lambda _: f"volume heal: {name}: {option} is {'on' if word == 'enable' else 'off'}"
-    )
+    session.show(answer, lambda _: f"volume heal: {name}: {option} is {value}")
 
 
 def granular(session: Session, name: str, rest: list[str]) -> None:
@@ -85,12 +73,9 @@ def granular(session: Session, name: str, rest: list[str]) -> None:
 def info(session: Session, name: str, rest: list[str]) -> None:
     what = rest.pop(0) if rest else ""
     nothing_more(rest)
-    if what not in ("", "summary", "split-brain"):
-        raise WordError(f"unexpected word {what!r}", USAGE)
-    of = {"": "info", "summary": "info-summary", "split-brain": "split-brain-info"}[what]
-    answer = session.get("volumes", name, of, "heal-info")
-    render = summary_text if what == "summary" else entries_text
-    session.show(answer, lambda bricks: render(bricks, session.paint))
+    of = INFOS[check_word(what, INFOS, USAGE)]
+    text = summary_text if what == "summary" else entries_text
+    session.report("volumes", name, of, "heal-info", text=text)
 
 
 def entries_text(bricks: list[dict[str, Any]], paint: Paint) -> str:
@@ -149,10 +134,7 @@ def statistics(session: Session, name: str, rest: list[str]) -> None:
             "heal-count is missing" if not rest else f"unexpected word {rest[0]!r}",
             "statistics heal-count",
         )
-    session.show(
-        session.get("volumes", name, "heal-count"),
-        lambda bricks: counts_text(bricks, session.paint),
-    )
+    session.report("volumes", name, "heal-count", text=counts_text)
 
 
 def counts_text(bricks: list[dict[str, Any]], paint: Paint) -> str:
@@ -191,6 +173,16 @@ def clean_lines(text: str) -> str:
     return "\n".join(clean(line) for line in text.splitlines())
 
 
+ACTIONS: dict[str, Callable[[Session, str, list[str]], None]] = {
+    "": partial(begin, "index"),
+    "full": partial(begin, "full"),
+    "enable": partial(switch, "on"),
+    "disable": partial(switch, "off"),
+    "granular-entry-heal": granular,
+    "info": info,
+    "statistics": statistics,
+    "split-brain": split_brain,
+}
 COMMANDS = {
     "heal": Spec(
         Grammar(USAGE, names=("VOLUME",), rest="WORD"),

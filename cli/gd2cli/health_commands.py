@@ -14,7 +14,7 @@ from gd2cli.spec import Spec
 from gd2cli.tables import Cell, Paint, counted, table
 from gd2cli.times import ago, parse_duration
 from gd2cli.upgrade_commands import upgrade_lines
-from gd2cli.words import Grammar, Parsed, Word, WordError
+from gd2cli.words import Grammar, Parsed, Word, WordError, check_word
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -59,8 +59,7 @@ def print_notices(findings: list[dict[str, Any]]) -> None:
 def change(session: Session, words: Parsed) -> None:
     """mute CODE [for TIME], unmute CODE."""
     what, code, time_given = words.name(0), words.name(1).upper(), words.text("for")
-    if what not in CHANGES:
-        raise WordError(f"unexpected word {what!r}", "possible here: " + ", ".join(CHANGES))
+    check_word(what, CHANGES, "possible here: " + ", ".join(CHANGES))
     if not code:
         raise WordError(f"{what} needs the code of a finding", "gd2 health shows them")
     if what == "unmute":

@@ -11,7 +11,7 @@ from gd2cli.problems import clean
 from gd2cli.spec import Spec
 from gd2cli.tables import Cell, Paint, size, table
 from gd2cli.volume_text import brick_name, tasks_text
-from gd2cli.words import Grammar, Parsed, Word, WordError
+from gd2cli.words import Grammar, Parsed, Word, WordError, check_word
 
 if TYPE_CHECKING:
     from gd2cli.session import Session
@@ -182,8 +182,7 @@ def profile_lines(brick: dict[str, Any], paint: Paint) -> list[str]:
 
 def top(session: Session, words: Parsed) -> None:
     name, what = words.name(0), words.name(1)
-    if what not in TOPS:
-        raise WordError(f"unexpected word {what!r}", "one of " + ", ".join(TOPS))
+    check_word(what, TOPS, "one of " + ", ".join(TOPS))
     query = {"count": str(words.count("list-cnt") or 100)}
     if words.text("brick"):
         query["brick"] = words.text("brick")
@@ -239,8 +238,7 @@ def dumps_text(peers: list[dict[str, Any]], paint: Paint) -> str:
 
 def barrier(session: Session, words: Parsed) -> None:
     name, word = words.name(0), words.name(1)
-    if word not in ("enable", "disable"):
-        raise WordError(f"unexpected word {word!r}", "enable or disable")
+    check_word(word, ("enable", "disable"), "enable or disable")
     answer = session.write("POST", "volumes", name, "barrier", body={"enable": word == "enable"})
     session.show(answer, lambda _: f"volume barrier: {name}: {word}d")
 

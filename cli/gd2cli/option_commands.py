@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 from gd2cli.problems import NOT_FOUND, Problem
 from gd2cli.spec import Spec
 from gd2cli.tables import Paint, table
-from gd2cli.words import Grammar, Parsed, Word, WordError, suggestion
+from gd2cli.words import Grammar, Parsed, Word, WordError, check_word, suggestion
 
 if TYPE_CHECKING:
     from gd2cli.session import Session
@@ -24,15 +24,17 @@ SET_GRAMMAR = Grammar(
 def set_options(session: Session, words: Parsed) -> None:
     name = words.name(0)
     if name == "help" and not words.rest:
-        show_help(session)
+        session.report("options", text=help_text)  # as the pool knows them
         return
     if words.rest[:1] == ("group",):
         set_group(session, name, words.rest[1:])
         return
-    options = pairs(words.rest)
-    where = ("cluster",) if name == POOL else ("volumes", name)
-    answer = session.write("POST", *where, "options", body={"options": options})
+    answer = session.write("POST", *options_of(name), body={"options": pairs(words.rest)})
     session.show(answer, lambda _: "volume set: success")
+
+
+def options_of(name: str) -> tuple[str, ...]:
+    return ("cluster", "options") if name == POOL else ("volumes", name, "options")
 
 
 def set_pool(session: Session, words: Parsed) -> None:
@@ -62,11 +64,6 @@ def pairs(words: Sequence[str]) -> dict[str, str]:
     return options
 
 
-def show_help(session: Session) -> None:
-    """The options as the pool knows them."""
-    session.show(session.get("options"), lambda options: help_text(options, session.paint))
-
-
 def help_text(options: list[dict[str, Any]], paint: Paint) -> str:
     rows = [
         [o["name"], o["default-value"], o["help"] or ", ".join(o["values"]) or o["type"]]
@@ -81,10 +78,7 @@ def get_options(session: Session, words: Parsed) -> None:
     if name == POOL:
         get_pool_options(session, key)
     elif key == "all":
-        session.show(
-            session.get("volumes", name, "options"),
-            lambda options: options_text(options, session.paint),
-        )
+        session.report("volumes", name, "options", text=options_text)
     else:
         session.show(
             session.get("volumes", name, "options", key),
@@ -125,8 +119,7 @@ def groups(session: Session) -> dict[str, dict[str, Any]]:
 def group(session: Session, words: Parsed) -> None:
     """list, show NAME, create NAME KEY VALUE..., delete NAME."""
     what, name, rest = words.name(0), words.name(1), words.rest
-    if what not in GROUP_WORDS:
-        raise WordError(f"unexpected word {what!r}", f"possible here: {', '.join(GROUP_WORDS)}")
+    check_word(what, GROUP_WORDS, f"possible here: {', '.join(GROUP_WORDS)}")
     if (what == "list") == bool(name) or (rest and what != "create"):
         raise WordError(f"{what} takes {'no name' if what == 'list' else 'one name'}", GROUP_USAGE)
     if what == "list":
@@ -181,17 +174,9 @@ def reset(session: Session, words: Parsed) -> None:
         f"{f'Option {key}' if key and key != 'all' else 'All options'} of {where} will be as if never set."
     )
     body: dict[str, Any] = {"options": [key]} if key and key != "all" else {"all": True}
-    if name == POOL:
-        answer = session.write("DELETE", "cluster", "options", body={**body, "if-set": True})
-        session.show(answer, lambda _: "volume reset: success")
-        return
-    answer = session.write(
-        "DELETE",
-        "volumes",
-        name,
-        "options",
-        body={**body, "force": words.flag("force"), "if-set": True},
-    )
+    if name != POOL:
+        body["force"] = words.flag("force")
+    answer = session.write("DELETE", *options_of(name), body={**body, "if-set": True})
     session.show(answer, lambda _: "volume reset: success")
 
 

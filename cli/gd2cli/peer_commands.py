@@ -90,14 +90,10 @@ def probe_many(session: Session, hosts: Sequence[str]) -> None:
 def detach(session: Session, words: Parsed) -> None:
     peer = words.name(0)
     session.confirm(f"Peer {peer} will leave the pool and forget its volumes.")
-    answer = session.write("DELETE", "peers", peer, body=detach_body(words))
+    # an older daemon knows no keep-secret, and keeps it
+    body = {"force": words.flag("force"), **words.given("keep-secret")}
+    answer = session.write("DELETE", "peers", peer, body=body)
     session.show(answer, lambda _: f"peer detach: success: {peer} is no longer in the pool")
-
-
-def detach_body(words: Parsed) -> dict[str, bool]:
-    """An older daemon knows no keep-secret, and keeps it."""
-    body = {"force": words.flag("force")}
-    return {**body, "keep-secret": True} if words.flag("keep-secret") else body
 
 
 def replace(session: Session, words: Parsed) -> None:
@@ -124,7 +120,7 @@ def edit(session: Session, words: Parsed) -> None:
         "POST",
         "peers",
         words.name(0),
-        body={**body, **({"force": True} if words.flag("force") else {})},
+        body={**body, **words.given("force")},
     )
     session.show(answer, edited_text)
 
@@ -263,71 +259,65 @@ def zone_of(peer: dict[str, Any]) -> str:
     return "-" if zone in ("", peer["id"]) else zone
 
 
-PROBE = Spec(
-    Grammar("HOST[:PORT] ...", names=("HOST",), rest="HOST"),
-    "Let the daemon at HOST join the pool. It must have no volumes and no other pool. Of several, a hundred at a time join together, or none of them.",
-    probe,
-)
-INVITE = Spec(
-    Grammar(
-        "[HOST[:PORT]] [replace OLD [force]]",
-        optional=("HOST",),
-        words=(Word("replace", "text"), Word("force")),
-    ),
-    "Print the line with which one new machine joins the pool, safely on any network. HOST: the name that clients will be told; without it, the address that the machine comes from. "
-    "replace: it takes the place of a lost peer, as by `peer replace`.",
-    invite,
-)
-JOIN = Spec(
-    Grammar("TOKEN", names=("TOKEN",)),
-    "Typed on the new machine: join the pool whose peer has printed the token. With - for TOKEN it is read from standard input, where other users don't see it.",
-    join,
-)
-DETACH = Spec(
-    Grammar(
-        "PEER [force] [keep-secret]", names=("PEER",), words=(Word("force"), Word("keep-secret"))
-    ),
-    "Let a peer leave the pool. PEER: id, name or address. It must have no bricks; force: also when it is down, it learns of it when it returns. "
-    "The pool's secret changes then, because the peer knows it; keep-secret: it stays.",
-    detach,
-)
-REPLACE = Spec(
-    Grammar("OLD HOST[:PORT] [force]", names=("OLD", "HOST"), words=(Word("force"),)),
-    "Let the freshly installed daemon at HOST take the place of a lost peer, bricks included. force: bricks that are gone are made anew and healed.",
-    replace,
-)
-EDIT = Spec(
-    Grammar(
-        "PEER [address HOST[:PORT]] [zone ZONE] [force]",
-        names=("PEER",),
-        words=(Word("address", "text"), Word("zone", "text"), Word("force")),
-    ),
-    "Change what the pool knows of a peer. address: where it is now, it must answer there; force: also when it doesn't. zone: what it fails together with.",
-    edit,
-)
 FILTERS = (Word("online"), Word("offline"), Word("zone", "text"))
-STATUS = Spec(
-    Grammar(
-        "[PEER] [online|offline] [zone ZONE] [page N]",
-        optional=("PEER",),
-        words=(*FILTERS, Word("page", "count")),
-    ),
-    f"How many peers are online, and which are not: {SHOWN_MAX} on a page, those that are offline first. PEER: id, name or address.",
-    status,
-)
-LIST = Spec(
-    Grammar("[PEER] [online|offline] [zone ZONE]", optional=("PEER",), words=FILTERS),
-    "All peers of the pool, or those that are so. PEER: id, name or address.",
-    list_peers,
-)
 
 COMMANDS = {
-    "probe": PROBE,
-    "invite": INVITE,
-    "join": JOIN,
-    "detach": DETACH,
-    "replace": REPLACE,
-    "edit": EDIT,
-    "status": STATUS,
-    "list": LIST,
+    "probe": Spec(
+        Grammar("HOST[:PORT] ...", names=("HOST",), rest="HOST"),
+        "Let the daemon at HOST join the pool. It must have no volumes and no other pool. Of several, a hundred at a time join together, or none of them.",
+        probe,
+    ),
+    "invite": Spec(
+        Grammar(
+            "[HOST[:PORT]] [replace OLD [force]]",
+            optional=("HOST",),
+            words=(Word("replace", "text"), Word("force")),
+        ),
+        "Print the line with which one new machine joins the pool, safely on any network. HOST: the name that clients will be told; without it, the address that the machine comes from. "
+        "replace: it takes the place of a lost peer, as by `peer replace`.",
+        invite,
+    ),
+    "join": Spec(
+        Grammar("TOKEN", names=("TOKEN",)),
+        "Typed on the new machine: join the pool whose peer has printed the token. With - for TOKEN it is read from standard input, where other users don't see it.",
+        join,
+    ),
+    "detach": Spec(
+        Grammar(
+            "PEER [force] [keep-secret]",
+            names=("PEER",),
+            words=(Word("force"), Word("keep-secret")),
+        ),
+        "Let a peer leave the pool. PEER: id, name or address. It must have no bricks; force: also when it is down, it learns of it when it returns. "
+        "The pool's secret changes then, because the peer knows it; keep-secret: it stays.",
+        detach,
+    ),
+    "replace": Spec(
+        Grammar("OLD HOST[:PORT] [force]", names=("OLD", "HOST"), words=(Word("force"),)),
+        "Let the freshly installed daemon at HOST take the place of a lost peer, bricks included. force: bricks that are gone are made anew and healed.",
+        replace,
+    ),
+    "edit": Spec(
+        Grammar(
+            "PEER [address HOST[:PORT]] [zone ZONE] [force]",
+            names=("PEER",),
+            words=(Word("address", "text"), Word("zone", "text"), Word("force")),
+        ),
+        "Change what the pool knows of a peer. address: where it is now, it must answer there; force: also when it doesn't. zone: what it fails together with.",
+        edit,
+    ),
+    "status": Spec(
+        Grammar(
+            "[PEER] [online|offline] [zone ZONE] [page N]",
+            optional=("PEER",),
+            words=(*FILTERS, Word("page", "count")),
+        ),
+        f"How many peers are online, and which are not: {SHOWN_MAX} on a page, those that are offline first. PEER: id, name or address.",
+        status,
+    ),
+    "list": Spec(
+        Grammar("[PEER] [online|offline] [zone ZONE]", optional=("PEER",), words=FILTERS),
+        "All peers of the pool, or those that are so. PEER: id, name or address.",
+        list_peers,
+    ),
 }

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 from gd2cli.problems import clean
 from gd2cli.spec import Spec
 from gd2cli.tables import Cell, Paint, size, table
-from gd2cli.words import Grammar, Parsed, WordError, action, number
+from gd2cli.words import Grammar, Parsed, WordError, action, check_word, number
 
 if TYPE_CHECKING:
     from gd2cli.session import Session
@@ -79,60 +79,30 @@ def show(session: Session, name: str, word: str, rest: list[str]) -> None:
     found = [entry for answer in answers for entry in answer.data]
     if not rest:
         found = [entry for entry in found if entry.get("objects" if objects else "usage")]
-    render = objects_text if objects else usage_text
     session.show_data(
         found,
         lambda entries: (
-            render(entries, session.paint)
+            limits_text(entries, session.paint, objects=objects)
             if entries
             else f"quota: no limit is set on volume {name}"
         ),
     )
 
 
-def usage_text(entries: list[dict[str, Any]], paint: Paint) -> str:
-    titles = [
-        "Path",
-        "Hard-limit",
-        "Soft-limit",
-        "Used",
-        "Available",
-        "Soft-limit exceeded?",
-        "Hard-limit exceeded?",
-    ]
-    return table(
-        titles,
-        [
-            [
-                clean(e["path"]),
-                *limit_cells(e, e.get("usage"), [amount(e.get("used-bytes"), size)], size),
-            ]
-            for e in entries
-        ],
-        paint,
-    )
-
-
-def objects_text(entries: list[dict[str, Any]], paint: Paint) -> str:
-    titles = [
-        "Path",
-        "Hard-limit",
-        "Soft-limit",
-        "Files",
-        "Dirs",
-        "Available",
-        "Soft-limit exceeded?",
-        "Hard-limit exceeded?",
-    ]
-    counts = ("files", "directories")
+def limits_text(entries: list[dict[str, Any]], paint: Paint, *, objects: bool) -> str:
+    used = {"Files": "files", "Dirs": "directories"} if objects else {"Used": "used-bytes"}
+    kind, shown = ("objects", str) if objects else ("usage", size)
+    titles = ["Path", "Hard-limit", "Soft-limit", *used, "Available"]
     rows = [
         [
             clean(e["path"]),
-            *limit_cells(e, e.get("objects"), [amount(e.get(c), str) for c in counts], str),
+            *limit_cells(
+                e, e.get(kind), [amount(e.get(key), shown) for key in used.values()], shown
+            ),
         ]
         for e in entries
     ]
-    return table(titles, rows, paint)
+    return table([*titles, "Soft-limit exceeded?", "Hard-limit exceeded?"], rows, paint)
 
 
 def limit_cells(
@@ -182,8 +152,7 @@ def absolute(path: str) -> str:
 
 
 def inode_quota(session: Session, words: Parsed) -> None:
-    if words.name(1) != "enable":
-        raise WordError(f"unexpected word {words.name(1)!r}", "enable; quota disable ends both")
+    check_word(words.name(1), ["enable"], "enable; quota disable ends both")
     answer = session.write("POST", "quota", words.name(0), "inodes")
     session.show(answer, lambda _: f"volume inode-quota: {words.name(0)}: enabled")
 

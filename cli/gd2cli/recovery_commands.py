@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, NoReturn
 
 from gd2cli.problems import Problem
 from gd2cli.spec import Spec
-from gd2cli.words import Grammar, Parsed, Word, WordError
+from gd2cli.words import Grammar, Parsed, Word, WordError, check_word
 
 if TYPE_CHECKING:
     from gd2cli.session import Session
@@ -108,8 +108,7 @@ def restore(session: Session, words: Parsed) -> None:
 
 def recover(session: Session, words: Parsed) -> None:
     work, file = words.name(0), words.name(1)
-    if work not in ("show", "begin", "follow"):
-        raise WordError(f"unexpected word {work!r}", "possible here: show, begin, follow FILE")
+    check_word(work, ("show", "begin", "follow"), "possible here: show, begin, follow FILE")
     if (work == "follow") != bool(file):
         raise WordError("follow needs a FILE" if work == "follow" else f"{work} takes no FILE")
     become_daemon(session, words, ["offline", work, *([file] if file else [])])

@@ -26,11 +26,6 @@ def brick_of(text: str) -> tuple[str, str]:
     return peer.strip("[]"), "/" + path
 
 
-def accepted_loss(words: Parsed) -> dict[str, bool]:
-    """Sent only when it is given: an older daemon refuses the field."""
-    return {"accept-loss": True} if words.flag("accept-loss") else {}
-
-
 def replace_brick(session: Session, words: Parsed) -> None:
     name = words.name(0)
     (source_peer, source), (peer, path) = brick_of(words.name(1)), brick_of(words.name(2))
@@ -45,7 +40,7 @@ def replace_brick(session: Session, words: Parsed) -> None:
         "dst-brickpath": path,
         "force": words.flag("force"),
         "flags": {"create-brick-dir": True},
-        **accepted_loss(words),
+        **words.given("accept-loss"),
     }
     answer = session.write("POST", "volumes", name, "replacebrick", body=body)
     session.show(
@@ -77,7 +72,7 @@ def reset_brick(session: Session, words: Parsed) -> None:
             name,
             "resetbrick",
             "start",
-            body={"peerid": peer, "path": path, **accepted_loss(words)},
+            body={"peerid": peer, "path": path, **words.given("accept-loss")},
         )
         session.show(
             answer,

@@ -53,6 +53,10 @@ class Session:
         with progress(self.what):
             return self._heard(self.client.write(method, *path, body=body, query=query))
 
+    def report(self, *path: str, text: Callable[[Any, Paint], str]) -> None:
+        """Read, and show the answer."""
+        self.show(self.get(*path), lambda data: text(data, self.paint))
+
     def _heard(self, answer: Answer) -> Answer:
         self.warn(answer.warnings)
         return answer

@@ -165,8 +165,7 @@ def certificate(session: Session, words: Parsed) -> None:
 
 def rekey_volume(session: Session, words: Parsed) -> None:
     volume = words.name(0)
-    body = {"force": True} if words.flag("force") else {}
-    if body:
+    if body := words.given("force"):
         session.confirm(f"Mounts of {volume} on peers that auth.allow doesn't name will end.")
     answer = session.write("POST", "volumes", volume, "rekey", body=body)
     session.show(answer, lambda _: f"volume rekey: success: {volume}")

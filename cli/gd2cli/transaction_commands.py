@@ -21,13 +21,11 @@ STYLES = {"stuck": "bad", "failed": "warn", "done": "good"}
 
 
 def list_all(session: Session, words: Parsed) -> None:
-    session.show(session.get("transactions"), lambda found: list_text(found, session.paint))
+    session.report("transactions", text=list_text)
 
 
 def show(session: Session, words: Parsed) -> None:
-    session.show(
-        session.get("transactions", words.name(0)), lambda found: info_text(found, session.paint)
-    )
+    session.report("transactions", words.name(0), text=info_text)
 
 
 def resume(session: Session, words: Parsed) -> None:

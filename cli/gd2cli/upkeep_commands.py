@@ -8,7 +8,7 @@ from gd2cli.problems import clean
 from gd2cli.spec import Spec
 from gd2cli.tables import Cell, Paint, table
 from gd2cli.volume_text import brick_name
-from gd2cli.words import Grammar, Parsed, WordError
+from gd2cli.words import Grammar, Parsed, WordError, check_word
 
 if TYPE_CHECKING:
     from gd2cli.session import Session
@@ -19,13 +19,9 @@ TYPES = ("inode", "entry", "posix")
 
 def clear_locks(session: Session, words: Parsed) -> None:
     name, path, word, kind, type_ = words.names[:5]
-    if word != "kind":
-        raise WordError(
-            f"unexpected word {word!r}", "VOLUME PATH kind blocked|granted|all inode|entry|posix"
-        )
-    for given, known in ((kind, KINDS), (type_, TYPES)):
-        if given not in known:
-            raise WordError(f"unexpected word {given!r}", " or ".join(known))
+    check_word(word, ["kind"], "VOLUME PATH kind blocked|granted|all inode|entry|posix")
+    check_word(kind, KINDS, " or ".join(KINDS))
+    check_word(type_, TYPES, " or ".join(TYPES))
     body = {"path": path, "kind": kind, "type": type_}
     if only := words.name(5):
         body["basename" if type_ == "entry" else "range"] = only

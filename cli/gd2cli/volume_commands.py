@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from gd2cli.spec import Spec
@@ -29,22 +30,16 @@ def create(session: Session, words: Parsed) -> None:
         )
         return
     answer = session.write("POST", "volumes", body=body)
-    session.show(
-        answer,
-        lambda v: (
-            f"volume create: {v['name']}: success\nstart it to use it: gd2 volume start {v['name']}"
-        ),
-    )
+    session.show(answer, partial(made_text, "create"))
 
 
 def clone(session: Session, words: Parsed) -> None:
     answer = session.write("POST", "volumes", words.name(0), "clone", body={"name": words.name(1)})
-    session.show(
-        answer,
-        lambda v: (
-            f"volume clone: {v['name']}: success\nstart it to use it: gd2 volume start {v['name']}"
-        ),
-    )
+    session.show(answer, partial(made_text, "clone"))
+
+
+def made_text(how: str, volume: dict[str, Any]) -> str:
+    return f"volume {how}: {volume['name']}: success\nstart it to use it: gd2 volume start {volume['name']}"
 
 
 def start(session: Session, words: Parsed) -> None:
@@ -77,9 +72,7 @@ def info(session: Session, words: Parsed) -> None:
         session.show(volumes, lambda found: volumes_text(found, session.paint))
         say_if_none(volumes.data)
     else:
-        session.show(
-            session.get("volumes", words.name(0)), lambda volume: volume_text(volume, session.paint)
-        )
+        session.report("volumes", words.name(0), text=volume_text)
 
 
 def list_volumes(session: Session, words: Parsed) -> None:

@@ -93,14 +93,10 @@ def create_body(parsed: Parsed) -> dict[str, Any]:
         )
     if alone := [name for name in BY_SIZE if name in parsed.values]:
         raise WordError(f"{alone[0]} needs a size, and no bricks", "for example size 20GiB")
-    body: dict[str, Any] = {"name": parsed.name(0), "bricks": list(parsed.rest)}
-    body.update(_counts(parsed))
+    body: dict[str, Any] = {"name": parsed.name(0), "bricks": list(parsed.rest), **_counts(parsed)}
     if parsed.text("transport"):
         body["transport"] = parsed.text("transport")
-    if parsed.flag("force"):
-        body["force"] = True
-    body["flags"] = brick_flags(parsed)
-    return body
+    return {**body, **parsed.given("force"), "flags": brick_flags(parsed)}
 
 
 def brick_flags(parsed: Parsed) -> dict[str, bool]:

@@ -10,7 +10,7 @@ beyond words and numbers.
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from typing import NamedTuple
 
 COUNT_DIGITS_MAX = 6
@@ -64,6 +64,10 @@ class Parsed(NamedTuple):
 
     def flag(self, name: str) -> bool:
         return self.values.get(name) is True
+
+    def given(self, name: str) -> dict[str, bool]:
+        """The flag for a body, only when it is given: an older daemon may refuse the field."""
+        return {name: True} if self.flag(name) else {}
 
     def count(self, name: str) -> int:
         """0: the word was not given."""
@@ -211,6 +215,12 @@ def one_of(text: str, possible: tuple[str, ...], what: str) -> str:
     if text not in possible:
         raise WordError(f"{what} {text!r} is not known", "one of " + ", ".join(possible))
     return text
+
+
+def check_word(word: str, possible: Collection[str], hint: str) -> str:
+    if word not in possible:
+        raise WordError(f"unexpected word {word!r}", hint)
+    return word
 
 
 def parse_tags(text: str) -> dict[str, str]:
