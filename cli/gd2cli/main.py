@@ -14,7 +14,7 @@ import click
 
 from gd2cli.hoist import hoist
 from gd2cli.problems import BROKEN_PIPE, FAILED, INTERRUPTED, USAGE, Problem
-from gd2cli.tree import RootGroup
+from gd2cli.tree import LazyGroup
 from gd2cli.words import WordError
 
 if TYPE_CHECKING:
@@ -128,8 +128,8 @@ def settings_of(given: dict[str, Any]) -> Settings:
     )
 
 
-def command() -> RootGroup:
-    return RootGroup(
+def command() -> LazyGroup:
+    return LazyGroup(
         "gd2",
         help=HELP,
         params=list(OPTIONS),

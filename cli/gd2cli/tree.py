@@ -4,6 +4,7 @@ command is imported before it is run or its help is wanted, so that `gd2 --help`
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from importlib import import_module
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -201,6 +202,8 @@ ALONE = {
 }
 """Commands of one word."""
 
+FOREIGN = Branch("Commands of another package.", {})
+
 
 class WordsCommand(click.Command):
     """A command whose words gd2cli.words understands, not click."""
@@ -211,11 +214,9 @@ class WordsCommand(click.Command):
         self.spec = spec
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        if ctx.resilient_parsing:  # of a shell that completes
-            ctx.args = list(args)
-            return []
         before_end = args[: args.index("--")] if "--" in args else args
-        if "--help" in before_end or "-h" in before_end:
+        # resilient: of a shell that completes
+        if not ctx.resilient_parsing and ("--help" in before_end or "-h" in before_end):
             click.echo(ctx.get_help())
             ctx.exit()
         ctx.args = list(args)
@@ -265,33 +266,53 @@ class WordsCommand(click.Command):
 
 
 class LazyGroup(click.Group):
-    """Takes unambiguous beginnings too, as gluster does: `vol info`."""
+    """`gd2` itself (without `branch`), or one of its branches.
+
+    Takes unambiguous beginnings too, as gluster does: `vol info`.
+    """
+
+    def __init__(self, name: str, branch: Branch | None = None, **settings: Any) -> None:
+        super().__init__(name, **settings)
+        self.branch = branch
+        self.own: Mapping[str, Branch | Leaf] = branch.leaves if branch else {**TREE, **ALONE}
 
     def choices(self) -> dict[str, str]:
         """Name -> short help."""
-        raise NotImplementedError
-
-    def load(self, name: str) -> click.Command:
-        raise NotImplementedError
+        return {name: found.short for name, found in self.own.items()}
 
     def aliases(self) -> dict[str, str]:
-        return {}
+        return self.branch.aliases if self.branch else {}
 
     def others(self) -> dict[str, str]:
         """Name -> short help of commands that other packages bring."""
-        return {}
+        from gd2cli import plugins
 
-    def load_other(self, name: str) -> click.Command:
-        raise NotImplementedError
+        if self.branch is None:
+            return {name: FOREIGN.short for name in plugins.found() if name not in self.own}
+        theirs = plugins.found().get(self.name or "", {})
+        return {
+            word: plugins.short(entry) for word, entry in theirs.items() if word not in self.own
+        }
+
+    def load(self, name: str) -> click.Command:
+        """One of `choices` or of `others`."""
+        found = self.own.get(name, None if self.branch else FOREIGN)
+        if isinstance(found, Branch):
+            return LazyGroup(name, found, help=found.short, epilog=EPILOG)
+        what = f"{self.name} {name}" if self.branch else name
+        if found is None:
+            from gd2cli import plugins
+
+            return WordsCommand(name, what, plugins.load(plugins.found()[self.name or ""][name]))
+        module, _, key = found.place.partition(":")
+        return WordsCommand(name, what, import_module(f"gd2cli.{module}").COMMANDS[key])
 
     def list_commands(self, ctx: click.Context) -> list[str]:
         return [*self.choices(), *self.others()]
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         name = self.aliases().get(cmd_name, cmd_name)
-        if name in self.choices():
-            return self.load(name)
-        return self.load_other(name) if name in self.others() else None
+        return self.load(name) if name in self.own or name in self.others() else None
 
     def resolve_command(
         self, ctx: click.Context, args: list[str]
@@ -303,12 +324,9 @@ class LazyGroup(click.Group):
         if not encodable(given):
             raise click.UsageError(f"{given!r} is not valid UTF-8", ctx)
         known = [*self.choices(), *self.aliases()]
-        possible = [given] if given in known else [name for name in known if name.startswith(given)]
-        if not possible:
+        if not any(name.startswith(given) for name in known):
             known += self.others()
-            possible = (
-                [given] if given in known else [name for name in known if name.startswith(given)]
-            )
+        possible = [given] if given in known else [name for name in known if name.startswith(given)]
         if len(possible) != 1:
             hint = "it could be " + ", ".join(possible) if possible else suggestion(given, known)
             raise click.UsageError(
@@ -319,59 +337,3 @@ class LazyGroup(click.Group):
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         with formatter.section("Commands"):
             formatter.write_dl([*self.choices().items(), *self.others().items()])
-
-
-class BranchGroup(LazyGroup):
-    def __init__(self, name: str, branch: Branch) -> None:
-        super().__init__(name, help=branch.short, epilog=EPILOG)
-        self.branch = branch
-
-    def choices(self) -> dict[str, str]:
-        return {name: leaf.short for name, leaf in self.branch.leaves.items()}
-
-    def aliases(self) -> dict[str, str]:
-        return self.branch.aliases
-
-    def load(self, name: str) -> click.Command:
-        return load_leaf(name, f"{self.name} {name}", self.branch.leaves[name])
-
-    def others(self) -> dict[str, str]:
-        from gd2cli import plugins
-
-        return {
-            word: plugins.short(e)
-            for word, e in plugins.found().get(self.name or "", {}).items()
-            if word not in self.choices()
-        }
-
-    def load_other(self, name: str) -> click.Command:
-        from gd2cli import plugins
-
-        return WordsCommand(
-            name, f"{self.name} {name}", plugins.load(plugins.found()[self.name or ""][name])
-        )
-
-
-class RootGroup(LazyGroup):
-    def others(self) -> dict[str, str]:
-        from gd2cli import plugins
-
-        return {
-            name: "Commands of another package."
-            for name in plugins.found()
-            if name not in self.choices()
-        }
-
-    def load_other(self, name: str) -> click.Command:
-        return BranchGroup(name, Branch("Commands of another package.", {}))
-
-    def choices(self) -> dict[str, str]:
-        return {name: found.short for name, found in (TREE | ALONE).items()}
-
-    def load(self, name: str) -> click.Command:
-        return BranchGroup(name, TREE[name]) if name in TREE else load_leaf(name, name, ALONE[name])
-
-
-def load_leaf(name: str, what: str, leaf: Leaf) -> WordsCommand:
-    module, _, key = leaf.place.partition(":")
-    return WordsCommand(name, what, import_module(f"gd2cli.{module}").COMMANDS[key])
