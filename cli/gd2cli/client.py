@@ -70,7 +70,6 @@ class Client:
         self.settings = settings
         self.request_id = str(uuid.uuid4())
         self.writing = False
-        self.raw_warnings: tuple[str, ...] = ()  # of the last `raw`
         self.silent: set[Endpoint] = set()
 
     def endpoints(self) -> list[Endpoint]:
@@ -84,9 +83,11 @@ class Client:
 
     def raw(
         self, *path: str, query: Mapping[str, str] | None = None, prefix: str = PREFIX
-    ) -> bytes:
-        """The body of a read, as it came, whatever it is."""
-        return _Attempt(self, "GET", path, None, query, prefix).run_raw()
+    ) -> tuple[bytes, tuple[str, ...]]:
+        """The body of a read, as it came, whatever it is; and its warnings."""
+        attempt = _Attempt(self, "GET", path, None, query, prefix)
+        endpoint, raw = attempt.heard()
+        return raw.body, attempt.warnings(endpoint, raw)
 
     def write(
         self, method: str, *path: str, body: Any = None, query: Mapping[str, str] | None = None
@@ -125,19 +126,8 @@ class _Attempt:
         self.in_clear: dict[Endpoint, str] = {}  # asked without TLS because of this certificate
         self.waiting = client.endpoints()
 
-    def run(self) -> Answer:
-        return self._answer(*self._heard())
-
-    def run_raw(self) -> bytes:
-        endpoint, raw = self._heard()
-        if not 200 <= raw.status < 300:
-            raise self._refused(endpoint, raw)
-        self.client.raw_warnings = tuple(raw.headers.get_all("X-Gluster-Warning") or ())
-        self.client.raw_warnings += self._way_warnings(endpoint, raw)
-        return raw.body
-
-    def _heard(self) -> tuple[Endpoint, RawAnswer]:
-        """The first real answer. Raises Problem when there is none."""
+    def heard(self) -> tuple[Endpoint, RawAnswer]:
+        """The first real answer. Raises Problem when there is none, or it is no success."""
         waiting = self.waiting
         again: list[Endpoint] = []
         unavailable: tuple[Endpoint, RawAnswer] | None = None
@@ -152,8 +142,10 @@ class _Attempt:
             )
             if raw is None:
                 continue
-            if raw.status != 503:
+            if 200 <= raw.status < 300:
                 return endpoint, raw
+            if raw.status != 503:
+                raise self._refused(endpoint, raw)
             self.notes.append((endpoint.url, "HTTP 503"))
             unavailable = unavailable or (endpoint, raw)
         raise self._no_answer(unavailable)
@@ -236,14 +228,9 @@ class _Attempt:
             query["timeout"] = f"{max(1, min(SERVER_LIMIT_S, int(self.settings.timeout_s - 0.5)))}s"
         return f"?{urlencode(query)}" if query else ""
 
-    def _answer(self, endpoint: Endpoint, raw: RawAnswer) -> Answer:
-        if not 200 <= raw.status < 300:
-            raise self._refused(endpoint, raw)
-        warnings, stale = (
-            tuple(raw.headers.get_all("X-Gluster-Warning") or ()),
-            bool(raw.headers.get("X-Gluster-Stale")),
-        )
-        warnings += self._way_warnings(endpoint, raw)
+    def run(self) -> Answer:
+        endpoint, raw = self.heard()
+        warnings, stale = self.warnings(endpoint, raw), bool(raw.headers.get("X-Gluster-Stale"))
         if stale:
             warnings += (
                 f"this is what {endpoint.url} knows, at revision {raw.headers.get('X-Gluster-Revision')}, and may be old: it sees no quorum, "
@@ -260,10 +247,12 @@ class _Attempt:
             )
         return Answer(raw.status, text, data, warnings, stale)
 
-    def _way_warnings(self, endpoint: Endpoint, raw: RawAnswer) -> tuple[str, ...]:
+    def warnings(self, endpoint: Endpoint, raw: RawAnswer) -> tuple[str, ...]:
+        """The daemon's, and those about the way to it."""
+        told = tuple(raw.headers.get_all("X-Gluster-Warning") or ())
         if endpoint in self.in_clear:
-            return (f"{IN_CLEAR}: {self.in_clear[endpoint]}",)
-        return (OLD_AUTHORITY,) if raw.old_authority else ()
+            return (*told, f"{IN_CLEAR}: {self.in_clear[endpoint]}")
+        return (*told, OLD_AUTHORITY) if raw.old_authority else told
 
     def _refused(self, endpoint: Endpoint, raw: RawAnswer) -> Problem:
         if 300 <= raw.status < 400:

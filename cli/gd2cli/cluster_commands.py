@@ -39,10 +39,7 @@ SHOWN = (
 
 
 def status(session: Session, words: Parsed) -> None:
-    answer = session.get("cluster", "status")
-    peers: list[dict[str, Any]] = []
-    if session.settings.output == "table":
-        peers = peers_if_known(session)
+    answer, peers = session.get("cluster", "status"), peers_if_known(session)
     session.show(answer, lambda cluster: status_text(cluster, peers, session.paint))
 
 
@@ -57,9 +54,9 @@ def quorum_cell(cluster: dict[str, Any], paint: Paint) -> str:
 
 
 def peers_if_known(session: Session) -> list[dict[str, Any]]:
-    """Names make it readable, but this must also answer when little else does."""
+    """Names make a table readable, but this must also answer when little else does."""
     try:
-        found = session.get("peers").data
+        found = session.get("peers").data if session.settings.output == "table" else []
     except Problem:
         return []
     return (
@@ -191,7 +188,7 @@ def voters(session: Session, words: Parsed) -> None:
         if body
         else session.get("cluster", "voters")
     )
-    peers = peers_if_known(session) if session.settings.output == "table" else []
+    peers = peers_if_known(session)
     session.show(answer, lambda found: voters_text(found, peers, session.paint, stale=answer.stale))
 
 
@@ -224,7 +221,7 @@ def voters_text(
 
 
 def openapi(session: Session, words: Parsed) -> None:
-    emit(session.client.raw("openapi.json", prefix="").decode())
+    emit(session.client.raw("openapi.json", prefix="")[0].decode())
 
 
 COMMANDS = {

@@ -146,14 +146,10 @@ def _others(fields: Mapping[str, Any]) -> list[str]:
     import json  # late: help needs none
 
     try:
-        told = json.loads(_whole(fields.get("all")))
-    except ValueError:
+        told = json.loads(fields.get("all", ""))
+    except (TypeError, ValueError):
         return []
     return [_text(text) for text in told[1 : 1 + OTHERS_MAX]] if isinstance(told, list) else []
-
-
-def _whole(value: Any) -> str:
-    return value if isinstance(value, str) else "null"
 
 
 def _fields(item: Mapping[str, Any]) -> Mapping[str, Any]:

@@ -28,12 +28,12 @@ def export(session: Session, words: Parsed) -> None:
     path = words.name(0)
     if os.path.lexists(path):
         raise there_already(path)
-    data = session.client.raw(
+    data, warnings = session.client.raw(
         "cluster",
         "export",
         query={"consistency": "local" if words.flag("local") else "linearizable"},
     )
-    session.warn(session.client.raw_warnings)
+    session.warn(warnings)
     try:
         write_new(path, data)
     except FileExistsError:
