@@ -28,7 +28,6 @@ class PeerRemove(Request, frozen=True, kw_only=True):
 def plan_remove(view: View, request: PeerRemove, ids: Ids) -> Plan:
     peer = lookup.peer(view, request.peer)
     check_removable(view, peer, request.force)
-
     return Plan(
         locks=(f"peer/{peer.id}",),
         changes=(

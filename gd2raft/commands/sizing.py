@@ -198,7 +198,6 @@ def further(view: View, volume: model.Volume, size: int, sets: int, ids: Ids) ->
     Raises Refused, NoSpace.
     """
     first, sizing = volume.subvols[0], volume.sizing or model.Sizing()
-
     like = layout.Layout(
         type=first.type,
         set_size=volume.set_size,

@@ -42,7 +42,6 @@ def rejected_peers(volume: model.Volume, peers: Iterable[model.Peer]) -> str:
     ]
     if not names:
         return ""
-
     return (
         f"{REJECT} shuts out self-heal, quota and rebalance of peer {listed(names, 1)}: take peers "
         f"out of it, or name the clients in {ALLOW} instead, which never hinders these"

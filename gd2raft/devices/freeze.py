@@ -105,7 +105,6 @@ def words(descriptor: int) -> Words:
 
 async def _start(descriptor: int) -> asyncio.subprocess.Process:
     pipe = asyncio.subprocess.PIPE
-
     return await asyncio.create_subprocess_exec(
         *words(descriptor),
         stdin=pipe,

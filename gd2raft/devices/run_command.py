@@ -54,7 +54,6 @@ async def run(words: Sequence[str], timeout_s: float = COMMAND_S) -> str:
 
     Raises ProvisionFailed: it is not there, it failed, it did not end (then it is killed).
     """
-
     pipe = asyncio.subprocess.PIPE
     try:
         process = await asyncio.create_subprocess_exec(

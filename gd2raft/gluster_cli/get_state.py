@@ -136,7 +136,6 @@ def state_lines(call: Call, volumes: list[VolumeState]) -> Iterator[str]:
     yield from (f"op-version: {cluster.op_version if cluster else ''}", "", "[Global options]")
     yield from (f"{name}: {value}" for name, value in view.global_options().items())
     yield from ("", "[Peers]")
-
     online = call.api.online()
     for number, peer in enumerate(other_peers(call), 1):
         yield from prefixed(f"Peer{number}.", peer_lines(peer, online=peer.id in online))

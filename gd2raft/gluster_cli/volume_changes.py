@@ -32,7 +32,6 @@ START, COMMIT, FORCED = 1, 2, 5
 
 
 async def create(call: Call) -> Values:
-
     volume: VolumeInfo = await call.change(
         "POST",
         "/v1/volumes",
@@ -64,7 +63,6 @@ async def delete(call: Call) -> Values:
 
 
 async def add_brick(call: Call) -> Values:
-
     body = {
         "bricks": call.text("bricks").split(),
         "flags": AS_GLUSTERD,

@@ -268,7 +268,6 @@ def options_of(volume: model.Volume) -> Values:
 
 
 def info(volume: model.Volume, before: Values, bricks: Iterable[str]) -> Values:
-
     kept = {
         key: value
         for key, value in before.items()
