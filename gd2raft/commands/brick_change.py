@@ -4,6 +4,8 @@ that takes its place. PURE.
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 import msgspec
 
 from gd2raft.commands.new_bricks import normalise
@@ -33,15 +35,20 @@ class Position(msgspec.Struct, frozen=True):
         return tuple(b for b in self.subvol.bricks if b.id != self.brick.id)
 
 
+def positions(volume: model.Volume, peer: model.Peer) -> Iterator[Position]:
+    """Of the peer's bricks."""
+    for number, subvol in enumerate(volume.subvols):
+        yield from (Position(b, subvol, number) for b in subvol.bricks if b.peer_id == peer.id)
+
+
 def find(view: View, volume: model.Volume, peer_text: str, path: str) -> Position:
     """The brick of the volume; its peer may be given by id, name or address (a former one too),
     also when it is dead. Raises Refused.
     """
     peer, clean = view.find_owner(peer_text), normalise(path)
-    for number, subvol in enumerate(volume.subvols):
-        for brick in subvol.bricks:
-            if peer is not None and brick.peer_id == peer.id and brick.path == clean:
-                return Position(brick, subvol, number)
+    for position in positions(volume, peer) if peer else ():
+        if position.brick.path == clean:
+            return position
     raise Refused(
         f"brick {peer_text}:{path} is not a brick of volume {volume.name}",
         hint=f"gd2 volume info {volume.name}",

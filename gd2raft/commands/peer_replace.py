@@ -138,7 +138,7 @@ def check_volume(view: View, volume: model.Volume, old: model.Peer, force: bool)
             hint="try again when that is over: gd2 transaction list",
             code="volume-changes",
         )
-    for position in positions(volume, old):
+    for position in brick_change.positions(volume, old):
         if position.brick.device:
             raise Refused(
                 f"volume {volume.name} has bricks on devices of peer {old.hostname}, which can't be handed over",
@@ -166,13 +166,6 @@ def check_not_all_lost(
 def is_refillable(volume: model.Volume) -> bool:
     """Whether other bricks have the files of a lost one."""
     return volume.kind != "distribute"
-
-
-def positions(volume: model.Volume, peer: model.Peer) -> Iterator[brick_change.Position]:
-    for number, subvol in enumerate(volume.subvols):
-        for brick in subvol.bricks:
-            if brick.peer_id == peer.id:
-                yield brick_change.Position(brick, subvol, number)
 
 
 def all_can_check(view: View, old: model.Peer, new: model.Peer) -> bool:
@@ -205,7 +198,7 @@ def brick_steps(
     marks, looks, fills = [], [], []
     checked = all_can_check(view, old, new)
     for volume in volumes:
-        for position in positions(volume, old):
+        for position in brick_change.positions(volume, old):
             brick = position.brick
             if brick.reset:
                 continue  # its disk is away; reset-brick commit brings it
