@@ -83,10 +83,8 @@ def _check(arguments: CheckBrick, advice: str) -> None:
             f"brick {path} has no mark of volume {arguments.volume} ({brick_paths.VOLUME_ID})",
             hint=f"{MOUNTED} {advice}",
         )
-    try:
+    with brick_paths.explained(path):
         os.makedirs(os.path.join(path, INDICES), mode=0o700, exist_ok=True)
-    except OSError as error:
-        raise brick_paths.explain(path, error) from error
 
 
 def _check_tls(options: Mapping[str, str]) -> None:

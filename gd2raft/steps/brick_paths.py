@@ -10,7 +10,7 @@ import errno
 import os
 import shlex
 import stat
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import NamedTuple
 
@@ -39,6 +39,15 @@ def explain(path: str, error: OSError) -> StepFailed:
         errno.ESTALE: "is on a stale mount",
     }.get(error.errno or 0, f"can't be used: {error.strerror}")
     return StepFailed(f"brick path {path} {what}")
+
+
+@contextlib.contextmanager
+def explained(path: str) -> Iterator[None]:
+    """An OSError in here is raised as `explain` tells it."""
+    try:
+        yield
+    except OSError as error:
+        raise explain(path, error) from error
 
 
 def check_place(path: str, forbidden: Iterable[Path], claimed: Iterable[str]) -> None:

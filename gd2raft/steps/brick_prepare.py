@@ -15,7 +15,7 @@ import msgspec
 from gd2raft.commands.step_kinds import PREPARE_BRICK, PrepareBrick
 from gd2raft.core import devices
 from gd2raft.steps import brick_paths, brick_use, notes
-from gd2raft.steps.brick_paths import VOLUME_ID, explain
+from gd2raft.steps.brick_paths import VOLUME_ID, explained
 from gd2raft.steps.step import Facts, StepCode, StepContext
 from gd2raft.steps.threads import in_thread
 
@@ -114,10 +114,8 @@ def _check_and_mark(context: StepContext, arguments: PrepareBrick, known: Known)
         )
     elif known.fresh and notes.read(context, _name_of(arguments), Note) is None:
         raise brick_use.same_folder(path)
-    try:
+    with explained(path):
         return _mark(path, ours, arguments.gid)
-    except OSError as error:
-        raise explain(path, error) from error
 
 
 def _missing(path: str) -> tuple[str, ...]:
@@ -141,13 +139,11 @@ def _restore(context: StepContext, arguments: PrepareBrick) -> None:
     note = notes.read(context, _name_of(arguments), Note)
     if note is None:
         return
-    try:
+    with explained(note.path):
         if brick_paths.volume_id_of(note.path) == uuid.UUID(arguments.volume_id).bytes:
             _unmark(note)
         else:
             _not_ours(note)
-    except OSError as error:
-        raise explain(note.path, error) from error
     notes.remove(context, _name_of(arguments))
 
 

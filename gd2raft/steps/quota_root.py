@@ -10,7 +10,7 @@ from __future__ import annotations
 import os
 
 from gd2raft.commands.step_kinds import LIMIT_ROOT, LimitRoot
-from gd2raft.steps.brick_paths import explain
+from gd2raft.steps.brick_paths import explained
 from gd2raft.steps.step import Facts, StepCode, StepContext
 from gd2raft.steps.threads import in_thread
 
@@ -21,11 +21,9 @@ async def do(context: StepContext, arguments: LimitRoot) -> Facts:
 
 
 def _set(arguments: LimitRoot) -> None:
-    try:
+    with explained(arguments.path):
         for name, value in arguments.attributes.items():
             os.setxattr(arguments.path, name, bytes.fromhex(value))
-    except OSError as error:
-        raise explain(arguments.path, error) from error
 
 
 STEP = StepCode(LIMIT_ROOT, do)

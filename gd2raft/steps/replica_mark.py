@@ -27,7 +27,7 @@ from gd2raft.commands.step_kinds import (
 )
 from gd2raft.core.brick_layout import INDEX
 from gd2raft.gluster.diagnostics.self_heal import indexed
-from gd2raft.steps.brick_paths import explain, volume_id_of
+from gd2raft.steps.brick_paths import explain, explained, volume_id_of
 from gd2raft.steps.brick_redundant import marks_on
 from gd2raft.steps.step import DiskAway, Facts, StepCode, StepContext, StepFailed
 from gd2raft.steps.threads import in_thread
@@ -100,13 +100,11 @@ def _begun(arguments: MarkReplica) -> bool:
 
 
 def _mark(arguments: MarkReplica) -> None:
-    try:
+    with explained(arguments.path):
         for client in arguments.clients:
             os.setxattr(arguments.path, f"trusted.afr.{client}", PENDING)
         # an undo leaves it there: self-heal finds nothing to do, and takes it off
         _index(Path(arguments.path) / INDEX)
-    except OSError as error:
-        raise explain(arguments.path, error) from error
 
 
 def listed(brick: Path) -> int:
