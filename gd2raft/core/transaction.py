@@ -36,6 +36,7 @@ from gd2raft.core.phases import (
     Transaction,
     details_of,
 )
+from gd2raft.core.phases import Leftover as Leftover  # other programs name it here
 from gd2raft.core.plan import Barrier, Change, Plan, Step, StepKind, make_commit
 
 
