@@ -21,6 +21,10 @@ COMMIT_HASHES = 1 << 31
 """A commit hash is a positive number below this; DHT marks folders with it, so that it knows a
 layout of an earlier rebalance.
 """
+LOOKUP_OPTIMIZE = "cluster.lookup-optimize"
+"""With it a client trusts the layout of a folder that has the volume's commit hash, and learns a
+job's new hash only when it looks at the root. So the manual says to turn it off before a job.
+"""
 
 
 class Kind(enum.Enum):

@@ -48,8 +48,9 @@ FAILED_RUNS_MAX = 6
 supervisor: some 20 s in all. It fails when a brick can't be found at its start, as while a daemon
 restarts; a brick that stays away makes the job fail."""
 CLIENTS_LEARN_S = 5.0
-"""So long after a volume got other bricks its rebalance begins, as glusterd's does (it sleeps
-before it gives the process its volfile; seen): clients have taken up the new bricks then."""
+"""So long after a volume got other bricks or another LOOKUP_OPTIMIZE its rebalance begins, as
+glusterd's does (it sleeps before it gives the process its volfile; seen): clients have taken up
+their new volfile then."""
 MISLED = (
     "it looked for directories on bricks that have just been added and don't have all of them yet, each time that it was started: "
     "start the rebalance again"
@@ -80,9 +81,9 @@ class Rebalances:
         self._notes = Notes(folder)
         self._tasks: dict[str, asyncio.Task[None]] = {}
         self._wakes: dict[str, asyncio.Event] = {}
-        # volume -> those that take files, and since when
-        self._bricks: dict[str, tuple[tuple[str, ...], float]] = {}
-        # volume -> until its clients know its bricks
+        # volume -> what its clients must know, and since when
+        self._told: dict[str, tuple[tuple[str, ...], float]] = {}
+        # volume -> until its clients know that
         self._timers: dict[str, asyncio.TimerHandle] = {}
         self._brick_readiness = BrickReadiness(changed)
         self._runs: dict[str, Run] = {}  # by volume
@@ -120,8 +121,8 @@ class Rebalances:
         )
 
     def _clients_learn_s(self, volume: str) -> float:
-        """Seconds until its clients know the volume's bricks; 0 when they do."""
-        _, since = self._bricks.get(volume, NEVER_SEEN)
+        """Seconds until its clients know where to look for files; 0 when they do."""
+        _, since = self._told.get(volume, NEVER_SEEN)
         return max(0.0, since + CLIENTS_LEARN_S - time.monotonic())
 
     def _follow_again(self, volume: str, seconds: float) -> None:
@@ -136,14 +137,15 @@ class Rebalances:
         job = self._mine(volume)
         emptied = job.bricks if job is not None and job.kind is Kind.REMOVE_BRICK else ()
         bricks = tuple(brick.id for brick in volume.bricks() if brick.id not in emptied)
-        if self._bricks.get(volume.name, NEVER_SEEN)[0] != bricks:
-            self._bricks[volume.name] = bricks, time.monotonic()
+        news = (*bricks, volume.options.get(jobs.LOOKUP_OPTIMIZE, ""))
+        if self._told.get(volume.name, NEVER_SEEN)[0] != news:
+            self._told[volume.name] = news, time.monotonic()
         if job is not None and self._stored(job) is None:
             self._look_after(job)
 
     def forget(self, volume: str) -> None:
         """It is gone, or has no brick here any more."""
-        self._bricks.pop(volume, None)
+        self._told.pop(volume, None)
         self._runs.pop(volume, None)
         self._brick_readiness.forget(volume)
 
@@ -390,7 +392,7 @@ class Rebalances:
         if status.pid:
             why = f"its process runs (pid {status.pid}) but has not answered yet"
         elif self._clients_learn_s(job.volume) > 0:
-            why = f"it begins {CLIENTS_LEARN_S:.0f} s after the volume got other bricks, when clients know them"
+            why = f"it begins {CLIENTS_LEARN_S:.0f} s after the volume has changed, when clients know of that"
         elif missing := self._brick_readiness.missing(job.volume):
             why = f"it waits up to {BRICKS_WAIT_S:.0f} s for bricks that can't be found yet: {', '.join(f'{h}:{p}' for h, p in missing[:3])}"
         if status.last_error:

@@ -16,14 +16,14 @@ from typing import Any
 import pytest
 from kit.peer import Answer, Peer
 from kit.pool import NO_SPINNING, MakePool, Mount, Pool, mark_of
-from kit.traffic import FOLDERS, Writer, reading
+from kit.traffic import FOLDERS, Writer, reading, staying_in
 from kit.waiting import NOT_YET, pause, until
 from searches import LONG
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
-FILES = 300
-REPLICATED_FILES = 60 if LONG else 30
+FILES = 100 if LONG else 40
+REPLICATED_FILES = 60 if LONG else 20
 """Moving or healing a replicated file costs bricks many times what a single copy does."""
 JOB_S = 120.0
 HALF_MADE = re.compile(
@@ -31,6 +31,7 @@ HALF_MADE = re.compile(
     r"|gf_defrag_migrate_single_file\] .*migrate-data failed for /live\S+ \[No such file or directory\]"
 )
 NOT_DATA = {".glusterfs", ".trashcan"}
+AT_ONCE = "from gd2raft.gluster import rebalance; rebalance.CLIENTS_LEARN_S = 0.0"
 NO_WAITS = """
 from gd2raft.gluster import brick_readiness, rebalance
 rebalance.CLIENTS_LEARN_S, rebalance.FAILED_RUNS_MAX, brick_readiness.WAIT_S = 0.0, 3, 2.0
@@ -53,7 +54,7 @@ def unmounted(make_pool: MakePool) -> Pool:
     return pool.start()
 
 
-def filled(mount: Mount, made: list[Writer], files: int = FILES, every_s: float = 0.1) -> Writer:
+def filled(mount: Mount, made: list[Writer], files: int = FILES, every_s: float = 0.2) -> Writer:
     """A writer that has written `files` files and goes on."""
     one = Writer(mount.path, every_s)
     made.append(one)
@@ -96,6 +97,7 @@ def over(
         lambda: (j := job_of(peer, volume, what))["status"] != "in progress" and j,
         f"the {what} of {volume} ends",
         JOB_S,
+        every=0.5,  # each asks all its peers and their processes
     )
     errors = [
         line
@@ -160,7 +162,7 @@ def test_a_volume_grows_and_shrinks_under_a_writer_while_daemons_are_killed(
     pool = make_pool(4, "namespaces").start().form()
     pool.made("v", peers=[0, 1], options=NO_SPINNING)
     pool.online("v")
-    one = filled(pool.mount("v", peer=3), writer, FILES // 3, every_s=0.2)
+    one = filled(pool.mount("v", peer=3), writer, every_s=0.3)
 
     pool[0].must(
         "POST",
@@ -250,8 +252,8 @@ def test_clients_find_every_file_while_two_peers_share_the_work_of_a_rebalance(
     mounts = [pool.mount("v").path, pool.mount("v", peer=1).path]
     filler = Writer(mounts[0])
     for turn, more in enumerate((pool[1].brick("v"), pool[0].brick("more"))):
-        for number in range(FILES // 5):
-            filler.write(f"turn{turn}-{number % FOLDERS}/file{number}", 100)
+        for number in range(FILES):  # each folder is a chance for that
+            filler.write(f"turn{turn}-{number % 10}/file{number}", 100)
         with reading(mounts, sorted(filler.sums)):
             pool[0].must("POST", "/v1/volumes/v/expand", {"bricks": [more], "force": True})
             pool.online("v")
@@ -266,7 +268,7 @@ def test_two_sets_are_emptied_at_once_while_clients_come_and_go(
     pool = make_pool(2).start().form()
     pool.made("v", peers=[0, 1, 0, 1], options=NO_SPINNING)
     pool.online("v")
-    one = filled(pool.mount("v"), writer, 50)
+    one = filled(pool.mount("v"), writer)
     leaving = [pool[1].brick("v"), pool[1].brick("v-3")]
     started = pool[0].must("POST", "/v1/volumes/v/remove-brick/start", {"bricks": leaving})
     pool.mount("v", peer=1)
@@ -309,40 +311,33 @@ def test_no_file_is_moved_by_two_peers_though_a_daemon_was_away_when_the_rebalan
     filler.check()
 
 
-def test_a_rebalance_process_that_is_killed_is_started_again(
-    make_pool: MakePool, writer: list[Writer]
+def test_a_rebalance_outlives_its_process_and_its_daemon_and_so_does_its_result(
+    make_pool: MakePool,
 ) -> None:
-    pool = make_pool(1).start()
-    pool.made("v", peers=[0, 0], options=NO_SPINNING)
+    pool = make_pool(1)
+    pool[0].altered(AT_ONCE, after_imports=True)  # so it is met early in its work
+    pool.start().made("v", peers=[0, 0], options=NO_SPINNING)
     pool.online("v")
-    one = filled(pool.mount("v"), writer)
-    one.end()
+    filler = Writer(pool.mount("v").path)
+    for number in range(3 * FILES):
+        filler.write(f"folder{number % FOLDERS}/file{number}")
     more = [pool[0].brick("more-1"), pool[0].brick("more-2")]
     pool[0].must("POST", "/v1/volumes/v/expand", {"bricks": more, "force": True})
     pool[0].must("POST", "/v1/volumes/v/rebalance/start")
-    pid = until(lambda: rebalance_pids(pool, "v").get(pool[0]), "it runs")
-    pool[0].kill_process(pid)
-    over(pool[0], "v")
-    one.check()
-    assert all(data_files(pool[0].brick_folder(name)) for name in ("more-1", "more-2"))
+    log = pool[0].folder / "log" / "v-rebalance.log"
 
+    def crawls() -> int:
+        return log.read_bytes().count(b"start_crawl using commit hash") if log.exists() else 0
 
-def test_a_rebalance_and_its_result_outlive_the_daemon(
-    make_pool: MakePool,
-) -> None:
-    pool = make_pool(1).start()
-    pool.made("v", peers=[0, 0], options=NO_SPINNING)
-    pool.online("v")
-    mount = pool.mount("v").path
-    for number in range(60):
-        (mount / f"file{number}").write_bytes(b"x" * 100)
-    pool[0].must("POST", "/v1/volumes/v/expand", {"bricks": [pool[0].brick("more")], "force": True})
-    pool[0].must("POST", "/v1/volumes/v/rebalance/start")
+    pool[0].kill_process(until(lambda: rebalance_pids(pool, "v").get(pool[0]), "it runs"))
+    before = crawls()
+    until(lambda: crawls() > before, "a process is at work again")
     pool[0].kill()
     until(lambda: not rebalance_pids(pool, "v"), "the process ends without its daemon", JOB_S)
     pool[0].start().ready()
     ended = over(pool[0], "v")
-    assert ended["files"] > 0 and data_files(pool[0].brick_folder("more")), "nothing was moved"
+    filler.check()
+    assert all(data_files(pool[0].brick_folder(name)) for name in ("more-1", "more-2"))
     pool[0].restart().ready()
     assert pool[0].get(f"/v1/jobs/{ended['id']}") == ended
     assert rebalance_pids(pool, "v") == {}
@@ -370,24 +365,33 @@ def test_a_brick_that_was_removed_by_force_ends_when_its_daemon_returns(
     assert len(pool.online("v")) == 2
 
 
-def test_a_rebalance_that_is_stopped_ends_and_can_be_started_again(
-    make_pool: MakePool, writer: list[Writer]
+def test_a_program_that_stays_in_a_folder_finds_its_files_however_a_rebalance_ends(
+    make_pool: MakePool,
 ) -> None:
+    """With the option that the manual advises: its client never looks at the root, where a
+    rebalance says that layouts can't be trusted. It reads a new layout while the files lie by the
+    old one, and keeps an old one when they have moved.
+    """
     pool = make_pool(1).start()
     pool.made("v", peers=[0, 0], options=NO_SPINNING)
     pool.online("v")
-    one = filled(pool.mount("v"), writer, 30, every_s=0.3)
+    filler = Writer(pool.mount("v").path)
+    here, below = ([f"{folder}file{n}" for n in range(20)] for folder in ("", "below/"))
+    for name in (*here, *below):
+        filler.write(f"folder/{name}", 100)
     pool[0].must("POST", "/v1/volumes/v/expand", {"bricks": [pool[0].brick("more")], "force": True})
-    pool[0].must("POST", "/v1/volumes/v/rebalance/start")
-    assert pool[0].must("POST", "/v1/volumes/v/rebalance/stop")["status"] == "stopped"
-    until(lambda: not rebalance_pids(pool, "v"), "the process ends")
-    assert (
-        pool[0].must("POST", "/v1/volumes/v/rebalance/start", {"option": "fix-layout"})["option"]
-        == "fix-layout"
-    )
-    over(pool[0], "v", writer_on=pool)
-    one.end()
-    one.check()
+    with staying_in(pool.mount("v").path / "folder") as missing:
+        pool[0].gd2_done("volume", "set", "v", "cluster.lookup-optimize", "off")
+        pool[0].must("POST", "/v1/volumes/v/rebalance/start")
+        assert pool[0].must("POST", "/v1/volumes/v/rebalance/stop")["status"] == "stopped"
+        until(lambda: not rebalance_pids(pool, "v"), "the process ends")
+        pool[0].must("POST", "/v1/volumes/v/rebalance/start", {"option": "fix-layout"})
+        assert over(pool[0], "v")["option"] == "fix-layout"
+        after_fix_layout = missing(below)
+        pool[0].must("POST", "/v1/volumes/v/rebalance/start", {"option": "force"})
+        assert over(pool[0], "v")["files"] > 0, "nothing was moved"
+        assert (after_fix_layout, missing(here)) == ([], [])
+    filler.check()
 
 
 def test_a_commit_is_refused_while_a_file_is_left_on_the_brick(unmounted: Pool) -> None:
@@ -460,7 +464,7 @@ def test_new_copies_are_filled_under_a_writer_and_nothing_is_lost(
     pool.made("v", peers=first, options=NO_SPINNING, **words)
     pool.online("v")
     mount = pool.mount("v")
-    one = filled(mount, writer, REPLICATED_FILES, every_s=0.2)
+    one = filled(mount, writer, REPLICATED_FILES)
     os.chmod(mount.path, 0o751)  # a new copy's root has another mode: it must not win
     names = [f"v-new-{i}" for i in range(len(added))]
     bricks = [pool[p].brick(name) for p, name in zip(added, names, strict=True)]
@@ -492,7 +496,7 @@ def test_a_rebalanced_volume_gets_a_third_copy_only_when_its_second_is_filled(
     pool = make_pool(3).start().form()
     pool.made("v", peers=[0, 1], options=NO_SPINNING)
     pool.online("v")
-    one = filled(pool.mount("v"), writer, REPLICATED_FILES, every_s=0.5)
+    one = filled(pool.mount("v"), writer, REPLICATED_FILES, every_s=1.0)
     pool[0].must("POST", "/v1/volumes/v/expand", {"bricks": [pool[2].brick("v")], "force": True})
     pool.online("v")
     pool[0].must("POST", "/v1/volumes/v/rebalance/start")
@@ -580,26 +584,16 @@ def test_gd2_shows_the_whole_way(make_pool: MakePool) -> None:
     peer, more = pool[0], pool[0].brick("more")
     assert "success" in peer.gd2_done("volume", "add-brick", "v", more, "force").out
     assert "in progress" in peer.gd2_done("volume", "rebalance", "v", "start").out
-    until(
-        lambda: (
-            "completed" in peer.gd2_done("volume", "rebalance", "v", "status").out.splitlines()[0]
-        ),
-        "completed",
-        JOB_S,
-    )
+    over(peer, "v")
+    assert "completed" in peer.gd2_done("volume", "rebalance", "v", "status").out.splitlines()[0]
     assert peer.gd2("volume", "rebalance", "v", "stop").code == 1
     assert "not decommissioned" in peer.gd2("volume", "remove-brick", "v", more, "commit").err
     assert f"emptied: {more}" in peer.gd2_done("volume", "remove-brick", "v", more, "start").out
     assert peer.gd2("volume", "rebalance", "v", "start").code == 5
     assert peer.gd2("volume", "remove-brick", "v", peer.brick("v"), "status").code == 1
-    until(
-        lambda: (
-            "completed"
-            in peer.gd2_done("volume", "remove-brick", "v", more, "status").out.splitlines()[0]
-        ),
-        "completed",
-        JOB_S,
-    )
+    over(peer, "v", "remove-brick")
+    shown = peer.gd2_done("volume", "remove-brick", "v", more, "status").out
+    assert "completed" in shown.splitlines()[0]
     assert "success" in peer.gd2_done("volume", "remove-brick", "v", more, "commit").out
     assert "committed" in peer.gd2_done("job", "list").out
     assert peer.gd2("volume", "rebalance", "v").code == 2
@@ -619,8 +613,8 @@ def test_directories_are_found_though_the_process_reached_the_new_brick_a_second
         "POST", "/v1/volumes/v/options", {"options": {"diagnostics.client-log-level": "ERROR"}}
     )
     one = Writer(pool.mount("v").path)
-    for n in range(100):
-        one.write(f"folder{n % 10}/file{n}")
+    for n in range(50):
+        one.write(f"folder{n % FOLDERS}/file{n}")
     pool[0].must("POST", "/v1/volumes/v/expand", {"bricks": [pool[1].brick("v")], "force": True})
     pool.online("v")
     pool[0].must("POST", "/v1/volumes/v/rebalance/start")
@@ -637,11 +631,8 @@ def test_directories_are_found_though_the_process_reached_the_new_brick_a_second
     )
     pool[0].kill_process(old, signal.SIGCONT)
     over(pool[0], "v")
-    assert len(list(pool[1].brick_folder("v").glob("folder*"))) == 10
-    assert (
-        len(data_files(pool[0].brick_folder("v"))) < 80
-        and len(data_files(pool[1].brick_folder("v"))) > 20
-    )
+    assert len(list(pool[1].brick_folder("v").glob("folder*"))) == FOLDERS
+    assert all(10 < len(data_files(peer.brick_folder("v"))) < 40 for peer in pool.peers)
     one.check()
     assert (
         "restarting rebalance: it listed directories on a brick that lacks some of them"

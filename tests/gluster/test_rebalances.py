@@ -174,6 +174,24 @@ def test_a_wanted_job_wants_a_process_that_is_told_all_it_needs(peer: Peer) -> N
     )
 
 
+def test_the_process_waits_for_clients_only_when_they_have_something_to_learn(
+    peer: Peer, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(rebalance, "CLIENTS_LEARN_S", 0.2)
+    off = msgspec.structs.replace(peer.volume, options={jobs.LOOKUP_OPTIMIZE: "off"})
+
+    async def work(made: Rebalances) -> None:
+        made.tend(peer.volume)
+        await until(lambda: made.spec(peer.volume))
+        made.tend(off)
+        assert made.spec(off) is None
+        await until(lambda: made.spec(off))
+        made.tend(off)
+        assert made.spec(off) is not None
+
+    during(peer, work)
+
+
 def test_a_job_of_other_peers_wants_nothing_here(peer: Peer) -> None:
     peer.put(jobs.job_key("job-1"), msgspec.structs.replace(peer.job, peers=("other",)))
     assert peer.made().spec(peer.volume) is None

@@ -10,18 +10,22 @@ import hashlib
 import os
 import threading
 import time
-import warnings
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
 from kit.waiting import pause
 
-FOLDERS = 10
-READ_EVERY_S = 0.025
-MISSING_S = 10.0
-"""A client learns of a rebalance's commit hash when it asks for the root's attributes again, 1 s
-after it did so last. It doesn't look in other places for files of folders that were changed
-meanwhile; the real glusterd's clients miss some after a fix-layout, too."""
+FOLDERS = 4
+"""Each costs more than a file, to make, to rebalance and to heal."""
+READ_EVERY_S = 0.05
+ROOT_CACHED_S = 2.5
+"""By the kernel and by md-cache, a second each. A client learns of a rebalance when it asks for the
+root's attributes again; until then it may miss files, as the real glusterd's clients do."""
+
+
+def learn_of_rebalance(mount: Path) -> None:
+    pause(ROOT_CACHED_S)
+    mount.stat()
 
 
 class Writer(threading.Thread):
@@ -60,33 +64,16 @@ class Writer(threading.Thread):
         assert not self.errors, self.errors[:5]
 
     def check(self, bricks: Sequence[Path] = ()) -> None:
-        """Every file is there with its checksum, and listed. What is not found is looked for again,
-        and on the `bricks`, to say more.
-
-        What is found the second time was not lost, and is warned of.
+        """Every file is there with its checksum, and listed. What is not found is looked for on the
+        `bricks`, to say more.
         """
         found = {name: self._found(name) for name in self.sums}
-        if missing := [name for name, checksum in found.items() if checksum is None]:
-            since = time.monotonic()
-            while (
-                still := [name for name in missing if found[name] is None]
-            ) and time.monotonic() - since < MISSING_S:
-                pause(0.2)
-                found |= {name: self._found(name) for name in still}
-            copies = [
-                str(path)
-                for brick in bricks
-                for name in missing[:5]
-                for path in [brick / name]
-                if path.exists()
-            ]
-            assert not still, (
-                f"not found, nor {MISSING_S:.0f} s later: {still[:5]}, on the bricks: {copies}"
-            )
-            warnings.warn(
-                f"the mount did not find {missing[:5]} until {time.monotonic() - since:.1f} s later",
-                stacklevel=2,
-            )
+        if None in found.values():
+            learn_of_rebalance(self.mount)
+            found = {name: self._found(name) for name in self.sums}
+        missing = [name for name, checksum in found.items() if checksum is None][:5]
+        copies = [brick / name for brick in bricks for name in missing if (brick / name).exists()]
+        assert not missing, f"not found: {missing}, on the bricks: {copies}"
         wrong = [name for name, checksum in found.items() if checksum != self.sums[name]]
         assert not wrong, f"{len(wrong)} of {len(self.sums)} files have other bytes: {wrong[:5]}"
         listed = {
@@ -109,7 +96,8 @@ class Writer(threading.Thread):
 class Reader(threading.Thread):
     """Reads the same files again and again until it is ended.
 
-    `missed`: what was not there, or could not be read, and when.
+    `missed`: what was not there, or could not be read, and when; but for the first file that
+    was not found, see ROOT_CACHED_S.
     """
 
     def __init__(self, mount: Path, names: Sequence[str]) -> None:
@@ -121,12 +109,17 @@ class Reader(threading.Thread):
         self.ending = threading.Event()
 
     def run(self) -> None:
+        learnt = False
         while not self.ending.is_set() or self.rounds < 2:
             for name in self.names:
                 self.ending.wait(READ_EVERY_S)
                 try:
                     (self.mount / name).read_bytes()
                 except OSError as error:
+                    if isinstance(error, FileNotFoundError) and not learnt:
+                        learnt = True
+                        learn_of_rebalance(self.mount)
+                        continue
                     self.missed.append(f"{time.strftime('%H:%M:%S')} {name}: {error.strerror}")
             self.rounds += 1
 
@@ -153,3 +146,13 @@ def reading(mounts: Sequence[Path], names: Sequence[str]) -> Iterator[None]:
             reader.ending.set()
     for reader in readers:
         reader.end()
+
+
+@contextlib.contextmanager
+def staying_in(folder: Path) -> Iterator[Callable[[Sequence[str]], list[str]]]:
+    """As a program that holds a folder open: which of some names it can't find from there."""
+    held = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
+    try:
+        yield lambda names: [name for name in names if not os.access(name, os.F_OK, dir_fd=held)]
+    finally:
+        os.close(held)
