@@ -32,7 +32,7 @@ from gd2raft.process.mount import forget_mounts
 from gd2raft.rpc.errors import RpcError
 from gd2raft.store.interface import StoreError
 from gd2raft.store.raft.errors import StorageError
-from gd2raft.tasks import cancel_tasks, wait_event
+from gd2raft.tasks import Tasks, cancel_tasks, loop_time, wait_event
 
 log = structlog.get_logger("daemon")
 
@@ -48,7 +48,7 @@ class Daemon:
         self._supervisor = supervisor()
         self._stop = asyncio.Event()
         self._failure: str | None = None
-        self._tasks: set[asyncio.Task[None]] = set()
+        self._tasks = Tasks()
         self._lock_file: int | None = None
         self._to_close: list[Any] = []  # parts, the first one last
 
@@ -139,7 +139,7 @@ class Daemon:
         others are given a moment to say whether this peer runs already.
         """
         await wait_event(self.pool.member.became_current, ALONE_S)
-        while parts.duplicates.suspected(asyncio.get_running_loop().time()) and not (
+        while parts.duplicates.suspected(loop_time()) and not (
             self.pool.current or self._stop.is_set()
         ):
             await wait_event(self._stop, 0.1)
@@ -167,12 +167,9 @@ class Daemon:
             os.close(self._lock_file)
 
     def _spawn(self, work: Coroutine[Any, Any, None]) -> None:
-        task = asyncio.create_task(work)
-        self._tasks.add(task)
-        task.add_done_callback(self._ended)
+        self._tasks.spawn(work).add_done_callback(self._ended)
 
     def _ended(self, task: asyncio.Task[None]) -> None:
-        self._tasks.discard(task)
         if not task.cancelled() and (error := task.exception()) is not None:
             log.error("a background task of the daemon failed", exc_info=error)
             self.stop(f"a background task of the daemon failed: {error}")

@@ -23,7 +23,7 @@ from gd2raft.core.kv import Event, Expect
 from gd2raft.core.plan import CommandError, Request, make_commit, put
 from gd2raft.membership import Membership
 from gd2raft.store.interface import StoreError
-from gd2raft.tasks import cancel_tasks, wait_event
+from gd2raft.tasks import Worker, loop_time, wait_event
 
 EVERY_S = 5.0
 TELL_EVERY_S = 30.0
@@ -52,7 +52,7 @@ R = TypeVar("R", bound=model.Record)
 log = structlog.get_logger("evacuation")
 
 
-class Evacuation:
+class Evacuation(Worker):
     def __init__(
         self,
         *,
@@ -69,14 +69,10 @@ class Evacuation:
         self._failed: set[str] = set()  # ids of devices
         self._filling: set[str] = set()  # keys of spaces
         self._wake = asyncio.Event()
-        self._task: asyncio.Task[None] | None = None
 
-    def start(self) -> None:
+    def start(self) -> asyncio.Task[None]:
         self.on_events(None)
-        self._task = asyncio.create_task(self._run(), name="evacuation")
-
-    async def close(self) -> None:
-        await cancel_tasks(self._task)
+        return super().start()
 
     def on_events(self, events: Sequence[Event] | None) -> None:
         """The state changed (None: anything may have).
@@ -165,7 +161,7 @@ class Evacuation:
     async def _tell(
         self, key: str, volume: model.Volume, number: int, peers: Sequence[str]
     ) -> None:
-        now = asyncio.get_running_loop().time()
+        now = loop_time()
         if now - self._told.setdefault(key, now) >= TELL_EVERY_S:
             self._told = {k: at for k, at in self._told.items() if k in self._filling} | {key: now}
             await self._heal(volume, number, peers)

@@ -14,21 +14,22 @@ from typing import Any
 
 from gd2raft.core import model
 from gd2raft.store.interface import Store
+from gd2raft.tasks import Tasks
 from gd2raft.transaction.messages import Done
 
 
 class EarlyDetach:
     def __init__(self) -> None:
-        self._running: set[asyncio.Task[Done]] = set()
+        self._running = Tasks()
 
     async def answer(self, store: Store, peer_id: str, detach: Coroutine[Any, Any, Done]) -> Done:
         """Returns when the peer's record is gone from this peer's state; `detach` goes on.
 
         Raises what that raises before.
         """
-        running, changed = asyncio.create_task(detach, name="detach"), asyncio.Event()
-        self._running.add(running)
-        running.add_done_callback(self._forget)
+        running, changed = self._running.spawn(detach, "detach"), asyncio.Event()
+        # the leader has logged what it raises later
+        running.add_done_callback(lambda _: running.cancelled() or running.exception())
         running.add_done_callback(lambda _: changed.set())
         with contextlib.closing(store.watch(model.PEERS)) as watch:
             watch.tell(changed.set)
@@ -43,8 +44,3 @@ class EarlyDetach:
         """Returns when all leavers have been told: one of them may be probed next."""
         if self._running:
             await asyncio.wait(self._running)
-
-    def _forget(self, running: asyncio.Task[Done]) -> None:
-        self._running.discard(running)
-        if not running.cancelled():
-            running.exception()  # the leader has logged it

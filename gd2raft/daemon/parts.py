@@ -6,13 +6,12 @@ in `_connect` if it has `handlers()`, follows the state or has work of its own.
 
 from __future__ import annotations
 
-import asyncio
 import random
 import secrets
 import socket
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import Any, Protocol
+from typing import Any
 
 import structlog
 
@@ -72,18 +71,11 @@ from gd2raft.steps import notes
 from gd2raft.steps.registry import steps
 from gd2raft.sunrpc.brickop import BrickOpClient
 from gd2raft.sunrpc.server import SunRpcServer
+from gd2raft.tasks import loop_time
 from gd2raft.transaction.step_locks import StepLocks
 from gd2raft.transaction.step_runner import StepRunner
 from gd2raft.transaction.undo_worker import UndoWorker
 from gd2volgen.tables import option_table
-
-
-class Worker(Protocol):
-    """A part with work of its own. It is started once this peer is sure to run only here."""
-
-    def start(self) -> None: ...
-
-    async def close(self) -> None: ...
 
 
 class Parts:
@@ -357,7 +349,8 @@ class Parts:
             Listener.of(heap.Trim().later, model.PEERS),
             Listener.of(self.observer.on_events, *Observer.about),
         ]
-        self.workers: list[Worker] = [
+        # started once this peer is sure to run only here
+        self.workers: list[Any] = [
             self.gluster,
             self.hooks,
             self.quorum,
@@ -399,7 +392,7 @@ class Parts:
     def _refused(self, error: HelloRefused | RemoteError) -> None:
         if is_too_old(self.pool.peer_id, error.code, error.message):
             self._stop(error.message)
-        if error.code == RUNS_TWICE and self.duplicates.refused(asyncio.get_running_loop().time()):
+        if error.code == RUNS_TWICE and self.duplicates.refused(loop_time()):
             self._stop(error.message)
 
     def _shown(self) -> Shown:

@@ -55,7 +55,7 @@ from gd2raft.store.interface import NoQuorum, StoreError
 from gd2raft.store.interface import OutcomeUnknown as StoreOutcomeUnknown
 from gd2raft.store.interface import Watch as StoreWatch
 from gd2raft.store.raft import snapshot
-from gd2raft.tasks import wait_event
+from gd2raft.tasks import loop_time, wait_event
 from gd2raft.transaction.messages import Done
 from gd2raft.transaction.results import unavailable
 from gd2raft.transaction.wait_for_revision import ON_ITS_WAY_S, expected
@@ -145,7 +145,7 @@ class DaemonApi:
             request_id=str(uuid.uuid4()),
             user=user,
             timeout_s=ADD_PEER_S,
-            received=asyncio.get_running_loop().time(),
+            received=loop_time(),
         )
         await self.run(
             "peer-add" if isinstance(request, PeerAdd) else "peer-replace", request, context
@@ -164,11 +164,8 @@ class DaemonApi:
     async def settled(self) -> None:
         await self._pool.switched()
         member = self._pool.member
-        if member.current:
-            return
-        with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout_at(member.began_at + SETTLE_S):
-                await member.became_current.wait()
+        if not member.current:
+            await wait_event(member.became_current, member.began_at + SETTLE_S - loop_time())
 
     def online(self) -> Mapping[str, int]:
         me = self.peer_id
@@ -268,7 +265,7 @@ class DaemonApi:
         if isinstance(request, PeerAdd) and not context.shows_warnings:
             request = request.not_awaited()
         await self._network.check(request)
-        left = context.timeout_s - (asyncio.get_running_loop().time() - context.received)
+        left = context.timeout_s - (loop_time() - context.received)
         try:
             done = await self._pool.member.initiator.run(
                 command,

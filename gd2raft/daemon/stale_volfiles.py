@@ -19,7 +19,7 @@ from gd2raft.gluster.volfile_server import is_of_mount, volume_of
 from gd2raft.membership import Membership
 from gd2raft.peers.peer_client import PeerClient
 from gd2raft.sunrpc.server import SunRpcServer
-from gd2raft.tasks import cancel_tasks
+from gd2raft.tasks import Worker
 
 ASK = "revision"
 ASK_S, LOOK_EVERY_S = 2.0, 2.0
@@ -28,16 +28,12 @@ OF_CLIENT = "client/"
 log = structlog.get_logger("gluster")
 
 
-class StaleVolfiles:
+class StaleVolfiles(Worker):
     def __init__(self, membership: Membership, peers: PeerClient, server: SunRpcServer) -> None:
         self._membership = membership
         self._peers = peers
         self._server = server
-        self._task: asyncio.Task[None] | None = None
         self._logged: set[str] = set()
-
-    async def close(self) -> None:
-        await cancel_tasks(self._task)
 
     async def answer(
         self, _here: object, volume: model.Volume, _: Mapping[str, Any]
@@ -49,11 +45,10 @@ class StaleVolfiles:
         """Whether who asks for this volfile has to be hung up on."""
         if not is_of_mount(key):
             return False
-        if self._task is None or self._task.done():
-            self._task = asyncio.create_task(self._watch(), name="stale volfiles")
+        self.start()
         return await self._is_stale(volume_of(key))
 
-    async def _watch(self) -> None:
+    async def _run(self) -> None:
         """As long as anything is connected: a peer at rest is not woken for it."""
         while self._server.connected:
             await asyncio.sleep(LOOK_EVERY_S)

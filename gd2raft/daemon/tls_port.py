@@ -22,6 +22,7 @@ from gd2raft.core.addresses import canonical
 from gd2raft.gluster import tls_files
 from gd2raft.port_mux import PEEK_BYTES, classify
 from gd2raft.rpc.opening import alert_of
+from gd2raft.tasks import loop_time
 
 DECIDE_S = 10.0
 HELLO_BYTES_MAX = 1 << 14
@@ -85,7 +86,7 @@ class TlsPort:
             if asked in map(canonical, self._tls.hosts()):
                 # a hello tells no address, and NAT may have changed the one that was dialled
                 cause = NOT_VALID_YET if name else ADDRESS_OR_CLOCK
-        now = asyncio.get_running_loop().time()
+        now = loop_time()
         if cause in self._logged_at and now < self._logged_at[cause] + LOG_EVERY_S:
             return
         self._logged_at[cause] = now

@@ -19,7 +19,7 @@ from gd2raft.gluster.diagnostics.self_heal import indexed
 from gd2raft.membership import Membership
 from gd2raft.process import ProcessManager
 from gd2raft.sunrpc.brickop import BrickOpClient, BrickOpFailed, HealOp
-from gd2raft.tasks import cancel_tasks
+from gd2raft.tasks import cancel_tasks, loop_time
 
 FIRST_S, MOST_S = 2.0, 60.0
 EMPTY_ROUNDS = 3
@@ -44,9 +44,8 @@ class HealTrigger:
         await cancel_tasks(*self._tasks.values())
 
     async def _keep(self, name: str) -> None:
-        loop = asyncio.get_running_loop()
-        deadline, wait_s, before, empty = loop.time() + GIVE_UP_S, FIRST_S, -1, 0
-        while loop.time() < deadline and empty < EMPTY_ROUNDS:
+        deadline, wait_s, before, empty = loop_time() + GIVE_UP_S, FIRST_S, -1, 0
+        while loop_time() < deadline and empty < EMPTY_ROUNDS:
             await asyncio.sleep(wait_s)
             volume = self._membership.view().volume(name)
             if volume is None or volume.state is not model.VolumeState.STARTED:

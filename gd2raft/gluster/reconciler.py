@@ -31,7 +31,7 @@ from gd2raft.process import BrickSpec, ProcessManager, ServiceSpec
 from gd2raft.process.mount import MountPlace
 from gd2raft.sunrpc.brickop import BrickOpClient, BrickOpFailed, StatusOf
 from gd2raft.sunrpc.server import SunRpcServer
-from gd2raft.tasks import cancel_tasks
+from gd2raft.tasks import Worker, loop_time
 
 BREATH_S = 0.01
 """The answer to the client goes first, and changes that come together are followed together.
@@ -48,7 +48,7 @@ CLIENTS_POLL_S = 0.2
 log = structlog.get_logger("gluster")
 
 
-class Reconciler:
+class Reconciler(Worker):
     """Keeps this peer's processes as the state says.
 
     `host`: the address that bricks and services reach this daemon at and listen on. `misplaced`: no
@@ -113,16 +113,15 @@ class Reconciler:
         )
         self.crawls = Crawls(workdir / CRAWL_NOTES, mounts, self.volfiles.crawl_key)
         self._volume_of: dict[str, str] = {}  # key of a process that was wanted -> its volume
-        self._task: asyncio.Task[None] | None = None
 
     # following the state
 
-    def start(self) -> None:
+    def start(self) -> asyncio.Task[None]:
         if self._membership.view().reader.get(model.VOLUMES_GUARD) is None:
             self._keep_unknown()
-        self._task = asyncio.create_task(self._run(), name="gluster follows the state")
         self._everything = True
         self._wake.set()
+        return super().start()
 
     def _keep_unknown(self) -> None:
         """A state that never had a volume can't say that one is to end: it may be a new one, where
@@ -136,7 +135,7 @@ class Reconciler:
             )
 
     async def close(self) -> None:
-        await cancel_tasks(self._task)
+        await super().close()
         await self.rebalances.close()
         await self.crawls.close()
 
@@ -290,9 +289,8 @@ class Reconciler:
         """End a brick that its volume is without: its clients are told already, and get some time
         to go by themselves.
         """
-        loop = asyncio.get_running_loop()
-        deadline = loop.time() + min(CLIENTS_GO_S, timeout_s / 2)
-        while loop.time() < deadline and await self._clients_of(volume, path):  # noqa: ASYNC110
+        deadline = loop_time() + min(CLIENTS_GO_S, timeout_s / 2)
+        while loop_time() < deadline and await self._clients_of(volume, path):  # noqa: ASYNC110
             await asyncio.sleep(CLIENTS_POLL_S)
         self._desired.released.add(path)
         await self.follow()

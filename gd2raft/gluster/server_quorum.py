@@ -15,14 +15,14 @@ import structlog
 from gd2raft.core import model, takeover
 from gd2raft.core.server_quorum import RATIO, Judge, Standing, asks, needed
 from gd2raft.membership import Membership
-from gd2raft.tasks import cancel_tasks
+from gd2raft.tasks import Worker, loop_time
 
 LOOK_EVERY_S = 1.0
 
 log = structlog.get_logger("quorum")
 
 
-class ServerQuorum:
+class ServerQuorum(Worker):
     """`live`: ids of the peers that this peer can count on; `running`: whether the brick at a path
     is online here; `on_change`: bricks may have to stop or start.
     """
@@ -42,13 +42,6 @@ class ServerQuorum:
         self._standing: Standing | None = None  # None: nobody has asked
         self.stopped: frozenset[str] = frozenset()
         """Paths of bricks that must not run; also by an old state, since a peer that is cut off has no other."""
-        self._task: asyncio.Task[None] | None = None
-
-    def start(self) -> None:
-        self._task = asyncio.create_task(self._run(), name="server quorum")
-
-    async def close(self) -> None:
-        await cancel_tasks(self._task)
 
     def decide(self, volumes: Sequence[model.Volume]) -> None:
         """`volumes`: all that are started and have bricks here."""
@@ -91,7 +84,7 @@ class ServerQuorum:
             len(self._live() & members),
             needed(len(members), self._membership.view().global_options().get(RATIO)),
         )
-        standing = self._judge.note(uncounted or live >= least, asyncio.get_running_loop().time())
+        standing = self._judge.note(uncounted or live >= least, loop_time())
         if standing is not self._standing:
             self._standing = standing
             tell = log.warning if standing is Standing.LOST else log.info

@@ -17,6 +17,7 @@ from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.dispatch import Handlers
 from gd2raft.rpc.errors import RpcRefusal
 from gd2raft.rpc.fields import PAYLOAD_BYTES_MAX
+from gd2raft.tasks import loop_time
 
 WAITING_MAX = 256
 MADE_MAX = 256
@@ -51,10 +52,9 @@ class VolfileWatch:
         self, connection: Connection, query: methods.VolfileQuery
     ) -> methods.Volfile:
         """Raises RpcRefusal."""
-        loop = asyncio.get_running_loop()
-        deadline = loop.time() + query.wait_ms / 1000
+        deadline = loop_time() + query.wait_ms / 1000
         while (found := self._find(query.volume)).digest == query.known:
-            if not await self._change(query.volume, deadline - loop.time()):
+            if not await self._change(query.volume, deadline - loop_time()):
                 return methods.Volfile(found.digest, self._membership.store.revision, b"")
         return found
 

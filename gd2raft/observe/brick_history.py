@@ -16,7 +16,7 @@ from gd2raft.core import model, throughput
 from gd2raft.core.throughput import SLOT_S, SLOTS_KEPT, Load
 from gd2raft.membership import Membership
 from gd2raft.rest.backend import Answered
-from gd2raft.tasks import cancel_tasks
+from gd2raft.tasks import Worker
 
 AskHere = Callable[[str, str, Mapping[str, Any]], Awaitable[Answered]]
 """(volume, ask of gluster/diagnostics, arguments) -> this peer's answer."""
@@ -36,7 +36,7 @@ class _Brick:
         self._at = now
 
 
-class BrickHistory:
+class BrickHistory(Worker):
     """start(), then changed() when a volume may have."""
 
     def __init__(self, membership: Membership, ask: AskHere) -> None:
@@ -44,13 +44,6 @@ class BrickHistory:
         self._ask = ask
         self._bricks: dict[str, _Brick] = {}
         self._wake = asyncio.Event()
-        self._task: asyncio.Task[None] | None = None
-
-    def start(self) -> None:
-        self._task = asyncio.create_task(self._run(), name="history of bricks")
-
-    async def close(self) -> None:
-        await cancel_tasks(self._task)
 
     def changed(self) -> None:
         self._wake.set()

@@ -19,7 +19,7 @@ from gd2raft.core.webhooks import REACHED, Hook, Reached, Webhook, body_of, miss
 from gd2raft.membership import Membership
 from gd2raft.rest.webhooks import NotTaken, Sender, load_client
 from gd2raft.store.interface import StoreError
-from gd2raft.tasks import cancel_tasks, wait_event
+from gd2raft.tasks import Worker, wait_event
 
 FORGET_S = 10.0
 SAVE_S = 2.0
@@ -31,21 +31,17 @@ FAILING_S = 30.0
 log = structlog.get_logger("webhooks")
 
 
-class Delivery:
+class Delivery(Worker):
     """start(), then wake() when events or webhooks changed, or who leads."""
 
     def __init__(self, membership: Membership) -> None:
         self._membership = membership
         self._receivers: dict[Webhook, _Receiver] = {}
         self._forgot_at = 0.0
-        self._task: asyncio.Task[None] | None = None
         self._wake = asyncio.Event()
 
-    def start(self) -> None:
-        self._task = asyncio.create_task(self._run(), name="webhooks")
-
     async def close(self) -> None:
-        await cancel_tasks(self._task)
+        await super().close()
         await self._follow([])
 
     def prepare(self) -> None:
@@ -106,7 +102,7 @@ def _expect(item: Versioned | None, webhook: Webhook) -> Expect:
     return Expect(REACHED + webhook.url, ABSENT if item is None else item.modified)
 
 
-class _Receiver:
+class _Receiver(Worker):
     """One webhook, sent to by a task of its own: whoever is slow or dead keeps nobody else waiting."""
 
     def __init__(self, membership: Membership, hook: Hook) -> None:
@@ -117,10 +113,7 @@ class _Receiver:
         self._pause_s = RETRY_S
         self._saved_at = 0.0
         self._failed_at = 0.0  # the first time since it took an event
-        self._task = asyncio.create_task(self._run(), name="webhook")
-
-    async def close(self) -> None:
-        await cancel_tasks(self._task)
+        self.start()
 
     def _stored(self) -> Reached | None:
         """None: the webhook is gone."""

@@ -30,7 +30,7 @@ from gd2raft.observe.notebook import Notebook
 from gd2raft.observe.outage_check import AskClients, OutageCheck
 from gd2raft.sunrpc.addresses import normalised
 from gd2raft.sunrpc.server import SunRpcServer
-from gd2raft.tasks import cancel_tasks
+from gd2raft.tasks import Worker
 
 PER_SECOND_MAX = 200
 SENDERS_S = 0.05
@@ -43,7 +43,7 @@ REFRESH_S = 15.0
 log = structlog.get_logger("events")
 
 
-class GlusterEvents(asyncio.DatagramProtocol):
+class GlusterEvents(Worker, asyncio.DatagramProtocol):
     def __init__(
         self,
         membership: Membership,
@@ -67,12 +67,8 @@ class GlusterEvents(asyncio.DatagramProtocol):
         self._graph_changed: dict[str, float] = {}  # by volume, for the datagrams of one second
         self._settling: dict[Subject, Settling] = {}
         self._transport: asyncio.DatagramTransport | None = None
-        self._task: asyncio.Task[None] | None = None
 
-    def start(self) -> None:
-        self._task = asyncio.create_task(self._listen(), name="events of GlusterFS")
-
-    async def _listen(self) -> None:
+    async def _run(self) -> None:
         loop = asyncio.get_running_loop()
         try:
             self._transport, _ = await loop.create_datagram_endpoint(
@@ -87,7 +83,7 @@ class GlusterEvents(asyncio.DatagramProtocol):
             )
 
     async def close(self) -> None:
-        await cancel_tasks(self._task)
+        await super().close()
         if self._timer is not None:
             self._timer.cancel()
         if self._transport is not None:

@@ -21,7 +21,7 @@ from gd2raft.observe.brick_pulse import Pulse
 from gd2raft.observe.disk_watch import CertificateEnds, DiskWatch, Notices
 from gd2raft.observe.notebook import Notebook
 from gd2raft.process import ProcessManager
-from gd2raft.tasks import cancel_tasks, wait_event
+from gd2raft.tasks import cancel_tasks, loop_time, wait_event
 
 SHARE_MAX = 0.05
 """Of the daemon's time: a look goes through all its volumes, and each change asks for one."""
@@ -189,7 +189,7 @@ class LocalWatch:
         if status.online:
             self._missed.pop(key, None)
             return False
-        now = asyncio.get_running_loop().time()
+        now = loop_time()
         since = self._missed.setdefault(key, now)
         return was or bool(status.last_error) or now - since >= START_S
 

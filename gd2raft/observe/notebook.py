@@ -22,7 +22,7 @@ from gd2raft.core.events import Event
 from gd2raft.core.kv import Commit, Put
 from gd2raft.membership import Membership
 from gd2raft.store.interface import StoreError
-from gd2raft.tasks import cancel_tasks
+from gd2raft.tasks import Worker
 
 EVERY_S = 0.5
 BURST = 10
@@ -34,7 +34,7 @@ AT_ONCE_MAX = 200
 log = structlog.get_logger("events")
 
 
-class Notebook:
+class Notebook(Worker):
     def __init__(self, membership: Membership) -> None:
         self._membership = membership
         self._waiting: list[Event] = []
@@ -43,13 +43,6 @@ class Notebook:
         self._numbers = itertools.count()
         self._instance = secrets.token_hex(6)
         self._wake = asyncio.Event()
-        self._task: asyncio.Task[None] | None = None
-
-    def start(self) -> None:
-        self._task = asyncio.create_task(self._run(), name="events")
-
-    async def close(self) -> None:
-        await cancel_tasks(self._task)
 
     def note(self, *noted: Event) -> None:
         self._waiting += noted

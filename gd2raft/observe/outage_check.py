@@ -14,7 +14,7 @@ from gd2raft.core import model, reachability
 from gd2raft.core.gluster_events import Subject, bricks_of, is_intact
 from gd2raft.core.reachability import VolumeClients
 from gd2raft.membership import Membership
-from gd2raft.tasks import cancel_tasks
+from gd2raft.tasks import Worker
 
 AFTER_S = (0.0, 5.0, 50.0)
 """At once; when the client has asked for the bricks' ports again; when they have given up a
@@ -27,7 +27,7 @@ AskClients = Callable[[Sequence[str], model.Volume], Awaitable[Mapping[str, Volu
 """Ids of peers -> what each knows of the volume's clients."""
 
 
-class OutageCheck:
+class OutageCheck(Worker):
     """`confirmed` is called for a subject that has too few bricks."""
 
     def __init__(
@@ -37,17 +37,12 @@ class OutageCheck:
         self._ask = ask
         self._confirmed = confirmed
         self._due: dict[Subject, list[float]] = {}
-        self._task: asyncio.Task[None] | None = None
 
     def suspect(self, subject: Subject) -> None:
         """Not a mount on a peer: bricks see that peer's services at the same address."""
         if reachability.is_outside(self._membership.view(), subject.host):
             self._due[subject] = [time.monotonic() + after_s for after_s in AFTER_S]
-            if self._task is None or self._task.done():
-                self._task = asyncio.create_task(self._run(), name="outage check")
-
-    async def close(self) -> None:
-        await cancel_tasks(self._task)
+            self.start()
 
     async def _run(self) -> None:
         while self._due:

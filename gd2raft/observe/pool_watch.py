@@ -15,7 +15,7 @@ from gd2raft.core.kv import Event as Change
 from gd2raft.membership import Membership
 from gd2raft.observe.notebook import Notebook
 from gd2raft.observe.quorum_alarm import raise_alarm
-from gd2raft.tasks import cancel_tasks, wait_event
+from gd2raft.tasks import Worker, cancel_tasks, wait_event
 
 OFFLINE_MAX = 2000
 """So many are noted with their time and an event: more would not fit into a value of the store."""
@@ -42,7 +42,7 @@ def nobody_led(listed: Sequence[events.Listed], since: float) -> bool:
     return False
 
 
-class PoolWatch:
+class PoolWatch(Worker):
     """`leads_now`: called when this peer begins to lead, or ends to."""
 
     def __init__(
@@ -60,10 +60,6 @@ class PoolWatch:
         self._stored: object = None
         self._wake = asyncio.Event()
         self._alarm: asyncio.Task[None] | None = None
-        self._task: asyncio.Task[None] | None = None
-
-    def start(self) -> None:
-        self._task = asyncio.create_task(self._run(), name="pool watch")
 
     async def close(self) -> None:
         await cancel_tasks(self._task, self._alarm)

@@ -10,7 +10,7 @@ import structlog
 
 from gd2raft.core.membership import STABLE_S, Candidate, VotersWished, next_voter_change
 from gd2raft.store.interface import StoreError
-from gd2raft.tasks import cancel_tasks, wait_event
+from gd2raft.tasks import Worker, wait_event
 
 EVERY_S = 1.0
 """While this peer leads others: who comes and goes is seen by looking.
@@ -46,7 +46,7 @@ class Lead(Protocol):
     async def lag(self, peer_id: str) -> int: ...
 
 
-class Autopilot:
+class Autopilot(Worker):
     def __init__(
         self, voting: Voting, lead: Lead, peer_id: str, wished: Callable[[], VotersWished]
     ) -> None:
@@ -54,18 +54,11 @@ class Autopilot:
         self._lead = lead
         self._peer_id = peer_id
         self._wished = wished
-        self._task: asyncio.Task[None] | None = None
         self._busy = asyncio.Lock()
         self._leaving: set[str] = set()
         self._wake = asyncio.Event()
         # who was online when nothing was left to change, not even by waiting
         self._settled: frozenset[str] | None = None
-
-    def start(self) -> None:
-        self._task = asyncio.create_task(self._run(), name="autopilot")
-
-    async def close(self) -> None:
-        await cancel_tasks(self._task)
 
     def wake(self) -> None:
         self._settled = None

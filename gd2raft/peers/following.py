@@ -5,7 +5,6 @@ The Guide and the Sink of replication/follower.py, which holds the connection.
 
 from __future__ import annotations
 
-import asyncio
 import random
 from collections.abc import Callable, Sequence
 from typing import Protocol
@@ -26,6 +25,7 @@ from gd2raft.rpc.pool import ConnectionPool
 from gd2raft.store.raft.log import Entry
 from gd2raft.store.raft.raft_store import RaftStore
 from gd2raft.store.state_watch import StateWatch
+from gd2raft.tasks import loop_time
 
 ELECTION_S = 1.0
 """So long a voter without a leader dials nobody: the handshakes would delay the election."""
@@ -62,7 +62,6 @@ class Following:
         self._watch = watch
         self._connections = connections
         self._detached = detached
-        self._now = asyncio.get_running_loop().time
         self._leaderless_since: float | None = None
         self._chance = random.Random()
         self.leads = member.leads
@@ -88,8 +87,8 @@ class Following:
         if status.leader:
             self._leaderless_since = None
             return None if status.leader == me else [status.leader]
-        self._leaderless_since = self._leaderless_since or self._now()
-        if self._now() - self._leaderless_since < ELECTION_S:
+        self._leaderless_since = self._leaderless_since or loop_time()
+        if loop_time() - self._leaderless_since < ELECTION_S:
             return None
         voters = sorted({*status.voters} - {me})
         rest = sorted(self._member.members() - {me, *voters})
@@ -136,7 +135,7 @@ class Following:
         return self._store.last_applied
 
     def below(self) -> frozenset[str]:
-        return self._online.liveness.below(self._now())
+        return self._online.liveness.below(loop_time())
 
     # what it hears
 
@@ -152,10 +151,10 @@ class Following:
 
     def heard(self, state: methods.PoolState | None) -> None:
         if state is None:
-            if not self.votes() and self._online.is_old(self._now()):
+            if not self.votes() and self._online.is_old(loop_time()):
                 self._member.log.note_leader("", 0, False)
             return
-        self._online.hear(state, self._now())
+        self._online.hear(state, loop_time())
         self._member.standing.name((state.leader, *state.voters))
         if not self.votes():
             self._member.log.note_leader(state.leader, state.term, state.quorum)

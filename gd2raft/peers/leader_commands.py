@@ -18,6 +18,7 @@ from gd2raft.peers.autopilot import Autopilot
 from gd2raft.peers.peer_client import PeerClient
 from gd2raft.peers.store_backend import PoolStore
 from gd2raft.store.interface import StoreError
+from gd2raft.tasks import loop_time
 from gd2raft.transaction.leader import LeaderEngine
 from gd2raft.transaction.messages import CommandCall, Done, NotLeader
 
@@ -72,7 +73,7 @@ class LeaderCommands:
         if peer.id in view.online and not await self._answers(peer):
             # The lease of one that has just died runs on for some seconds. It has a moment left to
             # show that it is there, as when its connection breaks.
-            self._liveness.lost(peer.id, asyncio.get_running_loop().time())
+            self._liveness.lost(peer.id, loop_time())
             await asyncio.sleep(LOST_GRACE_S)
             view.online = self._membership.online()
         check_lost(view, peer)

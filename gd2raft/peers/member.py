@@ -54,7 +54,7 @@ from gd2raft.steps.registry import abilities, steps
 from gd2raft.store.interface import StoreError
 from gd2raft.store.raft.raft_store import RaftStore
 from gd2raft.store.state_watch import StateWatch
-from gd2raft.tasks import cancel_tasks
+from gd2raft.tasks import cancel_tasks, loop_time
 from gd2raft.transaction.initiator import Initiator
 from gd2raft.transaction.leader import LeaderEngine
 from gd2raft.transaction.messages import StepCall
@@ -108,7 +108,7 @@ class Member:
     ) -> None:
         self.log: RaftStore | NoLog = log or NoLog()
         self.replicates = log is not None
-        self.began_at = asyncio.get_running_loop().time()
+        self.began_at = loop_time()
         self.became_current = asyncio.Event()
         """Set once this peer's state has been as new as the leader's: from then on it may stop what the state doesn't want."""
         self.identity = identity
@@ -148,7 +148,7 @@ class Member:
             transport.instance_of,
             lambda peer_id: self.view().peer(peer_id),
         )
-        self.upgrade = PoolUpgrade(self, self._now)
+        self.upgrade = PoolUpgrade(self, loop_time)
         self.engine = LeaderEngine(
             self,
             self._run_step,
@@ -288,7 +288,7 @@ class Member:
 
     def _note_membership(self, events: Sequence[Event] | None) -> None:
         """What happened to peers' records; None: anything may have."""
-        now, first, leads = self._now(), not self.member_list.known_since, self.leads()
+        now, first, leads = loop_time(), not self.member_list.known_since, self.leads()
         came, went = self.member_list.follow(events, now)
         # Who was edited may have moved, and where a newcomer is, another peer may have been missed.
         touched = came if events is None else {event.key[len(model.PEERS) :] for event in events}
@@ -343,7 +343,7 @@ class Member:
             if seen[:3] != before[:3]:
                 self.health_notices.forget()
             if begins:  # at once: commands that come now ask who is online
-                self.online_peers.take_over(status.voters, self._now())
+                self.online_peers.take_over(status.voters, loop_time())
                 self.followers.exit_check.suspect(self.online_peers.told_leader)
             log.info(
                 "raft" if self.replicates else "etcd",
@@ -416,7 +416,7 @@ class Member:
 
     def online(self) -> frozenset[str]:
         """The peers online, as the leader sees them; this peer always is."""
-        return self.online_peers.online(self._now(), leads=self.leads(), members=self.members)
+        return self.online_peers.online(loop_time(), leads=self.leads(), members=self.members)
 
     def soft_state(self) -> State:
         status = self.store.status()
@@ -428,7 +428,3 @@ class Member:
             status.voters or self.online_peers.told_voters,
             depth,
         )
-
-    @staticmethod
-    def _now() -> float:
-        return asyncio.get_running_loop().time()

@@ -12,6 +12,7 @@ from collections.abc import Sequence, Set
 
 from gd2raft.core import model
 from gd2raft.core.kv import Event
+from gd2raft.tasks import wait_event
 
 PEERS_GUARD = "peers"
 """Every change of a peer's record touches it."""
@@ -73,9 +74,6 @@ class MemberList:
             return True
         arrival = self._awaited.setdefault(peer_id, asyncio.Event())
         try:
-            async with asyncio.timeout(timeout_s):
-                return await arrival.wait()
-        except TimeoutError:
-            return False
+            return await wait_event(arrival, timeout_s)
         finally:
             self._awaited.pop(peer_id, None)

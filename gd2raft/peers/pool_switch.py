@@ -4,7 +4,6 @@ switch between one pool and another.
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import socket
 from collections.abc import Callable, Coroutine, Sequence
@@ -36,6 +35,7 @@ from gd2raft.store.raft.errors import WalCorrupt
 from gd2raft.store.raft.log import Entry
 from gd2raft.store.raft.raft_store import Links, RaftStore
 from gd2raft.store.raft.storage import WAL
+from gd2raft.tasks import Tasks, loop_time
 
 log = structlog.get_logger("pool")
 
@@ -66,7 +66,7 @@ class PoolSwitch:
         self._switched = switched
         self._spawn = spawn
         self._stop = stop
-        self._switches: set[asyncio.Task[None]] = set()  # the loop holds tasks only weakly
+        self._switches = Tasks()
         self._hint: CommitHint | None = None
         self._hint_waits = False
 
@@ -197,7 +197,7 @@ class PoolSwitch:
 
     def _muted(self) -> bool:
         """Others take this daemon for a second one of its peer."""
-        return self._duplicates.muted(asyncio.get_running_loop().time())
+        return self._duplicates.muted(loop_time())
 
     def _forgetful(self, peer_id: str, had: int, has: int) -> None:
         self.pool.member.health_notices.lost_log(peer_id, had, has)
@@ -272,9 +272,7 @@ class PoolSwitch:
         except BaseException:
             self.pool.switching.release()
             raise
-        task = asyncio.create_task(self._finish_switch(left), name="switch pools")
-        self._switches.add(task)
-        task.add_done_callback(self._switches.discard)
+        self._switches.spawn(self._finish_switch(left), "switch pools")
 
     async def begin_leaving(self) -> None:
         """Be a pool of one again, with a new identity: the old one may have voted, and must never

@@ -25,6 +25,7 @@ from gd2raft.rpc.errors import DialFailed, HelloRefused, RemoteError, RpcError
 from gd2raft.rpc.hello import H_CLOSED, H_NOT_GD2R, H_TLS, JoinDial
 from gd2raft.rpc.pool import ConnectionPool
 from gd2raft.steps.step import StepFailed
+from gd2raft.tasks import loop_time
 
 ASK_TIMEOUT_S = 5.0
 LOOKUP_S = 12.0
@@ -225,9 +226,9 @@ class Prober:
 
     async def wait_for(self, address: str, peer_id: str, revision: int, timeout_s: float) -> None:
         """Wait until the peer's state has the revision. Raises StepFailed."""
-        deadline = asyncio.get_running_loop().time() + timeout_s
+        deadline = loop_time() + timeout_s
         last, pause_s = "no answer yet", WELCOME_EVERY_S[0]
-        while asyncio.get_running_loop().time() < deadline:
+        while loop_time() < deadline:
             try:
                 state = await self._connections.call(
                     address, methods.PEER_STATE, methods.Empty(), 2.0, expect_peer_id=peer_id

@@ -11,7 +11,6 @@ While a pool is upgraded, clear text goes on beside TLS for the older daemons (c
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Iterable
 from typing import Any, Protocol
 
@@ -25,6 +24,7 @@ from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.hello import HelloInfo, Refusal, Verdict
 from gd2raft.rpc.link import Link
 from gd2raft.rpc.service import Method
+from gd2raft.tasks import loop_time
 
 OTHER_KEY = "other-key"
 CLEAR_TEXT = "clear-text"
@@ -102,7 +102,7 @@ class Standing:
         """A member says that these are members too: this peer's own state may be behind, and those
         who bring it the rest may be newer than it.
         """
-        now, members = asyncio.get_running_loop().time(), self._members.members()
+        now, members = loop_time(), self._members.members()
         for peer_id in peer_ids:
             if peer_id and peer_id not in members:
                 self._named[peer_id] = now + NAMED_S
@@ -124,7 +124,7 @@ class Standing:
         if not self._own.identity.joined_index:
             return True
         until = self._named.get(peer_id)
-        return until is not None and asyncio.get_running_loop().time() < until
+        return until is not None and loop_time() < until
 
 
 def _clear_text(record: model.Peer) -> str:

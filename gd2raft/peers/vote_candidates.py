@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import itertools
 from typing import Protocol
 
@@ -13,6 +12,7 @@ from gd2raft.membership import Membership
 from gd2raft.peers.member_list import MemberList
 from gd2raft.peers.peer_client import PeerClient
 from gd2raft.replication.feed import LARGE_POOL
+from gd2raft.tasks import loop_time
 
 UNKNOWN_LAG = 1 << 60
 
@@ -32,7 +32,7 @@ class VoteCandidates:
         self.leads, self.voters, self.online = member.leads, member.voters, member.online
 
     def candidates_for_vote(self) -> list[Candidate]:
-        now, liveness = asyncio.get_running_loop().time(), self._member.liveness
+        now, liveness = loop_time(), self._member.liveness
         since = self._member.member_list.known_since
         return [
             Candidate(

@@ -26,6 +26,7 @@ from gd2raft.process.ports import PortRange
 from gd2raft.process.spawn import Spawned, adopted
 from gd2raft.process.specs import BrickSpec, Log, Problem, ProcessStatus, ServiceSpec, Timing
 from gd2raft.process.supervisor import Shared, Supervisor, Terminate
+from gd2raft.tasks import wait_until
 
 _THREADS = 4
 _ADOPT_S = 60.0
@@ -167,12 +168,7 @@ class ProcessManager:
         changed = asyncio.Event()
         self._waiting.add(changed)
         try:
-            async with asyncio.timeout(timeout_s):
-                while not all(self._decided(key) for key in keys):
-                    changed.clear()
-                    await changed.wait()
-        except TimeoutError:
-            pass
+            await wait_until(lambda: all(map(self._decided, keys)), changed, timeout_s)
         finally:
             self._waiting.discard(changed)
         return [

@@ -26,7 +26,7 @@ from gd2raft.process.inherited import Inherited
 from gd2raft.process.ports import PortRange
 from gd2raft.process.spawn import Spawned, adopted, forget_files, spawn
 from gd2raft.process.specs import Log, Problem, ProcessStatus, Refusal, State, Timing
-from gd2raft.tasks import cancel_tasks
+from gd2raft.tasks import cancel_tasks, loop_time, wait_until
 
 Terminate = Callable[[str, str, float], Awaitable[object]]
 _STARTS_BEFORE_A_PROBLEM = 2  # one start may lose a race for its port
@@ -111,7 +111,7 @@ class Supervisor:
             if held.adopted
             else timing.sign_in_s
         )
-        self._deadline = self._now() + patience_s
+        self._deadline = loop_time() + patience_s
         if held.adopted:
             self._shared.log.info(
                 "process adopted", key=self.key, pid=held.pid, port=held.line.port, online=online
@@ -144,7 +144,7 @@ class Supervisor:
         if self.handle is not None and self._online_since:
             self._online_since = 0.0
             self._early = None
-            self._deadline = self._now() + self._shared.timing.leave_s
+            self._deadline = loop_time() + self._shared.timing.leave_s
             self._touch()
 
     def volfile_served(self) -> None:
@@ -216,7 +216,7 @@ class Supervisor:
             return "online" if self.online else "starting"
         if self.wanted is None or self.finished:
             return "down"
-        return "waiting" if self._backoff.left_s(self._now()) and not self._spawning else "starting"
+        return "waiting" if self._backoff.left_s(loop_time()) and not self._spawning else "starting"
 
     # the task
 
@@ -247,11 +247,11 @@ class Supervisor:
                 ),
                 None,
             )
-        elif left_s := self._backoff.left_s(self._now()):
+        elif left_s := self._backoff.left_s(loop_time()):
             await self._until(
                 lambda: (
                     self.handle is not None
-                    or not self._backoff.left_s(self._now())
+                    or not self._backoff.left_s(loop_time())
                     or self.wanted is None
                 ),
                 left_s,
@@ -268,7 +268,7 @@ class Supervisor:
             return self.told and not self._fits()
 
         if (
-            await self._until(changed, None if online else self._deadline - self._now())
+            await self._until(changed, None if online else self._deadline - loop_time())
             or handle is None
         ):
             return
@@ -414,7 +414,7 @@ class Supervisor:
         )
 
     def _fail(self, cause: str, **fields: object) -> None:
-        now, ran_s = self._now(), 0.0
+        now, ran_s = loop_time(), 0.0
         if self._online_at is None:
             self._failed_starts += 1
         else:
@@ -431,7 +431,7 @@ class Supervisor:
         if not self._online_since and self.handle is not None:
             self._online_since = self._shared.clock()
             self._failed_starts = 0
-            self._online_at = self._now() if self._online_at is None else self._online_at
+            self._online_at = loop_time() if self._online_at is None else self._online_at
             self._shared.log.info(
                 "process online", key=self.key, pid=self.handle.pid, port=self.handle.line.port
             )
@@ -471,9 +471,6 @@ class Supervisor:
             or (status.online, status.pid, status.port) != (shown.online, shown.pid, shown.port),
         )
 
-    def _now(self) -> float:
-        return asyncio.get_running_loop().time()
-
     async def _listens(self, handle: Handle) -> bool:
         loop = asyncio.get_running_loop()
         found = await loop.run_in_executor(
@@ -483,14 +480,7 @@ class Supervisor:
 
     async def _until(self, condition: Callable[[], bool], timeout_s: float | None) -> bool:
         """False when the time has passed without it."""
-        try:
-            async with asyncio.timeout(timeout_s):
-                while not condition():
-                    self._wake.clear()
-                    await self._wake.wait()
-        except TimeoutError:
-            return False
-        return True
+        return await wait_until(condition, self._wake, timeout_s)
 
 
 def _drop(future: asyncio.Future[Spawned]) -> None:

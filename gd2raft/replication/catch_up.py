@@ -6,7 +6,6 @@ may be busy.
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 from collections.abc import Callable, Sequence
 
@@ -17,14 +16,14 @@ from gd2raft.rpc import methods
 from gd2raft.rpc.errors import RpcError
 from gd2raft.rpc.pool import ConnectionPool
 from gd2raft.store.raft.log import entries_of
-from gd2raft.tasks import cancel_tasks
+from gd2raft.tasks import Worker
 
 ASK_S = 2.0
 
 log = structlog.get_logger("missed")
 
 
-class Missed:
+class Missed(Worker):
     """`leader`: (id, address) of who leads now, ("", "") when nobody is known to."""
 
     def __init__(
@@ -36,7 +35,6 @@ class Missed:
         self._sink = sink
         self._leader = leader
         self._connections = connections
-        self._task: asyncio.Task[None] | None = None
         self._again = False
 
     def fetch(self) -> None:
@@ -44,8 +42,7 @@ class Missed:
         wanted now.
         """
         self._again = True
-        if self._task is None or self._task.done():
-            self._task = asyncio.create_task(self._fetch(), name="missed")
+        self.start()
 
     def offer(self, entries: Sequence[methods.FrameMessage]) -> None:
         """Entries that came with a step. What can't be taken at once (one before them is missing,
@@ -55,10 +52,7 @@ class Missed:
             with contextlib.suppress(ValueError):
                 self._sink.take_entries(entries_of(entries))
 
-    async def close(self) -> None:
-        await cancel_tasks(self._task)
-
-    async def _fetch(self) -> None:
+    async def _run(self) -> None:
         try:
             while self._again:
                 self._again = False

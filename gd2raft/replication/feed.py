@@ -11,9 +11,9 @@ from __future__ import annotations
 import asyncio
 import math
 from collections import deque
-from collections.abc import Coroutine, Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from functools import cached_property
-from typing import Any, Protocol
+from typing import Protocol
 
 import msgspec
 import structlog
@@ -25,7 +25,7 @@ from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.wire import Notice, encode_notify
 from gd2raft.store.raft.log import Entry
 from gd2raft.store.raft.wal import pack
-from gd2raft.tasks import cancel_tasks
+from gd2raft.tasks import Tasks, Worker, cancel_tasks, loop_time
 
 BATCH_BYTES = 512 * 1024
 STATE_EVERY_S, STATE_LATE_S = 1.0, 0.05
@@ -108,7 +108,7 @@ class Member(Membership, Protocol):
         ...
 
 
-class Feed:
+class Feed(Worker):
     """One per pool that the peer is in."""
 
     def __init__(self, member: Member, source: Source, liveness: Liveness) -> None:
@@ -116,9 +116,9 @@ class Feed:
         self._source = source
         self._liveness = liveness
         self._subscribers: dict[Connection, Subscriber] = {}
-        self._tasks: set[asyncio.Task[None]] = set()
-        self._heart: asyncio.Task[None] | None = None
+        self._tasks = Tasks()
         self._followed = asyncio.Event()
+        self._now = loop_time
         self._rate = Rate()
         self._gathered: list[Entry] = []
         self._timer: asyncio.TimerHandle | None = None
@@ -128,14 +128,10 @@ class Feed:
         self._parts = 1
         self._came = 0
 
-    def start(self) -> None:
-        self._heart = asyncio.create_task(self._beat(), name="feed heart")
-
     async def close(self) -> None:
         if self._timer is not None:
             self._timer.cancel()
-        tasks = [*self._tasks, *([self._heart] if self._heart else [])]
-        await cancel_tasks(*tasks)
+        await cancel_tasks(*self._tasks, self._task)
         for subscriber in list(self._subscribers.values()):
             await subscriber.connection.close("this peer leaves the pool or stops")
         self._subscribers.clear()
@@ -166,7 +162,7 @@ class Feed:
         self._liveness.follows(peer_id, self._now())
         self.tell_all()
         if entries:
-            self._spawn(self._catch_up(subscriber))
+            self._tasks.spawn(self._catch_up(subscriber))
 
     def unsubscribe(self, connection: Connection) -> None:
         subscriber = self._subscribers.pop(connection, None)
@@ -186,7 +182,7 @@ class Feed:
         for connection, subscriber in list(self._subscribers.items()):
             if subscriber.peer_id == peer_id:
                 self.unsubscribe(connection)
-                self._spawn(connection.close("not a member of the pool any more"))
+                self._tasks.spawn(connection.close("not a member of the pool any more"))
 
     def send_away(self, peer_id: str) -> None:
         """It shall follow somebody else, and counts as online for a whole lease on its way there."""
@@ -194,7 +190,7 @@ class Feed:
             if subscriber.peer_id == peer_id:
                 del self._subscribers[connection]
                 self._liveness.lease(peer_id, None, self._now())
-                self._spawn(connection.close("too many followers: follow your own upstream"))
+                self._tasks.spawn(connection.close("too many followers: follow your own upstream"))
 
     # entries
 
@@ -323,7 +319,7 @@ class Feed:
             pending=subscriber.connection.pending_bytes,
         )
         self.unsubscribe(subscriber.connection)
-        self._spawn(subscriber.connection.close("too slow for the feed; resume"))
+        self._tasks.spawn(subscriber.connection.close("too slow for the feed; resume"))
         return False
 
     async def _catch_up(self, subscriber: Subscriber) -> None:
@@ -345,8 +341,8 @@ class Feed:
 
     # soft state
 
-    async def _beat(self) -> None:
-        """Stands still while nobody follows."""
+    async def _run(self) -> None:
+        """The heartbeat. Stands still while nobody follows."""
         while True:
             await self._followed.wait()
             await asyncio.sleep(STATE_EVERY_S)
@@ -363,7 +359,7 @@ class Feed:
             for subscriber in self._live():
                 if self._source.entries_after(subscriber.index, 1) is None:
                     subscriber.live = False
-                    self._spawn(self._catch_up(subscriber))
+                    self._tasks.spawn(self._catch_up(subscriber))
 
     def tell_all(self) -> None:
         """What is news to a follower, and to whom nothing was said for so long that nothing is new."""
@@ -408,15 +404,6 @@ class Feed:
                     )
                 news.messages[connection] = encoded[told]
         return news
-
-    def _spawn(self, work: Coroutine[Any, Any, None]) -> None:
-        task = asyncio.create_task(work)
-        self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)
-
-    @staticmethod
-    def _now() -> float:
-        return asyncio.get_running_loop().time()
 
 
 class Rate:

@@ -21,7 +21,7 @@ from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.errors import RpcError
 from gd2raft.store.raft.errors import StorageError
 from gd2raft.store.raft.log import Entry
-from gd2raft.tasks import cancel_tasks, wait_event
+from gd2raft.tasks import Worker, loop_time, wait_event
 
 LEASE_EVERY_S = 2.0
 LEASE_LATE_S = 0.25
@@ -102,7 +102,7 @@ class Guide(Protocol):
     def removed(self) -> None: ...
 
 
-class Follower:
+class Follower(Worker):
     def __init__(
         self,
         sink: Sink,
@@ -117,7 +117,6 @@ class Follower:
         self._dial = dial
         self._fetch_snapshot = fetch_snapshot
         self._chance = chance
-        self._task: asyncio.Task[None] | None = None
         self._connection: Connection | None = None
         self._queue: asyncio.Queue[Sequence[Entry]] = asyncio.Queue()
         self._heard_at = 0.0
@@ -136,13 +135,10 @@ class Follower:
         self._patience: asyncio.Timeout | None = None
         self.upstream = ""
 
-    def start(self) -> None:
-        self._task = asyncio.create_task(self._run(), name="follower")
-
     async def close(self) -> None:
         if self._telling is not None:
             self._telling.cancel()
-        await cancel_tasks(self._task)
+        await super().close()
 
     @property
     def connection(self) -> Connection | None:
@@ -170,7 +166,7 @@ class Follower:
     def on_entries(self, connection: Connection, entries: Sequence[Entry]) -> None:
         if connection is not self._connection:
             return
-        self._heard_at = now = self._now()
+        self._heard_at = now = loop_time()
         self._guide.heard_again(now)
         if self._take_at_once(entries):
             if len(entries) > 1 and now - self._leased_at >= LEASE_EVERY_S - LEASE_LATE_S:
@@ -201,7 +197,7 @@ class Follower:
 
     def on_state(self, connection: Connection, state: methods.PoolState) -> None:
         if connection is self._connection:
-            self._heard_at = self._now()
+            self._heard_at = loop_time()
             self._guide.heard(state)
             self._answer(connection)
             if state.depth > DEPTH_MAX and not connection.closed:
@@ -304,7 +300,7 @@ class Follower:
         self._queue = asyncio.Queue()
         self._connection = connection
         self.upstream = connection.peer.peer_id
-        self._heard_at = self._now()
+        self._heard_at = loop_time()
         index, term = self._sink.last_applied
         self._given = index
         self._ignored_since = None
@@ -329,7 +325,7 @@ class Follower:
         return not candidates or self.upstream in candidates
 
     def _refused(self, reply: methods.FollowReply) -> None:
-        now = self._now()
+        now = loop_time()
         if reply.verdict == "removed":
             self._guide.removed()
         elif reply.verdict == "unknown":
@@ -345,7 +341,7 @@ class Follower:
         """
         self._told = None
         while not connection.closed:
-            now = self._now()
+            now = loop_time()
             if now - self._heard_at > SILENCE_MAX_S:
                 log.info("the upstream is silent", upstream=self.upstream)
                 connection.abort("the upstream is silent")  # it would not answer a goodbye
@@ -364,7 +360,7 @@ class Follower:
 
     def _renew_lease(self, connection: Connection) -> None:
         """If it is time, or there is something to tell."""
-        now, below = self._now(), self._guide.below()
+        now, below = loop_time(), self._guide.below()
         if now - self._leased_at >= LEASE_EVERY_S - LEASE_LATE_S or below != self._told:
             lease = lease_message(self._sink.last_applied[0], self._told, below)
             if connection.notify(methods.FOLLOW_LEASE, lease):
@@ -413,10 +409,6 @@ class Follower:
     def _spawn_close(self, connection: Connection, why: str) -> None:
         task = asyncio.create_task(connection.close(why))
         task.add_done_callback(lambda t: t.exception() if not t.cancelled() else None)
-
-    @staticmethod
-    def _now() -> float:
-        return asyncio.get_running_loop().time()
 
 
 def lease_message(index: int, told: frozenset[str] | None, below: frozenset[str]) -> methods.Lease:

@@ -17,7 +17,7 @@ import structlog
 from gd2raft.rpc import methods
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.errors import RpcError
-from gd2raft.tasks import cancel_tasks
+from gd2raft.tasks import cancel_tasks, loop_time
 
 DIAL_PAUSE_S = (0.05, 1.0)
 WAITING_MAX = 256
@@ -104,10 +104,9 @@ class RaftTransport:
         return None
 
     async def _connect(self, peer_id: str, line: _Line) -> None:
-        loop = asyncio.get_running_loop()
         address = self._address_of(peer_id)
         try:
-            if address == line.missed_at and (pause := line.not_before - loop.time()) > 0:
+            if address == line.missed_at and (pause := line.not_before - loop_time()) > 0:
                 await asyncio.sleep(pause)
                 address = self._address_of(peer_id)
             line.connection = await self._dial(address, peer_id)
@@ -117,7 +116,7 @@ class RaftTransport:
         except (RpcError, OSError, TimeoutError, ValueError) as error:
             log.debug("a voter can't be reached", peer=peer_id, error=str(error))
             line.pause_s = min(DIAL_PAUSE_S[1], line.pause_s * 2)
-            line.not_before = loop.time() + line.pause_s
+            line.not_before = loop_time() + line.pause_s
             line.missed_at = address
         finally:
             line.waiting, line.waiting_bytes, line.dialling = [], 0, None

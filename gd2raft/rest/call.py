@@ -7,7 +7,6 @@ handler saw. It must not know aiohttp.
 
 from __future__ import annotations
 
-import asyncio
 import re
 import uuid
 from collections.abc import Mapping, Sequence
@@ -20,6 +19,7 @@ from gd2raft.rest.backend import Api, Limits
 from gd2raft.rest.body import Q, decode_object, to_request
 from gd2raft.rest.reply import Late
 from gd2raft.rest.routes import REVISION_MAX, Endpoint
+from gd2raft.tasks import loop_time
 
 _SANE_ID = re.compile(r"[A-Za-z0-9._:@/+=-]{1,128}")
 _SECONDS = re.compile(r"([0-9]{1,6})s?")
@@ -49,7 +49,7 @@ class Call:
         self.remote = remote
         self.raw_path, _, self.raw_query = origin_form(target).partition("?")
         self.request_id = request_id(headers.get("X-Request-Id"))
-        self.received = asyncio.get_running_loop().time()
+        self.received = loop_time()
         self.user = ""
         self.access = EVERYTHING
         """What the user may; nobody else reads it than accounts.py, and lists that leave out what isn't

@@ -14,6 +14,7 @@ from gd2raft.rest.pages import paged
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import PAGED, READ, VOLUME, WAIT, Routes
 from gd2raft.rest.schemas import Shape
+from gd2raft.tasks import loop_time
 
 ROUTES = Routes(parameters=READ)
 
@@ -145,14 +146,13 @@ def _no_job(job_id: str) -> NotFound:
 
 async def ended(call: Call, job_id: str) -> jobs.Job:
     """The job, once it has ended or the client's `wait` is over. Raises NotFound."""
-    loop = asyncio.get_running_loop()
-    until = loop.time() + call.wait_s()
+    until = loop_time() + call.wait_s()
     while True:
         revision, view = call.api.revision(), call.view()
         job = jobs.find(view, job_id)
         if job is None:
             raise _no_job(job_id)
-        left = until - loop.time()
+        left = until - loop_time()
         if left <= 0 or jobs.overall(job, jobs.results(view, job)) is not jobs.Status.RUNNING:
             return job
         with contextlib.suppress(TimeoutError):

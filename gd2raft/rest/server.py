@@ -58,6 +58,7 @@ from gd2raft.rest.reply import Internal, Late, NotAllowed, Reply, error_reply
 from gd2raft.rest.routes import Endpoint, Router
 from gd2raft.rest.scrape import Scrape, is_scrape
 from gd2raft.rest.ui import files, history, sessions
+from gd2raft.tasks import loop_time
 
 HANDLER_GRACE_S = 5.0
 """What a handler may take beyond the client's time-out before it is cut off: by then its own
@@ -340,7 +341,7 @@ class RestServer:
         return response
 
     def _note(self, call: Call, reply: Reply) -> None:
-        seconds = asyncio.get_running_loop().time() - call.received
+        seconds = loop_time() - call.received
         route = call.endpoint.path if call.endpoint is not None else "?"
         # labels of metrics must not be made up by clients
         method = call.method if call.endpoint is not None else "?"

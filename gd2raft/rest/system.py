@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections import Counter
 from collections.abc import Callable
 from typing import Any
@@ -18,6 +17,7 @@ from gd2raft.rest.openapi import openapi
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import Endpoint, Routes
 from gd2raft.rest.watch import Watches
+from gd2raft.tasks import loop_time
 
 KINDS = (
     model.CLUSTER,
@@ -45,7 +45,7 @@ class System:
         self._metrics = metrics
         self._watches = watches
         self._openapi: bytes = b""
-        self._started = asyncio.get_running_loop().time()
+        self._started = loop_time()
 
     @ROUTES.add("GET /version", "version", schemas.VersionInfo, scope="any")
     async def version(self, call: Call) -> Reply:
@@ -84,7 +84,7 @@ class System:
                 cluster_id=call.api.cluster_id(),
                 version=call.api.version,
                 revision=call.revision,
-                uptime_s=int(asyncio.get_running_loop().time() - self._started),
+                uptime_s=int(loop_time() - self._started),
                 connections=self._metrics.connections(),
                 watches=self._watches.open,
                 keys=dict(counts),

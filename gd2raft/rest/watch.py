@@ -23,7 +23,7 @@ from gd2raft.rest.call import Call
 from gd2raft.rest.reply import Internal, Reply, Sink, error_body
 from gd2raft.rest.routes import READ, REVISION_MAX, Parameter, Routes
 from gd2raft.rest.ui import sessions
-from gd2raft.tasks import cancel_tasks
+from gd2raft.tasks import cancel_tasks, loop_time
 
 STREAM_TYPE = "text/event-stream; charset=utf-8"
 Show = Callable[[Sequence[Event]], bytes]
@@ -118,7 +118,7 @@ class Watches:
         following = asyncio.ensure_future(watch.__anext__())
         end_at = call.received + call.limits.watch_s_max
         try:
-            while asyncio.get_running_loop().time() < end_at and not (ended.done() or gone.done()):
+            while loop_time() < end_at and not (ended.done() or gone.done()):
                 await asyncio.wait(
                     {following, ended, gone},
                     timeout=call.limits.heartbeat_s,

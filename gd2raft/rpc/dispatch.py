@@ -24,6 +24,7 @@ from gd2raft.rpc.errors import FrameError, FrameTooLarge, RpcRefusal
 from gd2raft.rpc.limits import RpcLimits
 from gd2raft.rpc.service import Method, ServiceTable
 from gd2raft.rpc.traffic import Traffic
+from gd2raft.tasks import Tasks
 
 if TYPE_CHECKING:
     from gd2raft.rpc.connection import Connection
@@ -120,7 +121,7 @@ class IncomingCalls:
         self._served = endpoint.served
         self._connection = connection
         self._calls: dict[int, asyncio.Task[None]] = {}
-        self._streams: set[asyncio.Task[None]] = set()
+        self._streams = Tasks()
         self._deferred: set[int] = set()
         self._complained = False
 
@@ -249,11 +250,7 @@ class IncomingCalls:
         task.add_done_callback(lambda _: work.close())
 
     def _start_stream(self, method: Method[Any, Any], work: Work) -> None:
-        task = asyncio.get_running_loop().create_task(
-            self._run_notify(method, work), name=f"rpc {method.name}"
-        )
-        self._streams.add(task)
-        task.add_done_callback(self._streams.discard)
+        task = self._streams.spawn(self._run_notify(method, work), f"rpc {method.name}")
         task.add_done_callback(lambda _: work.close())
 
     async def _run_call(self, frame: wire.Call, method: Method[Any, Any], work: Work) -> None:

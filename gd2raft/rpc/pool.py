@@ -26,7 +26,7 @@ from gd2raft.rpc.link import DialerTls
 from gd2raft.rpc.service import Method, Rep, Req
 from gd2raft.rpc.traffic import Traffic
 from gd2raft.rpc.ways import Ways
-from gd2raft.tasks import cancel_tasks
+from gd2raft.tasks import cancel_tasks, loop_time
 
 GRACE_S = 0.5  # between `get` and the first call a connection looks idle
 
@@ -290,11 +290,11 @@ class ConnectionPool:
     def _touch(self, address: str) -> None:
         if address in self._open:
             self._open.move_to_end(address)
-            self._used_at[address] = asyncio.get_running_loop().time()
+            self._used_at[address] = loop_time()
 
     def _pause_left(self, address: str) -> float:
         failure = self._failures.get(address)
-        return failure.until - asyncio.get_running_loop().time() if failure is not None else 0.0
+        return failure.until - loop_time() if failure is not None else 0.0
 
     def _check_pause(self, address: str) -> None:
         failure, left_s = self._failures.get(address), self._pause_left(address)
@@ -310,7 +310,7 @@ class ConnectionPool:
             if before is None
             else min(before.pause_s * 2, self._limits.backoff_max_s)
         )
-        until = asyncio.get_running_loop().time() + pause_s * self._jitter.uniform(0.5, 1.0)
+        until = loop_time() + pause_s * self._jitter.uniform(0.5, 1.0)
         self._failures[address] = _Failure(error, pause_s, until)
         if len(self._failures) > self._limits.addresses_max:
             self._failures.popitem(last=False)
@@ -320,7 +320,7 @@ class ConnectionPool:
 
         Repeats while there are any.
         """
-        now = asyncio.get_running_loop().time()
+        now = loop_time()
         for address, connection in list(self._open.items()):
             too_many = len(self._open) > self._limits.connections_max
             idle_s = now - self._used_at[address]

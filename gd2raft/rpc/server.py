@@ -28,7 +28,7 @@ from gd2raft.rpc.limits import RpcLimits
 from gd2raft.rpc.link import ListenerTls
 from gd2raft.rpc.opening import Opening, tls_refused
 from gd2raft.rpc.traffic import Traffic
-from gd2raft.tasks import cancel_tasks
+from gd2raft.tasks import cancel_tasks, loop_time
 
 log = structlog.get_logger("gd2raft.rpc")
 
@@ -215,7 +215,7 @@ class RpcServer:
             self._log_refused(remote, error)
 
     def _log_refused(self, remote: str, error: HelloRefused) -> None:
-        if self._log_budget.take(asyncio.get_running_loop().time()):
+        if self._log_budget.take(loop_time()):
             log.info(
                 "rpc handshake refused",
                 remote=remote,

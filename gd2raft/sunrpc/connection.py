@@ -11,6 +11,7 @@ from collections.abc import Callable
 
 from gd2raft.sunrpc.backend import ConnectionInfo, GetspecRequest, Limits
 from gd2raft.sunrpc.records import RecordAssembler, frame
+from gd2raft.tasks import loop_time
 
 _CHUNK_BYTES = 64 * 1024
 _CLOSE_S = 5.0
@@ -73,7 +74,7 @@ class Connection:
         deadline: float | None = None
         while (record := self._assembler.pop()) is None:
             if deadline is None and self._assembler.partial:
-                deadline = asyncio.get_running_loop().time() + self._limits.record_s
+                deadline = loop_time() + self._limits.record_s
             data = await self._read(deadline)
             if not data:
                 self._check_whole()

@@ -20,7 +20,7 @@ from gd2raft.sunrpc.oncrpc import CALL, message_type
 from gd2raft.sunrpc.procedures import Procedures, fetchspec, spec_hash
 from gd2raft.sunrpc.records import RecordError
 from gd2raft.sunrpc.xdr import XdrError
-from gd2raft.tasks import cancel_tasks
+from gd2raft.tasks import Tasks, cancel_tasks, loop_time
 
 _REFUSAL_LOG_S = 10.0
 
@@ -49,7 +49,7 @@ class SunRpcServer:
         self.started_at = clock()
         self._ids = itertools.count(1)
         self._connections: dict[int, Connection] = {}
-        self._tasks: set[asyncio.Task[None]] = set()
+        self._tasks = Tasks()
         self._adopting = 0
         self._closing = False
         self._refusal_logged_at = float("-inf")
@@ -74,9 +74,7 @@ class SunRpcServer:
             return
         finally:
             self._adopting -= 1
-        task = asyncio.create_task(self.serve(reader, writer))
-        self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)
+        self._tasks.spawn(self.serve(reader, writer))
 
     def protocol(self) -> asyncio.Protocol:
         """For a connection that somebody else has accepted and decrypted."""
@@ -136,7 +134,7 @@ class SunRpcServer:
             return False
         if len(self._connections) + self._adopting < self._limits.connections_max:
             return True
-        now = asyncio.get_running_loop().time()
+        now = loop_time()
         # a storm of refused clients must not become a storm of lines
         if now - self._refusal_logged_at > _REFUSAL_LOG_S:
             self._refusal_logged_at = now

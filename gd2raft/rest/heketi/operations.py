@@ -35,6 +35,7 @@ from gd2raft.core.plan import CommandError, Failed, NotFound, Refused
 from gd2raft.core.wording import counted
 from gd2raft.rest.heketi.schemas import MANAGE
 from gd2raft.rest.heketi.work import Operate, Work
+from gd2raft.tasks import loop_time
 
 EMPTY_S = 60.0
 """So long a device that is removed may still hold what its peer takes apart."""
@@ -172,8 +173,7 @@ async def _emptied(work: Work, identity: str) -> None:
 
     Raises Failed with the reason when none was moved for a while.
     """
-    loop = asyncio.get_running_loop()
-    left, since = -1, loop.time()
+    left, since = -1, loop_time()
     while True:
         view = work.view()
         device = devices.find(view, identity)
@@ -181,8 +181,8 @@ async def _emptied(work: Work, identity: str) -> None:
         if device is None or device.state is not State.FAILED or not now_left:
             return
         if now_left != left:
-            left, since = now_left, loop.time()
-        elif loop.time() - since > NO_PROGRESS_S:
+            left, since = now_left, loop_time()
+        elif loop_time() - since > NO_PROGRESS_S:
             raise Failed(
                 f"{counted(left, 'brick')} of device {device.path} could not be moved: {device.note or 'the pool is still at it'}",
                 hint="it is tried again by itself; or add devices, or set it online again",
@@ -270,9 +270,8 @@ async def cleanup(work: Work) -> str:
 
 
 async def _until(work: Work, holds: Callable[[], bool], seconds: float) -> None:
-    loop = asyncio.get_running_loop()
-    until = loop.time() + seconds
-    while not holds() and loop.time() < until:
+    until = loop_time() + seconds
+    while not holds() and loop_time() < until:
         await _next(work)
 
 

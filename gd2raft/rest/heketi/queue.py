@@ -26,7 +26,7 @@ from gd2raft.rest.call import Call
 from gd2raft.rest.heketi.replies import Busy, id_not_found, text_reply, told
 from gd2raft.rest.heketi.work import Operate, Work
 from gd2raft.rest.reply import Reply
-from gd2raft.tasks import cancel_tasks
+from gd2raft.tasks import Worker, cancel_tasks
 
 WAITING_MAX = 64
 """Operations of one peer that haven't ended; more are refused."""
@@ -36,7 +36,7 @@ LOOK_EVERY_S = 2.0
 FORGET_AT_ONCE_MAX = 20
 
 
-class Queue:
+class Queue(Worker):
     """`kinds`: name -> what brings an operation of that kind to its end."""
 
     def __init__(self, api: Api, log: Log, kinds: Mapping[str, Operate]) -> None:
@@ -45,18 +45,12 @@ class Queue:
         self._kinds = kinds
         self._working: dict[str, asyncio.Task[None]] = {}
         self._slots = asyncio.Semaphore(AT_ONCE_MAX)
-        self._supervisor: asyncio.Task[None] | None = None
         self._there = asyncio.Event()  # operations may be in the state
         self._there.set()
 
-    # life
-
-    def start(self) -> None:
-        self._supervisor = asyncio.create_task(self._keep_looking(), name="heketi operations")
-
     async def close(self) -> None:
         """What isn't at its end is gone on with by whoever finds it in the state."""
-        await cancel_tasks(*self._working.values(), self._supervisor)
+        await cancel_tasks(*self._working.values(), self._task)
 
     def on_events(self, events: Sequence[Event] | None) -> None:
         """The state changed (None: anything may have)."""
@@ -178,7 +172,7 @@ class Queue:
 
     # keeping order
 
-    async def _keep_looking(self) -> None:
+    async def _run(self) -> None:
         while True:
             await self._there.wait()  # most pools never see one
             await asyncio.sleep(LOOK_EVERY_S)

@@ -14,6 +14,7 @@ from collections.abc import Awaitable, Callable
 from gd2raft.core import model
 from gd2raft.core.plan import OutcomeUnknown, Request, Unavailable
 from gd2raft.rest.backend import Api, Done, RequestContext
+from gd2raft.tasks import loop_time
 
 USER = "heketi"
 """Whoever drives it: with another user a key would be another one."""
@@ -44,19 +45,18 @@ class Work:
 
         A pool without a leader or quorum is waited for. Raises CommandError.
         """
-        loop = asyncio.get_running_loop()
-        until = loop.time() + RETRY_FOR_S
+        until = loop_time() + RETRY_FOR_S
         while True:
             context = RequestContext(
                 request_id=f"heketi-{self.id}",
                 user=USER,
                 timeout_s=COMMAND_S,
-                received=loop.time(),
+                received=loop_time(),
                 idempotency_key=f"heketi-{self.id}-{command}{about and '-'}{about}",
             )
             try:
                 return await self.api.run(command, request, context)
             except (Unavailable, OutcomeUnknown):
-                if loop.time() >= until:
+                if loop_time() >= until:
                     raise
                 await asyncio.sleep(RETRY_EVERY_S)

@@ -34,6 +34,7 @@ from gd2raft.store.etcd.messages import (
     read,
 )
 from gd2raft.store.interface import NoLeader, NoQuorum, OutcomeUnknown, StoreError
+from gd2raft.tasks import loop_time
 
 ATTEMPT_S = 3.0
 RETRY_S = 0.1
@@ -108,7 +109,7 @@ class Commits:
         check_limits(commit)
         if self._in_flight >= COMMITS_MAX:
             raise StoreError(f"{COMMITS_MAX} commits of this peer are in flight: try again later")
-        deadline = now() + timeout_s
+        deadline = loop_time() + timeout_s
         term = self.fence()  # as it is now: the caller may have looked just before
         self._in_flight += 1
         try:
@@ -116,7 +117,7 @@ class Commits:
         finally:
             self._in_flight -= 1
         try:
-            async with asyncio.timeout(max(0.0, deadline - now())):
+            async with asyncio.timeout(max(0.0, deadline - loop_time())):
                 await self._wait(result.revision)
         except TimeoutError:
             raise OutcomeUnknown(
@@ -144,7 +145,7 @@ class Commits:
     async def _open(self, deadline: float) -> Session:
         self.check_quorum()
         try:
-            async with asyncio.timeout(max(0.0, deadline - now())), self._opening:
+            async with asyncio.timeout(max(0.0, deadline - loop_time())), self._opening:
                 if self._session is None or not self._session.lease.valid:
                     self._session = await self._open_new(deadline)
                 return self._session
@@ -155,7 +156,7 @@ class Commits:
 
     async def _open_new(self, deadline: float) -> Session:
         last = "the deadline has passed"
-        while (left := min(ATTEMPT_S, deadline - now())) > 0:
+        while (left := min(ATTEMPT_S, deadline - loop_time())) > 0:
             try:
                 lease = await Lease.grant(self._gateway, SESSION_TTL_S, timeout_s=left)
                 session = Session(uuid.uuid4().hex, lease, finished=set())
@@ -295,7 +296,7 @@ class _Attempts:
         Raises NoQuorum, NoLeader, StoreFull, TooLarge (nothing was done) or OutcomeUnknown.
         """
         last = "no answer"
-        while (left := min(ATTEMPT_S, self._deadline - now())) > 0:
+        while (left := min(ATTEMPT_S, self._deadline - loop_time())) > 0:
             try:
                 return await self._commits.send(request, left)
             except Lost as error:
@@ -355,7 +356,3 @@ def refused(error: Rejected) -> Exception:
             "etcd's database is full (etcdctl alarm list): compact and defragment it, or raise its --quota-backend-bytes; then: etcdctl alarm disarm"
         )
     return StoreError(f"etcd refuses the commit: {error.text}")
-
-
-def now() -> float:
-    return asyncio.get_running_loop().time()

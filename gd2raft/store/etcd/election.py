@@ -20,7 +20,7 @@ from gd2raft.store.etcd.layout import Layout
 from gd2raft.store.etcd.lease import Lease
 from gd2raft.store.etcd.messages import TxnAnswer, compare, put
 from gd2raft.store.etcd.mirror import Leader
-from gd2raft.tasks import cancel_tasks, wait_event
+from gd2raft.tasks import Worker, loop_time, wait_event
 
 LOOK_EVERY_S = 0.5
 SEEN_TIMEOUT_S = 2.0
@@ -30,7 +30,7 @@ ABSTAIN_S = 15.0
 log = structlog.get_logger("etcd")
 
 
-class Election:
+class Election(Worker):
     """`leader`: what the mirror knows; `may_lead`: whether this peer stands (it is in the pool);
     `on_change`: called when it may be told.
     """
@@ -56,14 +56,9 @@ class Election:
         self._lease: Lease | None = None
         self._wake = asyncio.Event()
         self._abstains_until = 0.0
-        self._task: asyncio.Task[None] | None = None
-
-    def start(self) -> asyncio.Task[None]:
-        self._task = asyncio.create_task(self._run(), name="etcd election")
-        return self._task
 
     async def close(self) -> None:
-        await cancel_tasks(self._task)
+        await super().close()
         await self._resign()
 
     @property
@@ -78,7 +73,7 @@ class Election:
 
     async def hand_over(self) -> None:
         """Stop leading, and let another one begin."""
-        self._abstains_until = asyncio.get_running_loop().time() + ABSTAIN_S
+        self._abstains_until = loop_time() + ABSTAIN_S
         await self._resign()
 
     async def _run(self) -> None:
@@ -94,7 +89,7 @@ class Election:
             await self._wait(LOOK_EVERY_S)
 
     def _stands(self) -> bool:
-        rested = asyncio.get_running_loop().time() >= self._abstains_until
+        rested = loop_time() >= self._abstains_until
         return rested and self._lease is None and not self._leader().lease and self._may_lead()
 
     async def _wait(self, seconds: float) -> None:
@@ -121,8 +116,8 @@ class Election:
         if not won:
             await self._resign()
             return
-        deadline = asyncio.get_running_loop().time() + SEEN_TIMEOUT_S
-        while self._leader().lease != lease.id and asyncio.get_running_loop().time() < deadline:
+        deadline = loop_time() + SEEN_TIMEOUT_S
+        while self._leader().lease != lease.id and loop_time() < deadline:
             await self._wait(0.1)
 
     async def _lead_while_valid(self, lease: Lease) -> None:

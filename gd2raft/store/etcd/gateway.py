@@ -21,6 +21,7 @@ import msgspec
 from gd2raft.store.etcd.errors import EtcdError, Lost, NotSent, of_answer
 from gd2raft.store.etcd.http import Broken, HttpConnection
 from gd2raft.store.etcd.messages import ErrorAnswer, WatchLine, WatchPart, decode, encode
+from gd2raft.tasks import loop_time
 
 T = TypeVar("T")
 
@@ -104,7 +105,7 @@ class Gateway:
 
     def demote(self, number: int) -> None:
         """That endpoint did badly: use the one whose last fault is longest ago."""
-        self._faults[number] = asyncio.get_running_loop().time()
+        self._faults[number] = loop_time()
         self._preferred = min(range(len(self._endpoints)), key=lambda n: self._faults.get(n, 0.0))
 
     async def _try_all(self, path: str, body: bytes, sent: list[int]) -> bytes:

@@ -15,7 +15,7 @@ import structlog
 from gd2raft.store.etcd.errors import EtcdError, Rejected
 from gd2raft.store.etcd.gateway import GRANT, KEEP_ALIVE, REVOKE, Gateway
 from gd2raft.store.etcd.messages import KeepAliveAnswer, LeaseAnswer
-from gd2raft.tasks import cancel_tasks
+from gd2raft.tasks import cancel_tasks, loop_time
 
 MARGIN = 0.15
 """Share of the time to live that is left unused: clocks run at different speeds, and this process
@@ -39,7 +39,7 @@ class Lease:
     @classmethod
     async def grant(cls, gateway: Gateway, ttl_s: int, *, timeout_s: float) -> Lease:
         """Raises EtcdError."""
-        since = asyncio.get_running_loop().time()
+        since = loop_time()
         granted = await gateway.call(GRANT, {"TTL": ttl_s}, LeaseAnswer, timeout_s=timeout_s)
         return cls(gateway, granted.ID, min(ttl_s, granted.TTL), since)
 
@@ -48,7 +48,7 @@ class Lease:
         """How long it is valid for sure."""
         if self._gone:
             return 0.0
-        return self._renewed + self._ttl_s * (1 - MARGIN) - asyncio.get_running_loop().time()
+        return self._renewed + self._ttl_s * (1 - MARGIN) - loop_time()
 
     @property
     def valid(self) -> bool:
@@ -58,7 +58,7 @@ class Lease:
         pause = self._ttl_s / 4
         while not self._gone:
             await asyncio.sleep(pause)
-            since = asyncio.get_running_loop().time()
+            since = loop_time()
             try:
                 answer = await self._gateway.call(
                     KEEP_ALIVE,

@@ -24,7 +24,7 @@ from gd2raft.store.etcd.local_copy import Copy
 from gd2raft.store.etcd.messages import EtcdEvent, KeyValue, RangeAnswer, WatchPart
 from gd2raft.store.interface import StoreError
 from gd2raft.store.watch import History, bytes_of
-from gd2raft.tasks import cancel_tasks
+from gd2raft.tasks import Worker
 
 PAGE_KEYS = 256
 LOAD_TIMEOUT_S = 10.0
@@ -51,7 +51,7 @@ class Leader:
         self.lease = kv.lease if kv else 0
 
 
-class Mirror:
+class Mirror(Worker):
     """See the module's docstring.
 
     `on_lost`: what etcd holds can't be followed (Replaced); `on_leader`: another one leads.
@@ -77,7 +77,6 @@ class Mirror:
         self._seen = 0  # etcd's revision up to which everything of the pool is here
         self._silent = False  # since the watch ended: said once
         self._held: list[EtcdEvent] = []  # of a part that isn't complete yet
-        self._task: asyncio.Task[None] | None = None
         self._watching: asyncio.Task[None] | None = None
 
     async def load(self) -> bool:
@@ -154,12 +153,8 @@ class Mirror:
 
     # keeping up
 
-    def start(self) -> asyncio.Task[None]:
-        self._task = asyncio.create_task(self._follow(), name="etcd mirror")
-        return self._task
-
     async def close(self) -> None:
-        await cancel_tasks(self._task)
+        await super().close()
         self.history.close()
 
     def reconnect(self) -> None:
@@ -168,7 +163,7 @@ class Mirror:
             self._gateway.demote(self._gateway.watched)
             self._watching.cancel()
 
-    async def _follow(self) -> None:
+    async def _run(self) -> None:
         while True:
             self._watching = asyncio.create_task(self._watch(), name="etcd watch")
             try:

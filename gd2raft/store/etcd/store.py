@@ -36,7 +36,7 @@ from gd2raft.store.etcd.mirror import Mirror, Replaced
 from gd2raft.store.interface import NoLeader, NoQuorum, StoreError, StoreStatus
 from gd2raft.store.raft.disk import Disk
 from gd2raft.store.watch import HistoryWatch
-from gd2raft.tasks import cancel_tasks
+from gd2raft.tasks import cancel_tasks, loop_time
 
 OUT_OF_RANGE = 11
 """gRPC's code for a revision that is compacted."""
@@ -104,11 +104,10 @@ class EtcdStore:
             wait=self._wait_revision,
         )
         self._copy = CopyFile(disk) if disk is not None else None
-        self._supervisor: asyncio.Task[None] | None = None
+        self._tasks: list[asyncio.Task[None]] = []
         self._answers = True
         self._members: tuple[str, ...] = ()
         self._told: tuple[object, ...] = ()
-        self._health: asyncio.Task[None] | None = None
         self._failed: Replaced | None = None
         self._why = "it can't be reached"
 
@@ -140,14 +139,11 @@ class EtcdStore:
         except BaseException:
             await store._abandon()
             raise
-        store._health = asyncio.create_task(store._look_after(), name="etcd health")
-        store._supervisor = asyncio.create_task(store._keep_copy(), name="etcd copy")
-        for task in (
-            store._mirror.start(),
-            store._election.start(),
-            store._health,
-            store._supervisor,
-        ):
+        store._tasks = [
+            asyncio.create_task(store._look_after(), name="etcd health"),
+            asyncio.create_task(store._keep_copy(), name="etcd copy"),
+        ]
+        for task in (store._mirror.start(), store._election.start(), *store._tasks):
             task.add_done_callback(store._ended)
         return store
 
@@ -233,8 +229,7 @@ class EtcdStore:
             await self._copy.save(self._mirror.copy(self.pool))
 
     async def close(self) -> None:
-        tasks = [task for task in (self._health, self._supervisor) if task is not None]
-        await cancel_tasks(*tasks)
+        await cancel_tasks(*self._tasks)
         await self._election.close()
         await self._commits.close()
         await self._mirror.close()
@@ -289,7 +284,7 @@ class EtcdStore:
 
     async def linearizable(self, *, timeout_s: float) -> int:
         """etcd's own linearizable read of the head, then until this copy has it."""
-        deadline = asyncio.get_running_loop().time() + timeout_s
+        deadline = loop_time() + timeout_s
         try:
             async with asyncio.timeout_at(deadline):
                 await self._wait_revision(await self._read_head(deadline))
@@ -302,7 +297,7 @@ class EtcdStore:
         while True:
             self._require_running()
             self._commits.check_quorum()
-            left = max(0.05, deadline - asyncio.get_running_loop().time())
+            left = max(0.05, deadline - loop_time())
             try:
                 return await self._head(min(left, self._settings.health_timeout_s))
             except EtcdError as error:
@@ -399,7 +394,7 @@ class EtcdStore:
                 if not self._members:
                     await self._read_members()
                 self._set_answers(True)
-                now = asyncio.get_running_loop().time()
+                now = loop_time()
                 behind_since = None if head <= self.revision else behind_since or now
                 if behind_since is not None and now - behind_since > self._settings.behind_max_s:
                     log.warning(

@@ -12,7 +12,7 @@ import asyncio
 import logging
 import os
 import random
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Callable, Sequence
 
 from gd2raft.core.kv import Commit, Event, Result, Versioned
 from gd2raft.store.interface import NoLeader, StoreError, StoreStatus
@@ -36,6 +36,7 @@ from gd2raft.store.raft.storage import SNAPSHOT, WAL, Loaded, Storage, load
 from gd2raft.store.raft.voter import Voter
 from gd2raft.store.raft.voter_changes import VoterChanges
 from gd2raft.store.watch import HistoryWatch
+from gd2raft.tasks import Tasks
 
 __all__ = ["Diverged", "Links", "RaftStore"]
 
@@ -91,7 +92,7 @@ class RaftStore:
         self._standing: tuple[int, bool, object] = (0, False, None)
         self._deaf_until = 0.0  # to voters' messages, after its core was stopped
         self._hint = ("", 0, True)  # learner: leader, term, quorum, as the feed says
-        self._tasks: dict[asyncio.Task[None], None] = {}
+        self._tasks = Tasks()
         self._closed = False
         self._passive_since = 0.0
         self._voted = False  # since the Raft core was started
@@ -393,7 +394,7 @@ class RaftStore:
             messages.Append | messages.Vote | messages.PreVote | messages.SnapshotChunk,
         ):
             # we shall vote soon, or did; the message will be repeated
-            self._spawn(self._become_voter())
+            self._tasks.spawn(self._become_voter())
 
     def lost(self, peer: str) -> None:
         """The connection to another voter broke (which it does at once when its process ends)."""
@@ -445,7 +446,7 @@ class RaftStore:
             if log.durable_index == log.last_index:
                 self._start_voter()
             else:
-                self._spawn(self._become_voter())
+                self._tasks.spawn(self._become_voter())
         elif self._voter is not None and not self._voter.core.votes:
             self._maybe_retire(self._voter.core)
 
@@ -570,11 +571,6 @@ class RaftStore:
         return self._voter
 
     # the end
-
-    def _spawn(self, work: Awaitable[None]) -> None:
-        task: asyncio.Task[None] = asyncio.ensure_future(work)
-        self._tasks[task] = None
-        task.add_done_callback(lambda done: self._tasks.pop(done, None))
 
     def fail(self, error: StorageError) -> None:
         if self._local.failed is None:

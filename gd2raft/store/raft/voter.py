@@ -12,7 +12,7 @@ import asyncio
 import logging
 import math
 from collections import deque
-from collections.abc import Awaitable, Callable, Coroutine
+from collections.abc import Awaitable, Callable
 from typing import TypeVar
 
 from gd2raft.store.raft import messages
@@ -29,6 +29,7 @@ from gd2raft.store.raft.instructions import (
 )
 from gd2raft.store.raft.raft_core import RaftCore
 from gd2raft.store.raft.storage import FULL_RETRY_S, Storage
+from gd2raft.tasks import Tasks
 
 T = TypeVar("T")
 
@@ -81,7 +82,7 @@ class Voter:
         self._timer: asyncio.TimerHandle | None = None
         self._timer_at = 0.0
         self._reads: dict[int, asyncio.Future[int]] = {}
-        self._tasks: dict[asyncio.Task[None], None] = {}
+        self._tasks = Tasks()
         self._synced = storage.log.change_number
         self._late = False
         self._pumping = self._pump_again = False
@@ -192,9 +193,9 @@ class Voter:
                 if answer is not None and not answer.done():
                     answer.set_result(-1 if instruction.index is None else instruction.index)
             case WantSnapshot():
-                self._spawn(self._give_snapshot(instruction.peer))
+                self._tasks.spawn(self._give_snapshot(instruction.peer))
             case Install():
-                self._spawn(self._take_snapshot(instruction))
+                self._tasks.spawn(self._take_snapshot(instruction))
             case Forgetful():
                 self._report(instruction)
 
@@ -242,11 +243,6 @@ class Voter:
             self._give(lambda at: self.core.tick(max(at, due)))
 
     # log snapshots
-
-    def _spawn(self, work: Coroutine[None, None, None]) -> None:
-        task = self._loop.create_task(work)
-        self._tasks[task] = None
-        task.add_done_callback(lambda done: self._tasks.pop(done, None))
 
     async def _give_snapshot(self, peer: str) -> None:
         try:
