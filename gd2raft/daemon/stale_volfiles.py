@@ -18,12 +18,12 @@ from gd2raft.core import model
 from gd2raft.gluster.volfile_server import is_of_mount, volume_of
 from gd2raft.membership import Membership
 from gd2raft.peers.peer_client import PeerClient
+from gd2raft.sunrpc.backend import CLIENT_GROUP
 from gd2raft.sunrpc.server import SunRpcServer
 from gd2raft.tasks import Worker
 
 ASK = "revision"
 ASK_S, LOOK_EVERY_S = 2.0, 2.0
-OF_CLIENT = "client/"
 
 log = structlog.get_logger("gluster")
 
@@ -57,7 +57,7 @@ class StaleVolfiles(Worker):
 
     async def _hang_up(self) -> None:
         groups = {client.group for client in self._server.clients()}
-        names = [g.removeprefix(OF_CLIENT) for g in groups if g.startswith(OF_CLIENT)]
+        names = [g.removeprefix(CLIENT_GROUP) for g in groups if g.startswith(CLIENT_GROUP)]
         stale = {name for name in names if await self._is_stale(name)}
         self._server.hang_up(lambda key: volume_of(key) in stale)
 

@@ -29,7 +29,7 @@ from gd2raft.gluster.rebalance_process import key_of as rebalance_key
 from gd2raft.gluster.volgen_input import Describer
 from gd2raft.membership import Membership
 from gd2raft.process import ProcessManager
-from gd2raft.sunrpc.backend import ConnectionInfo, GetspecReply, GetspecRequest
+from gd2raft.sunrpc.backend import CLIENT_GROUP, ConnectionInfo, GetspecReply, GetspecRequest
 
 SERVERS_LISTED_MAX = 16
 SIGN_IN_S = 2.0
@@ -119,7 +119,7 @@ class VolfileServer:
     ) -> GetspecReply | None:
         if volume.state is model.VolumeState.CREATED:
             return None
-        subject = f"client/{volume.name}"
+        subject = CLIENT_GROUP + volume.name
         if unknown := caller_version.unknown_options(request, volume):
             log.warning(
                 "a client is too old for the volume: upgrade it, or reset the options that it doesn't know",

@@ -12,6 +12,7 @@ from gd2raft.core.option_values import truth
 from gd2raft.core.reachability import BrickClients, VolumeClients
 from gd2raft.gluster import tls_refusals
 from gd2raft.process import ProcessManager
+from gd2raft.sunrpc.backend import CLIENT_GROUP
 from gd2raft.sunrpc.brickop import BrickOpClient, BrickOpFailed, StatusOf
 from gd2raft.sunrpc.server import SunRpcServer
 
@@ -27,7 +28,7 @@ async def volume_clients(
     volume: model.Volume, peer_id: str, processes: ProcessManager, server: SunRpcServer
 ) -> VolumeClients:
     """Bricks that don't run or don't answer are left out."""
-    now, group = time.time(), f"client/{volume.name}"
+    now, group = time.time(), CLIENT_GROUP + volume.name
     own = [b for b in volume.bricks() if b.peer_id == peer_id and processes.status(b.path).online]
     connected = await asyncio.gather(*(_connected(volume, brick, processes) for brick in own))
     refused = await asyncio.gather(*(_refused(volume, b, processes, server) for b in own))

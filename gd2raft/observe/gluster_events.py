@@ -29,6 +29,7 @@ from gd2raft.membership import Membership
 from gd2raft.observe.notebook import Notebook
 from gd2raft.observe.outage_check import AskClients, OutageCheck
 from gd2raft.sunrpc.addresses import normalised
+from gd2raft.sunrpc.backend import CLIENT_GROUP
 from gd2raft.sunrpc.server import SunRpcServer
 from gd2raft.tasks import Worker
 
@@ -108,7 +109,7 @@ class GlusterEvents(Worker, asyncio.DatagramProtocol):
         if (subject := subject_of(taken.event, host)) is None:
             self._notebook.note_once(taken.key, taken.event)
             return
-        starting = time.time() - self._known[host].get(f"client/{subject.volume}", 0.0) < START_S
+        starting = time.time() - self._known[host].get(CLIENT_GROUP + subject.volume, 0.0) < START_S
         if (settling := self._settling.get(subject)) is None:
             # all mounts connect anew to a daemon that has just started
             new = taken.event.name in ENDS or (starting and now - self._began > REFRESH_S)
@@ -120,7 +121,7 @@ class GlusterEvents(Worker, asyncio.DatagramProtocol):
         """A mount that isn't `new` may have got a graph before it came to this daemon, or while
         datagrams were dropped.
         """
-        volume, mount = subject.volume, (subject.host, f"client/{subject.volume}")
+        volume, mount = subject.volume, (subject.host, CLIENT_GROUP + subject.volume)
         if subject.service or mount[1] not in self._known[subject.host]:
             return Settling()
         if new:
@@ -134,7 +135,7 @@ class GlusterEvents(Worker, asyncio.DatagramProtocol):
 
     def _may_switch(self, subject: Subject) -> bool:
         """Only of mounts is it known when they get a new graph."""
-        group, since = f"client/{subject.volume}", time.time() - REFRESH_S
+        group, since = CLIENT_GROUP + subject.volume, time.time() - REFRESH_S
         if subject.service or group not in self._known[subject.host]:
             return True
         return self._sunrpc.recent.refreshed.count(subject.host, group, since) > 0
@@ -151,7 +152,7 @@ class GlusterEvents(Worker, asyncio.DatagramProtocol):
     def _settle(self, subject: Subject, settling: Settling, now: float) -> None:
         intact = is_intact(self._membership.view(), subject)
         if settling.is_due(now, intact=intact):
-            closed, group = self._sunrpc.recent.closed, f"client/{subject.volume}"
+            closed, group = self._sunrpc.recent.closed, CLIENT_GROUP + subject.volume
             exited = closed.count(subject.host, group, settling.pending_since - EXIT_S)
             if taken := settling.settled(exited=exited, intact=intact):
                 self._notebook.note_once(taken.key, taken.event)

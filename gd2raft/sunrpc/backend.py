@@ -14,6 +14,9 @@ import msgspec
 
 from gd2raft.port_mux import Log as Log
 
+CLIENT_GROUP = "client/"
+"""With a volume's name behind it, the group of its mounts: see GetspecReply."""
+
 
 class Limits(msgspec.Struct, frozen=True):
     """Bounds of one server. Times in seconds, sizes in bytes."""
