@@ -9,9 +9,8 @@ from __future__ import annotations
 import asyncio
 import hashlib
 import secrets
-from collections.abc import Callable
 from pathlib import Path
-from typing import NamedTuple
+from typing import Protocol
 
 from gd2raft.certificates.issuing import CannotIssue, issue
 from gd2raft.certificates.orders import Issued, Order
@@ -28,16 +27,16 @@ def folder(state: Path, authority: str) -> Path:
     return state / FOLDER / authority
 
 
-class Member(NamedTuple):
-    """This peer, `name`, of a pool."""
+class Member(Membership, Protocol):
+    @property
+    def pool_id(self) -> str: ...
 
-    pool_id: str
-    pool_key: str
-    name: str
+    @property
+    def pool_key(self) -> str: ...
 
 
 class VolumeTls:
-    def __init__(self, state: Path, member: Callable[[], Member]) -> None:
+    def __init__(self, state: Path, member: Member) -> None:
         self._state = state
         self._member = member
         self._lock = asyncio.Lock()
@@ -53,11 +52,11 @@ class VolumeTls:
     def has(self, name: str) -> bool:
         return folder(self._state, name).exists()
 
-    async def ready(self, membership: Membership, name: str) -> None:
+    async def ready(self, name: str) -> None:
         """Make the files of this authority what the state says. Raises CannotIssue, OSError."""
         place = folder(self._state, name)
         async with self._lock:
-            authority = volume_authority.find(view := membership.view())
+            authority = volume_authority.find(view := self._member.view())
             if authority is None or authority.name != name:
                 authority = Authority(name=name)
             issuers = ""
@@ -89,9 +88,9 @@ class VolumeTls:
         write_durably(place / "glusterfs.ca", trusted.encode(), 0o644)
 
     def _order(self, authority: Authority, secret: str) -> Order:
-        member = self._member()
+        member = self._member
         keys = (secret,) if secret else (member.pool_key, f"volumes {authority.name}")
-        return Order(authority.pool or member.pool_id, "services", keys, member.name)
+        return Order(authority.pool or member.pool_id, "services", keys, member.peer_id)
 
 
 def _check_same_root(place: Path, root: str) -> None:

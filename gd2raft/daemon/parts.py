@@ -16,7 +16,7 @@ from typing import Any
 import structlog
 
 from gd2raft.certificates.service_tls import ServiceTls, Shown
-from gd2raft.certificates.volume_tls import Member, VolumeTls
+from gd2raft.certificates.volume_tls import VolumeTls
 from gd2raft.config import Config
 from gd2raft.core import heketi, model, secret_changes, throughput
 from gd2raft.core.addresses import host_of, hosts_of
@@ -200,7 +200,7 @@ class Parts:
             mounts=self.mounts,
             misplaced=self.mover.misplaced,
             quorum=self.quorum,
-            certificates=VolumeTls(config.state, self._member),
+            certificates=VolumeTls(config.state, pool),
         )
         self.volfiles = VolfileWatch(
             pool, lambda v: self.gluster.volfiles.client_volfile(v, trusted=False)
@@ -407,10 +407,6 @@ class Parts:
             tuple(dict.fromkeys(host for host in (*hosts, *names) if host and host.isascii())),
             secret_changes.chain(self.pool.view(), self.pool.secret),
         )
-
-    def _member(self) -> Member:
-        identity = self.pool.identity
-        return Member(identity.pool_id, identity.pool_key, identity.peer_id)
 
     def _switched(self) -> None:
         self.service_tls.wake()

@@ -125,7 +125,7 @@ class PeerRpc:
         return await self._pool.member.snapshots.on_request(connection, request)
 
     async def on_recovered(self, connection: Connection, news: methods.Recovered) -> methods.Empty:
-        if news.former == self._pool.identity.pool_id:
+        if news.former == self._pool.pool_id:
             try:
                 await asyncio.to_thread(remember, self._state, news)
             except OSError as error:  # it must end all the same; it will be told again

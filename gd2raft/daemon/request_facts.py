@@ -162,7 +162,7 @@ class RequestFacts:
             cloned = bool(found.instance) and found.instance != self._instance
         else:
             known = self._pool.view().peer(found.id)
-            cloned = known is not None and found.pool != self._pool.identity.pool_id
+            cloned = known is not None and found.pool != self._pool.pool_id
             if known is not None and not cloned:
                 await self._movers.check_no_copy(known, found.address, found.instance)
         return await self._prober.renew(found) if cloned else found

@@ -123,7 +123,7 @@ class DaemonApi:
         return await asyncio.to_thread(found)
 
     def cluster_id(self) -> str:
-        return self._pool.identity.pool_id
+        return self._pool.pool_id
 
     def secret(self) -> bytes:
         return self._pool.secret.encode()

@@ -166,7 +166,7 @@ class Context:
         first = [*seeds, *filter(None, map(view.peer, pool.member.voters()))]
         keys = sorted({peer.tls_key for peer in first})
         invitation = methods.Invitation(
-            pool_id=pool.identity.pool_id,
+            pool_id=pool.pool_id,
             pool_key=pool.identity.key(),
             secret=pool.secret.encode(),
             seeds=[address for peer in seeds for address in peer.addresses][:SEEDS_MAX],
@@ -178,7 +178,7 @@ class Context:
         await self._world.prober.invite(address, invitation)
 
     async def uninvite(self, address: str, peer_id: str) -> None:
-        await self._world.prober.revoke(address, peer_id, self._world.pool.identity.pool_id)
+        await self._world.prober.revoke(address, peer_id, self._world.pool.pool_id)
 
     async def welcome(self, address: str, peer_id: str, timeout_s: float) -> None:
         await self._world.prober.wait_for(
@@ -186,4 +186,4 @@ class Context:
         )
 
     async def dismiss(self, address: str, peer_id: str) -> None:
-        await self._world.prober.dismiss(address, peer_id, self._world.pool.identity.pool_id)
+        await self._world.prober.dismiss(address, peer_id, self._world.pool.pool_id)

@@ -108,7 +108,7 @@ class Certificates:
             authority = volume_authority.find(self._pool.view())
             try:
                 if authority is not None and self._files.has(authority.name):
-                    await self._files.ready(self._pool, authority.name)
+                    await self._files.ready(authority.name)
             except (CannotIssue, OSError) as error:
                 log.error("the certificates of volumes are not rewritten yet", why=str(error))
                 self._changed = True

@@ -129,7 +129,7 @@ class VolumeQueries:
             return Answered(error=f"this peer's daemon knows no ask {ask!r}: upgrade it")
         if volume.tls:  # glfsheal needs them, also on a peer without a brick of it
             try:
-                await self._gluster.certificates.ready(self._pool, volume.tls)
+                await self._gluster.certificates.ready(volume.tls)
             except (CannotIssue, OSError) as error:
                 return Answered(error=f"this peer has no certificate for volume {name}: {error}")
         here = Here(

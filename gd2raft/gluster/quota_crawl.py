@@ -24,6 +24,7 @@ import structlog
 from gd2raft.core import model, quotas
 from gd2raft.durable_files import write_durably
 from gd2raft.gluster.diagnostics.quota_usage import CLIENT_PID, used_of
+from gd2raft.membership import Membership
 from gd2raft.process.mount import MountFailed, MountPlace
 
 FOLDER = "quota"
@@ -73,22 +74,13 @@ class Crawls:
         self._running: dict[tuple[str, str], _Running] = {}
         self._gate = asyncio.Semaphore(AT_ONCE)
 
-    def follow(
-        self,
-        volumes: Iterable[model.Volume],
-        peer_id: str,
-        *,
-        existing: Callable[[], frozenset[str]] | None,
-    ) -> None:
-        """`volumes`: the started ones with bricks here.
-
-        `existing`: gives the ids of all volumes; None: the state may be old.
-        """
+    def follow(self, volumes: Iterable[model.Volume], membership: Membership) -> None:
+        """`volumes`: the started ones with bricks here."""
         wanted: dict[tuple[str, str], tuple[model.Volume, model.Brick, int]] = {}
         for volume in volumes:
             for brick in volume.bricks():
                 if (
-                    brick.peer_id == peer_id
+                    brick.peer_id == membership.peer_id
                     and (version := self._version_due(volume, brick)) is not None
                 ):
                     wanted[volume.id, brick.path] = volume, brick, version
@@ -98,8 +90,10 @@ class Crawls:
         for key, (volume, brick, version) in wanted.items():
             if key not in self._running:
                 self._start(key, volume, brick, version)
-        if existing is not None and self._known():
-            self._forget(existing())
+        if membership.current and self._known():  # an old state may lack a volume
+            existing = {volume.id for volume in membership.view().volumes()}
+            for key in [key for key in self._known() if key[0] not in existing]:
+                self._remove(key)
 
     def counted(self, volume: model.Volume, brick: model.Brick) -> bool:
         """Whether nothing is left to do on this peer's brick, as far as the volume's options go."""
@@ -212,10 +206,6 @@ class Crawls:
     def _remove(self, key: tuple[str, str]) -> None:
         _file(self._folder, *key).unlink(missing_ok=True)
         self._known().pop(key, None)
-
-    def _forget(self, existing: frozenset[str]) -> None:
-        for volume_id, path in [key for key in self._known() if key[0] not in existing]:
-            self._remove((volume_id, path))
 
 
 def write_note(folder: Path, note: Note) -> None:

@@ -216,7 +216,7 @@ class Reconciler(Worker):
                 stop_others=self._membership.current or self._misplaced(),
                 stop=self._quorum.stopped,
             )
-            self._follow_crawls()
+            self.crawls.follow(self._desired.started(), self._membership)
 
     async def follow_volume(
         self, name: str, timeout_s: float, bricks: list[str] | None = None
@@ -314,16 +314,6 @@ class Reconciler(Worker):
         known = set(self._processes.keys())
         wanted = {b.brick_path for b in bricks} | {s.name for s in services}
         self._volume_of = {k: v for k, v in self._volume_of.items() if k in known or k in wanted}
-
-    def _follow_crawls(self) -> None:
-        self.crawls.follow(
-            self._desired.started(),
-            self._membership.peer_id,
-            existing=self._volume_ids if self._membership.current else None,
-        )
-
-    def _volume_ids(self) -> frozenset[str]:
-        return frozenset(volume.id for volume in self._membership.view().volumes())
 
     async def hold(self, path: str, transaction: str, timeout_s: float) -> list[str]:
         """End the process of a brick, and don't start it again while the transaction lives: why it

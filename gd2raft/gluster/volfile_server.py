@@ -81,7 +81,7 @@ class VolfileServer:
             self._wake.set()
         if reply is not None and (found := CERTIFICATES.search(reply.spec)):
             try:
-                await self._certificates.ready(self._membership, found[1])
+                await self._certificates.ready(found[1])
             except (CannotIssue, OSError) as error:
                 log.error("no certificate for a volume", volfile=request.key, why=str(error))
                 if not self._certificates.has(found[1]):  # else clients go on with the old ones

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
 from typing import Protocol
 
 import structlog
@@ -35,6 +34,10 @@ class Voting(Protocol):
 class Lead(Protocol):
     """What the autopilot asks about the pool."""
 
+    peer_id: str
+
+    def wished(self) -> VotersWished: ...
+
     def leads(self) -> bool: ...
 
     def candidates_for_vote(self) -> list[Candidate]: ...
@@ -47,13 +50,10 @@ class Lead(Protocol):
 
 
 class Autopilot(Worker):
-    def __init__(
-        self, voting: Voting, lead: Lead, peer_id: str, wished: Callable[[], VotersWished]
-    ) -> None:
+    def __init__(self, voting: Voting, lead: Lead) -> None:
         self._voting = voting
         self._lead = lead
-        self._peer_id = peer_id
-        self._wished = wished
+        self._peer_id = lead.peer_id
         self._busy = asyncio.Lock()
         self._leaving: set[str] = set()
         self._wake = asyncio.Event()
@@ -93,7 +93,7 @@ class Autopilot(Worker):
         if online is self._settled:
             return  # a look at each of a thousand peers, every second
         candidates = [c for c in self._lead.candidates_for_vote() if c.id not in self._leaving]
-        wished = self._wished()
+        wished = self._lead.wished()
         change = next_voter_change(
             candidates,
             self._lead.voters() - self._leaving,

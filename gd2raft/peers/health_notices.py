@@ -12,11 +12,12 @@ from __future__ import annotations
 import asyncio
 import itertools
 from collections.abc import Awaitable, Callable, Mapping
-from typing import NamedTuple
+from typing import NamedTuple, Protocol
 
 import structlog
 
 from gd2raft.core import model
+from gd2raft.membership import Membership
 from gd2raft.peers.probe import parse_address
 from gd2raft.peers.standing import other_key
 from gd2raft.rpc import methods
@@ -47,34 +48,38 @@ class LostLog(NamedTuple):
     instance: str
 
 
+class Member(Membership, Protocol):
+    def members(self) -> frozenset[str]: ...
+
+    def missing(self) -> Mapping[str, str]:
+        """Address by id of the members that are offline, empty unless this peer leads."""
+
+
 class HealthNotices:
-    """`missing`: address by id of the members that are offline, empty unless this peer leads; `ask`
-    asks an address who is there, with which key; `ours`: whether a pool id is that of this pool, or
-    one that it has gone on from; `instance_of`: the process of a voter that was heard last;
-    `record_of`: of a member, None when it is none (any more)."""
+    """`ask` asks an address who is there, with which key; `ours`: whether a pool id is that of this
+    pool, or one that it has gone on from; `instance_of`: the process of a voter that was heard last.
+    """
 
     def __init__(
         self,
-        missing: Callable[[], Mapping[str, str]],
+        member: Member,
         ask: Ask,
         ours: Callable[[str], bool],
         instance_of: Callable[[str], str],
-        record_of: Callable[[str], model.Peer | None],
     ) -> None:
-        self._missing = missing
+        self._member = member
         self._ask = ask
         self._ours = ours
         self._instance_of = instance_of
-        self._record_of = record_of
         self._other_services: dict[str, str] = {}
         self._lost: dict[str, LostLog] = {}
         self._turn = 0
         self._wake = asyncio.Event()
 
-    async def run(self, leads_others: Callable[[], bool]) -> None:
+    async def run(self) -> None:
         """Look now and then, while there is somebody to look for."""
         while True:
-            if leads_others():
+            if self._member.leads() and len(self._member.members()) > 1:
                 await self.look()
                 await asyncio.sleep(EVERY_S)
             else:
@@ -90,7 +95,7 @@ class HealthNotices:
 
         Who is found is told in the log, until somebody else is found there or the peer is back.
         """
-        missing = self._missing()
+        missing = self._member.missing()
         for peer_id in self._other_services.keys() - missing.keys():
             del self._other_services[peer_id]
         asked = dict(
@@ -130,7 +135,7 @@ class HealthNotices:
         return found[:NOTICES_MAX]
 
     def _name_of(self, peer_id: str) -> str:
-        return record.name if (record := self._record_of(peer_id)) else ""
+        return record.name if (record := self._member.view().peer(peer_id)) else ""
 
     def _lost_text(self, peer_id: str, lost: LostLog) -> str:
         return (
@@ -139,9 +144,9 @@ class HealthNotices:
         )
 
     async def _look_at(self, peer_id: str, address: str) -> None:
-        record = self._record_of(peer_id)
+        record = self._member.view().peer(peer_id)
         told = await self._found_at(record, address) if record else ""
-        if not told or peer_id not in self._missing():
+        if not told or peer_id not in self._member.missing():
             self._other_services.pop(peer_id, None)
             return
         if self._other_services.get(peer_id) != told:

@@ -133,20 +133,10 @@ class Member:
         self.follower = self.following.follower
         self.followers = Followers(self, surroundings.pool_changed)
         self.reads = RelayedReads(self, self.log, self.follower, surroundings.peers)
-        self.missed = Missed(
-            self.following,
-            lambda: (leader := store.status().leader, self.address_of(leader)),
-            surroundings.connections,
-        )
-        self.autopilot = Autopilot(
-            self.log, VoteCandidates(self, surroundings.peers), identity.peer_id, self.wished
-        )
+        self.missed = Missed(self.following, self, surroundings.connections)
+        self.autopilot = Autopilot(self.log, VoteCandidates(self, surroundings.peers))
         self.health_notices = HealthNotices(
-            self.missing,
-            surroundings.prober.ask,
-            identity.is_ours,
-            transport.instance_of,
-            lambda peer_id: self.view().peer(peer_id),
+            self, surroundings.prober.ask, identity.is_ours, transport.instance_of
         )
         self.upgrade = PoolUpgrade(self, loop_time)
         self.engine = LeaderEngine(
@@ -180,10 +170,7 @@ class Member:
         self._tasks = [
             asyncio.create_task(self._resumer.run(), name="resume transactions"),
             asyncio.create_task(self._become_current(), name="member becomes current"),
-            asyncio.create_task(
-                self.health_notices.run(lambda: self.leads() and len(self.members()) > 1),
-                name="health notices",
-            ),
+            asyncio.create_task(self.health_notices.run(), name="health notices"),
             asyncio.create_task(self.upgrade.run(), name="upgrade"),
         ]
 
@@ -416,7 +403,7 @@ class Member:
 
     def online(self) -> frozenset[str]:
         """The peers online, as the leader sees them; this peer always is."""
-        return self.online_peers.online(loop_time(), leads=self.leads(), members=self.members)
+        return self.online_peers.online(loop_time(), leads=self.leads(), members=self.member_list)
 
     def soft_state(self) -> State:
         status = self.store.status()

@@ -7,12 +7,13 @@ Soft state: nothing of it is in the log, and an upstream that was silent for lon
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 
 import structlog
 
 from gd2raft.core.exposition import Validity
 from gd2raft.core.liveness import Liveness, Told
+from gd2raft.peers.member_list import MemberList
 from gd2raft.rpc import methods
 
 STATE_VALID_S = 5.0
@@ -77,9 +78,7 @@ class OnlinePeers:
         """How many learners what this peer passes on has come through, when it is one itself."""
         return 1 + (self._state.depth if self._state is not None else 0)
 
-    def online(
-        self, now: float, *, leads: bool, members: Callable[[], frozenset[str]]
-    ) -> frozenset[str]:
+    def online(self, now: float, *, leads: bool, members: MemberList) -> frozenset[str]:
         """The peers online, as the leader sees them; this peer always is.
 
         The same object as long as nothing changes.
@@ -87,14 +86,14 @@ class OnlinePeers:
         if not leads and not self.is_old(now):
             seen, inside = self._told.online, None
         else:
-            seen, inside = self.liveness.online(now), members() if leads else None
+            seen, inside = self.liveness.online(now), members.members() if leads else None
         if self._from and self._from[0] is seen and self._from[1] is inside:
             return self._last
         self._from = seen, inside
         seen = seen if inside is None else seen & inside
         online = seen if self._me in seen else seen | {self._me}
         if online is not self._last and online != self._last:
-            went = (self._last - online) & members()  # one that was detached is not down
+            went = (self._last - online) & members.members()  # one that was detached is not down
             _log_transitions(sorted(online - self._last), sorted(went), len(online), leads=leads)
             self._last = online
         return self._last

@@ -34,7 +34,7 @@ class OwnInfo:
     def hello(self) -> HelloInfo:
         return HelloInfo(
             self._pool.peer_id,
-            self._pool.identity.pool_id,
+            self._pool.pool_id,
             installed.op_version(),
             f"gd2raft {__version__}",
             0,
@@ -48,7 +48,7 @@ class OwnInfo:
         """`refusal`: why this peer doesn't join, "" when it would."""
         return methods.AskReply(
             peer_id=self._pool.peer_id,
-            pool_id=self._pool.identity.pool_id,
+            pool_id=self._pool.pool_id,
             client_port=self._config.client_port,
             zone=self._config.zone,
             op_version_min=model.OP_VERSION_MIN,

@@ -102,6 +102,14 @@ class PoolMembership:
         return self.identity.peer_id
 
     @property
+    def pool_id(self) -> str:
+        return self.identity.pool_id
+
+    @property
+    def pool_key(self) -> str:
+        return self.identity.pool_key
+
+    @property
     def store(self) -> PoolStore:
         return self.member.store
 

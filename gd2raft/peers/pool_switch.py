@@ -85,7 +85,7 @@ class PoolSwitch:
             await self._close_member(self.pool.member)
 
     async def _open_member(self) -> Member:
-        folder = identities.raft_folder(self._state, self.pool.identity.pool_id)
+        folder = identities.raft_folder(self._state, self.pool.pool_id)
         config = self._config
         store_backend.check_folder(folder, config.store)
         if config.store == "etcd":
@@ -143,7 +143,7 @@ class PoolSwitch:
             on_forgetful=self._forgetful,
         )
         store = await RaftStore.open(
-            self.pool.identity.peer_id,
+            self.pool.peer_id,
             RealDisk(folder),
             links,
             expect=expect,
@@ -152,9 +152,9 @@ class PoolSwitch:
         opened.append(store)
         if not store.pool:
             if self.pool.identity.role == "founder":
-                await store.bootstrap(self.pool.identity.pool_id)
+                await store.bootstrap(self.pool.pool_id)
             else:
-                await store.reset_to_learner(self.pool.identity.pool_id)
+                await store.reset_to_learner(self.pool.pool_id)
             marker.touch()
         return store
 
@@ -206,7 +206,7 @@ class PoolSwitch:
         """The first commit of a pool of one: the cluster's record and this peer's own."""
         store = self.pool.member.store
         if self.pool.identity.role != "founder" or (
-            self.pool.member.replicates and store.status().voters != (self.pool.identity.peer_id,)
+            self.pool.member.replicates and store.status().voters != (self.pool.peer_id,)
         ):
             return
         if store.get(model.CLUSTER) is not None:
@@ -224,7 +224,7 @@ class PoolSwitch:
                 model.CLUSTER,
                 model.dump(
                     model.Cluster(
-                        id=self.pool.identity.pool_id,
+                        id=self.pool.pool_id,
                         op_version=installed.op_version(),
                         feature_level=features.FEATURE_LEVEL,
                     )
@@ -238,7 +238,7 @@ class PoolSwitch:
 
     def _own_record(self, host: str) -> model.Peer:
         return model.Peer(
-            id=self.pool.identity.peer_id,
+            id=self.pool.peer_id,
             name=host,
             hostname=host,
             addresses=(join_address(host, self._config.peer_port),),
@@ -323,7 +323,7 @@ class PoolSwitch:
     def _detached(self, why: str) -> None:
         log.warning(
             "this peer is not in its pool any more, becoming a pool of one",
-            pool=self.pool.identity.pool_id,
+            pool=self.pool.pool_id,
             why=why,
         )
         member = self.pool.member

@@ -51,7 +51,7 @@ class SecretChange:
         new = secret_changes.latest(pool.view(), pool.secret)
         if new != pool.secret and new not in pool.other_secrets:
             pool.other_secrets = (*pool.other_secrets, new)
-            self._spawn(self._take(new, pool.identity.pool_id))
+            self._spawn(self._take(new, pool.pool_id))
         if not self._leading and pool.view().reader.get(secret_changes.DUE) is not None:
             self._leading = True
             self._spawn(self._change())
@@ -60,7 +60,7 @@ class SecretChange:
         await asyncio.sleep(SPREADS_S)
         pool = self._pool
         old = pool.secret
-        if pool.identity.pool_id != pool_id or secret_changes.latest(pool.view(), old) != new:
+        if pool.pool_id != pool_id or secret_changes.latest(pool.view(), old) != new:
             pool.other_secrets = tuple(s for s in pool.other_secrets if s != new)
             return  # this peer has left, or the next change is here
         pool.change_secret(new)
@@ -114,7 +114,7 @@ class SecretChange:
 
     async def _vouch(self, old: str, new: str) -> str:
         """So that HTTPS goes on for who trusts the old authority. The secret changes without it, too."""
-        pool_id, key = self._pool.identity.pool_id, self._pool.identity.pool_key
+        pool_id, key = self._pool.pool_id, self._pool.pool_key
         try:
             issued = await issue(Order(pool_id, "services", (key, old), "", successor=(key, new)))
         except CannotIssue as error:

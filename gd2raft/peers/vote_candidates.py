@@ -29,6 +29,7 @@ class VoteCandidates:
     def __init__(self, member: Member, peers: PeerClient) -> None:
         self._member = member
         self._peers = peers
+        self.peer_id, self.wished = member.peer_id, member.wished
         self.leads, self.voters, self.online = member.leads, member.voters, member.online
 
     def candidates_for_vote(self) -> list[Candidate]:

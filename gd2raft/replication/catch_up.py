@@ -7,10 +7,11 @@ may be busy.
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 
 import structlog
 
+from gd2raft.membership import Membership
 from gd2raft.replication.follower import Sink
 from gd2raft.rpc import methods
 from gd2raft.rpc.errors import RpcError
@@ -24,16 +25,9 @@ log = structlog.get_logger("missed")
 
 
 class Missed(Worker):
-    """`leader`: (id, address) of who leads now, ("", "") when nobody is known to."""
-
-    def __init__(
-        self,
-        sink: Sink,
-        leader: Callable[[], tuple[str, str]],
-        connections: ConnectionPool,
-    ) -> None:
+    def __init__(self, sink: Sink, membership: Membership, connections: ConnectionPool) -> None:
         self._sink = sink
-        self._leader = leader
+        self._membership = membership
         self._connections = connections
         self._again = False
 
@@ -56,8 +50,8 @@ class Missed(Worker):
         try:
             while self._again:
                 self._again = False
-                peer_id, address = self._leader()
-                if not address:
+                peer_id = self._membership.store.status().leader
+                if not (address := self._membership.address_of(peer_id)):
                     return
                 request = methods.Missed(self._sink.last_applied[0])
                 reply = await self._connections.call(

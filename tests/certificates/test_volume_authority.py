@@ -11,19 +11,19 @@ from types import SimpleNamespace
 from msgspec.structs import replace
 
 from gd2raft.certificates.orders import Issued, Order, fill
-from gd2raft.certificates.volume_tls import Member, VolumeTls, folder
+from gd2raft.certificates.volume_tls import VolumeTls, folder
 from gd2raft.core import model, restored_access
 from gd2raft.core.kv import Commit, Items, KeyValueState, Operation, Put, Versioned
 from gd2raft.core.volume_authority import CLIENTS, KEY, Authority, Client
 
-MEMBER = Member("pool", "key", "peer")
+
+def member(view: model.View | None = None, pool: str = "pool", key: str = "key") -> SimpleNamespace:
+    return SimpleNamespace(pool_id=pool, pool_key=key, peer_id="peer", view=lambda: view)
 
 
-def of_peer(state: Path, authority: Authority, member: Member = MEMBER) -> Path:
+def of_peer(state: Path, authority: Authority, *pool: str) -> Path:
     view = model.View(Items({KEY: Versioned(model.dump(authority), 1, 1)}))
-    asyncio.run(
-        VolumeTls(state, lambda: member).ready(SimpleNamespace(view=lambda: view), authority.name)
-    )
+    asyncio.run(VolumeTls(state, member(view, *pool)).ready(authority.name))
     return folder(state, authority.name)
 
 
@@ -57,7 +57,7 @@ def test_clients_of_an_earlier_release_go_on_until_they_are_renewed(tmp_path: Pa
     authority = Authority(name="ab")
     assert authority.after_detach("1") == authority
     authority = replace(authority, pool="pool", signer="2", renewing=True)
-    files, _ = asyncio.run(VolumeTls(tmp_path, lambda: MEMBER).for_client("app", authority))
+    files, _ = asyncio.run(VolumeTls(tmp_path, member()).for_client("app", authority))
     new = saved(tmp_path / "new", files)
     of_peer(tmp_path, authority)
     assert all(accepts(brick, client) and accepts(client, brick) for client in (old, new))
@@ -74,13 +74,13 @@ def test_a_peer_that_leaves_during_a_renewal_is_shut_out_at_its_end(tmp_path: Pa
 
 def test_the_authority_outlasts_a_recovery_of_the_pool(tmp_path: Path) -> None:
     authority = Authority(name="ab", pool="pool", root="1", signer="1")
-    later = of_peer(tmp_path / "later", authority, Member("recovered", "another key", "peer"))
+    later = of_peer(tmp_path / "later", authority, "recovered", "another key")
     assert accepts(of_peer(tmp_path, authority), later)
 
 
 def test_a_restore_shuts_out_peers_of_the_export_and_on_request_its_clients(tmp_path: Path) -> None:
     authority = Authority(name="ab", pool="pool", root="1", signer="1")
-    leaver, tls = of_peer(tmp_path / "leaver", authority), VolumeTls(tmp_path, lambda: MEMBER)
+    leaver, tls = of_peer(tmp_path / "leaver", authority), VolumeTls(tmp_path, member())
     files, issuer = asyncio.run(tls.for_client("app", authority))
     client, brick, state = saved(tmp_path / "app", files), folder(tmp_path, "ab"), KeyValueState()
     for key, record in (
@@ -92,7 +92,7 @@ def test_a_restore_shuts_out_peers_of_the_export_and_on_request_its_clients(tmp_
     view = model.View(state)
     for secret, revoke in (("2", False), ("3", True)):
         state.apply(Operation(commit=restored_access.changes(view, secret, secret, revoke=revoke)))
-        asyncio.run(tls.ready(SimpleNamespace(view=lambda: view), "ab"))
+        asyncio.run(VolumeTls(tmp_path, member(view)).ready("ab"))
         assert not accepts(brick, leaver)
         assert accepts(brick, client) != revoke
         assert restored_access.unconfirmed(view) == ([], [] if revoke else ["app"])

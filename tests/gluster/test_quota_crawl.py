@@ -9,6 +9,7 @@ import contextlib
 import threading
 from collections.abc import AsyncIterator, Awaitable, Callable
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import msgspec
@@ -81,7 +82,10 @@ class Peer:
     def follow(
         self, daemon: Crawls, *volumes: model.Volume, existing: frozenset[str] | None = None
     ) -> None:
-        daemon.follow(volumes, ME, existing=None if existing is None else lambda: existing)
+        """`existing`: ids of all volumes; None: the state may be old."""
+        view = SimpleNamespace(volumes=lambda: [SimpleNamespace(id=one) for one in existing])
+        known = SimpleNamespace(peer_id=ME, current=existing is not None, view=lambda: view)
+        daemon.follow(volumes, known)
 
     async def idle(self, daemon: Crawls) -> None:
         async with asyncio.timeout(DEADLINE_S):

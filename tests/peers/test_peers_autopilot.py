@@ -25,7 +25,9 @@ class Pool:
         self.seen_s = dict.fromkeys(names, STABLE_S)
         self.looks = 0
         self.liveness = frozenset(names)
-        self.pilot = Autopilot(self, self, "a", VotersWished)
+        self.peer_id = "a"
+        self.wished = VotersWished
+        self.pilot = Autopilot(self, self)
 
     def leads(self) -> bool:
         return True

@@ -5,6 +5,7 @@ whose log went back.
 from __future__ import annotations
 
 import asyncio
+from types import SimpleNamespace
 
 import pytest
 
@@ -27,12 +28,12 @@ class Scene:
         self.asked: list[str] = []
         self.instances = {"b": "first"}
         self.names = {"b": "node2", "c": "node3"}
+        view = SimpleNamespace(peer=self.record_of)
         self.health_notices = HealthNotices(
-            lambda: self.missing,
+            SimpleNamespace(missing=lambda: self.missing, view=lambda: view),
             self.ask,
             lambda pool: pool in ("ours", "before a recovery"),
             lambda peer: self.instances.get(peer, ""),
-            self.record_of,
         )
 
     def record_of(self, peer: str) -> model.Peer | None:

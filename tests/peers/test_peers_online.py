@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace
+
 import pytest
 from structlog.testing import capture_logs
 
@@ -22,7 +24,8 @@ def state(
 def seen(
     online_peers: OnlinePeers, now: float, *, leads: bool = False, members: tuple[str, ...] = ()
 ) -> frozenset[str]:
-    return online_peers.online(now, leads=leads, members=lambda: frozenset(members))
+    member_list = SimpleNamespace(members=lambda: frozenset(members))
+    return online_peers.online(now, leads=leads, members=member_list)
 
 
 def test_a_peer_that_follows_sees_whom_its_upstream_sees_until_that_is_silent_for_long() -> None:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -29,10 +30,14 @@ class Peer:
         self.at_once = True
         self.reachable = True
         self.asked: list[int] = []
-        self.leader = ("leader", "a:1")
+        self.leader = "leader"
+        self.store = SimpleNamespace(status=lambda: self)
         self.answers = asyncio.Event()
         self.answers.set()
-        self.missed = Missed(self, lambda: self.leader, self)  # type: ignore[arg-type]
+        self.missed = Missed(self, self, self)  # type: ignore[arg-type]
+
+    def address_of(self, peer_id: str) -> str:
+        return "a:1" if peer_id else ""
 
     @property
     def last_applied(self) -> tuple[int, int]:
@@ -139,7 +144,7 @@ def test_what_comes_with_a_step_is_taken_at_once_or_not_at_all() -> None:
 
 def test_while_nobody_leads_nobody_is_asked() -> None:
     async def body(peer: Peer) -> None:
-        peer.leader = ("", "")
+        peer.leader = ""
         peer.missed.fetch()
         await until(lambda: peer.missed._task is not None and peer.missed._task.done())
         assert not peer.asked

@@ -20,7 +20,7 @@ import pytest
 from memberships import KnownPool
 from volfiles import differences, parsed
 
-from gd2raft.certificates.volume_tls import Member, VolumeTls
+from gd2raft.certificates.volume_tls import VolumeTls
 from gd2raft.core import devices, jobs, model
 from gd2raft.gluster.reconciler import Reconciler
 from gd2raft.gluster.server_quorum import ServerQuorum
@@ -59,7 +59,7 @@ def gluster_of(pool: Pool, number: int) -> Reconciler:
         membership=known, host="", port=24007, bind_address="", workdir=Path("/var/lib/glusterd"),
         processes=processes,
         mounts=MountPlace(host="", port=24007, rundir=Path("/nowhere"), logdir=Path("/nowhere")),
-        misplaced=lambda: False, certificates=VolumeTls(Path("/nowhere"), lambda: Member("", "", "")),
+        misplaced=lambda: False, certificates=VolumeTls(Path("/nowhere"), known),
         quorum=ServerQuorum(membership=known, running=lambda path: False, on_change=lambda: None),
     )  # fmt: skip
 
