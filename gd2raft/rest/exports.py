@@ -18,11 +18,6 @@ AT_ONCE_MAX = 2
 ROUTES = Routes()
 
 
-class TooMany(Refused):
-    http = 429
-    code = "too-many-exports"
-
-
 class Exports:
     """An export holds a copy of the state's index until its client has all of it, so there are few
     at a time.
@@ -46,9 +41,11 @@ class Exports:
         if call.method == "HEAD":
             return Reply(body=b"", content_type=FILE_TYPE)
         if self.open >= AT_ONCE_MAX:
-            raise TooMany(
+            raise Refused(
                 f"{self.open} exports are under way here, no more are possible",
                 hint="ask another peer, or try again",
+                code="too-many-exports",
+                http=429,
             )
         call.view()
         overheard = may_be_overheard(call)

@@ -16,11 +16,6 @@ from gd2raft.rest.schemas import Shape
 ROUTES = Routes()
 
 
-class NeedsTls(CommandError):
-    http = 403
-    code = "needs-https"
-
-
 class AuthorityInfo(Shape, frozen=True, kw_only=True):
     """`certificate`: PEM. `proofs`: HMAC-SHA256 in hex, by the pool's secret (several while that
     changes), of: `gd2raft authority`, the request's Authorization header and the certificate, with
@@ -49,11 +44,13 @@ def may_be_overheard(call: Call) -> bool:
 
 
 def check(call: Call) -> None:
-    """Raises NeedsTls."""
+    """Raises CommandError."""
     if call.encrypted or (allowed := plain_http(call.api.view())) == "on":
         return
     if allowed == "off" or not call.private:
-        raise NeedsTls(
+        raise CommandError(
             f"this pool answers no plain HTTP (rest.plain-http is {allowed})",
             hint="use https://HOST:24007, with --cacert and a copy of tls/services/ca.pem from the state folder of a peer",
+            code="needs-https",
+            http=403,
         )

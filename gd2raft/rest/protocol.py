@@ -28,11 +28,6 @@ RespondBroken = Callable[[web.BaseRequest, CommandError], web.StreamResponse]
 HALF_CLOSED_POLL_S = 0.05
 
 
-class HeadTooLarge(Refused):
-    http = 431
-    code = "too-large"
-
-
 class Protocol(RequestHandler):
     """One connection."""
 
@@ -151,7 +146,7 @@ class Protocol(RequestHandler):
 
 def _as_error(status: int, exc: BaseException | None) -> CommandError:
     if isinstance(exc, LineTooLong):
-        return HeadTooLarge("the request line or a header is too long")
+        return Refused("the request line or a header is too long", code="too-large", http=431)
     if isinstance(exc, HttpProcessingError) or status == 400:
         return Refused("this is not a valid HTTP request", code="bad-http")
     return Internal(f"unable to answer: {type(exc).__name__}")

@@ -53,11 +53,6 @@ class WatchReply(schemas.Shape, frozen=True, kw_only=True):
     value: Any = None
 
 
-class TooMany(Refused):
-    http = 429
-    code = "too-many-watches"
-
-
 class Watches:
     """The watches that are open, and the way to end them all."""
 
@@ -96,8 +91,11 @@ class Watches:
         if call.method == "HEAD":
             return Reply(body=b"", content_type=STREAM_TYPE)
         if self.open >= call.limits.watches_max:
-            raise TooMany(
-                f"{self.open} watches are open here, no more are possible", hint="ask another peer"
+            raise Refused(
+                f"{self.open} watches are open here, no more are possible",
+                hint="ask another peer",
+                code="too-many-watches",
+                http=429,
             )
         watch = call.api.watch(prefix, start)
         self.open += 1

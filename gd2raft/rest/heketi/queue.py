@@ -20,10 +20,10 @@ from gd2raft.core import heketi
 from gd2raft.core.devices import hex_of
 from gd2raft.core.heketi import Operation, Outcome
 from gd2raft.core.kv import Event
-from gd2raft.core.plan import CommandError, Conflict, Moved, OutcomeUnknown, Unavailable
+from gd2raft.core.plan import CommandError, Conflict, Moved, OutcomeUnknown, Refused, Unavailable
 from gd2raft.rest.backend import Api, Log
 from gd2raft.rest.call import Call
-from gd2raft.rest.heketi.replies import Busy, id_not_found, text_reply, told
+from gd2raft.rest.heketi.replies import id_not_found, text_reply, told
 from gd2raft.rest.heketi.work import Operate, Work
 from gd2raft.rest.reply import Reply
 from gd2raft.tasks import Worker, cancel_tasks
@@ -62,10 +62,10 @@ class Queue(Worker):
     async def submit(self, call: Call, kind: str, request: dict[str, Any]) -> Reply:
         """202, once the operation is in the state.
 
-        The same Idempotency-Key means the same operation. Raises Busy, Conflict, Unavailable.
+        The same Idempotency-Key means the same operation. Raises Refused (429), Conflict, Unavailable.
         """
         if len(self._working) >= WAITING_MAX:
-            raise Busy("Server busy. Retry operation later.")
+            raise Refused("Server busy. Retry operation later.", code="busy", http=429)
         operation = Operation(
             id=hex_of(self.new_uuid(call)),
             kind=kind,

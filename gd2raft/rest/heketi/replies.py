@@ -33,11 +33,6 @@ class Unparsable(Refused):
     code = "bad-request"
 
 
-class Busy(Refused):
-    http = 429
-    code = "busy"
-
-
 class NotOffered(Refused):
     """heketi has it, a daemon that is the cluster has not."""
 
@@ -55,8 +50,8 @@ def id_not_found() -> NotFound:
     return NotFound(ID_NOT_FOUND)
 
 
-def json_reply(body: Any, status: int = 200, headers: Mapping[str, str] | None = None) -> Reply:
-    return Reply(status=status, body=msgspec.json.encode(body) + b"\n", headers=headers or {})
+def json_reply(body: Any, status: int = 200) -> Reply:
+    return Reply(status=status, body=msgspec.json.encode(body) + b"\n")
 
 
 def text_reply(status: int, text: str, headers: Mapping[str, str] | None = None) -> Reply:

@@ -128,16 +128,13 @@ def authenticate(call: Call) -> bool:
 
 
 def check_same_origin(headers: Mapping[str, str]) -> None:
-    """Raises NotOurPage when a browser says that another site's page wants this."""
+    """Raises Unauthorized (403) when a browser says that another site's page wants this."""
     origin = headers.get("Origin")
     ours = origin is None or urlsplit(origin).netloc == headers.get("Host")
     if not ours or headers.get("Sec-Fetch-Site", "same-origin") not in ("same-origin", "none"):
-        raise NotOurPage("a page of another site can't do this", hint=HINT)
-
-
-class NotOurPage(auth.Unauthorized):
-    http = 403
-    code = "other-site"
+        raise auth.Unauthorized(
+            "a page of another site can't do this", hint=HINT, code="other-site", http=403
+        )
 
 
 def _token(cookies: str) -> str | None:
