@@ -10,7 +10,6 @@ from __future__ import annotations
 import contextlib
 import hashlib
 import hmac
-from collections.abc import Mapping
 from typing import NamedTuple
 
 from gd2raft.core import model, users
@@ -187,9 +186,14 @@ class UserInfo(Shape, frozen=True, kw_only=True, omit_defaults=True):
 
 
 def user_info(view: model.View, user: User, secret: str = "") -> UserInfo:
-    volume = users.volume_of(view, user.volume) if user.volume else None
-    name = volume.name if volume is not None else user.volume
+    name = volume_name(view, user.volume)
     return UserInfo(name=user.name, role=user.role, volume=name, secret=secret)
+
+
+def volume_name(view: model.View, volume_id: str) -> str:
+    """Of the only volume that a user may see; its id when it is gone, "" for all."""
+    volume = users.volume_of(view, volume_id) if volume_id else None
+    return volume.name if volume is not None else volume_id
 
 
 def make_secret(call: Call) -> dict[str, str]:
@@ -229,9 +233,3 @@ async def list_users(call: Call) -> Reply:
     view = call.view()
     page, headers = paged(call, users.all_users(view), lambda user: user.name)
     return Reply(body=[user_info(view, user) for user in page], headers=headers)
-
-
-def limits_of(api: Api, access: Access) -> Mapping[str, str]:
-    """Role and volume's name, for the dashboard."""
-    volume = users.volume_of(api.view(), access.volume) if access.volume else None
-    return {"role": access.role or "", "volume": volume.name if volume else access.volume}

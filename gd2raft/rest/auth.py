@@ -10,7 +10,6 @@ It must not know routes.
 
 from __future__ import annotations
 
-import base64
 import hashlib
 import hmac
 import time
@@ -20,6 +19,7 @@ from urllib.parse import unquote
 
 import jwt
 import msgspec
+from jwt.utils import base64url_decode
 
 from gd2raft.core.plan import CommandError
 
@@ -84,13 +84,9 @@ def _claimed(header: str | None, part: int) -> _Claimed:
     if len(parts) != 3 or len(parts[part]) > CLAIMS_CHARS_MAX:
         return _Claimed()
     try:
-        return msgspec.json.decode(_decoded(parts[part]), type=_Claimed)
+        return msgspec.json.decode(base64url_decode(parts[part]), type=_Claimed)
     except (ValueError, RecursionError):
         return _Claimed()
-
-
-def _decoded(part: str) -> bytes:
-    return base64.urlsafe_b64decode(part + "=" * (-len(part) % 4))
 
 
 def authenticate(
@@ -197,7 +193,7 @@ def _verify(token: str, key: PublicKey) -> None:
     from gd2raft.rest import user_keys
 
     signed, _, signature = token.rpartition(".")
-    if not user_keys.verifies(key.digits, _decoded(signature), signed.encode()):
+    if not user_keys.verifies(key.digits, base64url_decode(signature), signed.encode()):
         raise jwt.InvalidSignatureError
 
 

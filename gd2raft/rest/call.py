@@ -211,9 +211,6 @@ class Call:
             )
         return key
 
-    def base_headers(self) -> dict[str, str]:
-        return base_headers(self.api, self.request_id, self.revision)
-
 
 def base_headers(api: Api, request_id: str, revision: int) -> dict[str, str]:
     """On every reply, whatever it is."""

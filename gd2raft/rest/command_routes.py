@@ -5,7 +5,7 @@ change here.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
-from typing import Any
+from typing import Any, TypeVar
 from urllib.parse import quote
 
 from gd2raft.commands import lookup
@@ -23,6 +23,9 @@ from gd2raft.rest.routes import REVISION_MAX, TIMEOUT, WAIT, Endpoint, fields_of
 COMMAND_ERRORS = (400, 403, 404, 409, 412, 422, 500, 503, 504)
 
 
+T = TypeVar("T")
+
+
 class Gone(CommandError):
     """The command was done, but what it was about is gone again (its answer was remembered, or
     someone was quick).
@@ -30,10 +33,6 @@ class Gone(CommandError):
 
     http = 410
     code = "gone-since"
-
-
-def command_endpoints(commands: Iterable[Command[Any]]) -> list[Endpoint]:
-    return [endpoint_of(command) for command in commands]
 
 
 def endpoint_of(command: Command[Any]) -> Endpoint:
@@ -140,28 +139,22 @@ def reply_to(call: Call, command: Command[Any], done: Done) -> Reply:
 # what commands reply with: (body, name in the Location, revision for the ETag)
 
 
+def _still(found: T | None, what: str, done: Done) -> T:
+    if found is None:
+        raise Gone(f"it was done at revision {done.revision}, but {what} is gone since")
+    return found
+
+
 def _volume(call: Call, view: model.View, done: Done) -> tuple[Any, str, int]:
     name = str(done.result.get("volume", ""))
-    volume = view.volume(name)
-    if volume is None:
-        raise Gone(f"it was done at revision {done.revision}, but volume {name} is gone since")
-    return (
-        schemas.volume_info(view, volume),
-        name,
-        modified(view, model.volume_key(name)),
-    )
+    volume = _still(view.volume(name), f"volume {name}", done)
+    return schemas.volume_info(view, volume), name, modified(view, model.volume_key(name))
 
 
 def _peer(call: Call, view: model.View, done: Done) -> tuple[Any, str, int]:
     peer_id = str(done.result.get("peer", ""))
-    peer = view.peer(peer_id)
-    if peer is None:
-        raise Gone(f"it was done at revision {done.revision}, but peer {peer_id} is gone since")
-    return (
-        schemas.peer_info(peer, call.api.online()),
-        peer_id,
-        modified(view, model.peer_key(peer_id)),
-    )
+    info = schemas.peer_info(_still(view.peer(peer_id), f"peer {peer_id}", done), call.api.online())
+    return info, peer_id, modified(view, model.peer_key(peer_id))
 
 
 def _peers(call: Call, view: model.View, done: Done) -> tuple[Any, str, int]:
@@ -173,9 +166,7 @@ def _peers(call: Call, view: model.View, done: Done) -> tuple[Any, str, int]:
 
 def _device(call: Call, view: model.View, done: Done) -> tuple[Any, str, int]:
     device_id = str(done.result.get("device", ""))
-    device = device_records.find(view, device_id)
-    if device is None:
-        raise Gone(f"it was done at revision {done.revision}, but device {device_id} is gone since")
+    device = _still(device_records.find(view, device_id), f"device {device_id}", done)
     return devices.device_info(view, device), device_id, 0
 
 
@@ -210,17 +201,9 @@ _REPLIES: dict[str, tuple[Any, _Make | None]] = {
 # If-Match
 
 
-def _key_of_volume(view: model.View, name: str) -> str:
-    return model.volume_key(lookup.volume(view, name).name)
-
-
-def _key_of_peer(view: model.View, text: str) -> str:
-    return model.peer_key(lookup.peer(view, text).id)
-
-
 THINGS: dict[str, Callable[[model.View, str], str]] = {
-    "volume": _key_of_volume,
-    "peer": _key_of_peer,
+    "volume": lambda view, name: model.volume_key(lookup.volume(view, name).name),
+    "peer": lambda view, text: model.peer_key(lookup.peer(view, text).id),
 }
 """Path field -> key of the record that an ETag is about."""
 

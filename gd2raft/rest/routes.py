@@ -213,7 +213,7 @@ class Router:
         node, values = self._find(raw_path)
         endpoint = node.methods.get("GET" if method == "HEAD" else method)
         if endpoint is None:
-            allow = self._allow(node)
+            allow = _allow(node)
             raise NotAllowed(
                 f"{method[:20]} is not possible here",
                 hint=f"possible: {allow}",
@@ -223,7 +223,7 @@ class Router:
 
     def allow(self, raw_path: str) -> str:
         """Value of the Allow header of a path; raises NotFound."""
-        return self._allow(self._find(raw_path)[0])
+        return _allow(self._find(raw_path)[0])
 
     def _find(self, raw_path: str) -> tuple[_Node, list[str]]:
         segments = [decode_segment(s) for s in raw_path.split("/")[1:]]
@@ -236,10 +236,10 @@ class Router:
             )
         return found
 
-    @staticmethod
-    def _allow(node: _Node) -> str:
-        methods = {*node.methods, "OPTIONS"} | ({"HEAD"} if "GET" in node.methods else set())
-        return ", ".join(sorted(methods))
+
+def _allow(node: _Node) -> str:
+    methods = {*node.methods, "OPTIONS"} | ({"HEAD"} if "GET" in node.methods else set())
+    return ", ".join(sorted(methods))
 
 
 def _search(node: _Node, segments: list[str], at: int) -> tuple[_Node, list[str]] | None:

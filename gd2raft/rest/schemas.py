@@ -294,22 +294,8 @@ def brick_info(volume: model.Volume, brick: model.Brick, hosts: Mapping[str, str
 def brick_status(
     volume: model.Volume, brick: model.Brick, hosts: Mapping[str, str], facts: BrickFacts | None
 ) -> BrickStatus:
-    known, facts = facts is not None, facts or BrickFacts()
-    return BrickStatus(
-        info=brick_info(volume, brick, hosts),
-        known=known,
-        online=facts.online,
-        pid=facts.pid,
-        port=facts.port,
-        fs_type=facts.fs_type,
-        mount_opts=facts.mount_opts,
-        device=facts.device,
-        size=facts.size,
-        error=facts.error,
-        inodes=facts.inodes,
-        inodes_free=facts.inodes_free,
-        block_size=facts.block_size,
-    )
+    said = msgspec.structs.asdict(facts or BrickFacts())
+    return BrickStatus(info=brick_info(volume, brick, hosts), known=facts is not None, **said)
 
 
 def volume_info(view: model.View, volume: model.Volume) -> VolumeInfo:

@@ -165,7 +165,8 @@ def page_of_entries(
     shown = [{**brick, "entries": []} for brick in bricks]
     for number, entry in page:
         shown[number]["entries"].append(entry)
-    owners = owners_of(call, volume)
+    hosts = schemas.hosts_of_volume(call.view(), volume)
+    owners = {f"{hosts.get(b.id, '')}:{b.path}": b.peer_id for b in volume.bricks()}
     return Reply(body=[brick_info(b, owners) for b in shown], headers=headers, warnings=warnings)
 
 
@@ -204,11 +205,6 @@ async def completed(
         )
         silent.append(name)
     return bricks, silent
-
-
-def owners_of(call: Call, volume: model.Volume) -> dict[str, str]:
-    hosts = schemas.hosts_of_volume(call.view(), volume)
-    return {f"{hosts.get(b.id, '')}:{b.path}": b.peer_id for b in volume.bricks()}
 
 
 def brick_info(found: Mapping[str, Any], owners: Mapping[str, str]) -> BrickHealInfo:

@@ -45,7 +45,7 @@ from gd2raft.rest import (
 )
 from gd2raft.rest.backend import Api, Limits, Log
 from gd2raft.rest.call import Call, base_headers, request_id
-from gd2raft.rest.command_routes import command_endpoints
+from gd2raft.rest.command_routes import endpoint_of
 from gd2raft.rest.heketi import replies as heketi_replies
 from gd2raft.rest.heketi.server import HeketiServer
 from gd2raft.rest.heketi.tokens import Keys
@@ -105,7 +105,7 @@ class RestServer:
         endpoints = [
             *read_routes.ROUTES,
             *jobs.ROUTES,
-            *command_endpoints(self._commands),
+            *map(endpoint_of, self._commands),
             *self_heal.ROUTES,
             *split_brain.ROUTES,
             *diagnostics.ROUTES,
@@ -130,7 +130,7 @@ class RestServer:
             self._heketi.described(),
         ]
         self._router = Router(map(with_pages, endpoints))
-        self._heketi.start()
+        self._heketi.queue.start()
 
     def on_events(self, events: Sequence[Event] | None) -> None:
         """The state changed (None: anything may have)."""
@@ -167,7 +167,7 @@ class RestServer:
         """
         self._closing = True
         self._watches.end()
-        await self._heketi.close()
+        await self._heketi.queue.close()
         self._http.pre_shutdown()
         # aiohttp waits so long twice: before and after it ends the reading of bodies
         await self._http.shutdown(self.limits.close_s / 2)
@@ -293,7 +293,7 @@ class RestServer:
     # the reply
 
     async def _send(self, call: HttpCall, reply: Reply) -> web.StreamResponse:
-        headers = call.base_headers() | dict(reply.headers)
+        headers = base_headers(self.api, call.request_id, call.revision) | dict(reply.headers)
         if reply.stream is not None and call.method != "HEAD":
             return await self._send_stream(call, reply, headers)
         body = reply.encoded()

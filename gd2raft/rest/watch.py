@@ -180,7 +180,7 @@ def _event(kind: str, data: bytes, identity: int | None = None) -> bytes:
 
 def show(call: Call, event: Event) -> WatchReply | None:
     """The event as clients may see it, None when it isn't for them."""
-    for prefix, (kind, shape) in _KINDS.items():
+    for prefix, (kind, type_, shape) in _KINDS.items():
         if event.key.startswith(prefix) and (prefix.endswith("/") or event.key == prefix):
             name = event.key[len(prefix) :]
             if kind == "brick" and "/" not in name:
@@ -189,36 +189,30 @@ def show(call: Call, event: Event) -> WatchReply | None:
                 revision=event.revision,
                 kind=kind,
                 name=name,
-                value=None if event.value is None else shape(call, event),
+                value=None
+                if event.value is None
+                else shape(call, model.load(event.key, event.value, type_)),
             )
     return None
 
 
-def _volume(call: Call, event: Event) -> Any:
-    assert event.value is not None
-    volume = model.load(event.key, event.value, model.Volume)
+def _volume(call: Call, volume: model.Volume) -> Any:
     return schemas.volume_info(call.api.view(), volume)
 
 
-def _peer(call: Call, event: Event) -> Any:
-    assert event.value is not None
-    return schemas.peer_info(model.load(event.key, event.value, model.Peer), call.api.online())
+def _peer(call: Call, peer: model.Peer) -> Any:
+    return schemas.peer_info(peer, call.api.online())
 
 
-def _plain(type_: type[model.Record]) -> Any:
-    def shape(call: Call, event: Event) -> Any:
-        assert event.value is not None
-        record = msgspec.to_builtins(model.load(event.key, event.value, type_))
-        return {name.replace("_", "-"): value for name, value in record.items()}
-
-    return shape
+def _plain(call: Call, record: model.Record) -> Any:
+    return {name.replace("_", "-"): value for name, value in msgspec.to_builtins(record).items()}
 
 
-_KINDS: dict[str, tuple[str, Any]] = {
-    model.VOLUMES: ("volume", _volume),
-    model.PEERS: ("peer", _peer),
-    model.BRICKS: ("brick", _plain(model.BrickClaim)),
-    model.GLOBAL_OPTIONS: ("options", _plain(model.GlobalOptions)),
-    model.LOCKS: ("lock", _plain(model.Lock)),
-    model.CLUSTER: ("cluster", _plain(model.Cluster)),
+_KINDS: dict[str, tuple[str, type[model.Record], Callable[[Call, Any], Any]]] = {
+    model.VOLUMES: ("volume", model.Volume, _volume),
+    model.PEERS: ("peer", model.Peer, _peer),
+    model.BRICKS: ("brick", model.BrickClaim, _plain),
+    model.GLOBAL_OPTIONS: ("options", model.GlobalOptions, _plain),
+    model.LOCKS: ("lock", model.Lock, _plain),
+    model.CLUSTER: ("cluster", model.Cluster, _plain),
 }

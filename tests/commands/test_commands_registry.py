@@ -22,7 +22,7 @@ from gd2raft.core.plan import (
     StepKind,
     View,
 )
-from gd2raft.rest.command_routes import command_endpoints
+from gd2raft.rest.command_routes import endpoint_of
 from gd2raft.rest.routes import Router
 from gd2raft.steps import brick_check
 from gd2raft.steps import registry as step_registry
@@ -177,7 +177,7 @@ def test_a_route_that_fits_neither_its_request_nor_any_reply_is_refused(
     route: Route, why: str
 ) -> None:
     with pytest.raises(BadExtension, match=why):
-        command_endpoints([msgspec.structs.replace(THEIRS, route=route)])
+        endpoint_of(msgspec.structs.replace(THEIRS, route=route))
 
 
 def test_two_routes_that_differ_in_the_name_of_a_field_only_are_refused_with_both() -> None:
@@ -188,7 +188,7 @@ def test_two_routes_that_differ_in_the_name_of_a_field_only_are_refused_with_bot
     with pytest.raises(
         BadExtension, match=r"'ours' .* and 'their-word' .* have one route for POST"
     ):
-        Router(command_endpoints([ours, theirs]))
+        Router(map(endpoint_of, [ours, theirs]))
 
 
 def test_what_the_user_is_told_of_a_step_names_only_arguments_that_it_has() -> None:

@@ -515,7 +515,7 @@ def interrupted(rest: Rest, driver: str) -> Operation:
     operation = Operation(
         id=UNKNOWN,
         kind="volume-create",
-        request=requests.as_data(request),
+        request=msgspec.to_builtins(request),
         driver=driver,
         started=1.0,
     )

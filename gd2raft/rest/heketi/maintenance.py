@@ -13,6 +13,7 @@ import msgspec
 from gd2raft.core import devices, heketi, model
 from gd2raft.core.devices import hex_of
 from gd2raft.rest.call import Call
+from gd2raft.rest.command_routes import modified
 from gd2raft.rest.exports import FILE_TYPE, Exports
 from gd2raft.rest.heketi import schemas
 from gd2raft.rest.heketi.bodies import ModeRequest, parse
@@ -56,11 +57,7 @@ def tables(call: Call) -> dict[str, Any]:
         },
         "blockvolumeentries": {},
         "dbattributeentries": {},
-        "pendingoperations": {
-            o.id: {"Id": o.id, "Type": o.kind}
-            for o in heketi.operations(view)
-            if o.outcome is heketi.Outcome.PENDING
-        },
+        "pendingoperations": {o.id: {"Id": o.id, "Type": o.kind} for o in schemas.going(view)},
     }
 
 
@@ -110,9 +107,7 @@ async def check(call: Call) -> Reply:
         "volumes": len(view.volumes()),
         "bricks": sum(1 for volume in view.volumes() for _ in volume.bricks()),
         "blockvolumes": 0,
-        "pendingoperations": sum(
-            1 for o in heketi.operations(view) if o.outcome is heketi.Outcome.PENDING
-        ),
+        "pendingoperations": len(schemas.going(view)),
     }
     body: dict[str, Any] = {
         kind: {
@@ -187,12 +182,10 @@ async def set_mode(call: Call) -> Reply:
     return Reply(status=204)
 
 
-async def change_settings(call: Call, **changes: Any) -> heketi.Settings:
+async def change_settings(call: Call, **changes: Any) -> None:
     view = call.view()
-    item = view.reader.get(heketi.SETTINGS)
     changed = msgspec.structs.replace(heketi.settings(view), **changes)
-    await call.api.keep(heketi.SETTINGS, changed, item.modified if item is not None else 0)
-    return changed
+    await call.api.keep(heketi.SETTINGS, changed, modified(view, heketi.SETTINGS))
 
 
 @ROUTES.add("GET /internal/logging", "logging", schemas.LogLevels)

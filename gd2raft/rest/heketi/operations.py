@@ -31,7 +31,7 @@ from gd2raft.core import devices, model
 from gd2raft.core.addresses import canonical, ip_address, told_host
 from gd2raft.core.devices import State, hex_of
 from gd2raft.core.heketi import STORAGE
-from gd2raft.core.plan import CommandError, Failed, NotFound, Refused
+from gd2raft.core.plan import CommandError, Failed, NotFound, Refused, Request
 from gd2raft.core.wording import counted
 from gd2raft.rest.heketi.schemas import MANAGE
 from gd2raft.rest.heketi.work import Operate, Work
@@ -62,7 +62,7 @@ async def node_add(work: Work) -> str:
     edit = msgspec.convert(work.request["edit"], PeerEdit)
     await _check_storage(work, identity, (edit.metadata or {}).get(STORAGE, ""))
     await work.run("peer-edit", msgspec.structs.replace(edit, peer=identity))
-    await _until(work, lambda: identity in work.api.online(), ONLINE_S)
+    await _until(lambda: identity in work.api.online(), ONLINE_S)
     return f"/nodes/{hex_of(identity)}"
 
 
@@ -77,7 +77,7 @@ async def _check_storage(work: Work, identity: str, storage: str) -> None:
 
     if ip_address(storage := canonical(storage)) is None:
         return
-    await _until(work, has_told, ONLINE_S)
+    await _until(has_told, ONLINE_S)
     peer = work.view().peer(identity)
     if peer is None or not peer.own_names or told_host(peer, storage) == storage:
         return
@@ -147,7 +147,7 @@ async def device_delete(work: Work) -> str:
     peer, identity = work.text("peer"), work.text("device")
     force = bool(work.request.get("force"))
     if not force:
-        await _until(work, lambda: not devices.spaces(work.view(), identity), EMPTY_S)
+        await _until(lambda: not devices.spaces(work.view(), identity), EMPTY_S)
     if devices.find(work.view(), identity) is not None:
         await work.run("device-remove", DeviceRemove(peer=peer, device=identity, force=force))
     return ""
@@ -187,7 +187,7 @@ async def _emptied(work: Work, identity: str) -> None:
                 f"{counted(left, 'brick')} of device {device.path} could not be moved: {device.note or 'the pool is still at it'}",
                 hint="it is tried again by itself; or add devices, or set it online again",
             )
-        await _next(work)
+        await asyncio.sleep(LOOK_EVERY_S)
 
 
 async def brick_evict(work: Work) -> str:
@@ -210,16 +210,20 @@ async def volume_clone(work: Work) -> str:
 
 async def _made(work: Work, command: str, request: VolumeCreate | VolumeClone, which: str) -> str:
     made = work.view().volume(request.name)
-    try:
-        # else it was made before this was interrupted, however long ago
-        if made is None or made.id != request.identity:
-            await work.run(command, request)
-    except CommandError as error:
-        if error.code == "no-space":
-            error.message = f"Failed to allocate {which} volume: {error.message}"
-        raise
+    # else it was made before this was interrupted, however long ago
+    if made is None or made.id != request.identity:
+        await _allocate(work, command, request, f"{which} volume")
     await _started_or_gone(work, request.name)
     return f"/volumes/{hex_of(request.identity)}"
+
+
+async def _allocate(work: Work, command: str, request: Request, what: str) -> None:
+    try:
+        await work.run(command, request)
+    except CommandError as error:
+        if error.code == "no-space":
+            error.message = f"Failed to allocate {what}: {error.message}"
+        raise
 
 
 async def _started_or_gone(work: Work, name: str) -> None:
@@ -244,12 +248,7 @@ def started(view: model.View, name: str) -> bool:
 
 async def volume_expand(work: Work) -> str:
     request = msgspec.convert(work.request["expand"], VolumeExpand)
-    try:
-        await work.run("volume-expand", request)
-    except CommandError as error:
-        if error.code == "no-space":
-            error.message = f"Failed to allocate volume expansion: {error.message}"
-        raise
+    await _allocate(work, "volume-expand", request, "volume expansion")
     return f"/volumes/{hex_of(work.text('volume'))}"
 
 
@@ -269,14 +268,10 @@ async def cleanup(work: Work) -> str:
     return ""
 
 
-async def _until(work: Work, holds: Callable[[], bool], seconds: float) -> None:
+async def _until(holds: Callable[[], bool], seconds: float) -> None:
     until = loop_time() + seconds
     while not holds() and loop_time() < until:
-        await _next(work)
-
-
-async def _next(work: Work) -> None:
-    await asyncio.sleep(LOOK_EVERY_S)
+        await asyncio.sleep(LOOK_EVERY_S)
 
 
 KINDS: Mapping[str, Operate] = {

@@ -8,6 +8,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TypeVar
 
+import msgspec
+
 from gd2raft.core import devices, heketi, model
 from gd2raft.core.devices import hex_of
 from gd2raft.core.heketi import Outcome
@@ -91,8 +93,7 @@ async def no_blockvolume(call: Call) -> Reply:
 @ROUTES.add("GET /operations", "operations", schemas.OperationCounts)
 async def get_operations(call: Call) -> Reply:
     """How many operations there are."""
-    found, online = heketi.operations(call.view()), call.api.online()
-    going = [o for o in found if o.outcome is Outcome.PENDING]
+    going, online = schemas.going(call.view()), call.api.online()
     stale = sum(1 for o in going if o.driver not in online)
     return json_reply(
         schemas.OperationCounts(
@@ -104,8 +105,7 @@ async def get_operations(call: Call) -> Reply:
 @ROUTES.add("GET /operations/pending", "operation-list", schemas.PendingOperations)
 async def list_pending(call: Call) -> Reply:
     """Operations that haven't ended."""
-    online = call.api.online()
-    going = [o for o in heketi.operations(call.view()) if o.outcome is Outcome.PENDING]
+    going, online = schemas.going(call.view()), call.api.online()
     return json_reply(
         schemas.PendingOperations(pendingoperations=[schemas.pending(o, online) for o in going])
     )
@@ -117,16 +117,8 @@ async def get_pending(call: Call) -> Reply:
     found = heketi.operation(call.view(), call.fields["id"].lower())
     if found is None or found.outcome is not Outcome.PENDING:
         raise id_not_found()
-    base = schemas.pending(found, call.api.online())
-    return json_reply(
-        schemas.PendingDetails(
-            id=base.id,
-            type_name=base.type_name,
-            status=base.status,
-            sub_status=base.sub_status,
-            changes=schemas.changes(found),
-        )
-    )
+    base = msgspec.structs.asdict(schemas.pending(found, call.api.online()))
+    return json_reply(schemas.PendingDetails(**base, changes=schemas.changes(found)))
 
 
 # finding

@@ -8,8 +8,6 @@ import re
 from collections.abc import Sequence
 from typing import Annotated, Any
 
-import msgspec
-
 from gd2raft.commands.device_tags import NAME_MAX, TAGS_MAX, VALUE_MAX
 from gd2raft.commands.volume_clone import VolumeClone
 from gd2raft.commands.volume_create import VolumeCreate
@@ -338,9 +336,3 @@ def truth(name: str, text: str) -> bool:
     if text.lower() in TRUE or text.lower() in FALSE:
         return text.lower() in TRUE
     raise Invalid(f"{name}: {text[:40]!r} is not true or false")
-
-
-def as_data(request: msgspec.Struct) -> dict[str, Any]:
-    """A command's request as an operation keeps it."""
-    found: dict[str, Any] = msgspec.to_builtins(request)
-    return found

@@ -320,13 +320,14 @@ def pending(operation: heketi.Operation, online: Mapping[str, int]) -> PendingOp
     return PendingOperation(
         id=operation.id,
         type_name=operation.kind,
-        status=status_of(operation, online),
+        status="new" if operation.driver in online else "stale",
         sub_status="",
     )
 
 
-def status_of(operation: heketi.Operation, online: Mapping[str, int]) -> str:
-    return "new" if operation.driver in online else "stale"
+def going(view: model.View) -> list[heketi.Operation]:
+    """Those that haven't ended."""
+    return [o for o in heketi.operations(view) if o.outcome is heketi.Outcome.PENDING]
 
 
 def changes(operation: heketi.Operation) -> list[Change]:

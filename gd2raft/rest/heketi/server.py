@@ -51,7 +51,7 @@ _ID = re.compile(r"[A-Fa-f0-9]+")
 
 
 class HeketiServer:
-    """start(), answer() calls for paths that it owns, close().
+    """answer() calls for paths that it owns, while its `queue` is started.
 
     `keys` None: everybody may do everything.
     """
@@ -93,12 +93,6 @@ class HeketiServer:
     @staticmethod
     def owns(raw_path: str) -> bool:
         return raw_path.lstrip("/").partition("/")[0] in ROOTS
-
-    def start(self) -> None:
-        self.queue.start()
-
-    async def close(self) -> None:
-        await self.queue.close()
 
     async def answer(self, call: Call) -> Reply:
         """Raises CommandError, for replies.error_reply."""

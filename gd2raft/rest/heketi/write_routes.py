@@ -71,8 +71,8 @@ class Writes:
             metadata[STORAGE] = storage
         request = {
             "peer": known.id if known is not None else "",
-            "add": requests.as_data(PeerAdd(addresses=names, zone=zone, metadata=metadata)),
-            "edit": requests.as_data(
+            "add": msgspec.to_builtins(PeerAdd(addresses=names, zone=zone, metadata=metadata)),
+            "edit": msgspec.to_builtins(
                 PeerEdit(peer="", zone=zone, metadata=metadata, tags=body.tags)
             ),
         }
@@ -147,7 +147,7 @@ class Writes:
             "lvm" if body.name.startswith(DISKS) and not body.name.startswith(MEMORY) else "loop"
         )
         request = DeviceAdd(peer=peer.id, device=body.name, provisioner=provisioner, tags=body.tags)
-        return await self._queue.submit(call, "device-add", requests.as_data(request))
+        return await self._queue.submit(call, "device-add", msgspec.to_builtins(request))
 
     @ROUTES.add("DELETE /devices/{id}", "device-delete")
     async def delete_device(self, call: Call) -> Reply:
@@ -224,7 +224,7 @@ class Writes:
         request = VolumeReplaceBrick(
             volume=volume.name, src_peerid=brick.peer_id, src_brickpath=brick.path
         )
-        return await self._queue.submit(call, "brick-evict", requests.as_data(request))
+        return await self._queue.submit(call, "brick-evict", msgspec.to_builtins(request))
 
     # volumes
 
@@ -241,7 +241,7 @@ class Writes:
                 hint="set its flag file",
                 http=500,
             )
-        return await self._queue.submit(call, "volume-create", requests.as_data(request))
+        return await self._queue.submit(call, "volume-create", msgspec.to_builtins(request))
 
     @ROUTES.add("POST /volumes/{id}/expand", "volume-expand", request=requests.VolumeExpandBody)
     async def expand_volume(self, call: Call) -> Reply:
@@ -251,7 +251,7 @@ class Writes:
         requests.check_size("expand_size", size)
         request = VolumeExpand(volume=volume.name, size=size * schemas.GIB)
         return await self._queue.submit(
-            call, "volume-expand", {"volume": volume.id, "expand": requests.as_data(request)}
+            call, "volume-expand", {"volume": volume.id, "expand": msgspec.to_builtins(request)}
         )
 
     @ROUTES.add("DELETE /volumes/{id}", "volume-delete")
@@ -269,7 +269,7 @@ class Writes:
         body = parse(requests.CloneBody, await call.body(any_type=True))
         request = requests.volume_clone(body, source.name, self._queue.new_uuid(call))
         return await self._queue.submit(
-            call, "volume-clone", {"volume": source.id, "clone": requests.as_data(request)}
+            call, "volume-clone", {"volume": source.id, "clone": msgspec.to_builtins(request)}
         )
 
     # operations

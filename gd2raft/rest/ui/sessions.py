@@ -19,6 +19,7 @@ from urllib.parse import urlsplit
 import jwt
 import msgspec
 
+from gd2raft.core.users import NOTHING
 from gd2raft.rest import accounts, auth
 from gd2raft.rest.call import Call
 from gd2raft.rest.reply import Reply
@@ -93,13 +94,15 @@ class Sessions:
         return Reply(status=204, headers={"Set-Cookie": gone})
 
     def _info(self, call: Call) -> SessionInfo:
+        access = call.access if call.user else NOTHING
         return SessionInfo(
             user=call.user,
             peer=call.api.peer_id,
             pool=call.api.cluster_id(),
             version=call.api.version,
             needed=self._needed,
-            **(accounts.limits_of(call.api, call.access) if call.user else {}),
+            role=access.role or "",
+            volume=accounts.volume_name(call.api.view(), access.volume),
         )
 
 
