@@ -23,7 +23,7 @@ from gd2raft.core.plan import BadExtension
 from gd2raft.daemon import glusterd_socket
 from gd2raft.daemon.parts import Parts
 from gd2raft.daemon.start import CantStart, listen, make_folders
-from gd2raft.daemon.systemd import supervisor
+from gd2raft.daemon.systemd import Supervisor
 from gd2raft.daemon.tls_port import TlsPort
 from gd2raft.peers.identity import IdentityError
 from gd2raft.peers.pool_membership import OrphanedLog, PoolMembership
@@ -45,7 +45,7 @@ class Daemon:
     def __init__(self, config: Config) -> None:
         self.config = config
         self.pool = PoolMembership(config)
-        self._supervisor = supervisor()
+        self._supervisor = Supervisor.of(os.environ, os.getpid())
         self._stop = asyncio.Event()
         self._failure: str | None = None
         self._tasks = Tasks()

@@ -19,8 +19,8 @@ from gd2raft.commands.peer_remove import PeerRemove
 from gd2raft.commands.peer_replace import PeerReplace
 from gd2raft.commands.peers_add import PeersAdd
 from gd2raft.config import Config
-from gd2raft.core import export_secrets, jobs, model
-from gd2raft.core.findings import ASKED_MAX, Finding
+from gd2raft.core import export_secrets, model
+from gd2raft.core.findings import ASKED_MAX
 from gd2raft.core.kv import ABSENT, Commit, Event, Expect, Put
 from gd2raft.core.options import OptionTable
 from gd2raft.core.plan import (
@@ -49,7 +49,7 @@ from gd2raft.peers.store_backend import etcd_notices, snapshot_command
 from gd2raft.peers.token_join import TokenJoin
 from gd2raft.process import installed
 from gd2raft.replication.null_log import NoLog
-from gd2raft.rest.backend import Answered, BrickFacts, Compacted, RequestContext, SizeInfo, Watch
+from gd2raft.rest.backend import Compacted, RequestContext, SizeInfo, Watch
 from gd2raft.store.interface import Compacted as StoreCompacted
 from gd2raft.store.interface import NoQuorum, StoreError
 from gd2raft.store.interface import OutcomeUnknown as StoreOutcomeUnknown
@@ -88,25 +88,26 @@ class DaemonApi:
         self._pool = pool
         self._peers = peers
         self._gluster = gluster
-        self._queries = queries
         self._facts = facts
         self._machine = machine
         self._tokens = tokens
         self._network = network
         self._early_detach = EarlyDetach()
         self._reach = reach
+        self.version = __version__
+        self.log_level = config.loglevel.upper()
+        # what other parts answer as REST asks it
+        self.view = pool.view
+        self.ask = queries.ask
+        self.brick_facts = queries.brick_facts
+        self.job_progress = queries.job_progress
+        self.describe = gluster.volfiles.description
+        self.look_up = facts.look_up
+        self.unreachable = network.findings
 
     @property
     def peer_id(self) -> str:
         return self._pool.peer_id
-
-    @property
-    def version(self) -> str:
-        return __version__
-
-    @property
-    def log_level(self) -> str:
-        return self._config.loglevel.upper()
 
     @property
     def option_table(self) -> OptionTable:
@@ -150,9 +151,6 @@ class DaemonApi:
         await self.run(
             "peer-add" if isinstance(request, PeerAdd) else "peer-replace", request, context
         )
-
-    def view(self) -> model.View:
-        return self._pool.view()
 
     def revision(self) -> int:
         return self._pool.store.revision
@@ -199,12 +197,6 @@ class DaemonApi:
             ours += await etcd_notices(member.store)
         found = dict.fromkeys((n.code, n.peer_id, n.what) for ns in (ours, *theirs) for n in ns)
         return [{"code": code, "peer": peer, "what": what} for code, peer, what in found]
-
-    async def unreachable(self) -> Sequence[Finding]:
-        return await self._network.findings()
-
-    async def look_up(self, hosts: Sequence[str]) -> Mapping[str, Sequence[str]]:
-        return await self._facts.look_up(hosts)
 
     def https_authority(self) -> str:
         try:
@@ -315,30 +307,8 @@ class DaemonApi:
         if result.outcome != "done":
             raise Moved("it was changed by another request meanwhile", hint="try again", http=409)
 
-    async def brick_facts(
-        self, volume: model.Volume, *, own_only: bool = False
-    ) -> Mapping[str, BrickFacts]:
-        return await self._queries.brick_facts(volume, own_only=own_only)
-
-    async def job_progress(self, job: jobs.Job) -> Mapping[str, jobs.Progress]:
-        return await self._queries.job_progress(job)
-
     async def volume_size(self, volume: model.Volume) -> SizeInfo:
         return volume_size(self.view(), volume, dict(await self.brick_facts(volume)))
-
-    def describe(self, volume: model.Volume) -> Mapping[str, Any]:
-        return self._gluster.volfiles.description(volume)
-
-    async def ask(
-        self,
-        volume: model.Volume,
-        ask: str,
-        arguments: Mapping[str, Any],
-        *,
-        peers: Sequence[str],
-        timeout_s: float,
-    ) -> Mapping[str, Answered]:
-        return await self._queries.ask(volume, ask, arguments, peers=peers, timeout_s=timeout_s)
 
     async def client_certificate(
         self, name: str, authority: Authority

@@ -12,7 +12,6 @@ from typing import Any
 from gd2raft.config import Config
 from gd2raft.core import model
 from gd2raft.core.features import enabled
-from gd2raft.core.hooks import Hook
 from gd2raft.core.membership import first_upstreams
 from gd2raft.daemon.volume_queries import HEAL_S, VolumeQueries
 from gd2raft.devices.manager import Storage
@@ -70,20 +69,16 @@ class Context:
         self.peer_id = world.pool.peer_id
         self.localstatedir = world.config.state
         self.rundir = Path(world.config.rundir)
-
-    def view(self) -> model.View:
-        return self._world.pool.view()
-
-    async def follow_volume(
-        self, volume: str, timeout_s: float, bricks: list[str] | None = None
-    ) -> list[str]:
-        return await self._world.gluster.follow_volume(volume, timeout_s, bricks)
+        # what other parts do as steps ask for it
+        self.view = world.pool.view
+        self.follow_volume = world.gluster.follow_volume
+        self.unhold_brick = world.gluster.unhold
+        self.brick_online = world.gluster.brick_online
+        self.release_brick = world.gluster.release_brick
+        self.run_hooks = world.hooks.before
 
     async def hold_brick(self, path: str, timeout_s: float) -> list[str]:
         return await self._world.gluster.hold(path, self.transaction, timeout_s)
-
-    async def unhold_brick(self, path: str) -> None:
-        await self._world.gluster.unhold(path)
 
     def keep_healing(self, volume: str) -> None:
         self._world.healing.begin(volume)
@@ -121,12 +116,6 @@ class Context:
             )
             raise StepFailed(str(error), hint=hint) from error
 
-    async def brick_online(self, path: str, timeout_s: float) -> bool:
-        return await self._world.gluster.brick_online(path, timeout_s)
-
-    async def release_brick(self, volume: str, path: str, timeout_s: float) -> None:
-        await self._world.gluster.release_brick(volume, path, timeout_s)
-
     async def heal(self, volume: str) -> None:
         try:
             if (found := self._world.pool.view().volume(volume)) is not None:
@@ -150,9 +139,6 @@ class Context:
     ) -> dict[str, Any]:
         found = await self._world.queries.ask(volume, ask, arguments, peers=peers, timeout_s=HEAL_S)
         return {k: v for one in found.values() if not one.error for k, v in one.value.items()}
-
-    async def run_hooks(self, hook: Hook) -> None:
-        await self._world.hooks.before(hook)
 
     async def job_ended(self, volume: str, job: str, timeout_s: float) -> bool:
         return await self._world.gluster.rebalances.ended(job, timeout_s)

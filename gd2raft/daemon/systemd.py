@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import os
 import socket
 from collections.abc import MutableMapping
 
@@ -61,8 +60,3 @@ class Supervisor:
         while self.watchdog_s:
             self.say("WATCHDOG=1")
             await asyncio.sleep(self.watchdog_s / PINGS_PER_PERIOD)
-
-
-def supervisor() -> Supervisor:
-    """Of this process."""
-    return Supervisor.of(os.environ, os.getpid())

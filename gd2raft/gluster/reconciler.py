@@ -219,28 +219,28 @@ class Reconciler(Worker):
             self.crawls.follow(self._desired.started(), self._membership)
 
     async def follow_volume(
-        self, name: str, timeout_s: float, bricks: list[str] | None = None
+        self, volume: str, timeout_s: float, bricks: list[str] | None = None
     ) -> list[str]:
         """Follow, then wait until this volume's processes (of its bricks only these) are as wanted:
         what isn't, and why.
         """
         await self.follow()
-        await self._refresh({name}, False)
-        volume = self._membership.view().volume(name)
-        if volume is not None and volume.state is model.VolumeState.STARTED:
+        await self._refresh({volume}, False)
+        found = self._membership.view().volume(volume)
+        if found is not None and found.state is model.VolumeState.STARTED:
             mine = [
                 b.path
-                for b in volume.with_joining().bricks()
+                for b in found.with_joining().bricks()
                 if b.peer_id == self._membership.peer_id
             ]
             keys = [path for path in mine if bricks is None or path in bricks]
             self._processes.retry(keys)
-            await self._bricks_fetch(name)
-            keys.append(rebalance_key(name))
+            await self._bricks_fetch(volume)
+            keys.append(rebalance_key(volume))
         else:
-            keys = [key for key in self._processes.keys() if self._volume_of.get(key) == name]
-        if volume is not None and self._membership.peer_id in volume.peer_ids():
-            keys += node_services.names_for(volume)
+            keys = [key for key in self._processes.keys() if self._volume_of.get(key) == volume]
+        if found is not None and self._membership.peer_id in found.peer_ids():
+            keys += node_services.names_for(found)
         return [str(p) for p in await self._processes.settled(keys, timeout_s)]
 
     async def serve_quota(self, volume: model.Volume, timeout_s: float) -> bool:

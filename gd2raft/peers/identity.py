@@ -114,13 +114,7 @@ def _checksum(identity: Identity) -> str:
 def save(folder: Path, identity: Identity) -> Identity:
     """Write it durably. Raises IdentityError."""
     sealed = msgspec.structs.replace(identity, checksum=_checksum(identity))
-    path = folder / FILE
-    try:
-        write_durably(path, msgspec.json.format(msgspec.json.encode(sealed), indent=1) + b"\n")
-    except OSError as error:
-        raise IdentityError(
-            f"{path} can't be written: {error.strerror}; is the disk full?"
-        ) from error
+    _write_line(folder / FILE, msgspec.json.format(msgspec.json.encode(sealed), indent=1))
     return sealed
 
 
@@ -166,11 +160,15 @@ def new_secret(folder: Path) -> str:
 
 
 def save_secret(folder: Path, secret: str) -> None:
+    _write_line(folder / AUTH, secret.encode())
+
+
+def _write_line(path: Path, data: bytes) -> None:
     try:
-        write_durably(folder / AUTH, secret.encode() + b"\n")
+        write_durably(path, data + b"\n")
     except OSError as error:
         raise IdentityError(
-            f"{folder / AUTH} can't be written: {error.strerror}; is the disk full?"
+            f"{path} can't be written: {error.strerror}; is the disk full?"
         ) from error
 
 

@@ -29,7 +29,7 @@ from gd2raft.rpc.errors import (
 )
 from gd2raft.rpc.pool import ConnectionPool
 from gd2raft.rpc.server import RpcServer
-from gd2raft.rpc.service import Method
+from gd2raft.rpc.service import Method, Rep, Req
 from gd2raft.store.interface import StoreError
 from gd2raft.transaction.messages import CommandCall, Done, NotLeader, StepCall
 
@@ -112,7 +112,7 @@ class PeerClient:
         """Raises TimeoutError, OSError: what the store expects of a forward."""
         try:
             request = methods.Forwarded(data, int(timeout_s * 1000))
-            answer: methods.Answer = await self._call(leader, method, request, timeout_s)
+            answer = await self._call(leader, method, request, timeout_s)
         except RpcTimeout as error:
             raise TimeoutError(str(error)) from error
         except RpcError as error:
@@ -198,13 +198,8 @@ class PeerClient:
 
     async def bricks(self, peer_id: str, volume: str) -> dict[str, Any]:
         """Brick id -> facts of the volume's bricks on that peer; empty when it can't be asked."""
-        try:
-            reply = await self._call(
-                peer_id, methods.BRICKS_STATUS, methods.VolumeQuery(volume), 3.0
-            )
-        except RpcError:
-            return {}
-        return msgspec.json.decode(reply.payload, type=dict[str, Any])
+        reply = await self._try(peer_id, methods.BRICKS_STATUS, methods.VolumeQuery(volume), 3.0)
+        return msgspec.json.decode(reply.payload, type=dict[str, Any]) if reply else {}
 
     async def ask(
         self, peer_id: str, volume: str, ask: str, arguments: Mapping[str, Any], timeout_s: float
@@ -223,21 +218,16 @@ class PeerClient:
         """How far that peer is with a job; None when it can't be asked, or doesn't know the job
         yet.
         """
-        try:
-            reply = await self._call(peer_id, methods.JOB_PROGRESS, methods.JobQuery(job_id), 5.0)
-        except RpcError:
-            return None
-        return msgspec.json.decode(reply.payload, type=jobs.Progress) if reply.payload else None
+        reply = await self._try(peer_id, methods.JOB_PROGRESS, methods.JobQuery(job_id), 5.0)
+        return (
+            msgspec.json.decode(reply.payload, type=jobs.Progress)
+            if reply and reply.payload
+            else None
+        )
 
     async def state(self, peer_id: str, timeout_s: float = ALIVE_S) -> methods.PeerState | None:
         """None when the peer can't be asked in time."""
-        try:
-            state: methods.PeerState = await self._call(
-                peer_id, methods.PEER_STATE, methods.Empty(), timeout_s
-            )
-        except RpcError:
-            return None
-        return state
+        return await self._try(peer_id, methods.PEER_STATE, methods.Empty(), timeout_s)
 
     async def disk_full(self, peer_id: str) -> bool:
         """Whether the peer says that the disk of its log is full; False too when it can't be asked
@@ -257,23 +247,14 @@ class PeerClient:
         self, peer_id: str, query: methods.ReachQuery, timeout_s: float
     ) -> methods.ReachAnswer:
         """Why each check fails on that peer; nothing when it can't be asked."""
-        try:
-            answer: methods.ReachAnswer = await self._call(
-                peer_id, methods.PEER_REACH, query, timeout_s
-            )
-        except RpcError:
-            return methods.ReachAnswer([])
-        return answer
+        answer = await self._try(peer_id, methods.PEER_REACH, query, timeout_s)
+        return answer or methods.ReachAnswer([])
 
     async def clients(self, peer_id: str, volume: str) -> VolumeClients:
         """What that peer knows of the volume's clients; nothing when it can't be asked."""
-        try:
-            reply = await self._call(
-                peer_id, methods.VOLUME_CLIENTS, methods.VolumeQuery(volume), ALIVE_S
-            )
-        except RpcError:
-            return VolumeClients()
-        return msgspec.json.decode(reply.payload, type=VolumeClients)
+        query = methods.VolumeQuery(volume)
+        reply = await self._try(peer_id, methods.VOLUME_CLIENTS, query, ALIVE_S)
+        return msgspec.json.decode(reply.payload, type=VolumeClients) if reply else VolumeClients()
 
     async def is_alive(self, peer: model.Peer) -> bool:
         """As `answers`, but a connection that the peer has made will do: that saves a handshake."""
@@ -297,14 +278,23 @@ class PeerClient:
             return False
         return True
 
+    async def _try(
+        self, peer_id: str, method: Method[Req, Rep], request: Req, timeout_s: float
+    ) -> Rep | None:
+        """None when the peer can't be asked."""
+        try:
+            return await self._call(peer_id, method, request, timeout_s)
+        except RpcError:
+            return None
+
     async def _call(
         self,
         peer_id: str,
-        method: Method[Any, Any],
-        request: Any,
+        method: Method[Req, Rep],
+        request: Req,
         timeout_s: float,
         patience_s: float = 0.0,
-    ) -> Any:
+    ) -> Rep:
         address = self._membership.address_of(peer_id)
         if not address:
             raise DialFailed(f"the address of peer {peer_id} is not known")

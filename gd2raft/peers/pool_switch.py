@@ -140,7 +140,7 @@ class PoolSwitch:
             on_kept=lambda: self._kept(hint, opened),
             on_fatal=lambda error: self._stop(str(error)),
             on_change=self._store_changed,
-            on_forgetful=self._forgetful,
+            on_forgetful=lambda *lost: self.pool.member.health_notices.lost_log(*lost),
         )
         store = await RaftStore.open(
             self.pool.peer_id,
@@ -198,9 +198,6 @@ class PoolSwitch:
     def _muted(self) -> bool:
         """Others take this daemon for a second one of its peer."""
         return self._duplicates.muted(loop_time())
-
-    def _forgetful(self, peer_id: str, had: int, has: int) -> None:
-        self.pool.member.health_notices.lost_log(peer_id, had, has)
 
     async def _found_pool(self) -> None:
         """The first commit of a pool of one: the cluster's record and this peer's own."""

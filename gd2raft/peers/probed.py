@@ -60,17 +60,13 @@ class Probed:
             methods.PEER_DISMISS: self.on_dismiss,
         }
 
-    def refusal(self, pool_id: str = "") -> str:
-        """See `why_not`."""
-        return why_not(self._pool, pool_id)
-
     async def on_ask(self, connection: Connection, request: object) -> methods.AskReply:
         """A probe may follow a detach at once, while this peer still makes its new key."""
         await self._pool.switched()
         shown = hashlib.sha256(self._pool.tls.listener.certificate).digest()
         if connection.join_mode and connection.link.tls and connection.link.binding != shown:
             raise RpcRefusal(NEW_KEY, "it has left or joined a pool just now: try again")
-        return self._own_info.about(self.refusal() or self._needs_token(connection))
+        return self._own_info.about(self._refusal(connection))
 
     async def on_invite(
         self, connection: Connection, invitation: methods.Invitation
@@ -81,7 +77,7 @@ class Probed:
                 raise RpcRefusal(
                     "other-peer", f"this is peer {identity.peer_id}, not {invitation.peer_id}"
                 )
-            if refusal := self.refusal(invitation.pool_id) or self._needs_token(connection):
+            if refusal := self._refusal(connection, invitation.pool_id):
                 raise RpcRefusal("refuses", refusal)
             if identity.pool_id == invitation.pool_id:
                 return methods.Empty()  # asked again: it follows that pool already
@@ -120,7 +116,7 @@ class Probed:
         async with self._lock:
             identity = self._pool.identity
             if revocation.peer_id == identity.peer_id:
-                if refusal := self.refusal() or self._needs_token(connection):
+                if refusal := self._refusal(connection):
                     folder = self._config.localstatedir
                     raise RpcRefusal("refuses", f"{refusal}; its state folder is {folder}")
                 log.warning(
@@ -129,9 +125,11 @@ class Probed:
                 await self._switch.leave()
         return methods.Empty()
 
-    def _needs_token(self, connection: Connection) -> str:
-        if not self._config.joinneedstoken or connection.token:
-            return ""
+    def _refusal(self, connection: Connection, pool_id: str = "") -> str:
+        """As `why_not`, for who asks by this connection."""
+        why = why_not(self._pool, pool_id)
+        if why or not self._config.joinneedstoken or connection.token:
+            return why
         return "it joins with a token only (joinneedstoken): type `gd2 peer invite` here, and `gd2 peer join TOKEN` there"
 
     async def on_revoke(
