@@ -27,7 +27,7 @@ from gd2raft.core.hooks import COUNTED, OPERATIONS, VERSION, Hook, When, words
 from gd2raft.core.kv import Event
 from gd2raft.core.phases import Remembered
 from gd2raft.membership import Membership
-from gd2raft.process.inotify import FolderWatch
+from gd2raft.process.file_watch import FolderWatch
 from gd2raft.process.script_runner import Scripts, may_be_script, trouble
 from gd2raft.tasks import cancel_tasks, wait_event
 
@@ -38,7 +38,7 @@ time.
 AFTER_SCRIPT_S, AFTER_ALL_S = 120.0, 600.0
 QUEUE_MAX = 200
 LOOK_EVERY_S, LOOK_WATCHED_S = 5.0, 60.0
-"""New scripts are seen at once where the kernel tells of them (process/inotify.py), after the first
+"""New scripts are seen at once where the kernel tells of them (process/file_watch.py), after the first
 where it doesn't; the second is for what it can't tell, such as another file system mounted over a
 folder."""
 FRESH_NS = 2_000_000_000

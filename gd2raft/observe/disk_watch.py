@@ -17,8 +17,7 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from gd2raft.core.brick_layout import INDEX
 from gd2raft.observe.brick_disk import Disk, WatchedBrick, look_at, percent_if_full
 from gd2raft.observe.brick_pulse import Pulse, pulse_of
-from gd2raft.process.fanotify import WriteWatch
-from gd2raft.process.inotify import FolderWatch
+from gd2raft.process.file_watch import FolderWatch, WriteWatch
 from gd2raft.rpc.methods import Notice
 from gd2raft.tasks import cancel_tasks, wait_event
 

@@ -18,7 +18,7 @@ from waiting import until
 from bench.sides import wait_for
 from gd2raft.daemon import event_loop
 from gd2raft.gluster.hooks import troubles
-from gd2raft.process.inotify import FolderWatch
+from gd2raft.process.file_watch import FolderWatch
 from gd2raft.process.script_runner import OUTPUT_BYTES_MAX, Scripts
 
 NAME = "start/post"
