@@ -24,13 +24,13 @@ def write_durably(path: Path, data: bytes, mode: int = 0o600) -> None:
     sync_folder(path.parent)
 
 
-def create_durably(path: Path, data: bytes, mode: int = 0o600) -> None:
+def create_durably(path: Path, data: bytes) -> None:
     """Make `path` with `data`, or make it anew when a torn one is left there.
 
     Raises OSError; there may then be a torn one.
     """
     path.parent.mkdir(parents=True, exist_ok=True)
-    _write_synced(path, data, mode)
+    _write_synced(path, data, 0o600)
     sync_folder(path.parent)
 
 

@@ -13,7 +13,9 @@ import functools
 import re
 import socket
 from collections.abc import Awaitable, Callable, Mapping
-from typing import Any, Literal, Protocol
+from typing import Literal
+
+from structlog.typing import FilteringBoundLogger as Log
 
 Kind = Literal["http", "sunrpc", "tls", "garbage"]
 Handoff = Callable[[socket.socket], Awaitable[None]]
@@ -25,18 +27,6 @@ _OUT_OF_RESOURCES = {errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM}
 _ACCEPT_PAUSE_S = 0.2
 _STALLED_PAUSE_S = 0.1
 _HANDOVER_S = 5.0
-
-
-class Log(Protocol):
-    """The part of a structlog logger that is used here."""
-
-    def debug(self, event: str, /, **fields: Any) -> Any: ...
-
-    def info(self, event: str, /, **fields: Any) -> Any: ...
-
-    def warning(self, event: str, /, **fields: Any) -> Any: ...
-
-    def error(self, event: str, /, **fields: Any) -> Any: ...
 
 
 def classify(first_bytes: bytes) -> Kind | None:

@@ -13,10 +13,11 @@ import hashlib
 import os
 import signal
 import tempfile
-import time
 from collections.abc import Callable, Collection, Iterable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+
+from structlog.typing import FilteringBoundLogger as Log
 
 from gd2raft.process import procfs
 from gd2raft.process.command_line import CommandLine, Launch, Places, launch_of
@@ -24,7 +25,7 @@ from gd2raft.process.handle import open_verified
 from gd2raft.process.inherited import Inherited
 from gd2raft.process.ports import PortRange
 from gd2raft.process.spawn import Spawned, adopted
-from gd2raft.process.specs import BrickSpec, Log, Problem, ProcessStatus, ServiceSpec, Timing
+from gd2raft.process.specs import BrickSpec, Problem, ProcessStatus, ServiceSpec, Timing
 from gd2raft.process.supervisor import Shared, Supervisor, Terminate
 from gd2raft.tasks import wait_until
 
@@ -38,7 +39,7 @@ class ProcessManager:
 
     `terminate(socket_path, brick_path, timeout_s)` sends brick-op TERMINATE; it may raise, SIGTERM
     follows then. `on_change(key)` is called on the loop when a process came online, went offline,
-    or has another pid or port. `clock` gives seconds since 1970.
+    or has another pid or port.
     """
 
     def __init__(
@@ -49,7 +50,6 @@ class ProcessManager:
         log: Log,
         terminate: Terminate,
         on_change: Callable[[str], None],
-        clock: Callable[[], float] = time.time,
         base_port: int = 49152,
         max_port: int = 60999,
         timing: Timing | None = None,
@@ -65,7 +65,6 @@ class ProcessManager:
             ports=PortRange(base_port, max_port),
             slots=asyncio.Semaphore(timing.starts_at_once),
             log=log,
-            clock=clock,
             terminate=terminate,
             ports_taken=self._ports_of_others,
             changed=self._changed,

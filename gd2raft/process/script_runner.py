@@ -19,7 +19,7 @@ import time
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
-from gd2raft.process.specs import Log
+from structlog.typing import FilteringBoundLogger as Log
 
 SCRIPTS_MAX = 100
 """Of one operation; more are left out, and the log says so."""

@@ -6,7 +6,7 @@ Pure. A process is known by its key: a brick's path ("/bricks/v1/b1"), or a serv
 
 from __future__ import annotations
 
-from typing import Any, Literal, Protocol
+from typing import Literal
 
 import msgspec
 
@@ -128,15 +128,3 @@ class Refusal(Exception):
         super().__init__(cause)
         self.cause = cause
         self.hint = hint
-
-
-class Log(Protocol):
-    """The part of a structlog logger that is used here."""
-
-    def debug(self, event: str, /, **fields: Any) -> Any: ...
-
-    def info(self, event: str, /, **fields: Any) -> Any: ...
-
-    def warning(self, event: str, /, **fields: Any) -> Any: ...
-
-    def error(self, event: str, /, **fields: Any) -> Any: ...

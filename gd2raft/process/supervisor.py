@@ -14,9 +14,12 @@ import asyncio
 import contextlib
 import os
 import signal
+import time
 from collections.abc import Awaitable, Callable
 from concurrent.futures import Executor
 from dataclasses import dataclass
+
+from structlog.typing import FilteringBoundLogger as Log
 
 from gd2raft.process import log_errors, procfs
 from gd2raft.process.backoff import Backoff
@@ -25,7 +28,7 @@ from gd2raft.process.handle import Handle, describe_exit, open_verified
 from gd2raft.process.inherited import Inherited
 from gd2raft.process.ports import PortRange
 from gd2raft.process.spawn import Spawned, adopted, forget_files, spawn
-from gd2raft.process.specs import Log, Problem, ProcessStatus, Refusal, State, Timing
+from gd2raft.process.specs import Problem, ProcessStatus, Refusal, State, Timing
 from gd2raft.tasks import cancel_tasks, loop_time, wait_until
 
 Terminate = Callable[[str, str, float], Awaitable[object]]
@@ -44,7 +47,6 @@ class Shared:
     ports: PortRange
     slots: asyncio.Semaphore
     log: Log
-    clock: Callable[[], float]
     terminate: Terminate
     ports_taken: Callable[[str], set[int]]
     changed: Callable[[str, bool], None]
@@ -429,7 +431,7 @@ class Supervisor:
 
     def _come_online(self) -> None:
         if not self._online_since and self.handle is not None:
-            self._online_since = self._shared.clock()
+            self._online_since = time.time()
             self._failed_starts = 0
             self._online_at = loop_time() if self._online_at is None else self._online_at
             self._shared.log.info(

@@ -328,13 +328,3 @@ class Limits(msgspec.Struct, frozen=True, kw_only=True):
     watches_max: int = 64
     watch_s_max: float = 3600.0
     heartbeat_s: float = 15.0
-
-
-class Log(Protocol):
-    """What REST writes its log lines with (structlog's loggers fit)."""
-
-    def info(self, event: str, **fields: Any) -> Any: ...
-
-    def warning(self, event: str, **fields: Any) -> Any: ...
-
-    def error(self, event: str, **fields: Any) -> Any: ...

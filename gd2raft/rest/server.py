@@ -16,6 +16,7 @@ from typing import Any, cast
 
 import structlog
 from aiohttp import web
+from structlog.typing import FilteringBoundLogger as Log
 
 from gd2raft.commands.registry import commands as all_commands
 from gd2raft.core.kv import Event
@@ -43,7 +44,7 @@ from gd2raft.rest import (
     watch,
     webhooks,
 )
-from gd2raft.rest.backend import Api, Limits, Log
+from gd2raft.rest.backend import Api, Limits
 from gd2raft.rest.call import Call, base_headers, request_id
 from gd2raft.rest.command_routes import endpoint_of
 from gd2raft.rest.heketi import replies as heketi_replies

@@ -91,10 +91,6 @@ class ConnectionPool:
         self._on_refused = on_refused
         self._ways = Ways(others)
 
-    @property
-    def traffic(self) -> Traffic:
-        return self._endpoint.traffic
-
     def __len__(self) -> int:
         return len(self._open)
 

@@ -91,11 +91,9 @@ class Method(Generic[Req, Rep]):
         return msgspec.convert(body, self.reply, builtin_types=cbor.SUPPORTED)
 
 
-def notification(
-    number: int, name: str, message: type[Req], *, join: bool = False
-) -> Method[Req, Empty]:
+def notification(number: int, name: str, message: type[Req]) -> Method[Req, Empty]:
     """A one-way method: no reply, no error, dropped when the receiver is too slow."""
-    return Method(number, name, message, Empty, one_way=True, join=join)
+    return Method(number, name, message, Empty, one_way=True)
 
 
 class ServiceTable:

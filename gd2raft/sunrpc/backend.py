@@ -12,8 +12,6 @@ from typing import Protocol
 
 import msgspec
 
-from gd2raft.port_mux import Log as Log
-
 CLIENT_GROUP = "client/"
 """With a volume's name behind it, the group of its mounts: see GetspecReply."""
 

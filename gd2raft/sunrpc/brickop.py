@@ -27,7 +27,6 @@ class BrickOp(IntEnum):
     XLATOR_OP = 3
     STATUS = 4
     XLATOR_DEFRAG = 6
-    BRICK_BARRIER = 10
     NODE_BITROT = 11
 
 
@@ -120,14 +119,6 @@ class BrickOpClient:
         """On the scrub daemon: `status` or `ondemand`."""
         return await self.call(
             BrickOp.NODE_BITROT, volume, {"volname": volume, "scrub-value": value}
-        )
-
-    async def barrier(self, brick: str, *, enable: bool) -> BrickOpReply:
-        """Holds back acknowledgements of a brick while a volume snapshot is taken; needs its
-        changelog and barrier xlators.
-        """
-        return await self.call(
-            BrickOp.BRICK_BARRIER, brick, {"barrier": "enable" if enable else "disable"}
         )
 
     async def _exchange(self, op: BrickOp, args: bytes) -> BrickOpReply:

@@ -14,10 +14,11 @@ from collections.abc import Awaitable, Callable, Sequence
 from typing import Any, NamedTuple
 
 import msgspec
+from structlog.typing import FilteringBoundLogger as Log
 
 from gd2raft.sunrpc import messages as m
 from gd2raft.sunrpc import portmap
-from gd2raft.sunrpc.backend import Backend, Caller, GetspecReply, GetspecRequest, Limits, Log
+from gd2raft.sunrpc.backend import Backend, Caller, GetspecReply, GetspecRequest, Limits
 from gd2raft.sunrpc.backend import Program as OtherProgram
 from gd2raft.sunrpc.connection import Connection, Watch
 from gd2raft.sunrpc.oncrpc import (

@@ -13,8 +13,10 @@ import socket
 import time
 from collections.abc import Awaitable, Callable, Sequence
 
+from structlog.typing import FilteringBoundLogger as Log
+
 from gd2raft.sunrpc.addresses import describe, is_local_address, keep_alive
-from gd2raft.sunrpc.backend import Backend, ClientInfo, Limits, Log, Program
+from gd2raft.sunrpc.backend import Backend, ClientInfo, Limits, Program
 from gd2raft.sunrpc.connection import Connection, ConnectionClosedError, Watch
 from gd2raft.sunrpc.oncrpc import CALL, message_type
 from gd2raft.sunrpc.procedures import Procedures, fetchspec, spec_hash
@@ -37,7 +39,6 @@ class SunRpcServer:
         limits: Limits | None = None,
         log: Log,
         is_local: Callable[[str], bool] = is_local_address,
-        clock: Callable[[], float] = time.time,
         programs: Sequence[Program] = (),
     ) -> None:
         self._limits = limits or Limits()
@@ -45,8 +46,7 @@ class SunRpcServer:
         self.recent = self._procedures.recent
         self._log = log
         self._is_local = is_local
-        self._clock = clock
-        self.started_at = clock()
+        self.started_at = time.time()
         self._ids = itertools.count(1)
         self._connections: dict[int, Connection] = {}
         self._tasks = Tasks()
@@ -124,7 +124,7 @@ class SunRpcServer:
         except OSError as error:
             self._log.debug("connection lost before it was served", cause=str(error))
             return None
-        connection = Connection(info, reader, writer, self._limits, self._clock())
+        connection = Connection(info, reader, writer, self._limits, time.time())
         self._connections[info.id] = connection
         self._log.debug("connected", **connection.log_fields, local=info.is_local)
         return connection
@@ -161,9 +161,9 @@ class SunRpcServer:
             return
         if (watch := connection.watch) is not None and watch.given:
             host, came = connection.info.peer_host, connection.connected_at
-            self.recent.closed.note(host, watch.group, self._clock())
+            self.recent.closed.note(host, watch.group, time.time())
             if not connection.info.is_local:
-                self.recent.note_left(host, watch.group, came, self._clock())
+                self.recent.note_left(host, watch.group, came, time.time())
         self._log.debug("disconnected", **connection.log_fields)
         await connection.close()
 
@@ -200,7 +200,7 @@ class SunRpcServer:
                 return False
             connection.call_back(fetchspec)
             watch.told = digest
-            self.recent.refreshed.note(connection.info.peer_host, watch.group, self._clock())
+            self.recent.refreshed.note(connection.info.peer_host, watch.group, time.time())
         except ConnectionClosedError as error:
             self._log.warning(
                 "connection closed",

@@ -87,7 +87,10 @@ async def versions(store: EtcdStore) -> dict[str, int]:
     """How often etcd says that each key was written: a commit that was done twice shows."""
     layout = store._layout
     found = await store._gateway.call(
-        RANGE, {"key": layout.all_data, "range_end": layout.data_end}, AllWritten, timeout_s=T
+        RANGE,
+        {"key": layout.all_data, "range_end": prefix_end(layout.all_data)},
+        AllWritten,
+        timeout_s=T,
     )
     return {layout.key_of(kv.key) or "": kv.version for kv in found.kvs}
 

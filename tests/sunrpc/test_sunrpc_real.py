@@ -156,8 +156,6 @@ def test_status_profile_and_barrier_of_a_real_brick() -> None:
                 r.brick_name, {"volname": VOLUME, "info-op": "0", "peek": "0"}
             )
             assert profile.op_ret == 0, profile
-            for enable in (True, False):
-                assert (await r.brick_op().barrier(r.brick_name, enable=enable)).op_ret == 0
 
     asyncio.run(main())
 

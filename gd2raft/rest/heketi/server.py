@@ -12,11 +12,12 @@ from collections.abc import Sequence
 from typing import Any
 
 import msgspec
+from structlog.typing import FilteringBoundLogger as Log
 
 from gd2raft.core import heketi
 from gd2raft.core.plan import CommandError, NotFound
 from gd2raft.rest.auth import ANYBODY
-from gd2raft.rest.backend import Api, Log
+from gd2raft.rest.backend import Api
 from gd2raft.rest.call import Call
 from gd2raft.rest.exports import Exports
 from gd2raft.rest.heketi import clusters, maintenance, read_routes, replies, tokens, write_routes

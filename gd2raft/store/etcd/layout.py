@@ -37,7 +37,6 @@ class Layout:
         self.head = self.state + b"head"
         self.leader = self.state + b"leader"
         self.state_end = prefix_end(self.state)
-        self.data_end = prefix_end(self.all_data)
 
     def data(self, key: str) -> bytes:
         return self.all_data + key.encode()
