@@ -74,26 +74,6 @@ Verdict = str | Refusal | None  # None lets it in; a str is a reason under the s
 KeyFor = Callable[[bytes], bytes | None]
 
 
-def _accept(_: HelloInfo) -> Verdict:
-    return None
-
-
-def _any_link(_: HelloInfo, __: Link) -> Verdict:
-    return None
-
-
-def _no_join(_: HelloInfo) -> Verdict:
-    return "this peer does not take part in joins"
-
-
-def _no_secret() -> bytes | None:
-    return None
-
-
-def _no_token(_: bytes) -> bytes | None:
-    return None
-
-
 @dataclass(frozen=True)
 class HelloPolicy:
     """What the daemon hands in. The callables are asked anew for every connection, must be quick,
@@ -112,12 +92,12 @@ class HelloPolicy:
 
     own_info: Callable[[], HelloInfo]
     key_for: KeyFor
-    accept: Callable[[HelloInfo], Verdict] = _accept
-    fits: Callable[[HelloInfo, Link], Verdict] = _any_link
-    accept_join: Callable[[HelloInfo], Verdict] = _no_join
-    join_secret: Callable[[], bytes | None] = _no_secret
-    token: KeyFor = _no_token
-    guest_key: Callable[[], bytes | None] = _no_secret
+    accept: Callable[[HelloInfo], Verdict] = lambda _: None
+    fits: Callable[[HelloInfo, Link], Verdict] = lambda _hello, _link: None
+    accept_join: Callable[[HelloInfo], Verdict] = lambda _: "this peer does not take part in joins"
+    join_secret: Callable[[], bytes | None] = lambda: None
+    token: KeyFor = lambda _: None
+    guest_key: Callable[[], bytes | None] = lambda: None
 
 
 @dataclass(frozen=True)

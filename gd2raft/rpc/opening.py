@@ -219,47 +219,45 @@ def _dial_error(
 
     `silent`: somebody took the connection, and said nothing.
     """
+    if isinstance(error, BROKEN_OFF):
+        error = tls_refused(error)
     made: RpcError
     if isinstance(error, HelloRefused) and error.code != hello.H_TIMEOUT:
         cause = error.message
         made = HelloRefused(error.code, f"peer RPC at {address}: {cause}")
-    elif isinstance(error, BROKEN_OFF) and not isinstance(error, HelloRefused):
-        refused = tls_refused(error)
-        cause = refused.message
-        made = HelloRefused(refused.code, f"peer RPC at {address}: {cause}")
-    elif isinstance(error, (TimeoutError, HelloRefused)) and silent:
-        cause = f"somebody takes the connection, but does not answer as a gd2raft within {timeout_s:g} s"
-        made = DialFailed(f"peer RPC at {address}: {cause}: what listens there, and is it well?")
-    elif isinstance(error, (TimeoutError, HelloRefused)):
-        cause = f"no connection within {timeout_s:g} s"
-        made = DialFailed(
-            f"peer RPC at {address}: {cause}: is the peer up, and is no firewall between?"
-        )
-    elif (
-        isinstance(error, OSError)
-        and error.errno in (errno.EINVAL, errno.EAFNOSUPPORT)
-        and local_address
-    ):
-        cause = (
-            f"can't be reached from {local_address}, our own address"  # loopback, or other family
-        )
-        made = DialFailed(
-            f"peer RPC at {address}: {cause}: give this daemon an address of that network"
-        )
-    elif isinstance(error, socket.gaierror):
-        cause = error.strerror or str(error)
-        made = DialFailed(f"peer RPC at {address}: {cause}: add the name to DNS or /etc/hosts")
-    elif isinstance(error, OSError):
-        cause = (
-            os.strerror(error.errno)
-            if error.errno and error.errno > 0
-            else error.strerror or str(error)
-        )  # asyncio's has the address in it
-        made = DialFailed(f"peer RPC at {address}: {cause}: is gd2raft running there?")
+    elif isinstance(error, HelloRefused | OSError):
+        cause, hint = _why_no_connection(error, timeout_s, local_address, silent=silent)
+        made = DialFailed(f"peer RPC at {address}: {cause}: {hint}")
     else:
         return error
     made.cause = cause
     return made
+
+
+def _why_no_connection(
+    error: HelloRefused | OSError, timeout_s: float, local_address: str | None, *, silent: bool
+) -> tuple[str, str]:
+    """The cause, and the way out."""
+    if isinstance(error, TimeoutError | HelloRefused):
+        if silent:
+            return (
+                f"somebody takes the connection, but does not answer as a gd2raft within {timeout_s:g} s",
+                "what listens there, and is it well?",
+            )
+        return (
+            f"no connection within {timeout_s:g} s",
+            "is the peer up, and is no firewall between?",
+        )
+    if error.errno in (errno.EINVAL, errno.EAFNOSUPPORT) and local_address:
+        return (  # loopback, or other family
+            f"can't be reached from {local_address}, our own address",
+            "give this daemon an address of that network",
+        )
+    if isinstance(error, socket.gaierror):
+        return error.strerror or str(error), "add the name to DNS or /etc/hosts"
+    # asyncio's text has the address in it
+    cause = os.strerror(error.errno) if error.errno and error.errno > 0 else error.strerror
+    return cause or str(error), "is gd2raft running there?"
 
 
 def _abandon(opening: Opening, outcome: asyncio.Future[Connection]) -> None:

@@ -211,11 +211,7 @@ class RpcServer:
         )
         if not isinstance(error, HelloRefused):
             log.error("rpc handshake failed", remote=remote, error=repr(error), exc_info=error)
-        else:
-            self._log_refused(remote, error)
-
-    def _log_refused(self, remote: str, error: HelloRefused) -> None:
-        if self._log_budget.take(loop_time()):
+        elif self._log_budget.take(loop_time()):
             log.info(
                 "rpc handshake refused",
                 remote=remote,

@@ -12,7 +12,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass
-from functools import cached_property
+from functools import cache, cached_property
 from typing import Any, Generic, TypeVar
 
 import msgspec
@@ -61,14 +61,6 @@ class Method(Generic[Req, Rep]):
             check_message_type(message)
 
     @cached_property
-    def _request_any(self) -> bool:
-        return any(isinstance(t, inspect.AnyType) for t in _parts(self.request))
-
-    @cached_property
-    def _reply_any(self) -> bool:
-        return any(isinstance(t, inspect.AnyType) for t in _parts(self.reply))
-
-    @cached_property
     def only_payload(self) -> bool:
         """Whether the request has one field, `payload`, of bytes."""
         fields = inspect.type_info(self.request).fields  # type: ignore[attr-defined]
@@ -80,20 +72,27 @@ class Method(Generic[Req, Rep]):
         """Plain values to the request type. msgspec.ValidationError or ValueError name the place,
         like `$[1]`.
         """
-        if self._request_any:
-            cbor.check_plain(body)
-        return msgspec.convert(body, self.request, builtin_types=cbor.SUPPORTED)
+        return _decode(body, self.request)
 
     def decode_reply(self, body: Any) -> Rep:
         """Plain values to the reply type; errors as in decode_request."""
-        if self._reply_any:
-            cbor.check_plain(body)
-        return msgspec.convert(body, self.reply, builtin_types=cbor.SUPPORTED)
+        return _decode(body, self.reply)
 
 
 def notification(number: int, name: str, message: type[Req]) -> Method[Req, Empty]:
     """A one-way method: no reply, no error, dropped when the receiver is too slow."""
     return Method(number, name, message, Empty, one_way=True)
+
+
+def _decode(body: Any, message: type[Req]) -> Req:
+    if _holds_any(message):
+        cbor.check_plain(body)
+    return msgspec.convert(body, message, builtin_types=cbor.SUPPORTED)
+
+
+@cache
+def _holds_any(message: type) -> bool:
+    return any(isinstance(part, inspect.AnyType) for part in _parts(message))
 
 
 class ServiceTable:
@@ -145,15 +144,13 @@ def check_message_type(message: type[Any]) -> None:
 
 def _parts(message: type[Any]) -> Iterator[inspect.Type]:
     """Every type inside a message type, each once (types may be recursive)."""
-    seen: set[int] = set()
+    seen: dict[int, Any] = {}  # holds them, so that no id is used again
     queue: list[Any] = [inspect.type_info(message)]
-    keep: list[Any] = []
     while queue:
         part = queue.pop()
         if id(part) in seen:
             continue
-        seen.add(id(part))
-        keep.append(part)
+        seen[id(part)] = part
         yield part
         queue.extend(_children(part))
 

@@ -28,6 +28,7 @@ from msgspec import Meta, Struct
 
 from gd2raft.rpc import cbor
 from gd2raft.rpc.errors import FrameError, FrameTooLarge
+from gd2raft.rpc.fields import Millis, Text
 from gd2raft.rpc.hello import HelloInfo
 from gd2raft.rpc.limits import RpcLimits
 from gd2raft.rpc.service import Method, Req
@@ -37,9 +38,7 @@ _DEFAULT = RpcLimits()
 
 CallId = Annotated[int, Meta(ge=0, le=0x7FFFFFFFFFFFFFFF)]
 MethodNumber = Annotated[int, Meta(ge=0, le=0xFFFF)]
-Millis = Annotated[int, Meta(ge=0, le=0xFFFFFFFF)]
 Code = Annotated[str, Meta(max_length=64)]
-Text = Annotated[str, Meta(max_length=8192)]
 Fields = Annotated[dict[Annotated[str, Meta(max_length=64)], Text], Meta(max_length=32)]
 
 

@@ -270,7 +270,7 @@ async def cleanup(work: Work) -> str:
 
 async def _until(holds: Callable[[], bool], seconds: float) -> None:
     until = loop_time() + seconds
-    while not holds() and loop_time() < until:
+    while not holds() and loop_time() < until:  # noqa: ASYNC110
         await asyncio.sleep(LOOK_EVERY_S)
 
 

@@ -9,6 +9,8 @@ characters; CDDL counts bytes of UTF-8, up to four for each. This file must not 
 
 from __future__ import annotations
 
+import textwrap
+
 from gd2raft.rpc.codegen.schema import Field, Record, Schema, Type
 from gd2raft.rpc.limits import RpcLimits
 
@@ -43,7 +45,12 @@ def document(schema: Schema) -> str:
         "",
     ]
     for record in (*schema.frames, *schema.records):
-        lines += [f"; {line}" for line in _wrapped(record.about)]
+        lines += [
+            f"; {line}"
+            for line in textwrap.wrap(
+                record.about, 130, break_long_words=False, break_on_hyphens=False
+            )
+        ]
         lines += _nested(record)
         lines.append("")
     return "\n".join(lines)
@@ -109,10 +116,7 @@ def _nested(record: Record) -> list[str]:
             f"{indent * (depth + 1)}{field.name.replace('_', '-')}: {_type(field.type)},{_note(field)}"
         )
     lines.append(f"{indent * (depth + 1)}* any")
-    lines.append(")" * depth + "]" if depth else "]")
-    if depth:
-        lines[-1] = indent + ")" * depth + "\n]"
-    return lines
+    return [*lines, indent + ")" * depth, "]"] if depth else [*lines, "]"]
 
 
 def _note(field: Field) -> str:
@@ -138,9 +142,7 @@ def _default(field: Field) -> str:
 
 def _type(t: Type, prefix: str = "") -> str:
     text = _plain(t, prefix)
-    if not t.null:
-        return text
-    return f"({text} / null)"
+    return f"({text} / null)" if t.null else text
 
 
 def _plain(t: Type, prefix: str) -> str:
@@ -166,13 +168,3 @@ def _plain(t: Type, prefix: str) -> str:
 def _item(t: Type, prefix: str) -> str:
     text = _type(t, prefix)
     return text if t.kind in ("record", "bool", "any") and not t.null else f"({text})"
-
-
-def _wrapped(text: str, width: int = 130) -> list[str]:
-    lines: list[str] = []
-    for word in text.split():
-        if lines and len(lines[-1]) + 1 + len(word) <= width:
-            lines[-1] += f" {word}"
-        else:
-            lines.append(word)
-    return lines

@@ -176,16 +176,16 @@ class _Reader:
             case inspect.IntType():
                 return _integer(found, where)
             case inspect.StrType():
-                return Type("text", most=_most(found, where, "max_length"))
+                return Type("text", most=_most(found, where))
             case inspect.BytesType():
-                return Type("bytes", most=_most(found, where, "max_length"))
+                return Type("bytes", most=_most(found, where))
             case inspect.ListType():
                 item = self.type(found.item_type, where, in_frame)
                 if item.null or item.kind == "list":
                     raise SchemaError(
                         f"{where}: a list may not hold lists or nulls: declare a struct, and a list of it"
                     )
-                return Type("list", most=_most(found, where, "max_length"), items=(item,))
+                return Type("list", most=_most(found, where), items=(item,))
             case inspect.StructType():
                 return Type("record", record=self.record(found.cls))
             case inspect.UnionType():
@@ -195,7 +195,7 @@ class _Reader:
                     self.type(found.key_type, where, in_frame),
                     self.type(found.value_type, where, in_frame),
                 )
-                return Type("map", most=_most(found, where, "max_length"), items=parts)
+                return Type("map", most=_most(found, where), items=parts)
             case inspect.AnyType() if in_frame:
                 return Type("any")
         kind = type(found).__name__.removesuffix("Type").lower()
@@ -232,8 +232,8 @@ def _integer(found: inspect.IntType, where: str) -> Type:
     return Type("int", low=int(low), high=int(high))
 
 
-def _most(found: Any, where: str, name: str) -> int:
-    if (most := getattr(found, name)) is None:
+def _most(found: Any, where: str) -> int:
+    if (most := found.max_length) is None:
         kind = type(found).__name__.removesuffix("Type").lower()
         raise SchemaError(
             f"{where}: a {kind} needs a limit: Annotated[..., Meta(max_length=...)], or a type of rpc/fields.py"
