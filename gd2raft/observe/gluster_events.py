@@ -13,6 +13,7 @@ from typing import Any
 
 import structlog
 
+from gd2raft.core.addresses import canonical
 from gd2raft.core.gluster_events import (
     ENDS,
     MOUNT_SWITCH_S,
@@ -28,7 +29,6 @@ from gd2raft.core.gluster_events import (
 from gd2raft.membership import Membership
 from gd2raft.observe.notebook import Notebook
 from gd2raft.observe.outage_check import AskClients, OutageCheck
-from gd2raft.sunrpc.addresses import normalised
 from gd2raft.sunrpc.backend import CLIENT_GROUP
 from gd2raft.sunrpc.server import SunRpcServer
 from gd2raft.tasks import Worker
@@ -98,7 +98,7 @@ class GlusterEvents(Worker, asyncio.DatagramProtocol):
             self._graph_changed = {}
             self._taken = 0
         self._taken += 1
-        host = normalised(str(addr[0]))
+        host = canonical(str(addr[0]))
         if self._taken > PER_SECOND_MAX:
             self._dropped_at = time.time()
             return

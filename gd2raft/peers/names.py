@@ -16,6 +16,7 @@ from concurrent.futures import ThreadPoolExecutor
 import structlog
 
 from gd2raft.core.addresses import canonical, host_of, identifies, ip_address, join_address, port_of
+from gd2raft.sunrpc.addresses import interface_addresses
 
 LOOKUP_S = 2.0
 THREADS_MAX = 8
@@ -144,16 +145,3 @@ def full_name(name: str) -> str:
     except (OSError, UnicodeError):
         return ""
     return infos[0][3]
-
-
-def interface_addresses() -> list[str]:
-    """Of all interfaces, in one order."""
-    import psutil  # here: a daemon that starts need not wait for it
-
-    families = (socket.AF_INET, socket.AF_INET6)
-    return sorted(
-        canonical(entry.address)
-        for entries in psutil.net_if_addrs().values()
-        for entry in entries
-        if entry.family in families
-    )

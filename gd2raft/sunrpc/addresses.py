@@ -6,38 +6,29 @@ to everything where net.ipv4.ip_nonlocal_bind is set, and being local opens the 
 
 from __future__ import annotations
 
-import ipaddress
 import socket
 from collections.abc import Callable
 
+from gd2raft.core.addresses import canonical, ip_address
 from gd2raft.sunrpc.backend import ConnectionInfo
 
 KEEPALIVE_IDLE_S, KEEPALIVE_INTERVAL_S, KEEPALIVE_PROBES = 20, 2, 9
 """The defaults of GlusterFS' own connections: a vanished machine is noticed within 40 s."""
 
 
-def normalised(host: str) -> str:
-    """Without a scope, and IPv4 in IPv6 as IPv4: '::ffff:10.0.0.1' is '10.0.0.1'."""
-    try:
-        address = ipaddress.ip_address(host.partition("%")[0])
-    except ValueError:
-        return host
-    mapped = getattr(address, "ipv4_mapped", None)
-    return str(mapped or address)
-
-
 def is_local_address(host: str) -> bool:
     """True for loopback and for an address of an interface of this machine."""
-    try:
-        if ipaddress.ip_address(host).is_loopback:
-            return True
-    except ValueError:
-        return False
+    address = ip_address(host)
+    return address is not None and (address.is_loopback or host in interface_addresses())
+
+
+def interface_addresses() -> list[str]:
+    """Of all interfaces, in one order."""
     import psutil  # here: a daemon that starts need not wait for it
 
     families = (socket.AF_INET, socket.AF_INET6)
-    return any(
-        normalised(entry.address) == host
+    return sorted(
+        canonical(entry.address)
         for entries in psutil.net_if_addrs().values()
         for entry in entries
         if entry.family in families
@@ -51,7 +42,7 @@ def describe(
     if sock.family == socket.AF_UNIX:
         return ConnectionInfo(connection_id, "", 0, "", is_local=True, is_unix=True)
     peer, local = sock.getpeername(), sock.getsockname()
-    host, here = normalised(peer[0]), normalised(local[0])
+    host, here = canonical(peer[0]), canonical(local[0])
     return ConnectionInfo(
         connection_id,
         host,

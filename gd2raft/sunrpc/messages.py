@@ -1,7 +1,7 @@
 """Arguments and results of the programs that GlusterFS 10 asks a manager for, and of brick
 operations.
 
-Pure. One frozen struct per request with `decode`; one function per result. Lengths are bounded
+Pure. A function reads a request of one value, a struct one of several; one function per result. Lengths are bounded
 here, meaning is not judged here.
 """
 
@@ -20,20 +20,6 @@ DICT_BYTES_MAX = 256 * 1024
 BRICK_OUTPUT_BYTES_MAX = 16 << 20
 
 
-class NoArgs(msgspec.Struct, frozen=True):
-    @staticmethod
-    def decode(_reader: Reader) -> NoArgs:
-        return NoArgs()
-
-
-class DumpArgs(msgspec.Struct, frozen=True):
-    gfs_id: int
-
-    @staticmethod
-    def decode(reader: Reader) -> DumpArgs:
-        return DumpArgs(reader.u64())
-
-
 class GetspecArgs(msgspec.Struct, frozen=True):
     """Flag bit 0: the caller takes a list of further servers. xdata: min-op-version,
     max-op-version, brick_name.
@@ -49,12 +35,8 @@ class GetspecArgs(msgspec.Struct, frozen=True):
         return GetspecArgs(flags, key, decode_text_dict(reader.opaque(DICT_BYTES_MAX)))
 
 
-class PortByBrickArgs(msgspec.Struct, frozen=True):
-    brick: str
-
-    @staticmethod
-    def decode(reader: Reader) -> PortByBrickArgs:
-        return PortByBrickArgs(reader.string(NAME_BYTES_MAX))
+def brick_name(reader: Reader) -> str:
+    return reader.string(NAME_BYTES_MAX)
 
 
 class SigninArgs(msgspec.Struct, frozen=True):
@@ -70,13 +52,9 @@ class SigninArgs(msgspec.Struct, frozen=True):
         return SigninArgs(brick, port, reader.i32() if reader.remaining >= 4 else 0)
 
 
-class SignoutArgs(msgspec.Struct, frozen=True):
-    brick: str
-    port: int
-
-    @staticmethod
-    def decode(reader: Reader) -> SignoutArgs:
-        return SignoutArgs(reader.string(NAME_BYTES_MAX), reader.i32())
+def signed_out_brick(reader: Reader) -> str:
+    brick, _port = brick_name(reader), reader.i32()
+    return brick
 
 
 class EventArgs(msgspec.Struct, frozen=True):
@@ -88,14 +66,8 @@ class EventArgs(msgspec.Struct, frozen=True):
         return EventArgs(reader.i32(), decode_text_dict(reader.opaque(DICT_BYTES_MAX)))
 
 
-class VolumeInfoArgs(msgspec.Struct, frozen=True):
-    flags: str
-    volume: str
-
-    @staticmethod
-    def decode(reader: Reader) -> VolumeInfoArgs:
-        wanted = decode_text_dict(reader.opaque(DICT_BYTES_MAX))
-        return VolumeInfoArgs(wanted.get("flags", ""), wanted.get("volname", ""))
+def volume_name(reader: Reader) -> str:
+    return decode_text_dict(reader.opaque(DICT_BYTES_MAX)).get("volname", "")
 
 
 class BrickOpReply(msgspec.Struct, frozen=True):

@@ -128,12 +128,12 @@ class Procedures:
             return encode_error(call.xid, AcceptStat.SYSTEM_ERR)
         return encode_success(call.xid, procedure.failed)
 
-    async def dump(self, _connection: Connection, args: m.DumpArgs) -> bytes:
+    async def dump(self, _connection: Connection, gfs_id: int) -> bytes:
         served = [(program.name, number, program.version) for number, program in PROGRAMS.items()]
         served += [(other.name, other.number, other.version) for other in self._others.values()]
-        return m.dump_result(args.gfs_id, served)
+        return m.dump_result(gfs_id, served)
 
-    async def ping(self, _connection: Connection, _args: m.NoArgs) -> bytes:
+    async def ping(self, _connection: Connection, _args: bytes) -> bytes:
         return m.common_result()
 
     async def getspec(self, connection: Connection, args: m.GetspecArgs) -> bytes:
@@ -163,18 +163,16 @@ class Procedures:
         self.backend.event_notify(args.op, args.info)
         return m.common_result()
 
-    async def volume_info(self, _connection: Connection, args: m.VolumeInfoArgs) -> bytes:
-        volume_id = self.backend.volume_id(args.volume) if args.volume else None
+    async def volume_info(self, _connection: Connection, volume: str) -> bytes:
+        volume_id = self.backend.volume_id(volume) if volume else None
         if volume_id is None:
-            return m.volume_info_refused(
-                errno.ENOENT, f"volume {printable(args.volume)} does not exist"
-            )
+            return m.volume_info_refused(errno.ENOENT, f"volume {printable(volume)} does not exist")
         return m.volume_info_result(volume_id)
 
-    async def port_by_brick(self, connection: Connection, args: m.PortByBrickArgs) -> bytes:
-        self.recent.note_asked(connection.info.peer_host, args.brick, time.time())
-        await self.backend.await_port(args.brick)
-        return m.port_result(self.backend.port_of_brick(args.brick, connection.info.local_address))
+    async def port_by_brick(self, connection: Connection, brick: str) -> bytes:
+        self.recent.note_asked(connection.info.peer_host, brick, time.time())
+        await self.backend.await_port(brick)
+        return m.port_result(self.backend.port_of_brick(brick, connection.info.local_address))
 
     async def sign_in(self, connection: Connection, args: m.SigninArgs) -> bytes:
         if not self._is_welcome(connection, "sign-in", args.brick):
@@ -193,12 +191,12 @@ class Procedures:
             return m.portmap_result(-1, errno.EACCES)
         return m.portmap_result()
 
-    async def sign_out(self, connection: Connection, args: m.SignoutArgs) -> bytes:
-        if not self._is_welcome(connection, "sign-out", args.brick) or not self._is_ours(
+    async def sign_out(self, connection: Connection, brick: str) -> bytes:
+        if not self._is_welcome(connection, "sign-out", brick) or not self._is_ours(
             connection, "sign-out"
         ):
             return m.portmap_result(-1, errno.EPERM)
-        self.backend.sign_out(connection.info, args.brick)
+        self.backend.sign_out(connection.info, brick)
         return m.portmap_result()
 
     def _is_welcome(self, connection: Connection, what: str, brick: str) -> bool:
@@ -251,8 +249,8 @@ PROGRAMS: dict[int, Program] = {
         "GF-DUMP",
         1,
         {
-            1: Procedure("DUMP", m.DumpArgs.decode, Procedures.dump),
-            2: Procedure("PING", m.NoArgs.decode, Procedures.ping),
+            1: Procedure("DUMP", Reader.u64, Procedures.dump),
+            2: Procedure("PING", Reader.rest, Procedures.ping),
         },
     ),
     portmap.PROGRAM: Program(
@@ -261,7 +259,7 @@ PROGRAMS: dict[int, Program] = {
         {
             portmap.PORT_BY_BRICK: Procedure(
                 "PORTBYBRICK",
-                m.PortByBrickArgs.decode,
+                m.brick_name,
                 Procedures.port_by_brick,
                 m.port_result(0, errno.EIO),
             ),
@@ -270,7 +268,7 @@ PROGRAMS: dict[int, Program] = {
             ),
             5: Procedure(
                 "SIGNOUT",
-                m.SignoutArgs.decode,
+                m.signed_out_brick,
                 Procedures.sign_out,
                 m.portmap_result(-1, errno.EIO),
             ),
@@ -283,7 +281,7 @@ PROGRAMS: dict[int, Program] = {
             2: Procedure(
                 "GETSPEC", m.GetspecArgs.decode, Procedures.getspec, m.getspec_refused(errno.EIO)
             ),
-            3: Procedure("PING", m.NoArgs.decode, Procedures.ping),
+            3: Procedure("PING", Reader.rest, Procedures.ping),
             5: Procedure(
                 "EVENT_NOTIFY",
                 m.EventArgs.decode,
@@ -292,7 +290,7 @@ PROGRAMS: dict[int, Program] = {
             ),
             6: Procedure(
                 "GET_VOLUME_INFO",
-                m.VolumeInfoArgs.decode,
+                m.volume_name,
                 Procedures.volume_info,
                 m.volume_info_refused(errno.EIO, "internal error"),
             ),

@@ -11,6 +11,7 @@ import struct
 _U32 = struct.Struct(">I")
 _I32 = struct.Struct(">i")
 _U64 = struct.Struct(">Q")
+PRINTED_CHARS_MAX = 200
 
 
 class XdrError(ValueError):
@@ -119,9 +120,9 @@ class Writer:
         return b"".join(self._parts)
 
 
-def printable(text: str, chars_max: int = 200) -> str:
+def printable(text: str) -> str:
     """Text from the wire made safe for a log line: no surrogates, no control characters, not
     endless.
     """
-    shown = text[:chars_max].encode("unicode_escape", "backslashreplace").decode("ascii")
-    return shown if len(text) <= chars_max else shown + "..."
+    shown = text[:PRINTED_CHARS_MAX].encode("unicode_escape", "backslashreplace").decode("ascii")
+    return shown if len(text) <= PRINTED_CHARS_MAX else shown + "..."

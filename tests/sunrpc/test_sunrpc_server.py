@@ -15,7 +15,8 @@ import pytest
 from sunrpc_kit import DUMP, HANDSHAKE, PORTMAP, Client, getspec_args, house, opaque
 from waiting import until
 
-from gd2raft.sunrpc.addresses import is_local_address, normalised
+from gd2raft.core.addresses import canonical
+from gd2raft.sunrpc.addresses import is_local_address
 from gd2raft.sunrpc.backend import GetspecReply, GetspecRequest, Limits
 from gd2raft.sunrpc.oncrpc import encode_call
 from gd2raft.sunrpc.procedures import fetchspec
@@ -545,8 +546,8 @@ def test_a_server_needs_no_limits_to_be_made() -> None:
 def test_addresses_of_this_machine_are_local_and_others_are_not() -> None:
     assert is_local_address("127.12.3.4") and is_local_address("::1")
     assert not is_local_address("192.0.2.1") and not is_local_address("not an address")
-    assert normalised("::ffff:10.0.0.1") == "10.0.0.1"
-    assert normalised("fe80::1%eth0") == "fe80::1"
+    assert canonical("::ffff:10.0.0.1") == "10.0.0.1"
+    assert canonical("fe80::1%eth0") == "fe80::1"
 
 
 def test_a_client_is_not_sent_for_a_volfile_that_it_is_too_old_for() -> None:
