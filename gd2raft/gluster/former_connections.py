@@ -12,6 +12,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from fnmatch import fnmatchcase
+from functools import cached_property
 from pathlib import Path
 
 import msgspec
@@ -48,9 +49,6 @@ class FormerConnections:
         self._reconfigure = reconfigure
         self._rejected: dict[str, set[str]] = {}
         self._only: dict[str, set[str]] = {}  # volume -> the names of clients that may stay
-        # POOL/tls, or a squashed volume's id -> who left before this revision is dealt with
-        # AUTHORITY/clients -> who was revoked up to this generation is
-        self._done: dict[str, int] | None = None
 
     def for_brick(self, view: model.View, volume: model.Volume) -> model.Volume:
         """The volume as its bricks are to have it at this moment."""
@@ -76,7 +74,7 @@ class FormerConnections:
         """Whether nothing is left to do."""
         if not view.reader.list(former_peers.FORMER_PEERS, limit=1):
             return True
-        done = self._dealt_with()
+        done = self._done
         tls = f"{pool_id(view)}/tls"
         void_at = {volume.id: volume.rekeyed for volume in started if is_squashed(volume)}
         void_at[tls] = former_peers.certificates_void_at(view)
@@ -102,7 +100,7 @@ class FormerConnections:
         authority = volume_authority.find(view)
         if authority is None or not authority.forced:
             return True
-        if self._dealt_with().get(key := f"{authority.name}/clients", 0) >= authority.forced:
+        if self._done.get(key := f"{authority.name}/clients", 0) >= authority.forced:
             return True
         names = volume_authority.valid_names(view, authority)
         self.waits, lacking = True, False
@@ -120,10 +118,9 @@ class FormerConnections:
         return not lacking
 
     async def _note(self, due: dict[str, int]) -> None:
-        done = self._dealt_with()
-        done.update(due)
+        self._done.update(due)
         try:
-            await asyncio.to_thread(write_durably, self._file, msgspec.json.encode(done))
+            await asyncio.to_thread(write_durably, self._file, msgspec.json.encode(self._done))
         except OSError as error:
             log.warning("void connections are looked for again at the next start", why=str(error))
 
@@ -145,12 +142,11 @@ class FormerConnections:
         await self._reconfigure(volume.name)
         return heard
 
-    def _dealt_with(self) -> dict[str, int]:
-        if self._done is None:
-            self._done = self._load()
-        return self._done
-
-    def _load(self) -> dict[str, int]:
+    @cached_property
+    def _done(self) -> dict[str, int]:
+        """POOL/tls, or a squashed volume's id -> who left before this revision is dealt with.
+        AUTHORITY/clients -> who was revoked up to this generation is.
+        """
         try:
             return msgspec.json.decode(self._file.read_bytes(), type=dict[str, int])
         except (OSError, msgspec.DecodeError):

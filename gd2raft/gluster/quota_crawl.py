@@ -16,6 +16,7 @@ import os
 import threading
 import time
 from collections.abc import Callable, Iterable
+from functools import cached_property
 from pathlib import Path
 
 import msgspec
@@ -70,7 +71,6 @@ class Crawls:
         self._folder = folder
         self._mounts = mounts
         self._volfile_id = volfile_id
-        self._notes: dict[tuple[str, str], Note] | None = None
         self._running: dict[tuple[str, str], _Running] = {}
         self._gate = asyncio.Semaphore(AT_ONCE)
 
@@ -90,9 +90,9 @@ class Crawls:
         for key, (volume, brick, version) in wanted.items():
             if key not in self._running:
                 self._start(key, volume, brick, version)
-        if membership.current and self._known():  # an old state may lack a volume
+        if membership.current and self._notes:  # an old state may lack a volume
             existing = {volume.id for volume in membership.view().volumes()}
-            for key in [key for key in self._known() if key[0] not in existing]:
+            for key in [key for key in self._notes if key[0] not in existing]:
                 self._remove(key)
 
     def counted(self, volume: model.Volume, brick: model.Brick) -> bool:
@@ -109,7 +109,7 @@ class Crawls:
         """The quota version that the brick is to be crawled for, 0 for a clean-up, None for
         nothing.
         """
-        note = self._known().get((volume.id, brick.path))
+        note = self._notes.get((volume.id, brick.path))
         if quotas.is_on(volume):
             return (
                 None
@@ -148,7 +148,7 @@ class Crawls:
         version: int,
         stop: threading.Event,
     ) -> None:
-        note = Note(volume.id, brick.path, version or self._known()[key].version)
+        note = Note(volume.id, brick.path, version or self._notes[key].version)
         # before the brick has any marks: they must be cleaned up again
         await asyncio.to_thread(self._write, note)
         wait_s = RETRY_FIRST_S
@@ -190,26 +190,25 @@ class Crawls:
 
     # notes
 
-    def _known(self) -> dict[tuple[str, str], Note]:
-        if self._notes is None:
-            self._notes = {}
-            for path in self._folder.glob("*.json"):
-                with contextlib.suppress(OSError, msgspec.MsgspecError):
-                    note = msgspec.json.decode(path.read_bytes(), type=Note)
-                    self._notes[note.volume_id, note.path] = note
-        return self._notes
+    @cached_property
+    def _notes(self) -> dict[tuple[str, str], Note]:
+        notes = {}
+        for path in self._folder.glob("*.json"):
+            with contextlib.suppress(OSError, msgspec.MsgspecError):
+                note = msgspec.json.decode(path.read_bytes(), type=Note)
+                notes[note.volume_id, note.path] = note
+        return notes
 
     def _write(self, note: Note) -> None:
         write_note(self._folder, note)
-        self._known()[note.volume_id, note.path] = note
+        self._notes[note.volume_id, note.path] = note
 
     def _remove(self, key: tuple[str, str]) -> None:
         _file(self._folder, *key).unlink(missing_ok=True)
-        self._known().pop(key, None)
+        self._notes.pop(key, None)
 
 
 def write_note(folder: Path, note: Note) -> None:
-    folder.mkdir(parents=True, exist_ok=True)
     write_durably(_file(folder, note.volume_id, note.path), msgspec.json.encode(note))
 
 

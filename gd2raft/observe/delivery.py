@@ -15,6 +15,7 @@ import structlog
 from gd2raft.core import events, model, webhooks
 from gd2raft.core.events import Listed
 from gd2raft.core.kv import ABSENT, Commit, Expect, Put, Versioned
+from gd2raft.core.volume_authority import pool_id
 from gd2raft.core.webhooks import REACHED, Hook, Reached, Webhook, body_of, missed_event
 from gd2raft.membership import Membership
 from gd2raft.rest.webhooks import NotTaken, Sender, load_client
@@ -102,6 +103,14 @@ def _expect(item: Versioned | None, webhook: Webhook) -> Expect:
     return Expect(REACHED + webhook.url, ABSENT if item is None else item.modified)
 
 
+async def back_off(webhook: Webhook, error: NotTaken, pause_s: float) -> float:
+    """Say why, and wait: the pause for the next time."""
+    url = webhooks.without_secrets(webhook.url)
+    log.warning("a webhook takes no events", url=url, why=str(error), again_s=pause_s)
+    await asyncio.sleep(pause_s)
+    return min(2 * pause_s, RETRY_S_MAX)
+
+
 class _Receiver(Worker):
     """One webhook, sent to by a task of its own: whoever is slow or dead keeps nobody else waiting."""
 
@@ -135,7 +144,7 @@ class _Receiver(Worker):
                     if time.time() - self._failed_at >= FAILING_S:
                         self.reached = webhooks.failed(self.reached, str(error), self._failed_at)
                     await self._save()
-                    await self._back_off(error)
+                    self._pause_s = await back_off(self._webhook, error, self._pause_s)
 
     async def _catch_up(self, sender: Sender) -> None:
         """All that it hasn't taken yet. Raises NotTaken."""
@@ -149,21 +158,11 @@ class _Receiver(Worker):
                 await self._send(sender, listed)
 
     async def _send(self, sender: Sender, listed: Listed) -> None:
-        await sender.send(body_of(self._pool_id(), listed))
+        await sender.send(body_of(pool_id(self._membership.view()), listed))
         self.reached, self._pause_s = webhooks.taken(self.reached, listed), RETRY_S
         self._failed_at = 0.0
         if listed.event.name == webhooks.MISSED or time.monotonic() - self._saved_at > SAVE_S:
             await self._save()
-
-    async def _back_off(self, error: NotTaken) -> None:
-        url = webhooks.without_secrets(self._webhook.url)
-        log.warning("a webhook takes no events", url=url, why=str(error), again_s=self._pause_s)
-        await asyncio.sleep(self._pause_s)
-        self._pause_s = min(2 * self._pause_s, RETRY_S_MAX)
-
-    def _pool_id(self) -> str:
-        cluster = self._membership.view().cluster()
-        return cluster.id if cluster is not None else ""
 
     async def _save(self) -> None:
         store, reached = self._membership.store, self.reached

@@ -51,7 +51,7 @@ class PoolWatch(Worker):
         self._leads_now = leads_now
         self._membership = membership
         self._notebook = notebook
-        self._led = False
+        self.leads = False  # as of the last call of `leads_now`
         self._not_before = 0.0
         self.lost_since = 0.0  # epoch seconds, 0: there is a quorum
         self._gap: tuple[float, float] | None = None  # without a quorum, and not told yet
@@ -76,15 +76,10 @@ class PoolWatch(Worker):
         """
         store = self._membership.store
         if self._membership.leads():
-            if self._led and len(store.list(model.PEERS, limit=2)) == 1:
+            if self.leads and len(store.list(model.PEERS, limit=2)) == 1:
                 return None
             return URGENT_LOOK_S if store.list(webhooks.WEBHOOKS, limit=1) else LOOK_S
         return None if store.status().role == "learner" else LOOK_S
-
-    @property
-    def leads(self) -> bool:
-        """As of the last call of `leads_now`."""
-        return self._led
 
     def changed(self) -> None:
         """Somebody joined, left or exited, or the role of this peer changed."""
@@ -112,11 +107,11 @@ class PoolWatch(Worker):
         if self._gap is not None:
             self._note_quorum(*self._gap)
         if leads and pool.current:
-            if not self._led:
+            if not self.leads:
                 self._note("LEADER_CHANGED", host=pool.view().host(pool.peer_id))
-            self._note_offline(anew=not self._led)
-        if self._led != (leads and pool.current):
-            self._led = not self._led
+            self._note_offline(anew=not self.leads)
+        if self.leads != (leads and pool.current):
+            self.leads = not self.leads
             self._leads_now()
 
     def _note_quorum(self, lost: float, regained: float) -> None:

@@ -8,19 +8,15 @@ import asyncio
 import uuid
 from typing import Any
 
-import structlog
-
 from gd2raft.core import model, webhooks
 from gd2raft.core.events import Event, Listed, Place
 from gd2raft.membership import Membership
-from gd2raft.observe.delivery import RETRY_S, RETRY_S_MAX
+from gd2raft.observe.delivery import RETRY_S, back_off
 from gd2raft.rest.webhooks import NotTaken, Sender
 
 NAME = "PEER_NO_QUORUM"
 WITH_ETCD = 3
 """So many peers send it where none votes."""
-
-log = structlog.get_logger("webhooks")
 
 
 async def raise_alarm(pool: Membership, since: float, after_s: float) -> None:
@@ -43,7 +39,4 @@ async def _send(webhook: webhooks.Webhook, body: dict[str, Any]) -> None:
             try:
                 return await sender.send(body)
             except NotTaken as error:
-                url = webhooks.without_secrets(webhook.url)
-                log.warning("a webhook takes no events", url=url, why=str(error), again_s=pause_s)
-            await asyncio.sleep(pause_s)
-            pause_s = min(2 * pause_s, RETRY_S_MAX)
+                pause_s = await back_off(webhook, error, pause_s)

@@ -11,7 +11,6 @@ from gd2raft.core import model
 from gd2raft.gluster.diagnostics.profile import whole
 from gd2raft.gluster.diagnostics.query import Answer, AskFailed, Here
 from gd2raft.gluster.node_services import SCRUB
-from gd2raft.sunrpc.brickop import BrickOpClient, BrickOpFailed
 from gd2raft.sunrpc.messages import BrickOpReply
 
 TIMEOUT_S = 10.0
@@ -36,14 +35,12 @@ async def ondemand(here: Here, volume: model.Volume, arguments: Mapping[str, Any
 
 async def _ask(here: Here, volume: model.Volume, value: str) -> BrickOpReply:
     """Raises AskFailed when there is no answer."""
-    if not here.processes.status(SCRUB).online:
-        raise AskFailed("the scrub daemon does not run")
-    try:
-        return await BrickOpClient(here.processes.socket_of(SCRUB), timeout_s=TIMEOUT_S).scrub(
-            volume.name, value
-        )
-    except BrickOpFailed as error:
-        raise AskFailed(str(error)) from error
+    return await here.operate(
+        SCRUB,
+        lambda client: client.scrub(volume.name, value),
+        TIMEOUT_S,
+        down="the scrub daemon does not run",
+    )
 
 
 def status_of(output: Mapping[str, str]) -> Answer:

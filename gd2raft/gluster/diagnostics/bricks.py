@@ -9,8 +9,8 @@ from typing import Any
 from gd2raft.core import model
 from gd2raft.gluster.diagnostics.nested_dict import nested
 from gd2raft.gluster.diagnostics.profile import profile_of, top_of
-from gd2raft.gluster.diagnostics.query import Answer, Here
-from gd2raft.sunrpc.brickop import BrickOpClient, BrickOpFailed, StatusOf
+from gd2raft.gluster.diagnostics.query import Answer, AskFailed, Here
+from gd2raft.sunrpc.brickop import BrickOpClient, StatusOf
 from gd2raft.sunrpc.messages import BrickOpReply
 
 TIMEOUT_S = 8.0
@@ -42,43 +42,32 @@ TOPS = {
 async def each(
     here: Here,
     volume: model.Volume,
-    ask: Callable[[BrickOpClient, model.Brick], Awaitable[BrickOpReply]],
+    ask: Callable[[BrickOpClient, str], Awaitable[BrickOpReply]],
+    shape: Callable[[Mapping[str, str]], Answer],
     timeout_s: float = TIMEOUT_S,
-) -> dict[str, BrickOpReply | str]:
-    """Brick id -> its process's answer, or why there is none."""
-
-    async def one(brick: model.Brick) -> BrickOpReply | str:
-        if not here.processes.status(brick.path).online:
-            return "the brick is not online"
-        try:
-            reply = await ask(
-                BrickOpClient(here.processes.socket_of(brick.path), timeout_s=timeout_s), brick
-            )
-        except BrickOpFailed as error:
-            return str(error)
-        return reply if reply.op_ret == 0 else reply.error or "the brick refused it"
-
-    bricks = here.bricks(volume)
-    return dict(
-        zip([b.id for b in bricks], await asyncio.gather(*(one(b) for b in bricks)), strict=True)
-    )
-
-
-def shaped(
-    found: Mapping[str, BrickOpReply | str], shape: Callable[[Mapping[str, str]], Answer]
 ) -> Answer:
-    return {
-        i: {"error": reply} if isinstance(reply, str) else shape(reply.output)
-        for i, reply in found.items()
-    }
+    """Brick id -> its process's answer in this shape, or why there is none. `ask` is given the path."""
+
+    async def one(path: str) -> Answer:
+        try:
+            reply = await here.operate(
+                path, lambda client: ask(client, path), timeout_s, down="the brick is not online"
+            )
+        except AskFailed as error:
+            return {"error": str(error)}
+        if reply.op_ret != 0:
+            return {"error": reply.error or "the brick refused it"}
+        return shape(reply.output)
+
+    paths = {brick.id: brick.path for brick in here.bricks(volume)}
+    return dict(zip(paths, await asyncio.gather(*map(one, paths.values())), strict=True))
 
 
 async def status(here: Here, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
     """`of`: a key of STATUS."""
     of = STATUS[str(arguments["of"])]
-    return shaped(
-        await each(here, volume, lambda client, brick: client.status(volume.name, brick.path, of)),
-        nested,
+    return await each(
+        here, volume, lambda client, path: client.status(volume.name, path, of), nested
     )
 
 
@@ -90,9 +79,8 @@ async def profile(here: Here, volume: model.Volume, arguments: Mapping[str, Any]
         "info-op": str(INFO_OPS[option.removesuffix("-peek")]),
         "peek": "1" if option.endswith("-peek") else "0",
     }
-    return shaped(
-        await each(here, volume, lambda client, brick: client.xlator_info(brick.path, values)),
-        profile_of,
+    return await each(
+        here, volume, lambda client, path: client.xlator_info(path, values), profile_of
     )
 
 
@@ -113,7 +101,6 @@ async def top(here: Here, volume: model.Volume, arguments: Mapping[str, Any]) ->
             "blk-size": str(int(arguments["block-bytes"])),
             "blk-cnt": str(int(arguments["blocks"])),
         }
-    found = await each(
-        here, volume, lambda client, brick: client.xlator_info(brick.path, values), PERFORMANCE_S
+    return await each(
+        here, volume, lambda client, path: client.xlator_info(path, values), top_of, PERFORMANCE_S
     )
-    return shaped(found, top_of)

@@ -10,9 +10,14 @@ import msgspec
 from gd2raft.core import model
 from gd2raft.process import ProcessManager
 from gd2raft.process.mount import MountPlace
+from gd2raft.sunrpc.brickop import BrickOpClient, BrickOpFailed
+from gd2raft.sunrpc.messages import BrickOpReply
 
 Answer = dict[str, Any]
 """JSON. Asks about bricks: brick id -> what is known of it, or {"error": why not}."""
+
+
+Operation = Callable[[BrickOpClient], Awaitable[BrickOpReply]]
 
 
 class AskFailed(Exception):
@@ -38,6 +43,19 @@ class Here(msgspec.Struct, frozen=True):
 
     def bricks(self, volume: model.Volume) -> list[model.Brick]:
         return [b for b in volume.bricks() if b.peer_id == self.peer_id]
+
+    async def operate(
+        self, key: str, operation: Operation, timeout_s: float, *, down: str
+    ) -> BrickOpReply:
+        """On the process of a brick or service. Raises AskFailed: `down` when it doesn't run."""
+        if not self.processes.status(key).online:
+            raise AskFailed(down)
+        try:
+            return await operation(
+                BrickOpClient(self.processes.socket_of(key), timeout_s=timeout_s)
+            )
+        except BrickOpFailed as error:
+            raise AskFailed(str(error)) from error
 
 
 Ask = Callable[[Here, model.Volume, Mapping[str, Any]], Awaitable[Answer]]

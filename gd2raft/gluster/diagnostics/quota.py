@@ -8,6 +8,8 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
+import msgspec
+
 from gd2raft.core import model
 from gd2raft.gluster.diagnostics.client_mount import through_mount
 from gd2raft.gluster.diagnostics.query import Answer, Here
@@ -56,25 +58,9 @@ def _resolve(root: Path, path: str) -> str:
 def _look(root: Path, gfid: str) -> dict[str, Any]:
     folder = by_gfid(root, gfid)
     try:
-        counted = used_of(folder)
-        answer: dict[str, Any] = {
-            "gfid": gfid,
-            "path": path_of(folder),
-            "used": None,
-            "error": "" if counted else "not counted yet",
-        }
+        counted, path = used_of(folder), path_of(folder)
+        why = "" if counted else "not counted yet"
     except OSError as error:
-        gone = error.errno in NOT_THERE
-        return {
-            "gfid": gfid,
-            "path": "",
-            "used": None,
-            "error": "the directory is gone" if gone else str(error.strerror),
-        }
-    if counted:
-        answer["used"] = {
-            "bytes": counted.bytes,
-            "files": counted.files,
-            "directories": counted.directories,
-        }
-    return answer
+        counted, path = None, ""
+        why = "the directory is gone" if error.errno in NOT_THERE else str(error.strerror)
+    return {"gfid": gfid, "path": path, "used": msgspec.to_builtins(counted), "error": why}

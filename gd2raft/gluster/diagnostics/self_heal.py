@@ -12,7 +12,7 @@ from typing import Any
 from gd2raft.core import model
 from gd2raft.core.brick_layout import INDEX, is_entry
 from gd2raft.gluster.diagnostics.query import Answer, AskFailed, Here
-from gd2raft.sunrpc.brickop import BrickOpClient, BrickOpFailed, HealOp
+from gd2raft.sunrpc.brickop import HealOp
 from gd2raft.sunrpc.messages import BrickOpReply
 
 COUNT_TIMEOUT_S = 8.0
@@ -100,11 +100,9 @@ async def launch(here: Here, volume: model.Volume, arguments: Mapping[str, Any])
 async def _ask_daemon(
     here: Here, volume: model.Volume, op: HealOp, sets: Iterable[int]
 ) -> BrickOpReply:
-    service = f"shd/{volume.name}"
-    if not here.processes.status(service).online:
-        raise AskFailed("the self-heal daemon does not run")
-    client = BrickOpClient(here.processes.socket_of(service), timeout_s=LAUNCH_TIMEOUT_S)
-    try:
-        return await client.heal(op, [f"{volume.name}-{volume.kind}-{n}" for n in sets])
-    except BrickOpFailed as error:
-        raise AskFailed(str(error)) from error
+    return await here.operate(
+        f"shd/{volume.name}",
+        lambda client: client.heal(op, [f"{volume.name}-{volume.kind}-{n}" for n in sets]),
+        LAUNCH_TIMEOUT_S,
+        down="the self-heal daemon does not run",
+    )
