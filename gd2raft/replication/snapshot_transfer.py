@@ -44,8 +44,8 @@ class SnapshotServer:
                 )
             meta, chunks = await self._source.snapshot_for_learner()
             self._open[connection] = (0, meta, chunks)
-        number, meta, chunks = self._open.get(connection, (-1, b"", _nothing()))
-        if number != request.number:
+        number, meta, chunks = self._open.get(connection, (-1, b"", None))
+        if chunks is None or number != request.number:
             raise RpcRefusal(
                 "out-of-order", f"chunk {request.number} was asked for, {number} is next"
             )
@@ -57,11 +57,6 @@ class SnapshotServer:
 
     def forget(self, connection: Connection) -> None:
         self._open.pop(connection, None)
-
-
-async def _nothing() -> AsyncIterator[bytes]:
-    return
-    yield b""
 
 
 async def fetch_snapshot(connection: Connection, sink: SnapshotSink) -> None:

@@ -44,15 +44,13 @@ class StateWatch:
         """
         self._pending = True
 
-    def release(self) -> None:
-        self._look()
-
     def _note(self) -> None:
         if not self._pending:
             self._pending = True
-            asyncio.get_running_loop().call_soon(self._look)
+            asyncio.get_running_loop().call_soon(self.release)
 
-    def _look(self) -> None:
+    def release(self) -> None:
+        """Tell what has changed."""
         self._pending = False
         while self._watch is not None:
             try:

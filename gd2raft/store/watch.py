@@ -34,7 +34,7 @@ class History:
         self._count = self._bytes = 0
         self._waiters: dict[asyncio.Future[None], None] = {}
         self._tells: dict[HistoryWatch, Callable[[], None]] = {}
-        self._closed = False
+        self.closed = False
 
     def add(self, revision: int, events: Sequence[Event], size: int) -> None:
         """The state is at `revision` now.
@@ -78,7 +78,7 @@ class History:
         self.wake()
 
     def close(self) -> None:
-        self._closed = True
+        self.closed = True
         self.wake()
 
     def _drop(self) -> None:
@@ -125,10 +125,6 @@ class History:
         """The revision that a reader at `position` has seen."""
         left = position - self._dropped
         return self.revision if left >= len(self._groups) else self._groups[left][0][0].revision - 1
-
-    @property
-    def closed(self) -> bool:
-        return self._closed
 
     def tell(self, watch: HistoryWatch, changed: Callable[[], None] | None) -> None:
         """Call it at each wake(); None: no more."""

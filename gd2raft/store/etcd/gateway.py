@@ -20,7 +20,7 @@ import msgspec
 
 from gd2raft.store.etcd.errors import EtcdError, Lost, NotSent, of_answer
 from gd2raft.store.etcd.http import Broken, HttpConnection
-from gd2raft.store.etcd.messages import ErrorAnswer, WatchLine, WatchPart, decode, encode
+from gd2raft.store.etcd.messages import ErrorAnswer, WatchLine, WatchPart, decode
 from gd2raft.tasks import loop_time
 
 T = TypeVar("T")
@@ -90,7 +90,7 @@ class Gateway:
         sent: list[int] = []  # to which endpoints
         try:
             async with asyncio.timeout(timeout_s), self._slots:
-                return decode(await self._try_all(path, encode(body), sent), kind)
+                return decode(await self._try_all(path, msgspec.json.encode(body), sent), kind)
         except TimeoutError:
             if not sent:
                 raise NotSent(
@@ -188,7 +188,7 @@ class Gateway:
                 "progress_notify": True,
             }
         }
-        lines = connection.stream(WATCH, encode(body))
+        lines = connection.stream(WATCH, msgspec.json.encode(body))
         try:
             while True:
                 async with asyncio.timeout(silence_s):

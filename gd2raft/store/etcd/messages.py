@@ -94,7 +94,6 @@ class ErrorAnswer(msgspec.Struct, frozen=True):
 
 class StreamError(msgspec.Struct, frozen=True):
     message: str = ""
-    grpc_code: int = 2
 
 
 class WatchLine(msgspec.Struct, frozen=True):
@@ -102,10 +101,6 @@ class WatchLine(msgspec.Struct, frozen=True):
 
     result: WatchPart | None = None
     error: StreamError | None = None
-
-
-def encode(body: dict[str, Any]) -> bytes:
-    return msgspec.json.encode(body)
 
 
 def decode(data: bytes, kind: type[T]) -> T:

@@ -13,6 +13,7 @@ import asyncio
 import contextlib
 import errno
 import fcntl
+import functools
 import os
 import threading
 import time
@@ -22,6 +23,7 @@ from pathlib import Path
 from queue import SimpleQueue
 from typing import Protocol, TypeVar
 
+from gd2raft.durable_files import sync_folder
 from gd2raft.store.raft.errors import StorageError
 
 T = TypeVar("T")
@@ -134,10 +136,10 @@ class RealDisk:
             return None
 
     async def read_later(self, name: str) -> bytes | None:
-        return await self._run_slow(lambda: self.read(name))
+        return await self.compute(lambda: self.read(name))
 
     async def replace(self, name: str, chunks: Iterable[bytes]) -> None:
-        await self._run_slow(lambda: self._replace(name, chunks))
+        await self.compute(lambda: self._replace(name, chunks))
 
     def _replace(self, name: str, chunks: Iterable[bytes]) -> None:
         temporary = self._folder / f"{name}.tmp"
@@ -162,14 +164,14 @@ class RealDisk:
             return RealAppendFile(_open_cut(self._folder / name, size), size, self._writer)
 
         try:
-            return await self._run_slow(opened)
+            return await self.compute(opened)
         except OSError as error:
             if error.errno != errno.EROFS:
                 raise
             return ReadOnlyFile(opened)
 
     async def archive(self, names: Iterable[str], folder: str) -> None:
-        await self._run_slow(lambda: self._archive(list(names), self._folder / folder))
+        await self.compute(lambda: self._archive(list(names), self._folder / folder))
 
     def _archive(self, names: list[str], target: Path) -> None:
         target.mkdir(parents=True, exist_ok=True, mode=0o700)
@@ -180,16 +182,13 @@ class RealDisk:
         sync_folder(self._folder)
 
     async def remove(self, name: str) -> None:
-        await self._run_slow(lambda: self._remove(name))
+        await self.compute(lambda: self._remove(name))
 
     def _remove(self, name: str) -> None:
         (self._folder / name).unlink(missing_ok=True)
         sync_folder(self._folder)
 
     async def compute(self, work: Callable[[], T]) -> T:
-        return await self._run_slow(work)
-
-    async def _run_slow(self, work: Callable[[], T]) -> T:
         return await asyncio.get_running_loop().run_in_executor(self._slow_thread, work)
 
     def close(self) -> None:
@@ -223,17 +222,19 @@ class Writer:
     def _run(self) -> None:
         while (wish := self._wishes.get()) is not None:
             work, tell = wish
-            outcome: int | Exception
-            try:
-                outcome = work()
-            except Exception as error:
-                outcome = error
-            tell(outcome)
+            tell(_outcome(work))
 
     def close(self) -> None:
         """Wait until everything is done."""
         self._wishes.put(None)
         self._thread.join()
+
+
+def _outcome(work: Callable[[], int]) -> int | Exception:
+    try:
+        return work()
+    except Exception as error:
+        return error
 
 
 PIECES_MAX = 1024
@@ -276,15 +277,11 @@ class RealAppendFile:
     def append(
         self, data: Sequence[bytes], after_sync: bytes, *, sync: bool, done: Appended
     ) -> None:
-        if not self._paces[sync].fast:
-            self._writer.do(lambda: self._append_timed(data, after_sync, sync), done)
-            return
-        outcome: int | Exception
-        try:
-            outcome = self._append_timed(data, after_sync, sync)
-        except Exception as error:
-            outcome = error
-        done(outcome)
+        work = functools.partial(self._append_timed, data, after_sync, sync)
+        if self._paces[sync].fast:
+            done(_outcome(work))
+        else:
+            self._writer.do(work, done)
 
     def _append_timed(self, data: Sequence[bytes], after_sync: bytes, sync: bool) -> int:
         began = time.perf_counter()
@@ -392,11 +389,3 @@ def _open_cut(path: Path, size: int) -> int:
         os.ftruncate(descriptor, size)
         os.fsync(descriptor)
     return descriptor
-
-
-def sync_folder(folder: Path) -> None:
-    descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
-    try:
-        os.fsync(descriptor)
-    finally:
-        os.close(descriptor)

@@ -96,7 +96,10 @@ class RaftStore:
         self._closed = False
         self._passive_since = 0.0
         self._voted = False  # since the Raft core was started
-        self._changes = VoterChanges(self)
+        changes = VoterChanges(self)
+        self.add_voter = changes.add_voter
+        self.remove_voter = changes.remove_voter
+        self.transfer_leadership = changes.transfer_leadership
 
     @classmethod
     async def open(
@@ -609,29 +612,6 @@ class RaftStore:
 
     async def wait_applied(self, index: int) -> None:
         await self._local.state_machine.wait_applied(index)
-
-    # membership
-
-    async def add_voter(self, peer: str, timeout_s: float) -> None:
-        """Make a learner a voter, after it has caught up.
-
-        On the leader. Raises StoreError, OutcomeUnknown.
-        """
-        await self._changes.add_voter(peer, timeout_s)
-
-    async def remove_voter(self, peer: str, timeout_s: float = 10.0) -> None:
-        """Make a voter a learner.
-
-        On the leader; for the leader itself: hand over first, then ask the new one.
-        """
-        await self._changes.remove_voter(peer, timeout_s)
-
-    async def transfer_leadership(self, to: str, timeout_s: float = 5.0) -> None:
-        """Hand the leadership to another voter.
-
-        On the leader. Raises StoreError when it did not happen in time.
-        """
-        await self._changes.transfer_leadership(to, timeout_s)
 
     # local_log.Owner
 

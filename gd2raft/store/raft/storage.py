@@ -203,10 +203,6 @@ class Storage:
             self.identity = self.identity._replace(format=format)
             self.rewrite(self._begin_after if self._rewrite else 0)
 
-    async def flush(self) -> None:
-        """Wait until every change so far is durable. Raises StorageError."""
-        await self._wait(self.log.change_number)
-
     @property
     def may_apply(self) -> bool:
         """Whether every change so far is in the file, durable or not; or goes there with a
@@ -235,7 +231,9 @@ class Storage:
             self.kick()
             await waiter
 
-    async def _wait(self, number: int) -> None:
+    async def flush(self) -> None:
+        """Wait until every change so far is durable. Raises StorageError."""
+        number = self.log.change_number
         if self.failed is not None:
             raise self.failed
         if self._synced >= number and not self._rewrite:
