@@ -153,10 +153,7 @@ class Daemon:
             {"http": parts.rest.adopt, "sunrpc": parts.sunrpc.adopt, "tls": tls.adopt},
             log=structlog.get_logger("mux"),
         )
-        try:
-            await mux.run()
-        finally:
-            listener.close()
+        await mux.run()
 
     async def _close(self) -> None:
         await cancel_tasks(*self._tasks)

@@ -66,7 +66,7 @@ class PeerRpc:
             methods.FOLLOW_STATE: lambda c, m: pool.member.follower.on_state(c, m),
             methods.FOLLOW_LEASE: lambda c, m: pool.member.followers.on_lease(c, m),
             methods.FOLLOW_MISSED: self.on_missed,
-            methods.FOLLOW_SNAPSHOT: self.on_snapshot,
+            methods.FOLLOW_SNAPSHOT: lambda c, m: pool.member.snapshots.on_request(c, m),
             methods.COMMAND_RUN: self.on_command,
             methods.STEP_RUN: self.on_step,
             methods.PEER_STATE: self.on_state,
@@ -118,11 +118,6 @@ class PeerRpc:
             if arrived and member is self._pool.member and self._pool.is_member(connection)
             else unknown
         )
-
-    async def on_snapshot(
-        self, connection: Connection, request: methods.SnapshotRequest
-    ) -> methods.SnapshotChunk:
-        return await self._pool.member.snapshots.on_request(connection, request)
 
     async def on_recovered(self, connection: Connection, news: methods.Recovered) -> methods.Empty:
         if news.former == self._pool.pool_id:

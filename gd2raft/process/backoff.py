@@ -10,8 +10,7 @@ class Backoff:
 
     def __init__(self, timing: Timing) -> None:
         self._timing = timing
-        self._failures = 0
-        self._not_before = float("-inf")
+        self.reset()
 
     def failed(self, now: float, ran_s: float) -> float:
         """Notes a failure; returns the seconds to wait."""

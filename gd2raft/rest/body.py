@@ -25,10 +25,6 @@ class BadBody(Refused):
     code = "bad-request"
 
 
-class _Doubtful(Exception):
-    pass
-
-
 def decode_object(body: bytes) -> dict[str, Any]:
     """A JSON object; an empty body is {}.
 
@@ -49,7 +45,7 @@ def decode_object(body: bytes) -> dict[str, Any]:
         ) from None
     except RecursionError:
         raise BadBody("unable to parse the request: it is nested too deeply") from None
-    except (_Doubtful, ValueError) as error:
+    except ValueError as error:
         raise BadBody(f"unable to parse the request: {error}") from None
     if not isinstance(value, dict):
         raise BadBody(
@@ -79,13 +75,13 @@ def _pairs(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
     if len(found) != len(pairs):
         names = [name for name, _ in pairs]
         twice = next(name for name in names if names.count(name) > 1)
-        raise _Doubtful(f"field {twice[:100]!r} is given twice")
+        raise ValueError(f"field {twice[:100]!r} is given twice")
     return found
 
 
 def _integer(digits: str) -> int:
     if len(digits.lstrip("-")) > INTEGER_DIGITS_MAX:
-        raise _Doubtful(
+        raise ValueError(
             f"the number {digits[:30]}{'...' if len(digits) > 30 else ''} is too large, at most {INTEGER_DIGITS_MAX} digits are possible"
         )
     return int(digits)

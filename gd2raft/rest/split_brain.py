@@ -9,6 +9,7 @@ from gd2raft.core.plan import Failed, Refused, Request
 from gd2raft.rest import schemas
 from gd2raft.rest.asks import ask
 from gd2raft.rest.call import Call
+from gd2raft.rest.diagnostics import one_of
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import TIMEOUT, Routes
 from gd2raft.rest.self_heal import COUNT_S, glfsheal, healable
@@ -100,12 +101,7 @@ def words_of(call: Call, volume: model.Volume, request: SplitBrainRequest) -> li
                 code="bad-request",
             )
         return [request.operation, request.filename]
-    if request.operation not in SETTLES:
-        raise Refused(
-            f"split-brain {request.operation[:60]!r} is not known",
-            hint=", ".join(SETTLES),
-            code="bad-parameter",
-        )
+    one_of("split-brain", request.operation, SETTLES)
     peer = call.view().find_owner(request.hostname)
     for brick in volume.bricks():
         if peer is not None and (brick.peer_id, brick.path) == (peer.id, request.brickname):
