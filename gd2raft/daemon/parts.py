@@ -11,7 +11,7 @@ import secrets
 import socket
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import Any
+from typing import Any, Protocol
 
 import structlog
 
@@ -76,6 +76,14 @@ from gd2raft.transaction.step_locks import StepLocks
 from gd2raft.transaction.step_runner import StepRunner
 from gd2raft.transaction.undo_worker import UndoWorker
 from gd2volgen.tables import option_table
+
+
+class Worker(Protocol):
+    """A part with work of its own. It is started once this peer is sure to run only here."""
+
+    def start(self) -> object: ...
+
+    async def close(self) -> None: ...
 
 
 class Parts:
@@ -349,8 +357,7 @@ class Parts:
             Listener.of(heap.Trim().later, model.PEERS),
             Listener.of(self.observer.on_events, *Observer.about),
         ]
-        # started once this peer is sure to run only here
-        self.workers: list[Any] = [
+        self.workers: list[Worker] = [
             self.gluster,
             self.hooks,
             self.quorum,

@@ -42,8 +42,7 @@ class SnapshotServer:
                 raise RpcRefusal(
                     "busy", "too many snapshots are being fetched here: try another peer"
                 )
-            meta, chunks = await self._source.snapshot_for_learner()
-            self._open[connection] = (0, meta, chunks)
+            self._open[connection] = (0, *await self._source.snapshot_for_learner())
         number, meta, chunks = self._open.get(connection, (-1, b"", None))
         if chunks is None or number != request.number:
             raise RpcRefusal(

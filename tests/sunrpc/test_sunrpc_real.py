@@ -146,7 +146,7 @@ def test_bricks_and_clients_work_on_without_the_server_and_come_back_to_it() -> 
     asyncio.run(main())
 
 
-def test_status_profile_and_barrier_of_a_real_brick() -> None:
+def test_status_and_profile_of_a_real_brick() -> None:
     async def main() -> None:
         async with rig() as r:
             await mounted(r)
