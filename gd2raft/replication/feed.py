@@ -227,7 +227,7 @@ class Feed(Worker):
         Not when it is much: whoever lacks it can ask for it.
         """
         held = (
-            self._gathered if self._held and len(self._gathered) <= methods.STEP_FRAMES_MAX else []
+            self._gathered if self._held and len(self._gathered) <= methods.STEP_ENTRIES_MAX else []
         )
         return (
             message_of(held).frames

@@ -376,7 +376,7 @@ class Follower(Worker):
 
     async def _apply_next(self) -> None:
         try:
-            # Not wait_for: in Python 3.11 it swallows a cancellation that comes together with a
+            # Not wait_for: in Python 3.11 it swallows a cancellation that comes together with an
             # entry, and close() waits for ever.
             async with asyncio.timeout_at(self._next_look()) as self._patience:
                 entries = await self._queue.get()

@@ -180,7 +180,7 @@ class DoneMessage(Message, frozen=True, array_like=True):
     warnings: Annotated[list[Text], Meta(max_length=PEERS_MAX)]
 
 
-STEP_FRAMES_MAX = 256
+STEP_ENTRIES_MAX = 256
 
 
 class StepMessage(Message, frozen=True, array_like=True):
@@ -195,7 +195,7 @@ class StepMessage(Message, frozen=True, array_like=True):
     undo: bool
     request_id: Label
     timeout_ms: Millis
-    frames: Annotated[list[FrameMessage], Meta(max_length=STEP_FRAMES_MAX)] = []
+    frames: Annotated[list[FrameMessage], Meta(max_length=STEP_ENTRIES_MAX)] = []
 
 
 class StepReply(Message, frozen=True, array_like=True):
