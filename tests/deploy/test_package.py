@@ -23,7 +23,9 @@ PARTS = ("debian.py", "debian/*", "bundle.py", "systemd/*")
 pytestmark = [
     pytest.mark.real,
     pytest.mark.timeout(600),
-    when_changed("0", "requirements.lock", *(f"docs/deploy/package/{part}" for part in PARTS)),
+    when_changed(
+        "e4d5a9b1ede7a1b5", "requirements.lock", *(f"docs/deploy/package/{part}" for part in PARTS)
+    ),
 ]
 
 DISK_BYTES, WAIT_S = 1 << 30, 60.0
