@@ -13,6 +13,7 @@ import random
 import shutil
 import signal
 import subprocess
+import sys
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -79,12 +80,12 @@ class Daemon(ours.Peer):
                 for name, value in os.environ.items()
                 if name != "PYTHONDONTWRITEBYTECODE"
             },
-            # compiled once, as an installed package is
-            "PYTHONPYCACHEPREFIX": str(host.folder.parent / "bytecode"),
             "LD_PRELOAD": str(shim),
             "CHAOS_DISK": str(self._order),
             "CHAOS_STATE": str(state),
         }
+        if sys.dont_write_bytecode:  # compiled once all the same, as an installed package is
+            self._env["PYTHONPYCACHEPREFIX"] = str(host.folder.parent / "bytecode")
         self.life = 0
         self.wanted = False
 
