@@ -6,10 +6,20 @@ import warnings
 from pathlib import Path
 
 import pytest
+from hypothesis import settings
+from hypothesis import strategies as st
 
 ROOT = Path(__file__).parents[1]
 LONG = bool(os.environ.get("GD2_LONG"))
 long_only = pytest.mark.skipif(not LONG, reason="slow: GD2_LONG=1")
+
+CHARACTERS = st.characters(exclude_categories=["Cs"])
+"""Those of st.text(), which takes seconds to find them in a new checkout."""
+
+
+def sample_of(examples: int) -> settings:
+    """For @given: so many new examples with GD2_LONG=1, else a fixed quarter, 50 at most."""
+    return settings(max_examples=examples if LONG else min(examples // 4, 50), derandomize=not LONG)
 
 
 def when_changed(tried: str, *patterns: str) -> pytest.MarkDecorator:

@@ -6,14 +6,15 @@ from __future__ import annotations
 
 import ctypes
 import functools
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from fnmatch import fnmatchcase
 from ipaddress import IPv4Address, IPv6Address, ip_address, ip_network
 from pathlib import Path
 
 import pytest
-from hypothesis import example, given, settings
+from hypothesis import example, given
 from hypothesis import strategies as st
+from searches import sample_of
 
 from gd2raft.core.client_addresses import AddressRefused, as_glusterfs_reads, check, with_loopback
 
@@ -71,6 +72,11 @@ def real_glusterfs() -> Callable[[str, str, str], bool]:
     return lists
 
 
+@functools.lru_cache(maxsize=2)
+def written_for(*options: tuple[str, str]) -> Mapping[str, str]:
+    return as_glusterfs_reads(dict(options))
+
+
 def lets_in(
     options: dict[str, str],
     client: Address | str,
@@ -78,7 +84,7 @@ def lets_in(
     lists: Callable[[str, str, str], bool] = glusterfs_10,
 ) -> bool:
     """As a brick decides for a client without a password."""
-    written = as_glusterfs_reads(options)
+    written = written_for(*options.items())
     if "auth.reject" in written and lists(written["auth.reject"], str(client), directory):
         return False
     return lists(written.get("auth.allow", "*"), str(client), directory)
@@ -104,6 +110,7 @@ def around(address: Address, bits: int) -> list[Address]:
 
 
 @pytest.mark.fast
+@sample_of(100)
 @given(st.ip_addresses(v=4), st.integers(0, 32), st.booleans())
 @example(ip_address("10.0.0.4"), 32, False)
 @example(ip_address("10.0.0.128"), 25, True)
@@ -124,7 +131,7 @@ SPARSE = st.lists(st.sampled_from([0, 0, 0, 1, 0xA, 0xFD00, 0x2001]), min_size=8
 
 
 @pytest.mark.fast
-@settings(max_examples=30)
+@sample_of(30)
 @given(SPARSE | st.ip_addresses(v=6), st.sampled_from([16, 32, 48, 64, 80, 96, 112, 128, 62, 47]))
 @example(ip_address("fd00::5"), 64)
 @example(ip_address("fd00:0:0:1::5"), 64)

@@ -12,7 +12,7 @@ from collections.abc import Callable
 from typing import Any
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 from pool_kit import (
     Pool,
@@ -26,6 +26,7 @@ from pool_kit import (
     run_steps,
     unreachable,
 )
+from searches import sample_of
 
 from gd2raft.core import model
 from gd2raft.core.model import VolumeState
@@ -216,8 +217,8 @@ class Drama:
 
 @pytest.mark.parametrize("case", CASES)
 def test_whoever_drives_it_and_whenever_they_die_it_ends_done_or_undone(case: str) -> None:
+    @sample_of(40)
     @given(st.data())
-    @settings(max_examples=40, deadline=None)
     def play(data: st.DataObject) -> None:
         drama = Drama(
             case, lambda what, options: data.draw(st.integers(0, options - 1), label=what)

@@ -8,8 +8,9 @@ from typing import Any
 
 import msgspec
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
+from searches import sample_of
 
 from gd2raft.core import kv
 from gd2raft.core.kv import (
@@ -114,6 +115,7 @@ def put(**items: str) -> Operation:
     return Operation(commit=Commit(put=tuple(Put(k, v.encode()) for k, v in items.items())))
 
 
+@sample_of(100)
 @given(st.lists(OPERATIONS, max_size=40))
 def test_it_holds_and_answers_what_a_naive_one_does(operations: list[Operation]) -> None:
     state, naive = KeyValueState(), Naive()
@@ -129,6 +131,7 @@ def test_it_holds_and_answers_what_a_naive_one_does(operations: list[Operation])
     assert all(state.get(k) == v for k, v in naive.items.items())
 
 
+@sample_of(100)
 @given(st.lists(OPERATIONS, max_size=20), st.lists(OPERATIONS, max_size=20))
 def test_a_thawed_state_goes_on_as_if_it_had_never_been_frozen(
     before: list[Operation], after: list[Operation]
@@ -140,6 +143,7 @@ def test_a_thawed_state_goes_on_as_if_it_had_never_been_frozen(
     assert state.freeze() == thawed.freeze()
 
 
+@sample_of(100)
 @given(st.lists(OPERATIONS, max_size=20), st.lists(OPERATIONS, min_size=1, max_size=20))
 def test_what_is_frozen_does_not_change_any_more(
     before: list[Operation], after: list[Operation]
@@ -152,6 +156,7 @@ def test_what_is_frozen_does_not_change_any_more(
     assert msgspec.msgpack.encode(frozen) == copy
 
 
+@sample_of(100)
 @given(
     st.lists(KEYS, unique=True),
     KEYS | st.just("") | st.just("a/"),
@@ -168,6 +173,7 @@ def test_a_prefix_is_listed_in_order_from_where_it_was_left(
     )
 
 
+@sample_of(100)
 @given(st.lists(KEYS, unique=True), st.integers(1, 3))
 def test_pages_add_up_to_the_whole(keys: list[str], size: int) -> None:
     state = state_of(Operation(commit=Commit(put=tuple(Put(k, b"") for k in keys))))
@@ -302,8 +308,8 @@ def test_the_session_unused_for_longest_is_forgotten_when_there_are_too_many(
     state.check()
 
 
+@sample_of(50)
 @given(st.lists(OPERATIONS, max_size=30), st.integers(1, 3), st.integers(1, 3))
-@settings(max_examples=50)
 def test_limits_hold_and_replicas_agree_whatever_is_applied(
     operations: list[Operation], sessions: int, answers: int
 ) -> None:

@@ -7,6 +7,7 @@ from typing import Any
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+from searches import sample_of
 
 from gd2raft.core.liveness import LEASE_S, LOST_GRACE_S, ORPHANS_S, Liveness, Told
 
@@ -143,6 +144,7 @@ EVENTS = st.lists(
 )
 
 
+@sample_of(100)
 @given(EVENTS)
 def test_nobody_is_online_without_a_word_within_a_lease_and_nobody_is_both_seen_and_gone(
     events: list[Any],

@@ -6,9 +6,9 @@ from collections import Counter
 from typing import Any
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
-from searches import LONG
+from searches import sample_of
 
 from gd2raft.core.membership import (
     FAN_OUT,
@@ -74,6 +74,7 @@ def test_a_configured_number_of_voters_counts_as_far_as_there_are_peers(
     assert voters_wanted(peers, configured) == voters
 
 
+@sample_of(100)
 @given(st.integers(0, 3000), st.integers(0, 20))
 def test_the_number_of_voters_is_always_odd_and_never_too_large(
     peers: int, configured: int
@@ -229,8 +230,8 @@ def majority(alive: set[str], voters: frozenset[str]) -> bool:
     return 2 * len(alive & voters) > len(voters)
 
 
+@sample_of(300)
 @given(pools())
-@settings(max_examples=300 if LONG else 100)
 def test_a_change_is_always_a_sound_one(
     pool: tuple[list[Candidate], frozenset[str], str, int],
 ) -> None:
@@ -257,8 +258,8 @@ def test_a_change_is_always_a_sound_one(
         assert majority(living, after(voters, found)), "the living voters lose their majority"
 
 
+@sample_of(300)
 @given(pools())
-@settings(max_examples=300 if LONG else 100)
 def test_changes_come_to_an_end_with_the_wanted_number_of_voters(
     pool: tuple[list[Candidate], frozenset[str], str, int],
 ) -> None:
@@ -279,8 +280,8 @@ def test_changes_come_to_an_end_with_the_wanted_number_of_voters(
     assert len(voters) == min(wanted, able)
 
 
+@sample_of(500)
 @given(pools(), st.text("xyzw", min_size=12, max_size=12))
-@settings(max_examples=500 if LONG else 100)
 def test_with_everybody_online_the_voters_end_up_spread_as_evenly_as_the_zones_allow_and_then_rest(
     pool: tuple[list[Candidate], frozenset[str], str, int], zones: str
 ) -> None:
@@ -371,8 +372,8 @@ def test_a_voter_follows_the_other_voters_and_nobody_follows_itself() -> None:
     assert upstreams("outsider", ["a"], "ab") == ["a"]
 
 
+@sample_of(20)
 @given(st.permutations(names(40)))
-@settings(max_examples=20)
 def test_every_peer_computes_the_same_tree_whatever_order_it_knows_them_in(
     order: list[str],
 ) -> None:

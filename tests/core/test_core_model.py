@@ -9,6 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 from pool_kit import Pool, peer_id, peer_record
+from searches import sample_of
 
 from gd2raft.core import model
 from gd2raft.core.model import BadRecord, Brick, Subvolume, SubvolumeType, View, Volume, VolumeState
@@ -62,6 +63,7 @@ def rewritten(new: Volume, old: bytes) -> dict[str, Any]:
     return data
 
 
+@sample_of(100)
 @given(LATER)
 def test_keys_of_a_newer_daemon_survive_at_every_depth_whatever_their_value(value: Any) -> None:
     old = volume((0, 1, 2), (3, 4, 5))
@@ -70,6 +72,7 @@ def test_keys_of_a_newer_daemon_survive_at_every_depth_whatever_their_value(valu
     assert [b["later"] for s in new["subvols"] for b in s["bricks"]] == [f"b{n}" for n in range(6)]
 
 
+@sample_of(100)
 @given(st.lists(st.integers(0, 7), min_size=1, max_size=8, unique=True), st.integers(1, 3))
 def test_a_bricks_unknown_keys_go_where_the_brick_goes(bricks: list[int], size: int) -> None:
     old = volume((0, 1, 2), (3, 4, 5))
@@ -255,6 +258,7 @@ NAMES = st.lists(st.sampled_from(["a", "a-b", "a!", "b"]), min_size=1, max_size=
 )
 
 
+@sample_of(100)
 @given(st.lists(NAMES, max_size=8, unique=True), NAMES)
 def test_the_bricks_near_a_folder_are_those_that_are_it_or_above_or_below_it(
     paths: list[str], folder: str

@@ -10,8 +10,9 @@ import uuid
 from collections.abc import Callable
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
+from searches import sample_of
 
 from gd2raft.core import placement
 from gd2raft.core.devices import Device
@@ -93,7 +94,7 @@ SHAPES = st.sampled_from(
 )
 
 
-@settings(max_examples=100, deadline=None)
+@sample_of(100)
 @given(POOLS, SHAPES, st.integers(2, 20), st.booleans(), st.integers(0, 5))
 def test_what_is_placed_keeps_every_rule_and_what_is_refused_is_explained(
     pool: list[Candidate], shape: tuple[int, int, bool], size: int, strict: bool, seed: int
@@ -123,7 +124,7 @@ def test_what_is_placed_keeps_every_rule_and_what_is_refused_is_explained(
         assert place(pool, wanted, ids(seed)) == sets, "the same again is another"
 
 
-@settings(max_examples=100, deadline=None)
+@sample_of(100)
 @given(st.lists(st.integers(0, 4), min_size=1, max_size=5), st.integers(1, 3), st.integers(1, 4))
 def test_bricks_of_one_size_are_refused_only_when_no_way_exists(
     rooms: list[int], set_size: int, sets: int

@@ -154,16 +154,13 @@ def test_what_should_run_is_as_found_out_anew_however_many_changes_came_since(
     life, jobs = Life(seed), Jobs()
     life.pool.history = History(life.pool.state.revision, remembered)
     remembering, ran = desired_of(known_to(life.pool), jobs), 0
-    for _ in range(200):
+    for _ in range(200 if LONG else 80):
         for _ in range(life.chance.choice([1, 1, 2, 10])):
             life.step()
         bricks, services = remembering.look()
         assert (bricks, services) == desired_of(known_to(life.pool), Jobs()).look()
-        here = {
-            v.name
-            for v in life.pool.view().volumes()
-            if v.name in life.pool.view().bricks_of(peer_id(ME)).volumes
-        }
+        view = life.pool.view()
+        here = {v.name for v in view.volumes()} & set(view.bricks_of(peer_id(ME)).volumes)
         assert jobs.known == here, "rebalances know the volumes of this peer, and no others"
         ran += bool(bricks and services)
     assert ran > 10

@@ -7,6 +7,7 @@ from __future__ import annotations
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+from searches import CHARACTERS, sample_of
 
 from gd2raft.gluster.diagnostics.glfsheal_output import report_of
 from gd2raft.gluster.diagnostics.nested_dict import nested
@@ -99,13 +100,17 @@ def test_a_top_list_has_its_files_in_order() -> None:
     }
 
 
-@given(st.dictionaries(st.text(max_size=30), st.text(max_size=20), max_size=20))
+@sample_of(100)
+@given(
+    st.dictionaries(st.text(CHARACTERS, max_size=30), st.text(CHARACTERS, max_size=20), max_size=20)
+)
 def test_no_dictionary_breaks_the_readers(output: dict[str, str]) -> None:
     assert isinstance(nested(output), dict)
     assert isinstance(profile_of(output), dict)
     assert isinstance(top_of(output)["files"], list)
 
 
-@given(st.text(max_size=300))
+@sample_of(100)
+@given(st.text(CHARACTERS, max_size=300))
 def test_no_text_breaks_the_report(text: str) -> None:
     assert all(b["brick"] is not None for b in report_of(text))

@@ -226,10 +226,11 @@ class Rig:
 
 
 def _pids_with(rundir: str) -> Iterator[int]:
-    for entry in Path("/proc").iterdir():
-        with contextlib.suppress(OSError):
-            if entry.name.isdigit() and f"\0{rundir}/".encode() in (entry / "cmdline").read_bytes():
-                yield int(entry.name)
+    word = f"\0{rundir}/".encode()
+    for pid in filter(str.isdigit, os.listdir("/proc")):
+        with contextlib.suppress(OSError), open(f"/proc/{pid}/cmdline", "rb", buffering=0) as file:
+            if word in file.read():
+                yield int(pid)
 
 
 def own_host() -> str:

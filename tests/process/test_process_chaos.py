@@ -13,6 +13,7 @@ from pathlib import Path
 
 import pytest
 from process_kit import Rig
+from searches import LONG
 from test_process_bricks import can_connect, play, status
 from waiting import until
 
@@ -23,7 +24,7 @@ pytestmark = pytest.mark.real
 BRICKS, MOVES = 4, 60
 
 
-@pytest.mark.parametrize("seed", [1, 2, 3])
+@pytest.mark.parametrize("seed", [1, 2, 3] if LONG else [1])
 def test_kills_restarts_of_the_daemon_and_changes_of_the_desired_state_end_with_each_wanted_brick_once(
     tmp_path: Path, seed: int
 ) -> None:

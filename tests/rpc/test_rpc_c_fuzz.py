@@ -14,16 +14,17 @@ import pytest
 from c_kit import FRAMES, NAMES, NOW, STRUCTS, Reencoder, committed_vectors
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
+from searches import CHARACTERS, LONG
 
 from gd2raft.rpc import cbor, wire
 from gd2raft.rpc.codegen import vectors
 from gd2raft.rpc.codegen.schema import Record, Type
 from gd2raft.rpc.errors import FrameError
 
-TIMES = int(os.environ.get("GD2_FUZZ_EXAMPLES", "1"))
+TIMES = int(os.environ.get("GD2_FUZZ_EXAMPLES", "3" if LONG else "1"))
 VECTORS = committed_vectors()
 SHORT = sorted(((name, kind) for (name, kind), data in VECTORS.items() if len(data) < 2000))
-TEXT = st.text(st.characters(exclude_categories=["Cs"]), max_size=300)
+TEXT = st.text(CHARACTERS, max_size=300)
 ODD_BYTES = st.sampled_from(
     [
         0x00,
@@ -112,7 +113,7 @@ def test_c_reads_every_vector_and_writes_the_same_bytes(c: Reencoder) -> None:
 def test_a_message_goes_from_python_to_c_and_back_as_the_same_bytes(
     c: Reencoder, record: Record
 ) -> None:
-    @settings(some, max_examples=8 * TIMES)
+    @settings(some, max_examples=4 * TIMES)
     @given(values(record))
     def round_trip(made: list[Any]) -> None:
         data = cbor.dumps(made)
@@ -146,7 +147,7 @@ def damaged(draw: st.DrawFn) -> tuple[str, bytes]:
 def test_neither_side_dies_of_damaged_messages_and_c_takes_none_that_python_refuses(
     c: Reencoder,
 ) -> None:
-    @settings(some, max_examples=400 * TIMES)
+    @settings(some, max_examples=150 * TIMES)
     @given(damaged())
     def survives(found: tuple[str, bytes]) -> None:
         name, data = found

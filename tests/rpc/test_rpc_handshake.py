@@ -5,9 +5,10 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 from rpc_kit import policy
+from searches import sample_of
 
 from gd2raft.rpc import handshake, hello, wire
 from gd2raft.rpc.errors import HelloRefused
@@ -252,7 +253,7 @@ def test_what_follows_the_hello_is_kept_for_the_connection() -> None:
     assert side.rest == wire.encode(wire.Ping())
 
 
-@settings(max_examples=200, deadline=None, derandomize=True)
+@sample_of(200)
 @given(st.binary(max_size=200), st.booleans(), st.integers(0, 60))
 def test_noise_never_agrees_and_never_raises_anything_but_a_refusal(
     noise: bytes, dials: bool, good: int

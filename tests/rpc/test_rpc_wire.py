@@ -8,9 +8,10 @@ from typing import Any
 import cbor2
 import msgspec
 import pytest
-from hypothesis import HealthCheck, given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 from rpc_kit import BLOB, ECHO, TELL, Say
+from searches import CHARACTERS, sample_of
 
 from gd2raft.rpc import cbor, wire
 from gd2raft.rpc.errors import FrameError, FrameTooLarge
@@ -19,13 +20,9 @@ from gd2raft.rpc.service import notification
 
 pytestmark = pytest.mark.fast
 
-fuzz = settings(
-    max_examples=150, deadline=None, suppress_health_check=list(HealthCheck), derandomize=True
-)
-
 small = st.integers(0, 0xFFFF)
 ids = st.integers(0, 2**63 - 1)
-texts = st.text(max_size=40)
+texts = st.text(CHARACTERS, max_size=40)
 bodies = st.recursive(
     st.none()
     | st.booleans()
@@ -49,7 +46,7 @@ frames = st.one_of(
 )
 
 
-@fuzz
+@sample_of(150)
 @given(st.lists(frames, max_size=6), st.data())
 def test_any_frames_survive_being_cut_anywhere(sent: list[Any], data: st.DataObject) -> None:
     stream = b"".join(wire.encode(frame) for frame in sent)
@@ -61,7 +58,7 @@ def test_any_frames_survive_being_cut_anywhere(sent: list[Any], data: st.DataObj
     assert len(decoder._buffer) == 0
 
 
-@fuzz
+@sample_of(150)
 @given(st.binary(max_size=300), st.integers(1, 50))
 def test_random_bytes_give_frames_or_a_frame_error_and_nothing_else(
     noise: bytes, step: int
@@ -76,7 +73,7 @@ def test_random_bytes_give_frames_or_a_frame_error_and_nothing_else(
         pass
 
 
-@fuzz
+@sample_of(150)
 @given(st.binary(min_size=1, max_size=200))
 def test_random_payloads_give_a_frame_or_a_frame_error_and_nothing_else(noise: bytes) -> None:
     try:
@@ -85,7 +82,7 @@ def test_random_payloads_give_a_frame_or_a_frame_error_and_nothing_else(noise: b
         assert str(error)
 
 
-@fuzz
+@sample_of(150)
 @given(frames, st.integers(0, 10**6), st.integers(0, 255))
 def test_a_flipped_byte_gives_a_frame_or_a_frame_error_and_nothing_else(
     frame: Any, where: int, value: int
@@ -98,7 +95,7 @@ def test_a_flipped_byte_gives_a_frame_or_a_frame_error_and_nothing_else(
         assert str(error)
 
 
-@fuzz
+@sample_of(150)
 @given(st.builds(Say, texts, st.binary(max_size=60), st.integers(-(2**63), 2**63 - 1)))
 def test_any_message_survives_the_wire(message: Say) -> None:
     frame = wire.decode(wire.encode(wire.Call(1, ECHO.number, 5, message))[4:])
@@ -125,7 +122,7 @@ def test_a_lone_payload_is_put_together_by_hand_as_in_the_general_way(
     assert wire.decode(notice.frame[4:]) == wire.Notify(number, [payload])
 
 
-@fuzz
+@sample_of(150)
 @given(st.binary(max_size=6), st.integers(20, 300), st.integers(-2, 2))
 def test_what_begins_like_a_lone_payload_is_taken_apart_as_in_the_general_way(
     head: bytes, size: int, off: int

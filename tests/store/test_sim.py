@@ -13,24 +13,22 @@ from gd2raft.store.raft.raft_core import RaftCore
 from gd2raft.transaction.leader import LeaderEngine
 from tests.store import planted, sim, simtransactions
 
-SEEDS_PER_TEST = 12 if LONG else 2
+REPLAYED_S = 12.0 if LONG else 4.0
 
 
-@pytest.mark.parametrize("block", range(6))
-def test_three_simulated_peers_keep_every_promise_under_faults(block: int) -> None:
-    for seed in range(block * SEEDS_PER_TEST, (block + 1) * SEEDS_PER_TEST):
-        sim.run(seed)
+@pytest.mark.parametrize("seed", range(72) if LONG else [0, 1])
+def test_three_simulated_peers_keep_every_promise_under_faults(seed: int) -> None:
+    sim.run(seed)
 
 
-@pytest.mark.parametrize("block", range(4))
-def test_five_simulated_peers_keep_every_promise_under_faults(block: int) -> None:
-    for seed in range(10_000 + block * SEEDS_PER_TEST, 10_000 + (block + 1) * SEEDS_PER_TEST):
-        sim.run(seed, peers=5)
+@pytest.mark.parametrize("seed", range(10_000, 10_048) if LONG else [10_002])
+def test_five_simulated_peers_keep_every_promise_under_faults(seed: int) -> None:
+    sim.run(seed, peers=5)
 
 
 def test_a_seed_replays_exactly() -> None:
     def life() -> tuple[object, ...]:
-        one = sim.run(7)
+        one = sim.run(7, duration_s=REPLAYED_S)
         return (
             [(w.value, w.outcome, w.revision, w.returned) for w in one.writes],
             one.reads,
@@ -63,7 +61,7 @@ def test_a_tick_that_is_left_out_would_have_changed_nothing(
         assert not kernel.stirred
 
     monkeypatch.setattr(RaftCore, "_settle", always)
-    for seed in range(30_000, 30_004 if LONG else 30_002):
+    for seed in range(30_000, 30_004) if LONG else [30_000]:
         sim.run(seed, peers=sim.peers_of(seed))
     assert left_out > 1000
 
@@ -71,14 +69,14 @@ def test_a_tick_that_is_left_out_would_have_changed_nothing(
 @pytest.mark.parametrize("block", range(6 if LONG else 1))
 def test_simulated_transactions_end_done_or_undone_and_free_their_locks(block: int) -> None:
     ended = []
-    for seed in range(20_000 + block * 4, 20_000 + (block + 1) * 4):
+    for seed in range(20_000 + block * 4, 20_000 + (block + 1) * 4) if LONG else [20_003]:
         ended += [said for _, said in simtransactions.run(seed, peers=sim.peers_of(seed)).answers]
     assert "done" in ended and len(set(ended)) > 1, f"the commands met nothing: {ended}"
 
 
 def test_a_seed_with_transactions_replays_exactly(capsys: pytest.CaptureFixture[str]) -> None:
     def life() -> str:
-        simtransactions.run(20_001, trace=True)
+        simtransactions.run(20_001, duration_s=REPLAYED_S, trace=True)
         return capsys.readouterr().out
 
     assert life() == life()
@@ -174,7 +172,7 @@ FIRST = {
 
 
 @pytest.mark.timeout(600)
-@pytest.mark.parametrize("name", FOUND if LONG else FOUND[2::3])
+@pytest.mark.parametrize("name", FOUND if LONG else ["stale_read", "two_changes_at_once"])
 def test_a_planted_bug_is_found(name: str) -> None:
     first = FIRST.get(name, 0)
     for seed in range(first, first + SEEDS_MAX):

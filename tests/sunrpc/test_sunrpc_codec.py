@@ -10,6 +10,7 @@ import itertools
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+from searches import CHARACTERS, sample_of
 
 from gd2raft.sunrpc import messages as m
 from gd2raft.sunrpc.dict_codec import decode_dict, decode_text_dict, encode_dict
@@ -72,6 +73,7 @@ def test_the_length_of_a_volfile_is_counted_in_bytes_not_letters() -> None:
     assert Reader(result).i32() == 2
 
 
+@sample_of(100)
 @given(
     st.lists(st.binary(min_size=1, max_size=200), max_size=5),
     st.lists(st.integers(min_value=0), max_size=10),
@@ -86,6 +88,7 @@ def test_records_survive_any_cutting_of_the_stream(records: list[bytes], cuts: l
     assert not assembler.partial
 
 
+@sample_of(100)
 @given(st.lists(st.binary(min_size=1, max_size=50), min_size=1, max_size=8))
 def test_a_record_in_several_fragments_is_put_together(fragments: list[bytes]) -> None:
     stream = b"".join(len(f).to_bytes(4, "big") + f for f in fragments[:-1]) + frame(fragments[-1])
@@ -94,6 +97,7 @@ def test_a_record_in_several_fragments_is_put_together(fragments: list[bytes]) -
     assert assembler.pop() == b"".join(fragments)
 
 
+@sample_of(100)
 @given(st.lists(st.binary(max_size=300), max_size=20))
 def test_any_bytes_give_records_or_a_record_error_and_never_more_than_the_limit_is_kept(
     pieces: list[bytes],
@@ -137,9 +141,12 @@ def test_too_many_fragments_are_refused() -> None:
         assembler.pop()
 
 
+@sample_of(100)
 @given(
     st.dictionaries(
-        st.text(max_size=20).filter(lambda t: "\0" not in t), st.binary(max_size=40), max_size=8
+        st.text(CHARACTERS, max_size=20).filter(lambda t: "\0" not in t),
+        st.binary(max_size=40),
+        max_size=8,
     )
 )
 def test_a_dict_survives_a_round_trip(values: dict[str, bytes]) -> None:
@@ -152,6 +159,7 @@ def test_text_values_lose_one_trailing_nul_and_raw_bytes_survive() -> None:
     assert decoded["id"].encode("utf-8", "surrogateescape") == b"\xff\xfe\0"
 
 
+@sample_of(100)
 @given(st.binary(max_size=200))
 def test_any_bytes_as_a_dict_give_a_dict_or_an_xdr_error(data: bytes) -> None:
     with contextlib.suppress(XdrError):
@@ -163,6 +171,7 @@ def test_a_dict_that_announces_four_billion_entries_is_refused_at_once() -> None
         decode_dict(b"\xff\xff\xff\xff")
 
 
+@sample_of(100)
 @given(st.binary(max_size=300))
 def test_any_bytes_as_a_message_give_a_call_a_reply_or_an_xdr_error(data: bytes) -> None:
     for decode in (message_type, decode_call, decode_reply):
@@ -170,6 +179,7 @@ def test_any_bytes_as_a_message_give_a_call_a_reply_or_an_xdr_error(data: bytes)
             decode(data)
 
 
+@sample_of(100)
 @given(
     st.binary(max_size=300),
     st.sampled_from([p for program in PROGRAMS.values() for p in program.procedures.values()]),
@@ -181,6 +191,7 @@ def test_any_bytes_as_arguments_give_a_request_or_an_xdr_error(
         procedure.decode(Reader(data))  # type: ignore[attr-defined]
 
 
+@sample_of(100)
 @given(st.binary(max_size=300))
 def test_any_bytes_as_a_brick_op_reply_give_a_reply_or_an_xdr_error(data: bytes) -> None:
     with contextlib.suppress(XdrError):
@@ -211,6 +222,7 @@ def test_a_nul_inside_a_string_is_refused() -> None:
         Reader(bytes(Writer().opaque(b"a\0b"))).string(100)
 
 
+@sample_of(100)
 @given(st.binary(max_size=400))
 def test_whatever_came_from_the_wire_can_be_logged(data: bytes) -> None:
     shown = printable(data.decode("utf-8", "surrogateescape"))

@@ -27,7 +27,7 @@ pytestmark = pytest.mark.fast
 
 CASES = [(name, example) for name, examples in EXAMPLES.items() for example in examples]
 IDS = [f"{name}-{i}" for name, examples in EXAMPLES.items() for i in range(len(examples))]
-PAIRS_MAX = 200
+PAIRS_MAX = 50
 """Of a plan with more pairs of faults than this a seeded sample is tried; all with GD2_LONG=1."""
 
 

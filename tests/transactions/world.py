@@ -10,7 +10,6 @@ step.
 from __future__ import annotations
 
 import contextlib
-import json
 from collections.abc import Callable, Sequence
 from typing import Any
 
@@ -39,7 +38,7 @@ LEADERS_MAX = 12
 CLEARED_BY = ("transaction-resume", "transaction-abort")
 """Choices that are no faults: an administrator does one or the other."""
 
-Effect = tuple[str, str, str]
+Effect = tuple[str, str, bytes]
 
 
 class LeaderDied(Exception):
@@ -245,7 +244,7 @@ class World:
 
 
 def effect_of(step: Step) -> Effect:
-    return step.peer_id, step.kind, json.dumps(step.arguments, sort_keys=True)
+    return step.peer_id, step.kind, msgspec.json.encode(step.arguments, order="sorted")
 
 
 def trouble(step: Step, error: str, **more: Any) -> StepOutcome:

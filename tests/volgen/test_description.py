@@ -12,8 +12,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
+from searches import sample_of
 from volfiles import check_graph, parsed, raw, volume
 
 from gd2raft.core.options import OptionRefused, validate
@@ -295,7 +296,7 @@ def _fits(name: str, value: str, kind: str) -> bool:
     return True
 
 
-@settings(deadline=None, max_examples=60)
+@sample_of(60)
 @given(descriptions())
 def test_any_valid_description_renders_into_graphs_that_hold_together(
     description: dict[str, Any],

@@ -4,11 +4,13 @@
 
 from __future__ import annotations
 
+import functools
 import json
 from pathlib import Path
 from typing import Any
 
 import pytest
+from searches import LONG
 from volfiles import Parsed, check_graph, differences, parsed, volume
 
 from gd2raft.core.options import defaults_on_create
@@ -19,6 +21,7 @@ pytestmark = pytest.mark.fast
 HERE = Path(__file__).parent
 CASES = sorted(path.parent for path in HERE.glob("golden/*/volume.json"))
 EFFECTS: dict[str, dict[str, Any]] = json.loads((HERE / "measured_effects.json").read_text())
+KINDS = ("replicate", "disperse")
 
 
 def test_the_golden_cases_are_there() -> None:
@@ -36,15 +39,16 @@ def test_every_volfile_of_a_volume_equals_the_one_that_glusterd_made(case: Path)
         check_graph(parsed(files[name]))
 
 
-@pytest.mark.parametrize("kind", ["replicate", "disperse"])
+@pytest.mark.parametrize("kind", KINDS)
 def test_each_option_alone_changes_exactly_what_glusterd_was_seen_to_change(kind: str) -> None:
+    """An option that does the same to both kinds is tried on one; on both with GD2_LONG=1."""
     start = defaults_on_create("replicate" if kind == "replicate" else "disperse")
     without = all_volfiles([volume(kind, 2, 3, start)])
     wrong: dict[str, Any] = {}
     tried = 0
-    for option, row in EFFECTS.items():
+    for number, (option, row) in enumerate(EFFECTS.items()):
         measured = row.get(kind, row.get("any"))
-        if measured is None:
+        if measured is None or ("any" in row and not LONG and KINDS[number % 2] != kind):
             continue
         tried += 1
         description = volume(kind, 2, 3, start | {option: row["tried"]}, state="Created")
@@ -53,7 +57,7 @@ def test_each_option_alone_changes_exactly_what_glusterd_was_seen_to_change(kind
         if got != wanted:
             wrong[option] = {"not seen by glusterd": got - wanted, "missing": wanted - got}
     assert wrong == {}
-    assert tried > 280
+    assert tried > (280 if LONG else 180)
 
 
 def _filled(measured: list[list[Any]], kind: str) -> list[list[Any]]:
@@ -73,9 +77,14 @@ def _effect(before: dict[str, str], after: dict[str, str], description: Descript
             place, brick = _place(name, description)
             found |= {
                 _text([place, *change])
-                for change in _changes(parsed(before[name]), parsed(text), brick)
+                for change in _changes(_parsed_once(before[name]), parsed(text), brick)
             }
     return found
+
+
+@functools.cache
+def _parsed_once(text: str) -> list[Parsed]:
+    return parsed(text)
 
 
 def _place(name: str, description: Description) -> tuple[str, str]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+from searches import CHARACTERS, sample_of
 
 from gd2raft.core.options import (
     OptionRefused,
@@ -332,7 +333,8 @@ def test_a_value_that_would_break_a_volfile_is_refused(value: str) -> None:
         resolve(TABLE, "user.note", value, "replicate")
 
 
-@given(st.sampled_from(sorted(TABLE.options)), st.text(max_size=30))
+@sample_of(100)
+@given(st.sampled_from(sorted(TABLE.options)), st.text(CHARACTERS, max_size=30))
 def test_any_text_is_either_stored_as_it_is_or_refused(name: str, value: str) -> None:
     for volume_type in (None, "distribute", "replicate", "disperse"):
         accepted(name, value, volume_type)
