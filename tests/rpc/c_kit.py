@@ -5,9 +5,9 @@ Python sees them.
 from __future__ import annotations
 
 import fcntl
+import select
 import struct
 import subprocess
-import threading
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
@@ -18,7 +18,7 @@ ROOT = Path(__file__).resolve().parents[2]
 DOCS = ROOT / "docs"
 TREE = DOCS / "rpc" / "c"
 BUILD_S, PROGRAM_S = 240.0, 60.0
-SANITIZED = "-O0 -g -fsanitize=address,undefined -fno-sanitize-recover=all"
+SANITIZED = "-O0 -g1 -fsanitize=address,undefined -fno-sanitize-recover=all"
 
 NOW, STRUCTS = schema.read(schema.methods_of("gd2raft.rpc.methods"), 1)
 NAMES = [record.name for record in NOW.records]
@@ -68,6 +68,8 @@ class Reencoder:
         self._process = subprocess.Popen(
             [program], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE
         )
+        self._answers = select.poll()
+        self._answers.register(self._process.stdout, select.POLLIN)
 
     def again(self, name: str, data: bytes) -> bytes | None:
         """As C writes it; None when C refuses it.
@@ -77,19 +79,16 @@ class Reencoder:
         stdin, stdout, stderr = self._process.stdin, self._process.stdout, self._process.stderr
         assert stdin and stdout and stderr
         number = len(self._names) if name in FRAMES else self._names.index(name)
-        watchdog = threading.Timer(PROGRAM_S, self._process.kill)
-        watchdog.start()
-        try:
-            stdin.write(struct.pack(">II", number, len(data)) + data)
-            stdin.flush()
-            head = stdout.read(4)
-            assert len(head) == 4, (
-                f"C died of {name} {data[:200].hex()}: {stderr.read().decode(errors='replace')[-3000:]}"
-            )
-            (size,) = struct.unpack(">I", head)
-            return stdout.read(size) or None
-        finally:
-            watchdog.cancel()
+        stdin.write(struct.pack(">II", number, len(data)) + data)
+        stdin.flush()
+        if not self._answers.poll(PROGRAM_S * 1000):
+            self._process.kill()
+        head = stdout.read(4)
+        assert len(head) == 4, (
+            f"C died of {name} {data[:200].hex()}: {stderr.read().decode(errors='replace')[-3000:]}"
+        )
+        (size,) = struct.unpack(">I", head)
+        return stdout.read(size) or None
 
     def close(self) -> None:
         """Its own end, with the sanitizers' verdict on leaks."""
