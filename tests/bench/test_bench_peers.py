@@ -17,7 +17,7 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 import pytest
-from searches import long_only
+from searches import LONG, long_only
 
 from bench import (
     arguments,
@@ -126,6 +126,7 @@ def test_more_peers_than_the_machine_can_hold_are_refused_before_anything_is_sta
 
 
 @pytest.mark.fast
+@long_only
 def test_no_small_hole_is_left_in_the_memory_of_a_process_that_settles() -> None:
     program = """
 from bench import holes
@@ -257,6 +258,7 @@ def test_more_glusterds_than_the_machine_can_hold_are_refused_before_anything_is
 
 
 @pytest.mark.fast
+@long_only
 def test_the_report_has_the_opponent_below_ours_with_what_is_extrapolated_named_so(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -295,6 +297,7 @@ def test_the_report_has_the_opponent_below_ours_with_what_is_extrapolated_named_
 
 @pytest.mark.real
 @pytest.mark.timeout(120)
+@long_only
 def test_a_run_ended_by_a_signal_tells_what_it_has_found_and_cleans_up(tmp_path: Path) -> None:
     words = ["peers", "--peers", "3", "--only", "rest", "--json", "--folder", str(tmp_path)]
     process = subprocess.Popen(
@@ -320,6 +323,7 @@ def test_a_run_ended_by_a_signal_tells_what_it_has_found_and_cleans_up(tmp_path:
 
 
 @pytest.mark.real
+@long_only
 def test_a_run_ended_before_its_daemons_can_be_forked_leaves_nothing_either(tmp_path: Path) -> None:
     """The next one had the same addresses, and waited for them in vain."""
     command = [
@@ -359,15 +363,24 @@ def test_names_of_experiments_that_there_are_not_are_refused(
 @pytest.mark.real
 @pytest.mark.timeout(300)
 def test_a_small_pool_goes_through_the_experiments_and_nothing_is_left_behind(
-    tmp_path: Path,
+    tmp_path: Path, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
+    scripts = tmp_path_factory.mktemp("hooks")
+    (scripts / "1/delete/pre").mkdir(parents=True)
+    (scripts / "1/delete/pre/S10nothing").write_text("#!/bin/sh\n")
+    (scripts / "1/delete/pre/S10nothing").chmod(0o755)
+    size, experiments = 4, "memory,commands"
+    figures = ["form_s", "memory_gib", "create_ms", "start_ms", "delete_ms"]
+    if LONG:
+        size, experiments = 7, f"{experiments},leader,tenth,storm"
+        figures += ["leader_kill_s", "restart_all_s"]
     command = [
-        *bench_with("peers_experiments", COMMANDS=3),
+        *bench_with("peers_experiments", None if LONG else scripts, COMMANDS=3 if LONG else 1),
         "peers",
         "--peers",
-        "7",
+        str(size),
         "--only",
-        "memory,commands,leader,tenth,storm",
+        experiments,
         "--json",
         "--folder",
         str(tmp_path),
@@ -377,19 +390,8 @@ def test_a_small_pool_goes_through_the_experiments_and_nothing_is_left_behind(
     )
     assert done.returncode == 0, done.stderr[-2000:]
     found = json.loads(done.stdout.splitlines()[-1])
-    assert (found["name"], found["peers"]) == ("peers", 7)
-    assert all(
-        found[name] > 0
-        for name in (
-            "form_s",
-            "memory_gib",
-            "create_ms",
-            "start_ms",
-            "delete_ms",
-            "leader_kill_s",
-            "restart_all_s",
-        )
-    )
+    assert (found["name"], found["peers"]) == ("peers", size)
+    assert all(found[name] > 0 for name in figures)
     assert found["messages_per_create"] <= 8, (
         "three peers are asked for one step before the changes, and answer"
     )
@@ -476,9 +478,14 @@ def test_the_pages_of_many_volumes_are_checked_and_timed(tmp_path: Path) -> None
     assert min(found["volume info V, ms"]) > 0 and max(found["memory after it (RSS), MB"]) < 150
 
 
-def bench_with(module: str, **constants: float) -> list[str]:
-    """`python -m bench` with fewer rounds and shorter pauses than a measurement needs."""
+def bench_with(module: str, scripts: Path | None = None, **constants: float) -> list[str]:
+    """`python -m bench` with fewer rounds and shorter pauses than a measurement needs.
+
+    `scripts`: hook scripts in place of the machine's, which cost more than the commands.
+    """
     altered = f"import runpy, bench.{module} as m; vars(m).update({constants})"
+    if scripts:
+        altered += f"; from bench import crowd; crowd.SCRIPTS = crowd.Path({str(scripts)!r})"
     return [sys.executable, "-c", f"{altered}; runpy.run_module('bench', run_name='__main__')"]
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
+from searches import long_only
 
 from bench import __main__ as entry
 from bench.commands import OPERATIONS, main, result
@@ -75,6 +76,7 @@ def test_a_section_is_replaced_and_the_rest_of_the_page_is_kept(tmp_path: Path) 
     )
 
 
+@long_only
 def test_the_same_numbers_draw_the_same_plot(tmp_path: Path, monkeypatch) -> None:
     monkeypatch.setattr("bench.report.DOCS", tmp_path)
     for name in "ab":

@@ -190,7 +190,7 @@ def test_volfiles_may_differ_only_with_two_debug_xlators_or_after_glusterd_faile
 )
 @pytest.mark.usefixtures("forked_daemons")
 def test_some_random_volumes_are_equal_on_both_sides(tmp_path: Path) -> None:
-    tally, cases = volfiles.Tally(), range(110, 114 if LONG else 112)
+    tally, cases = volfiles.Tally(), range(110, 114 if LONG else 111)
     with ours.Gd2raft(3, tmp_path) as our, theirs.RealGlusterd(3, tmp_path, hooks=False) as their:
         pair = volfiles.Pair(Theirs(their), Ours(our), tally)
         only_glusterd_takes = [
