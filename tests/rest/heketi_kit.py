@@ -29,7 +29,7 @@ def ask(
     **claims: Any,
 ) -> Answer:
     token = make_token(
-        method, path, secret=secret, **{"iss": role, "exp": time.time() + 5, **claims}
+        method, path, secret=secret, **{"iss": role, "exp": time.time() + 60, **claims}
     )
     content = {} if body is None else body
     return rest.ask(

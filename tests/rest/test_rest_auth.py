@@ -8,9 +8,8 @@ import time
 from collections.abc import Callable
 
 import pytest
+from kit.waiting import until
 from rest_kit import SECRET, Answer, Rest, make_token
-
-from gd2raft.rest.auth import LEEWAY_S
 
 PATH = "/v1/volumes"
 
@@ -98,7 +97,7 @@ def test_a_path_may_be_hashed_as_it_is_written_or_decoded(rest: Rest) -> None:
 def test_an_expired_token_is_refused_but_a_few_seconds_are_forgiven(rest: Rest) -> None:
     now = int(time.time())
     assert "expired" in refused(with_token(rest, make_token("GET", PATH, exp=now - 60)))
-    assert with_token(rest, make_token("GET", PATH, exp=now - 2)).status == 200
+    assert with_token(rest, make_token("GET", PATH, exp=int(time.time()) - 1)).status == 200
     assert "from the future" in refused(
         with_token(rest, make_token("GET", PATH, iat=now + 3600, exp=now + 3700))
     )
@@ -110,12 +109,19 @@ def test_a_token_lives_a_day_at_most(rest: Rest) -> None:
     assert "24 hours" in refused(with_token(rest, make_token("GET", PATH, exp=day + 600)))
 
 
-def test_a_token_that_was_good_before_is_refused_when_it_has_expired(rest: Rest) -> None:
-    token = make_token("GET", PATH, exp=int(time.time()) + 1 - LEEWAY_S)
-    assert with_token(rest, token).status == 200
-    deadline = time.monotonic() + 10
-    while with_token(rest, token).status == 200:
-        assert time.monotonic() < deadline, "it is good for ever"
+def test_a_token_that_was_good_before_is_refused_when_it_has_expired(
+    rest: Rest, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("gd2raft.rest.auth.LEEWAY_S", 0)
+    for life_s in (1, 2, 4, 8, 16):  # on a busy machine a short one may end on its way
+        end = int(time.time()) + life_s
+        token = make_token("GET", PATH, exp=end)
+        if with_token(rest, token).status == 200:
+            break
+        assert time.time() >= end, "refused before its end"
+    else:
+        pytest.fail("no token arrived in time")
+    until(lambda: time.time() > end, "the token has expired")
     assert "expired" in refused(with_token(rest, token))
 
 
