@@ -28,7 +28,7 @@ from typing import Any
 
 import pytest
 import yaml
-from advice_kit import Events
+from advice_kit import Events, Saved
 from rest_kit import Rest
 
 from gd2cli import client, main
@@ -109,14 +109,25 @@ class Player:
         self.refused = ""
         self.named: list[str] = []
         self.untried: set[str] = set()
+        self.beginnings: dict[str, Saved] = {}
 
     def play(self, lines: list[str]) -> None:
         self.rest.do(lambda: self.events.restore(self.new_pool))
         self.untried = set()
         assert not lines[-1].startswith(("!", "@")), "no way out is taken"
-        for line in lines:
+        self.begin(lines[0])
+        for line in lines[1:]:
             self.do(line)
         assert not self.untried, f"advised, and not tried: {self.untried}"
+
+    def begin(self, line: str) -> None:
+        """Most scenarios begin with one of a few `given`: each is played once."""
+        if line in self.beginnings:
+            self.rest.do(lambda: self.events.restore(self.beginnings[line]))
+            return
+        self.do(line)
+        if line.startswith("given "):
+            self.beginnings[line] = self.events.save()
 
     def do(self, line: str) -> None:
         first, _, more = line.partition(" ")
@@ -205,6 +216,7 @@ def player(
         monkeypatch.setattr(family, "__init__", noting(family.__init__))
     monkeypatch.setattr(quotas, "BUCKET_MAX", 1)
     monkeypatch.setattr(client, "look_alive", lambda *_: None)  # it would double the requests
+    monkeypatch.setenv("LANGUAGE", "C")  # or click looks for translations at each command
     monkeypatch.chdir(tmp_path)  # for the files of `gd2 client certificate`
     yield made
     rest.close()

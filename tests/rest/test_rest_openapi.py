@@ -109,8 +109,15 @@ def check(document: Json, method: str, path: str, answer: Answer) -> None:
         assert complaints(answer.json, content["schema"], document) == []
 
 
+_documents: dict[tuple[str, ...], Json] = {}
+
+
 def document_of(rest: Rest) -> Json:
-    return dict(rest.get("/openapi.json").json)
+    """Asked for once of servers with the same routes: it is dear to make. Not to be changed."""
+    routes = tuple(endpoint.name for endpoint in rest.server.endpoints)
+    if routes not in _documents:
+        _documents[routes] = rest.get("/openapi.json").json
+    return _documents[routes]
 
 
 BODIES: dict[str, Any] = {
@@ -380,11 +387,10 @@ def test_what_schemathesis_leaves_out_is_there_and_has_a_reason(
     rest: Rest, name: str, path: str
 ) -> None:
     text = (report.ROOT / "bench" / "openapi" / f"{name}.toml").read_text()
+    described = rest.get(path).json["paths"].keys()
     for exception in tomllib.loads(text)["operations"]:
         paths = exception["include-path"]
-        assert (
-            set([paths] if isinstance(paths, str) else paths) <= rest.get(path).json["paths"].keys()
-        )
+        assert set([paths] if isinstance(paths, str) else paths) <= described
     lines = text.splitlines()
     assert all(
         lines[number - 1].startswith("# ")
