@@ -15,6 +15,7 @@ import threading
 from collections.abc import Callable
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
+from socketserver import TCPServer
 from typing import Any, NamedTuple
 
 import jwt
@@ -70,9 +71,7 @@ class Peer:
         self.frozen = False
         self.ignored = 0
         handler = type("Handler", (_Handler,), {"peer": self})
-        server_type = type(
-            "Server", (ThreadingHTTPServer,), {"address_family": family, "daemon_threads": True}
-        )
+        server_type = type("Server", (_Server,), {"address_family": family})
         self._server = server_type((address, 0), handler)
         if tls is not None:
             self._server.socket = tls.wrap_socket(self._server.socket, server_side=True)
@@ -109,6 +108,10 @@ class Peer:
         if isinstance(found, list):
             found = found.pop(0) if len(found) > 1 else found[0]
         return found(seen) if callable(found) else found
+
+
+class _Server(ThreadingHTTPServer):
+    server_bind = TCPServer.server_bind  # without asking DNS for its own name
 
 
 class _Handler(BaseHTTPRequestHandler):

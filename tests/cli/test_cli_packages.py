@@ -5,10 +5,12 @@ no traceback.
 from __future__ import annotations
 
 import subprocess
+import sys
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from cli_kit import DEADLINE_S, Peer, Result, gd2_process, volume_info
+from cli_kit import DEADLINE_S, Cli, Peer, Result, gd2_process, volume_info
 
 HEAD = """
 import click
@@ -22,9 +24,10 @@ SPEC = "\nNOTE = Spec(Grammar('VOLUME', names=('VOLUME',)), 'Note a volume.', no
 class Package:
     """A folder with an installed package `gd2-note` that brings `gd2 volume note`."""
 
-    def __init__(self, folder: Path, peer: Peer) -> None:
+    def __init__(self, folder: Path, peer: Peer, gd2: Cli) -> None:
         self.folder = folder
         self.peer = peer
+        self._gd2 = gd2
         info = folder / "gd2_note-1.0.dist-info"
         info.mkdir(parents=True)
         (info / "METADATA").write_text("Metadata-Version: 2.1\nName: gd2-note\nVersion: 1.0\n")
@@ -36,7 +39,10 @@ class Package:
     def does(self, *lines: str) -> None:
         self.brings("\n    ".join(("def note(session, words):", *lines)) + SPEC)
 
-    def run(self, *words: str, stdout: int = subprocess.PIPE) -> Result:
+    def run(self, *words: str) -> Result:
+        return self._gd2(*words, peers=self.peer)
+
+    def run_process(self, *words: str, stdout: int = subprocess.PIPE) -> Result:
         environment = {"PYTHONPATH": str(self.folder)}
         with gd2_process(
             "--endpoints", self.peer.url, *words, env=environment, stdout=stdout
@@ -46,9 +52,13 @@ class Package:
 
 
 @pytest.fixture
-def package(tmp_path: Path, peer: Peer) -> Package:
+def package(
+    tmp_path: Path, peer: Peer, gd2: Cli, monkeypatch: pytest.MonkeyPatch
+) -> Iterator[Package]:
     peer.answers["GET /v1/volumes/v1"] = (200, volume_info())
-    return Package(tmp_path, peer)
+    monkeypatch.syspath_prepend(tmp_path)
+    yield Package(tmp_path, peer, gd2)
+    sys.modules.pop("gd2_note", None)
 
 
 @pytest.mark.parametrize(
@@ -109,7 +119,6 @@ def test_an_answer_that_its_function_can_not_show_is_told_with_the_package(
         ("raise click.UsageError('not so')", 2, "not so"),
         ("raise click.exceptions.Exit(3)", 3, ""),
         ("raise KeyboardInterrupt", 130, "gd2: interrupted"),
-        ("raise SystemExit(4)", 4, ""),
     ],
 )
 def test_what_it_says_on_purpose_is_told_as_it_is(
@@ -122,10 +131,16 @@ def test_what_it_says_on_purpose_is_told_as_it_is(
     assert "broke" not in result.err
 
 
+def test_its_exit_is_that_of_gd2(package: Package) -> None:
+    package.does("raise SystemExit(4)")
+    result = package.run_process("volume", "note", "v1")
+    assert (result.code, result.err) == (4, "")
+
+
 def test_a_full_disk_under_stdout_is_not_the_package_s_fault(package: Package) -> None:
     package.does("session.show(session.get('volumes', 'v1'), lambda volume: 'x' * 1000000)")
     with open("/dev/full", "w") as full:
-        result = package.run("volume", "note", "v1", stdout=full.fileno())
+        result = package.run_process("volume", "note", "v1", stdout=full.fileno())
     assert (result.code, result.err) == (
         1,
         "gd2: the result can't be written: No space left on device\n",

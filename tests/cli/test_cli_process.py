@@ -8,7 +8,6 @@ import signal
 import subprocess
 import sys
 import threading
-from collections.abc import Callable
 from itertools import cycle
 
 import pytest
@@ -23,6 +22,8 @@ from cli_kit import (
     peer_info,
     volume_info,
 )
+
+from gd2cli.main import main
 
 HEAVY = {
     "rich",
@@ -39,8 +40,9 @@ HEAVY = {
 }
 
 
-def modules_after(line: str) -> set[str]:
-    source = f"import sys; from gd2cli.main import main; main({line.split()!r}); print('modules:', *sys.modules)"
+def modules_after(*lines: str) -> set[str]:
+    calls = "; ".join(f"main({line.split()!r})" for line in lines)
+    source = f"import sys; from gd2cli.main import main; {calls}; print('modules:', *sys.modules)"
     run = subprocess.run(
         [sys.executable, "-c", source],
         capture_output=True,
@@ -52,11 +54,10 @@ def modules_after(line: str) -> set[str]:
     return set(run.stdout.rpartition("modules:")[2].split())
 
 
-@pytest.mark.parametrize(
-    "line", ["--help", "volume --help", "volume create --help", "peer list --help", "health --help"]
-)
-def test_help_imports_nothing_heavy(line):
-    loaded = modules_after(line)
+def test_help_imports_nothing_heavy():
+    loaded = modules_after(
+        "--help", "volume --help", "volume create --help", "peer list --help", "health --help"
+    )
     assert "click" in loaded
     assert loaded & HEAVY == set()
 
@@ -186,20 +187,35 @@ DESTRUCTIVE = {
 NO_INPUT = ("</dev/null", "<&-", "< <(:)")
 
 
+def test_a_question_is_seen_and_answered_on_a_terminal(peer: Peer):
+    request, reply = DESTRUCTIVE["volume stop v1"]
+    peer.answers[request] = reply
+    code, seen = on_terminal(peer, "volume", "stop", "v1", keys=b"y\n")
+    assert (code, len(peer.seen)) == (0, 1), seen
+    assert "(y/n)" in seen
+
+
 @pytest.mark.parametrize("line", DESTRUCTIVE)
 def test_what_takes_something_away_is_asked_for_on_a_terminal(
-    make_peer: Callable[..., Peer], line: str
+    peer: Peer, line: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ):
-    peer = make_peer()
+    def typed(*more: str, keys: bytes = b"n\n") -> tuple[int, str]:
+        ours, theirs = pty.openpty()
+        with open(ours, "wb", buffering=0) as keyboard, open(theirs) as terminal:
+            monkeypatch.setattr(sys, "stdin", terminal)
+            keyboard.write(keys)
+            code = main(["--endpoints", peer.url, "--secret", SECRET, *line.split(), *more])
+        return code, "".join(capsys.readouterr())
+
     request, reply = DESTRUCTIVE[line]
     peer.answers[request] = reply
-    code, seen = on_terminal(peer, *line.split(), keys=b"n\n")
+    code, seen = typed()
     assert (code, peer.seen) == (1, [])
     assert "(y/n)" in seen and "nothing was done" in seen
-    code, seen = on_terminal(peer, *line.split(), keys=b"y\n")
+    code, seen = typed(keys=b"y\n")
     assert (code, len(peer.seen)) == (0, 1), seen
     for quiet in ("-y", "--mode=script"):
-        code, seen = on_terminal(peer, *line.split(), quiet)
+        code, seen = typed(quiet)
         assert code == 0 and "(y/n)" not in seen
 
 
