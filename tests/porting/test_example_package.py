@@ -4,18 +4,22 @@ of it.
 
 from __future__ import annotations
 
+import contextlib
+import http.client
 import os
 import shutil
 import signal
 import sys
 import threading
+from importlib import resources
 from pathlib import Path
 
 import pytest
-from kit.peer import Peer, Ran
+from kit.peer import Peer
 from kit.pool import Pool, open_pool
 from kit.waiting import until
 from porting_kit import run
+from searches import long_only
 
 XATTR = "trusted.gd2.label"
 
@@ -27,9 +31,14 @@ def label_of(peer: Peer, name: str) -> bytes:
         return b""
 
 
-def with_package(peer: Peer, installed: Path, monkeypatch: pytest.MonkeyPatch) -> Peer:
-    """Start a daemon that finds the package."""
-    monkeypatch.setenv("PYTHONPATH", str(installed))
+def with_package(peer: Peer, installed: Path) -> Peer:
+    """Start a daemon that finds the package. As a fork it has to look for packages once more."""
+    peer.altered(
+        f"import sys; sys.path.insert(0, {str(installed)!r})\n"
+        "from gd2raft.commands.registry import commands; commands.cache_clear()\n"
+        "from gd2raft.steps.registry import steps; steps.cache_clear()",
+        after_imports=True,
+    )
     return peer.start()
 
 
@@ -55,13 +64,21 @@ def test_the_packages_own_tests_pass_where_it_is_installed(
         "--basetemp",
         str(tmp_path / "its"),
     ]
+    environment = {"PYTHONPATH": str(installed), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
     command = [sys.executable, "-m", "pytest", *words, "test_label.py"]
-    done = run(*command, cwd=source, env={**os.environ, "PYTHONPATH": str(installed)})
+    done = run(*command, cwd=source, env=os.environ | environment)
     assert " passed" in done.stdout
     assert "failed" not in done.stdout
 
 
+@pytest.mark.parametrize("package", ["gd2raft", "gd2cli", "gd2volgen"])
+def test_our_packages_offer_their_types(package: str) -> None:
+    assert (resources.files(package) / "py.typed").is_file()
+
+
+@long_only
 def test_mypy_checks_a_package_against_our_types(source: Path, tmp_path: Path) -> None:
+    """From outside of the tree. Inside of it `./dev check` does so."""
     words = [
         "--strict",
         "--config-file",
@@ -80,13 +97,16 @@ def test_another_packages_command_is_refused_until_every_concerned_peer_has_its_
 ) -> None:
     first, second = pool.peers
     second.start().ready()
-    with_package(first, installed, monkeypatch).ready()
+    with monkeypatch.context() as environment:  # this one is executed, and finds it by itself
+        environment.setenv("PYTHONPATH", str(installed))
+        first.start().ready()
     pool.form()
     pool.made("v1", started=False, replica=2)
-    the_words_are_known(first)
     a_peer_without_the_step_is_named(first, second)
     second.kill()
-    with_package(second, installed, monkeypatch).ready()
+    with_package(second, installed).ready()
+    monkeypatch.setenv("PYTHONPATH", str(installed))
+    the_words_are_known(first)
     until(
         lambda: second.answers() and first.gd2_done("volume", "label", "v1", "one"),
         "the pool has heard that the second peer has the step now",
@@ -97,8 +117,13 @@ def test_another_packages_command_is_refused_until_every_concerned_peer_has_its_
     assert "/v1/volumes/{volume}/label" in first.get("/openapi.json")["paths"]
 
 
-def label(peer: Peer, text: str) -> Ran:
-    return peer.gd2("volume", "label", "v1", text)
+def label(peer: Peer, text: str) -> int:
+    return peer.call("POST", "/v1/volumes/v1/label", {"label": text}).status
+
+
+def label_without_an_answer(peer: Peer, text: str) -> None:
+    with contextlib.suppress(OSError, http.client.HTTPException):
+        label(peer, text)
 
 
 def the_words_are_known(peer: Peer) -> None:
@@ -128,16 +153,16 @@ def a_failure_is_undone(first: Peer, second: Peer) -> None:
 
 @pytest.mark.real
 def test_a_label_is_undone_everywhere_when_the_daemon_that_was_asked_and_a_peer_are_killed_in_the_middle(
-    tmp_path: Path, installed: Path, monkeypatch: pytest.MonkeyPatch
+    tmp_path: Path, installed: Path
 ) -> None:
     with open_pool(3, tmp_path) as pool:
         for peer in pool.peers:
-            with_package(peer, installed, monkeypatch).ready()
+            with_package(peer, installed).ready()
         pool.form()
         pool.made("v1", started=False, replica=3)
         first, second, third = pool.peers
-        assert label(first, "one").code == 0
-        asked = threading.Thread(target=label, args=(first, "two"), daemon=True)
+        assert label(first, "one") == 200
+        asked = threading.Thread(target=label_without_an_answer, args=(first, "two"), daemon=True)
         assert third.process is not None
         third.process.send_signal(signal.SIGSTOP)  # its step can't end, so nothing can be committed
         asked.start()
@@ -179,12 +204,12 @@ def test_a_broken_package_stops_the_daemon_with_a_line_that_names_it_and_gd2_goe
 ) -> None:
     first, second = pool.peers
     second.start().ready()
-    monkeypatch.setenv("PYTHONPATH", str(broken))
-    assert first.start().ended() == 1
+    assert with_package(first, broken).ended() == 1
     last = first.log_tail().strip().splitlines()[-1]
     assert "gd2-broken" in last
     assert "gd2_broken:THING" in last
     assert "Traceback" not in first.log_tail()
+    monkeypatch.setenv("PYTHONPATH", str(broken))
     assert "broken" in second.gd2_done("volume", "--help").out
     refused = second.gd2("volume", "broken", "v1")
     assert (refused.code, "Traceback" in refused.err) == (1, False)
