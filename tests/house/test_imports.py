@@ -105,12 +105,8 @@ def sources(folders: tuple[str, ...]) -> dict[str, str]:
     }
 
 
-def test_the_arrows_of_the_house_hold():
-    result = lint_imports(ROOT)
-    assert result.returncode == 0, result.stdout + result.stderr
-
-
 def test_every_arrow_against_the_grain_is_found(tmp_path):
+    """That the tree has none is a part of `./dev check`."""
     for folder in FOLDERS:
         shutil.copytree(
             ROOT / folder, tmp_path / folder, ignore=shutil.ignore_patterns("__pycache__")

@@ -32,7 +32,7 @@ PROGRAM = """
 import sys
 from gd2raft.main import main
 status = main(sys.argv[1:])
-print(status, *sorted({name.partition(".")[0] for name in sys.modules} | {name for name in sys.modules if name.startswith("aiohttp.")}))
+print(status, *sorted({name.partition(".")[0] for name in sys.modules} | {name for name in sys.modules if name.startswith(("aiohttp.", "gd2raft."))}))
 from aiohttp import ClientSession
 import aiohttp
 assert aiohttp.ClientSession is ClientSession and aiohttp.__version__ and aiohttp.web.Request, "an extension can't use all of a library"
@@ -59,7 +59,7 @@ def test_a_daemon_that_starts_loads_no_library_for_what_it_does_not_do(tmp_path:
     assert status == "1", done.stderr
     assert "can't be made" in done.stderr
     assert done.returncode == 0, done.stderr
-    assert {"aiohttp", "aiohttp.web", "pysyncobj", "gd2raft"} <= set(loaded)
+    assert {"aiohttp", "aiohttp.web", "pysyncobj", "gd2raft.daemon.daemon"} <= set(loaded)
     unused = {
         "rich",
         "cryptography",
@@ -70,6 +70,7 @@ def test_a_daemon_that_starts_loads_no_library_for_what_it_does_not_do(tmp_path:
         "psutil",
         "aiohttp.client",
         "aiohttp.connector",
+        "gd2raft.store.etcd",
     }
     assert not unused & set(loaded)
 

@@ -5,7 +5,7 @@ CI.
 from __future__ import annotations
 
 import os
-import shutil
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -15,43 +15,66 @@ import pytest
 pytestmark = pytest.mark.fast
 
 CONFTEST = Path(__file__).resolve().parents[1] / "conftest.py"
-LACKING = "\n\ndef lacking_for_real() -> list[str]:\n    return {lacks!r}\n"
+LACKING = """
+
+def lacking_for_real() -> list[str]:
+    return os.environ["LACKS"].split()
+"""
+TESTS = """
+import os
+import pytest
+
+def test_on_a_developers_machine():
+    os.environ.update(CI="", LACKS="/dev/fuse")
+
+@pytest.mark.real
+def test_developer():
+    pass
+
+def test_in_ci():
+    os.environ.update(CI="true", LACKS="/dev/fuse")
+
+@pytest.mark.real
+def test_ci():
+    pass
+
+def test_where_nothing_is_lacking():
+    os.environ.update(CI="true", LACKS="")
+
+@pytest.mark.real
+def test_complete():
+    pass
+"""
+"""Each plain test makes the machine for the real one after it."""
 
 
-def run_one_real_test(folder: Path, lacks: list[str], ci: str) -> subprocess.CompletedProcess[str]:
-    shutil.copy(CONFTEST, folder)
-    with (folder / "conftest.py").open("a") as file:
-        file.write(LACKING.format(lacks=lacks))
+@pytest.fixture(scope="module")
+def ran(tmp_path_factory: pytest.TempPathFactory) -> subprocess.CompletedProcess[str]:
+    folder = tmp_path_factory.mktemp("marked")
+    (folder / "conftest.py").write_text(CONFTEST.read_text() + LACKING)
     (folder / "pytest.ini").write_text("[pytest]\nmarkers = real\n")
-    (folder / "test_one.py").write_text(
-        "import pytest\n\n@pytest.mark.real\ndef test_one():\n    pass\n\ndef test_other():\n    pass\n"
-    )
-    command = [sys.executable, "-m", "pytest", "-q", "-rs", "-p", "no:cacheprovider", folder]
+    (folder / "test_one.py").write_text(TESTS)
     return subprocess.run(
-        command,
+        [sys.executable, "-m", "pytest", "-v", "-rs", "-p", "no:cacheprovider", folder],
         cwd=folder,
-        env={**os.environ, "CI": ci, "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"},
+        env={**os.environ, "CI": "true", "LACKS": "root", "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"},
         capture_output=True,
         text=True,
         timeout=100,
     )
 
 
-def test_it_is_skipped_with_the_reason_on_a_developers_machine(tmp_path):
-    result = run_one_real_test(tmp_path, ["/dev/fuse"], ci="")
-    assert result.returncode == 0
-    assert "1 passed, 1 skipped" in result.stdout
-    assert "this machine lacks: /dev/fuse" in result.stdout
+def test_it_is_skipped_with_the_reason_on_a_developers_machine(ran):
+    assert "::test_developer SKIPPED" in ran.stdout
+    assert re.search(r"^SKIPPED .* this machine lacks: /dev/fuse$", ran.stdout, re.MULTILINE)
 
 
-def test_it_fails_in_ci(tmp_path):
-    result = run_one_real_test(tmp_path, ["/dev/fuse"], ci="true")
-    assert result.returncode == 1
-    assert "1 passed, 1 error" in result.stdout
-    assert "this machine lacks: /dev/fuse (CI may not skip it)" in result.stdout
-    assert "skipped" not in result.stdout
+def test_it_fails_in_ci(ran):
+    assert ran.returncode == 1
+    assert "::test_ci ERROR" in ran.stdout
+    assert "this machine lacks: /dev/fuse (CI may not skip it)" in ran.stdout
 
 
-def test_it_runs_where_nothing_is_lacking(tmp_path):
-    result = run_one_real_test(tmp_path, [], ci="true")
-    assert "2 passed" in result.stdout
+def test_it_runs_where_nothing_is_lacking_and_other_tests_run_anywhere(ran):
+    assert "::test_complete PASSED" in ran.stdout
+    assert "4 passed, 1 skipped, 1 error" in ran.stdout

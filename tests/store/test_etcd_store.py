@@ -9,7 +9,6 @@ import functools
 import signal
 import ssl
 import subprocess
-import sys
 import uuid
 from collections.abc import AsyncIterator, Callable, Coroutine, Iterator
 from contextlib import asynccontextmanager
@@ -650,8 +649,3 @@ async def test_keys_of_a_newer_format_are_left_alone(etcd: EtcdServers) -> None:
 def test_an_endpoint_that_is_no_url_of_etcd_is_refused(text: str) -> None:
     with pytest.raises(BadEndpoint, match="endpoint"):
         endpoints([text])
-
-
-def test_a_daemon_that_does_not_use_etcd_does_not_load_its_client() -> None:
-    code = "import gd2raft.daemon.daemon, sys; sys.exit(any(name.startswith('gd2raft.store.etcd') for name in sys.modules))"
-    assert subprocess.run([sys.executable, "-c", code], timeout=60).returncode == 0

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
 
+import msgspec
 import pytest
 
 from gd2raft.store.etcd import mirror
@@ -14,7 +15,7 @@ from gd2raft.store.etcd.store import EtcdStore, Settings, endpoints
 from gd2raft.store.memory import MemoryStore
 from gd2raft.store.watch import History
 from tests.store.etcd_servers import EtcdServers, etcd_servers
-from tests.store.pool import POOL, Pool
+from tests.store.pool import FAST, POOL, Pool
 from tests.store.suite import Body, StoreSuite
 from tests.waiting import until
 
@@ -35,18 +36,25 @@ class TestOneVoter(StoreSuite):
         assert not pool.fatal
 
 
-class TestLeaderOfThree(StoreSuite):
+class OfThree(StoreSuite):
+    """With a small history: TestOneVoter fills one of the usual size."""
+
+    filler_bytes = 4096
+    settings = msgspec.structs.replace(FAST, events_bytes_max=64 * filler_bytes)
+
+
+class TestLeaderOfThree(OfThree):
     async def with_store(self, folder: Path, body: Body) -> None:
-        pool = Pool(folder)
+        pool = Pool(folder, self.settings)
         await pool.form("a", "b", "c")
         await body(await pool.leader())
         await pool.close()
         assert not pool.fatal
 
 
-class TestFollowerOfThree(StoreSuite):
+class TestFollowerOfThree(OfThree):
     async def with_store(self, folder: Path, body: Body) -> None:
-        pool = Pool(folder)
+        pool = Pool(folder, self.settings)
         stores = await pool.form("a", "b", "c")
         await pool.leader()
         await body(next(store for store in stores if not store.leads()))
@@ -54,9 +62,9 @@ class TestFollowerOfThree(StoreSuite):
         assert not pool.fatal
 
 
-class TestLearner(StoreSuite):
+class TestLearner(OfThree):
     async def with_store(self, folder: Path, body: Body) -> None:
-        pool = Pool(folder)
+        pool = Pool(folder, self.settings)
         await pool.form("a", "b", "c")
         learner = await pool.start("l")
         await learner.reset_to_learner(POOL)
