@@ -72,7 +72,9 @@ class Gateway:
 
     def __init__(self, endpoints: Sequence[Endpoint], tls: ssl.SSLContext | None = None) -> None:
         self._endpoints = list(endpoints)
-        self._tls = tls
+        # left to asyncio, the machine's authorities would be read anew for each connection
+        secure = any(endpoint.secure for endpoint in endpoints)
+        self._tls = tls or (ssl.create_default_context() if secure else None)
         self._preferred = 0
         self._faults: dict[int, float] = {}  # endpoint -> when it last did badly
         self.watched = 0  # the endpoint of the last watch
@@ -149,7 +151,7 @@ class Gateway:
         try:
             async with asyncio.timeout(DIAL_TIMEOUT_S):
                 return await HttpConnection.open(
-                    endpoint.host, endpoint.port, (self._tls or True) if endpoint.secure else None
+                    endpoint.host, endpoint.port, self._tls if endpoint.secure else None
                 )
         except TimeoutError as error:
             raise NotSent(f"etcd {self._name(number)} does not answer") from error
