@@ -426,8 +426,9 @@ def certificates(folder: Path) -> dict[str, Path]:
     made["extensions"].write_text(
         "subjectAltName=DNS:localhost\nextendedKeyUsage=serverAuth,clientAuth\n"
     )
-    words = "req -x509 -newkey rsa:2048 -nodes -days 1 -subj /CN=ca -keyout {ca-key} -out {ca}"
-    more = "req -newkey rsa:2048 -nodes -subj /CN=etcd -keyout {key} -out {request}"
+    key = "-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes"
+    words = "req -x509 " + key + " -days 1 -subj /CN=ca -keyout {ca-key} -out {ca}"
+    more = "req " + key + " -subj /CN=etcd -keyout {key} -out {request}"
     sign = "x509 -req -in {request} -CA {ca} -CAkey {ca-key} -CAcreateserial -days 1 -extfile {extensions} -out {cert}"
     for command in (words, more, sign):
         subprocess.run(
