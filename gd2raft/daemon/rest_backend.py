@@ -307,8 +307,8 @@ class DaemonApi:
         if result.outcome != "done":
             raise Moved("it was changed by another request meanwhile", hint="try again", http=409)
 
-    async def volume_size(self, volume: model.Volume) -> SizeInfo:
-        return volume_size(self.view(), volume, dict(await self.brick_facts(volume)))
+    def volume_size(self, volume: model.Volume, facts: Mapping[str, BrickFacts]) -> SizeInfo:
+        return volume_size(self.view(), volume, dict(facts))
 
     async def client_certificate(
         self, name: str, authority: Authority

@@ -262,7 +262,7 @@ class Api(Protocol):
         """
         ...
 
-    async def volume_size(self, volume: model.Volume) -> SizeInfo:
+    def volume_size(self, volume: model.Volume, facts: Mapping[str, BrickFacts]) -> SizeInfo:
         """What a client would see with df; zeros when that can't be known. Never raises."""
         ...
 

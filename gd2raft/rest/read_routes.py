@@ -97,7 +97,7 @@ async def get_status(call: Call) -> Reply:
     volume = lookup.started_volume(view, call.fields["volume"])
     info = schemas.volume_info(view, volume)
     facts = await call.api.brick_facts(volume)
-    size = await call.api.volume_size(volume)
+    size = call.api.volume_size(volume, facts)
     return Reply(
         body=schemas.VolumeStatus(info=info, online=schemas.serves(volume, facts), size=size)
     )

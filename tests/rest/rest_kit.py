@@ -274,7 +274,7 @@ class MemoryApi:
         self.asked.append((ask, dict(arguments), list(peers)))
         return {p: self.answers.get(p, Answered(error="the peer is down")) for p in peers}
 
-    async def volume_size(self, volume: model.Volume) -> SizeInfo:
+    def volume_size(self, volume: model.Volume, facts: Mapping[str, BrickFacts]) -> SizeInfo:
         return SizeInfo(capacity=100, used=40, free=60)
 
     def describe(self, volume: model.Volume) -> Mapping[str, Any]:
