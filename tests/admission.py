@@ -20,8 +20,9 @@ CORES = os.cpu_count() or 1
 RUNNABLE_MAX = float(os.environ.get("RM", 2)) * CORES
 """Threads, on average over LOOKS."""
 LOOKS, LOOK_EVERY_S = 10, 0.03
-WAIT_S_MAX = float(os.environ.get("WM", 5))
-"""Of the worker whose turn it is: the load may be somebody else's."""
+WAIT_S_MAX = 30.0
+NEVER_WAIT = float(os.environ.get("NW", 2)) * CORES
+"""So many workers, and the others not for ever: the load may be somebody else's."""
 ADMITTED = pytest.StashKey[str]()
 
 
@@ -29,8 +30,8 @@ ADMITTED = pytest.StashKey[str]()
 def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object]:
     """A group (conftest.py) waits once: its fixtures run meanwhile."""
     config, group = item.config, item.nodeid.rpartition("@")[2]
-    crowded = config.workerinput["workercount"] > CORES  # type: ignore[attr-defined]
-    if crowded and item.get_closest_marker("real") and config.stash.get(ADMITTED, "") != group:
+    spare = int(config.workerinput["workerid"].removeprefix("gw")) >= NEVER_WAIT
+    if spare and item.get_closest_marker("real") and config.stash.get(ADMITTED, "") != group:
         wait_for_cores(Path(config.option.basetemp).parent)
         config.stash[ADMITTED] = group
     return (yield)
@@ -38,11 +39,11 @@ def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object
 
 def wait_for_cores(queue: Path) -> None:
     """One worker at a time, so that each sees the load of the one before. `queue`: their folder."""
+    deadline = time.monotonic() + WAIT_S_MAX
     descriptor = os.open(queue, os.O_RDONLY)
     try:
         fcntl.flock(descriptor, fcntl.LOCK_EX)
-        deadline = time.monotonic() + WAIT_S_MAX
-        while _runnable() > RUNNABLE_MAX and time.monotonic() < deadline:
+        while time.monotonic() < deadline and _runnable() > RUNNABLE_MAX:
             pass
     finally:
         os.close(descriptor)

@@ -13,6 +13,7 @@ INTERRUPTED, BROKEN_PIPE = 130, 141
 CODES = {404: NOT_FOUND, 409: CONFLICT, 412: CONFLICT, 503: NO_QUORUM, 504: OUTCOME_UNKNOWN}
 FIELD_CHARS_MAX = 2000
 OTHERS_MAX = 10
+OLDER_DAEMON = "that daemon is older than this gd2, or lacks the package of this command: restart it if it was upgraded, or ask another peer (--endpoints)"
 
 Lines = Sequence[tuple[str, str]]
 
@@ -86,9 +87,8 @@ def of_answer(
         )
     message = "; ".join(_text(item.get("message")) or f"HTTP {status}" for item in items)
     exit_with = exit_code(status, _field(items, "code"), write)
-    return Problem(
-        message, exit_code=exit_with, hint=_field(items, "hint"), lines=_details(items), trail=trail
-    )
+    hint = OLDER_DAEMON if _field(items, "code") == "no-such-route" else _field(items, "hint")
+    return Problem(message, exit_code=exit_with, hint=hint, lines=_details(items), trail=trail)
 
 
 def exit_code(status: int, code: str, write: bool) -> int:

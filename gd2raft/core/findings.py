@@ -130,7 +130,7 @@ CODES = (
         "CLIENT_CUT_OFF",
         Severity.WARNING,
         "a client has mounted a volume, and is not connected to a brick that runs: it writes fewer "
-        "copies, or misses files",
+        "copies, or misses files. Mounts on the peers' own machines are not looked at",
         "on the client, make the name resolve; open or forward port 24007 and the brick's port; see that auth.allow and TLS let it in. It connects by itself, unless auth.allow has ended its mount",
         "gd2 volume status {volume} clients",
     ),

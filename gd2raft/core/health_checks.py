@@ -14,6 +14,7 @@ import msgspec
 from gd2raft.core import (
     devices,
     exposure,
+    features,
     jobs,
     model,
     takeover,
@@ -267,7 +268,7 @@ def _of_security(view: model.View) -> Iterator[Finding]:
         yield Finding("CLIENT_KEYS_OLD", what, About.POOL, do=do if renewing else "")
     if what := exposure.restored(view):
         yield Finding("KEYS_RESTORED", what, About.POOL)
-    if plain_http(view) == "on":
+    if plain_http(view) == "on" and features.enabled(view, "peer-tls"):  # 0.1.0 has no HTTPS
         yield Finding("PLAIN_HTTP", "REST is open without TLS to the whole network", About.POOL)
 
 

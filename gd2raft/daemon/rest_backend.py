@@ -49,7 +49,7 @@ from gd2raft.peers.store_backend import etcd_notices, snapshot_command
 from gd2raft.peers.token_join import TokenJoin
 from gd2raft.process import installed
 from gd2raft.replication.null_log import NoLog
-from gd2raft.rest.backend import Compacted, RequestContext, SizeInfo, Watch
+from gd2raft.rest.backend import BrickFacts, Compacted, RequestContext, SizeInfo, Watch
 from gd2raft.store.interface import Compacted as StoreCompacted
 from gd2raft.store.interface import NoQuorum, StoreError
 from gd2raft.store.interface import OutcomeUnknown as StoreOutcomeUnknown

@@ -38,6 +38,11 @@ def test_each_refusal_has_its_exit_code_and_keeps_the_hint_and_request_id(
     assert peer.url in result.err
 
 
+def test_a_route_that_an_older_daemon_lacks_is_told_as_that(gd2, peer):
+    result = gd2("health", peers=peer)
+    assert result.code == 4 and "older than this gd2" in result.err
+
+
 def test_a_failed_step_is_shown_with_peer_step_and_cause(gd2, peer):
     fields = {
         "peer-id": "p-2",

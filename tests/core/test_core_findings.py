@@ -109,7 +109,12 @@ def test_an_arbiter_alone_has_no_data() -> None:
 
 
 def test_plain_http_for_the_whole_network_is_told_and_no_trouble() -> None:
-    (found,) = findings(pool(**{model.GLOBAL_OPTIONS: model.GlobalOptions()}), WELL)
+    def at_level(level: int) -> model.View:
+        cluster = model.Cluster(id="c", op_version=100000, feature_level=level)
+        return pool(**{model.GLOBAL_OPTIONS: model.GlobalOptions(), model.CLUSTER: cluster})
+
+    assert not [*findings(at_level(1), WELL)], "daemons of 0.1.0 can't follow the advice"
+    (found,) = findings(at_level(2), WELL)
     assert found.code == "PLAIN_HTTP" and BY_NAME[found.code].severity is Severity.INFO
 
 
