@@ -1,7 +1,7 @@
 """Elections: who may ask for votes, who gets one, and whether a leader is there (Raft, 5.2 and 5.4.1;
 thesis, 3.4, 4.2.3, 6.4 and 9.6). Pure.
 
-The kernel counts votes and changes roles. Here is what stands between it and the network:
+The kernel grants and counts votes, and changes roles. Between it and the network stands this:
 
 * A follower that has heard no leader for a random time first asks whether it would be elected
   (pre-vote, thesis 9.6). Terms grow only when a majority says yes. So a peer that was cut off
@@ -235,7 +235,11 @@ class Election:
             self._outbox.send_when_durable(peer, vote)
 
     def on_vote(self, peer: str, message: m.Vote, now: float) -> None:
-        """The kernel looks at the candidate's log, and whether this term's vote is still ours."""
+        """Rules V1 to V3. The kernel decides (SyncObj.__onMessageReceived, "request_vote").
+
+        It adopts a higher term, and grants the vote if it has given none in this term and the
+        candidate's last entry has a higher term than ours, or the same term and no lower index.
+        """
         if message.term < self._kernel.term:
             self._outbox.send(peer, m.Stale(self._kernel.term))
             return

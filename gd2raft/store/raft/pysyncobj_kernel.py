@@ -1,5 +1,7 @@
-"""PySyncObj 0.3.17, reduced to what it is good at: elections, log matching, the commit rule. The
-only file that knows it.
+"""PySyncObj 0.3.17, reduced to a few rules of Raft's figure 2. The only file that knows it.
+
+It changes terms and roles, grants and counts votes, cuts and extends the log where raft_core.py has
+found it to differ, and counts a leader's copies. __init__.py names its function for each rule.
 
 One `Kernel` is one SyncObj without threads, sockets, files, timers or randomness of its own: it
 works on our `Log`, takes the time from its argument, and does something only when told: `receive`,
@@ -41,15 +43,16 @@ NEVER = 1e15
 
 _MINE = "_SyncObj__"
 """Prefix of the private names below. Each is touched because 0.3.17 has no other way:
-raftElectionDeadline  to start an election when the Raft core's pre-vote has succeeded
-raftLastApplied       it must start at our applied index; 1 is hard-coded
-raftState, raftLeader, setState  to step down when the disk is full or a majority is offline,
-in the same term
-raftCommitIndex       to go past an installed log snapshot
-otherNodes, raftNextIndex, raftMatchIndex, lastResponseTime  to follow the configuration of our own
-log (D12, D13)
-raftCurrentTerm, raftCommitIndex, raftLeader  to know them after each call: its own properties cost
-more than all that we ask of them
+
+    raftElectionDeadline              to start an election when the pre-vote has succeeded
+    raftLastApplied                   it must start at our applied index; 1 is hard-coded
+    raftState, raftLeader, setState   to step down in the same term, when the disk is full or a
+                                      majority is offline
+    raftCommitIndex                   to go past an installed log snapshot
+    otherNodes, raftNextIndex,        to follow the configuration of our own log (D12, D13)
+    raftMatchIndex, lastResponseTime
+    raftCurrentTerm, raftCommitIndex, to know them after each call: its own properties cost more
+    raftLeader                        than all that we ask of them
 """
 
 _Peer: Any = type(
@@ -225,8 +228,10 @@ class Kernel:
         commit: int,
         now: float,
     ) -> list[tuple[str, dict[str, Any]]]:
-        """An append_entries; without `prev` it does not look at its log (a
-        heartbeat).
+        """An append_entries: cut the log behind `prev` (index, term), and append `entries`.
+
+        It cuts whether they conflict or not, so they must begin at the first that we lack (rules A3
+        and A4). Without `prev` it does not look at its log (a heartbeat).
         """
         message: dict[str, Any] = {
             "type": "append_entries",
@@ -252,8 +257,9 @@ class Kernel:
         self.stirred = stirred or 2 * have >= self._others  # with ourselves more than half of all
 
     def tick(self, now: float) -> list[tuple[str, dict[str, Any]]]:
-        """Let it count acknowledgements and votes.
+        """Let it campaign or count acknowledgements (SyncObj._onTick).
 
+        A leader commits up to the highest entry of its own term that a majority has (rule L5).
         Time alone brings it nothing to do, so nothing is done when nothing has happened.
         """
         if not self.stirred:
