@@ -19,9 +19,8 @@ Lines = Sequence[tuple[str, str]]
 
 
 class Problem(Exception):
-    """`lines` and, after the hint, `trail`:
-
-    (label, text) in the order in which they are shown. `what`: the command, once it is known.
+    """`lines` and, after the hint, `trail` are (label, text), in the order in which they are shown.
+    `what`: the command, once it is known.
     """
 
     what = ""

@@ -28,10 +28,8 @@ class WordError(Exception):
 
 
 class Word(NamedTuple):
-    """`takes`:
-
-    "" (a flag), "count", "count?" (or ALL), "text". `after`: a word that must stand before it.
-    `flag_only`: known as --NAME only.
+    """`takes`: "" (a flag), "count", "count?" (or ALL), "text". `after`: a word that must stand
+    before it. `flag_only`: known as --NAME only.
     """
 
     name: str

@@ -36,9 +36,10 @@ def pairs(options: dict[str, str]) -> tuple[str, ...]:
 
 
 def hooked(view: View, plan: Plan) -> Plan:
-    """The plan as it is run:
+    """The plan as it is run.
 
-    `Plan.hook` reduced to peers that have scripts, and a step for those with scripts to run before.
+    `Plan.hook` is reduced to peers that have scripts, and a step is added for those with scripts to
+    run before.
     """
     if (hook := plan.hook) is None:
         return plan

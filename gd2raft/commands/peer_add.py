@@ -70,10 +70,8 @@ class FoundPeer(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class PeerAdd(Request, frozen=True, kw_only=True):
-    """`addresses`:
-
-    HOST or HOST:PORT, tried in turn. `found` is filled in by the daemon that took the request.
-    `invitation`: id of the one that the peer joins with, which is used up by it.
+    """`addresses`: HOST or HOST:PORT, tried in turn. `found` is filled in by the daemon that took
+    the request. `invitation`: id of the one that the peer joins with, which is used up by it.
     """
 
     addresses: list[str]

@@ -98,7 +98,7 @@ def encoded(value: Bound) -> str:
 def limit_roots(
     view: View, volume: model.Volume, bricks: list[model.Brick]
 ) -> tuple[plan.Barrier, ...]:
-    """Steps for new bricks:
+    """Steps for new bricks.
 
     DHT copies limits to them with each directory, except that of the root, which is there already
     (seen).

@@ -15,10 +15,8 @@ HOW = {"": jobs.How.PLAIN, "fix-layout": jobs.How.FIX_LAYOUT, "force": jobs.How.
 
 
 class RebalanceStart(Request, frozen=True, kw_only=True):
-    """`option`:
-
-    "", "fix-layout" (files stay where they are), or "force" (files move also to bricks with less
-    free space).
+    """`option`: "", "fix-layout" (files stay where they are), or "force" (files move also to bricks
+    with less free space).
     """
 
     volume: str

@@ -1,7 +1,5 @@
-"""volume create:
-
-GlusterD2's request (subvols, or a size for which bricks are placed), glusterd's words as data
-(bricks, replica, ...) too.
+"""volume create: GlusterD2's request (subvols, or a size for which bricks are placed), and
+glusterd's words as data (bricks, replica, ...) too.
 """
 
 from __future__ import annotations

@@ -22,6 +22,7 @@ Keys:
     devices/ID                  core.devices.Device; guard key: devices
     space/DEVICE-ID/BRICK-ID    core.devices.Space; guard key: space/DEVICE-ID
     events/KEY                  core.events.Event
+
 A guard key is touched by every change under its prefix, so that "nothing under this prefix changed"
 can be expected.
 """

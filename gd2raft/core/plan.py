@@ -198,9 +198,9 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Ids(msgspec.Struct, frozen=True):
-    """Randomness and time are arguments:
+    """Randomness and time are arguments.
 
-    `uuid()` gives a new one, `now` is the initiator's clock in epoch seconds.
+    `uuid()` gives a new id, `now` is the initiator's clock in epoch seconds.
     """
 
     uuid: Callable[[], str]

@@ -60,10 +60,8 @@ class _Answer(msgspec.Struct, frozen=True):
 
 
 class Hooks:
-    """`folder`:
-
-    HOOKSDIR. `state`: the daemon's folder, the scripts' --gd-workdir. `on_change`: `names` has
-    changed.
+    """`folder`: HOOKSDIR. `state`: the daemon's folder, the scripts' --gd-workdir. `on_change`:
+    `names` has changed.
     """
 
     def __init__(

@@ -26,10 +26,7 @@ Voters are dialled at least once a second meanwhile, so a duplicate is refused a
 
 
 class DuplicateIdentity:
-    """`known`:
-
-    (hello, where from) of the open connections of a peer; `own`: this daemon's hello.
-    """
+    """`known`: (hello, where from) of the open connections of a peer; `own`: this daemon's hello."""
 
     def __init__(
         self, own: Callable[[], HelloInfo], known: Callable[[str], Iterable[tuple[HelloInfo, str]]]

@@ -40,9 +40,8 @@ DRAIN = "exec 3<&0; cat <&3 &"
 
 
 class Scripts:
-    """`folder`:
-
-    HOOKSDIR/1; an operation's scripts are in `folder`/NAME, where NAME is start/pre or the like.
+    """`folder`: HOOKSDIR/1; an operation's scripts are in `folder`/NAME, where NAME is start/pre or
+    the like.
     """
 
     def __init__(self, folder: Path, log: Log) -> None:

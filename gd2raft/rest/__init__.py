@@ -1,5 +1,4 @@
-"""REST /v1:
+"""REST /v1: GlusterD2's routes and shapes over HTTP.
 
-GlusterD2's routes and shapes over HTTP. It knows commands and records; the rest of the daemon is
-handed in as an Api (backend.py).
+It knows commands and records; the rest of the daemon is handed in as an Api (backend.py).
 """

@@ -24,10 +24,8 @@ ROUTES = Routes()
 
 
 class DeviceBrick(schemas.Shape, frozen=True, kw_only=True):
-    """Bytes:
-
-    `size` of its file system, `taken` of the device. `leaving`: gone from its volume, not yet from
-    the disk.
+    """In bytes: `size` of its file system, `taken` of the device. `leaving`: gone from its volume,
+    not yet from the disk.
     """
 
     id: str

@@ -93,12 +93,18 @@ PAGED = (*READ, LIMIT, CURSOR)
 class Endpoint(msgspec.Struct, frozen=True, kw_only=True):
     """A route.
 
-    `public`: no token needed. `reply`: type of the body (None: no body), `request`: of the JSON
-    body without `not_in_body`. `path_values`: path field -> all that may stand there, for the
-    description. `statuses`: other statuses of success, with the same body. `media`: content type of
-    a body that isn't JSON. `etag`: whether the reply has one. `if_match`: path field whose thing
-    If-Match is about. `command`: it changes the state by this command. `errors`: statuses besides
-    those that every route has. `role`: what it takes, see `least_role`; `scope`: see core.users.
+    public       no token needed
+    reply        type of the body (None: no body)
+    request      type of the JSON body, without `not_in_body`
+    path_values  path field -> all that may stand there, for the description
+    statuses     other statuses of success, with the same body
+    media        content type of a body that isn't JSON
+    etag         whether the reply has one
+    if_match     path field whose thing If-Match is about
+    command      it changes the state by this command
+    errors       statuses besides those that every route has
+    role         what it takes, see `least_role`
+    scope        see core.users
     """
 
     name: str

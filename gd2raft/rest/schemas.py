@@ -1,6 +1,6 @@
-"""The bodies of replies:
+"""The bodies of replies: GlusterD2's shapes, made from our records.
 
-GlusterD2's shapes, made from our records. Secrets of a volume never get in here.
+Secrets of a volume never get in here.
 """
 
 from __future__ import annotations
@@ -40,10 +40,8 @@ class EndpointInfo(Shape, frozen=True, kw_only=True):
 
 
 class ErrorItem(Shape, frozen=True, kw_only=True):
-    """`code`:
-
-    GlusterD2's, 1 or 2 (a step failed). `fields`: strings; `code` in them is our stable word,
-    `hint` what to do.
+    """`code`: GlusterD2's, 1 or 2 (a step failed). `fields`: strings; `code` in them is our stable
+    word, `hint` what to do.
     """
 
     code: int

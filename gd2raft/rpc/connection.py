@@ -5,6 +5,7 @@ Rules that keep a slow or dead other end from hurting us:
 * calls and replies wait, within their deadline, while more than send_pause_bytes are unsent;
 * notifications are dropped (the caller is told) rather than to queue more than notify_bytes_max;
 * more than send_bytes_max unsent, or dead_after_s of silence, and the connection is given up.
+
 This file must not know the handshake, or what any method means.
 """
 

@@ -199,10 +199,8 @@ class StepMessage(Message, frozen=True, array_like=True):
 
 
 class StepReply(Message, frozen=True, array_like=True):
-    """`facts`:
-
-    JSON. `error` "" when it did what it should. `away`: what it is to undo is on a disk that is
-    away.
+    """`facts`: JSON. `error` "" when it did what it should. `away`: what it is to undo is on a disk
+    that is away.
     """
 
     facts: Payload

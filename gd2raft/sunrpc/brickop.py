@@ -70,7 +70,7 @@ class BrickOpClient:
     async def call(
         self, op: BrickOp, name: str = "", values: Mapping[str, str | bytes] | None = None
     ) -> BrickOpReply:
-        """Any operation:
+        """Any operation.
 
         `name` is the brick's path (its top xlator) or empty, `values` the input dict.
         """

@@ -80,9 +80,9 @@ def crawls_of(output: Mapping[str, str], brick: str) -> list[dict[str, str]]:
 
 
 async def launch(here: Here, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
-    """Begin to heal:
+    """Begin to heal.
 
-    `type` index or full; `sets`: peer id -> numbers of the sets that this peer's daemon cares for.
+    `type`: index or full. `sets`: peer id -> numbers of the sets that this peer's daemon cares for.
     """
     numbers = [int(n) for n in arguments["sets"].get(here.peer_id, ())]
     if not numbers:

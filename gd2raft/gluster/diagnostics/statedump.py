@@ -22,9 +22,9 @@ OPTIONS_READ_S = 1.0
 
 
 async def dump(here: Here, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
-    """{"dumps": [{key, pid}], "folder": where}:
+    """Returns {"dumps": [{key, pid}], "folder": where}.
 
-    `what`: any of bricks, shd, quotad; `sections`: some parts of the state, none for all.
+    `what`: any of bricks, shd, quotad. `sections`: some parts of the state, none for all.
     """
     sections = [str(s) for s in arguments.get("sections", ())]
     folder = volume.options.get(PATH_OPTION) or FOLDER

@@ -1,6 +1,6 @@
-"""heketi's way to answer:
+"""heketi's way to answer: JSON with a newline at its end; errors as a line of text.
 
-JSON with a newline at its end; errors as a line of text. It must not know what is asked.
+It must not know what is asked.
 """
 
 from __future__ import annotations

@@ -29,7 +29,7 @@ ERRORS = (
 
 
 class Made(msgspec.Struct, frozen=True):
-    """What zcbor made:
+    """What zcbor made.
 
     `given` is the digest of its version and input, `files` the digests of what it wrote.
     """
@@ -237,9 +237,8 @@ def _set_default(
 
 
 def _roots(count: int, power: float) -> list[int]:
-    """The first 32 bits of the fractional parts of the roots of the first primes:
-
-    SHA-256's constants (FIPS 180-4, 4.2.2 and 5.3.3).
+    """SHA-256's constants (FIPS 180-4, 4.2.2 and 5.3.3): the first 32 bits of the fractional parts
+    of the roots of the first primes.
     """
     primes = [n for n in range(2, 320) if all(n % d for d in range(2, n))][:count]
     return [_root(prime, round(1 / power)) & 0xFFFFFFFF for prime in primes]

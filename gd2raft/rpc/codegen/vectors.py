@@ -1,12 +1,12 @@
 """Golden vectors: for every message and frame its bytes at its smallest, as it usually is, and at
 its limits, the same on every run.
 
-    minimal   nothing in it                              older    minimal, without the fields that
-    have a default
-    typical   something in every field                   newer    typical, and one field more, of a
-    later version
+    minimal   nothing in it
+    typical   something in every field
     limits    every integer, text and byte string at its largest, every list with its most items
-    (which are minimal)
+              (which are minimal)
+    older     minimal, without the fields that have a default
+    newer     typical, and one field more, of a later version
 
 `older` and `newer` are for receivers: they read them as `minimal` and `typical`. A line is a name,
 a kind and hex, in which `{65536x61}` stands for the byte 61, so many times. This file must not know

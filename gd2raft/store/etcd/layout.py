@@ -2,13 +2,13 @@
 
     <prefix>/<pool>/state/data/<key>         what the Store holds, key by key
     <prefix>/<pool>/state/head               touched by every commit: its mod_revision is the
-    Store's revision
+                                             Store's revision
     <prefix>/<pool>/state/leader             who leads: a peer's id, held by a lease; its
-    create_revision is the term
+                                             create_revision is the term
     <prefix>/<pool>/session/<id>             an open session: up to which sequence its answers are
-    forgotten
+                                             forgotten
     <prefix>/<pool>/answer/<id>/<sequence>   this commit of the session has happened, at the key's
-    mod_revision
+                                             mod_revision
 
 Every peer watches what is below state/; sessions and answers concern only the one that wrote them,
 and go with its lease.

@@ -116,9 +116,8 @@ def decode(data: bytes, kind: type[T]) -> T:
 
 
 def compare(key: bytes, target: str, value: int | bytes, result: str = "EQUAL") -> dict[str, Any]:
-    """`target`:
-
-    MOD, CREATE or VALUE; holds when (target of key) is `result` (EQUAL, LESS, GREATER) `value`.
+    """`target`: MOD, CREATE or VALUE; holds when (target of key) is `result` (EQUAL, LESS, GREATER)
+    `value`.
     """
     field = {"MOD": "mod_revision", "CREATE": "create_revision", "VALUE": "value"}[target]
     return {"key": key, "target": target, "result": result, field: value}

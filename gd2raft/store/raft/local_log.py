@@ -133,10 +133,7 @@ class LocalLog:
         return self.log.after(index, bytes_max, self.state_machine.applied[0])
 
     async def snapshot_for_learner(self) -> tuple[bytes, AsyncIterator[bytes]]:
-        """The log snapshot:
-
-        (its meta as bytes, chunks). entries_after(its index) goes on from it.
-        """
+        """The log snapshot: (its meta as bytes, chunks). entries_after(its index) goes on from it."""
         index, term, data = await self.read_snapshot()
         return msgspec.msgpack.encode((self.pool, index, term, len(data))), _chunks(data)
 

@@ -27,9 +27,9 @@ inside.
 
 
 class Entry(NamedTuple):
-    """(command, index, term) in the order that the kernel wants. command:
+    """(command, index, term), in the order that the kernel wants.
 
-    KERNEL_PREFIX, kind, payload.
+    `command`: KERNEL_PREFIX, kind, payload.
     """
 
     command: bytes

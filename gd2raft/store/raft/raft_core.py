@@ -235,9 +235,9 @@ class RaftCore:
         self._settle(now)
 
     def propose(self, command: bytes, now: float) -> tuple[int, int]:
-        """Append an entry:
+        """Append an entry, and return its (index, term). Only while can_propose.
 
-        (index, term). Only while can_propose. The shell calls flush() after the last of a bunch.
+        The shell calls flush() after the last of a bunch.
         """
         self.kernel.propose(command, now)
         return self.log.last_index, self.log.last_term

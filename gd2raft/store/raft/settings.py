@@ -9,28 +9,27 @@ class Settings(msgspec.Struct, frozen=True):
     """Defaults suit a local network and a machine that may be busy; tests shorten the times.
 
     heartbeat_s             leader to voters; at rest this is all the traffic there is
-    election_min_s, _max_s  a follower that hears nothing for a random time between asks for a
-    pre-vote
+    election_min_s, _max_s  a follower that hears nothing for a random time between these asks for
+                            a pre-vote
     leader_wait_s           how long a commit waits for a leader while a quorum is online
     batch_*                 one log entry carries at most so much
     window_*                how much may be on its way to one voter before it has answered
-    compact_*               the log is compacted past once to twice either limit: each peer at an
-    entry of its own;
-                            `keep_entries` stay for followers that lag a little. Of a small state
-                            past `compact_entries_least` and as many entries
-                            as the state has items: writing it costs less than applying them again
-                            at the next start
+    compact_*               the log is compacted past once to twice either limit, each peer at an
+                            entry of its own. With a small state, past `compact_entries_least` and
+                            as many entries as the state has items: writing it costs less than
+                            applying them again at the next start
+    keep_*                  so much stays after a compaction, for followers that lag a little
     learner_keep_*          so much of its log a learner has in memory, for followers that lag a
-    little; up to twice that, since it lets go of many at once
+                            little; up to twice that, since it lets go of many at once
     events_*                what a watch can resume from
     commits_max             commits of this peer in flight
-    commit_notice_s              while commits follow each other closely, the other voters learn what is
-    committed with the next entries, or after so
-                            long; else at once, and where somebody waits for it
+    commit_notice_s         while commits follow each other closely, the other voters learn what is
+                            committed with the next entries, or after so long; else at once, and
+                            where somebody waits for it
     spare_delay_s           while they follow very closely, voters that no majority needs get
                             their entries so often
     learner_write_s         a learner's log is written after so long, or up to twice that, and not
-    fsynced (its acknowledgement counts for nothing)
+                            fsynced (its acknowledgement counts for nothing)
     """
 
     heartbeat_s: float = 0.2

@@ -49,9 +49,12 @@ logger = logging.getLogger(__name__)
 class Voter:
     """See the module's docstring.
 
-    send(peer, bytes); on_progress() after anything may have changed; read_snapshot() -> (index,
-    term, bytes); install(Install) -> whether it was installed; on_fatal(error); on_forgetful(peer,
-    had, has): see Links.
+    send(peer, bytes)
+    on_progress()                  after anything may have changed
+    read_snapshot()                -> (index, term, bytes)
+    install(Install)               -> whether it was installed
+    on_fatal(error)
+    on_forgetful(peer, had, has)   see Links
     """
 
     def __init__(
