@@ -192,8 +192,9 @@ def pytest_runtest_protocol(item: pytest.Item, nextitem: pytest.Item | None) -> 
 def _cause(report: pytest.TestReport) -> str:
     """The end of the traceback, and the last elections and warnings in each daemon's log."""
     lines = [report.longreprtext[-1500:]]
+    elections = "event='(?:role, leader, term or voters changed|raft)'"  # "raft": released daemons
     for title, log in report.sections:
-        lines += [title, *re.findall(r".*(?:event='raft'|level='(?:warning|error)').*", log)[-8:]]
+        lines += [title, *re.findall(rf".*(?:{elections}|level='(?:warning|error)').*", log)[-8:]]
     return "\n".join(lines)
 
 

@@ -71,7 +71,9 @@ class Daemon:
         self._supervisor.say("READY=1")
         self._spawn(self._supervisor.ping())
         identity = self.pool.identity
-        log.info("ready", peer=identity.peer_id, pool=identity.pool_id, version=__version__)
+        log.info(
+            "the daemon is ready", peer=identity.peer_id, pool=identity.pool_id, version=__version__
+        )
         await self._stop.wait()
         self._supervisor.say("STOPPING=1")
         await self._close()
@@ -131,7 +133,7 @@ class Daemon:
         self._spawn(parts.recovery_notifier.run())
 
     def _stop_at_signal(self, number: signal.Signals) -> None:
-        log.info("stopping", signal=number.name)
+        log.info("the daemon shuts down on a signal", signal=number.name)
         self.stop()
 
     async def _unless_it_runs_twice(self, parts: Parts) -> None:

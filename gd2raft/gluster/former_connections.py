@@ -122,7 +122,10 @@ class FormerConnections:
         try:
             await asyncio.to_thread(write_durably, self._file, msgspec.json.encode(self._done))
         except OSError as error:
-            log.warning("void connections are looked for again at the next start", why=str(error))
+            log.warning(
+                "connections of former peers and revoked clients are checked again at the next start",
+                why=str(error),
+            )
 
     async def _reject_once(self, volume: model.Volume, addresses: set[str]) -> bool:
         """Whether all bricks have heard of it."""

@@ -125,7 +125,11 @@ class Hooks:
                 seen = self._times()
                 if found != self.names:
                     self.names = found
-                    log.info("hook scripts", folder=str(self._scripts.folder), found=list(found))
+                    log.info(
+                        "the installed hook scripts changed",
+                        folder=str(self._scripts.folder),
+                        found=list(found),
+                    )
                     self._on_change()
                 await self._until_look(LOOK_WATCHED_S if told else LOOK_EVERY_S, seen)
         finally:

@@ -89,10 +89,10 @@ class ServerQuorum(Worker):
             self._standing = standing
             tell = log.warning if standing is Standing.LOST else log.info
             tell(
-                "server quorum",
+                "server quorum changed",
                 standing=standing.value,
                 peers=len(members),
-                online_only=live,
+                online=live,
                 needed=least,
             )
         return standing

@@ -96,7 +96,7 @@ class Delivery(Worker):
         try:
             await store.commit(commit, timeout_s=COMMIT_S)
         except StoreError as error:
-            log.info("old events are kept for now", why=str(error))
+            log.info("old events can't be deleted yet", why=str(error))
 
 
 def _expect(item: Versioned | None, webhook: Webhook) -> Expect:
@@ -106,7 +106,9 @@ def _expect(item: Versioned | None, webhook: Webhook) -> Expect:
 async def back_off(webhook: Webhook, error: NotTaken, pause_s: float) -> float:
     """Say why, and wait: the pause for the next time."""
     url = webhooks.without_secrets(webhook.url)
-    log.warning("a webhook takes no events", url=url, why=str(error), again_s=pause_s)
+    log.warning(
+        "delivery to a webhook failed, trying again", url=url, why=str(error), again_s=pause_s
+    )
     await asyncio.sleep(pause_s)
     return min(2 * pause_s, RETRY_S_MAX)
 
@@ -177,4 +179,4 @@ class _Receiver(Worker):
                 Commit((expect,), (Put(key, model.dump(reached)),)), timeout_s=COMMIT_S
             )
         except StoreError as error:
-            log.info("how far a webhook has got is not kept yet", why=str(error))
+            log.info("a webhook's delivery position can't be stored yet", why=str(error))

@@ -172,4 +172,4 @@ class GlusterEvents(Worker, asyncio.DatagramProtocol):
         return host in self._known
 
     def error_received(self, exc: Exception) -> None:
-        log.debug("events of GlusterFS", why=str(exc))
+        log.debug("receiving an event from GlusterFS failed", why=str(exc))

@@ -333,7 +333,8 @@ class Member:
                 self.online_peers.take_over(status.voters, loop_time())
                 self.followers.exit_check.suspect(self.online_peers.told_leader)
             log.info(
-                "raft" if self.replicates else "etcd",
+                "role, leader, term or voters changed",
+                store="raft" if self.replicates else "etcd",
                 role=status.role,
                 leader=status.leader,
                 term=status.term,

@@ -117,7 +117,9 @@ async def tell(state: Path, store: Store, peer_id: str) -> None:
         own = await asyncio.to_thread(_records, state)
         try:
             await store.commit(await _arrival(store, peer_id, own), timeout_s=TELL_S)
-            log.info("this peer is gd2raft's", glusterds_left=len(found.glusterds) - 1)
+            log.info(
+                "this peer was taken over from glusterd", glusterds_left=len(found.glusterds) - 1
+            )
         except StoreError as error:
             log.info("the pool doesn't know yet that this peer came over", why=str(error))
             await asyncio.sleep(RETRY_S)

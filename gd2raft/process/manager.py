@@ -208,7 +208,13 @@ class ProcessManager:
         cause = (
             "not the process that should serve it" if supervisor else "not a process of this daemon"
         )
-        self._log.warning("sign-in refused", brick=brick_path, port=port, pid=pid, cause=cause)
+        self._log.warning(
+            "a brick's portmap sign-in was refused",
+            brick=brick_path,
+            port=port,
+            pid=pid,
+            cause=cause,
+        )
         return False
 
     def signed_out(self, brick_path: str) -> None:

@@ -343,7 +343,7 @@ class Supervisor:
         self._stopping = True
         self._touch()
         self._shared.log.info(
-            "process is ended", key=self.key, pid=handle.pid, wanted=self.wanted is not None
+            "stopping a process", key=self.key, pid=handle.pid, restart=self.wanted is not None
         )
         try:
             timing = self._shared.timing
@@ -355,13 +355,16 @@ class Supervisor:
             ):
                 if not handle.ended:
                     self._shared.log.info(
-                        "process signalled", key=self.key, pid=handle.pid, signal=number.name
+                        "sending a signal to a process",
+                        key=self.key,
+                        pid=handle.pid,
+                        signal=number.name,
                     )
                     handle.signal(number)
                     await self._until(lambda: handle.ended, patience_s)
             if not handle.ended:
                 self._last_error = f"pid {handle.pid} survives SIGKILL"
-                self._shared.log.error("process does not end", key=self.key, pid=handle.pid)
+                self._shared.log.error("a process survived SIGKILL", key=self.key, pid=handle.pid)
         finally:
             self._stopping = False
             self._touch()

@@ -316,7 +316,12 @@ class Follower(Worker):
             return False
         self._unknown_since = None
         self._held = True
-        log.info("following", upstream=self.upstream, entries=request.frames, index=index)
+        log.info(
+            "following an upstream peer",
+            upstream=self.upstream,
+            entries=request.frames,
+            index=index,
+        )
         votes = not request.frames
         await self._hold(connection, votes=votes)
         if connection.closed or self._guide.leads() or self._guide.votes() == votes:
@@ -343,7 +348,7 @@ class Follower(Worker):
         while not connection.closed:
             now = loop_time()
             if now - self._heard_at > SILENCE_MAX_S:
-                log.info("the upstream is silent", upstream=self.upstream)
+                log.info("the upstream peer does not answer", upstream=self.upstream)
                 connection.abort("the upstream is silent")  # it would not answer a goodbye
                 return
             if not votes and self._ignored(now):

@@ -118,7 +118,7 @@ class Procedures:
                 return encode_success(call.xid, await procedure.perform(self, connection, args))
         except Exception as error:  # whatever the backend does, this connection goes on
             self._log.error(
-                "request failed",
+                "a GlusterFS RPC request failed",
                 procedure=procedure.name,
                 cause=repr(error),
                 exc_info=True,
@@ -182,7 +182,7 @@ class Procedures:
             return m.portmap_result(-1, errno.EINVAL)
         if not self.backend.sign_in(connection.info, args.brick, args.port, args.pid):
             self._log.warning(
-                "sign-in refused",
+                "a brick's portmap sign-in was refused",
                 brick=printable(args.brick),
                 port=args.port,
                 pid=args.pid,

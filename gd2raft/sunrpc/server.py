@@ -93,14 +93,14 @@ class SunRpcServer:
             await self._converse(connection)
         except (RecordError, XdrError, ConnectionClosedError) as error:
             self._log.warning(
-                "connection closed",
+                "GlusterFS RPC connection closed after an error",
                 cause=str(error),
                 **connection.log_fields,
             )
             connection.abort()
         except OSError as error:
             self._log.debug(
-                "connection lost",
+                "GlusterFS RPC connection lost",
                 cause=str(error),
                 **connection.log_fields,
             )
@@ -126,7 +126,9 @@ class SunRpcServer:
             return None
         connection = Connection(info, reader, writer, self._limits, time.time())
         self._connections[info.id] = connection
-        self._log.debug("connected", **connection.log_fields, local=info.is_local)
+        self._log.debug(
+            "GlusterFS RPC connection opened", **connection.log_fields, local=info.is_local
+        )
         return connection
 
     def _has_room(self) -> bool:
@@ -164,7 +166,7 @@ class SunRpcServer:
             self.recent.closed.note(host, watch.group, time.time())
             if not connection.info.is_local:
                 self.recent.note_left(host, watch.group, came, time.time())
-        self._log.debug("disconnected", **connection.log_fields)
+        self._log.debug("GlusterFS RPC connection ended", **connection.log_fields)
         await connection.close()
 
     async def refresh(self, affected: Callable[[str], bool]) -> int:
@@ -203,7 +205,7 @@ class SunRpcServer:
             self.recent.refreshed.note(connection.info.peer_host, watch.group, time.time())
         except ConnectionClosedError as error:
             self._log.warning(
-                "connection closed",
+                "GlusterFS RPC connection closed after an error",
                 cause=str(error),
                 **connection.log_fields,
             )

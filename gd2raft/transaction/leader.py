@@ -314,7 +314,10 @@ class LeaderEngine:
                 # a peer that answers could not undo it: somebody has to look at that peer first
                 continue
             log.info(
-                "resuming", transaction=record.id, command=record.command, phase=record.phase.value
+                "resuming an interrupted transaction",
+                transaction=record.id,
+                command=record.command,
+                phase=record.phase.value,
             )
             self._driver.driven.add(record.id)
             self._spawn(f"resumed {record.id}", self._resume(record, item.modified))
@@ -348,7 +351,7 @@ class LeaderEngine:
             raise
         finally:
             self._driver.driven.discard(record.id)
-        log.info("resumed", transaction=record.id, outcome=finish.outcome)
+        log.info("a resumed transaction ended", transaction=record.id, outcome=finish.outcome)
         return Done(finish.revision, life.plan.result)
 
 

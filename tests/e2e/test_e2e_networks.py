@@ -103,7 +103,9 @@ def test_machines_with_ipv6_only_need_no_settings(make_pool: MakePool) -> None:
         assert done.returncode == 0, f"{words}: {done.stderr}"
         return done.stdout + done.stderr
 
-    until(lambda: all("event='ready'" in peer.log_tail() for peer in pool.peers), "they are up")
+    until(
+        lambda: all("the daemon is ready" in peer.log_tail() for peer in pool.peers), "they are up"
+    )
     gd2("peer", "probe", "node2")
     assert "[fd00::1]:24008" in gd2("peer", "list")
     bricks = [brick(peer, f"node{n}", "v") for n, peer in enumerate(pool.peers, 1)]
