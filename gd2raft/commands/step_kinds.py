@@ -313,7 +313,7 @@ HOLD_BRICK = StepKind(
     left="brick {path} may still be kept from running",
 )
 MARK_PENDING_HEAL = StepKind(
-    "brick.blame",
+    "brick.blame",  # its name on the wire: in AFR, a copy with a pending mark "blames" another
     MarkPendingHeal,
     undoable=True,
     timeout_s=60,

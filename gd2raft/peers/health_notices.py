@@ -30,6 +30,7 @@ ASK_S = 2.0
 ASKED_MAX = 32
 """At once, of peers that are not online: the others are asked the next time."""
 PEER_STRANGER = "PEER_STRANGER"
+"""The health code for a daemon of another pool that answers at an offline peer's address."""
 LOG_LOST = "LOG_LOST"
 
 Ask = Callable[[str, int, float], Awaitable[tuple[methods.AskReply, str]]]

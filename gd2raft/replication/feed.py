@@ -222,7 +222,7 @@ class Feed(Worker):
             self._next_part()
 
     def held_back(self) -> list[methods.FrameMessage]:
-        """For who is needed before that end.
+        """The log entries that are held back, for a peer that needs them before the command ends.
 
         Not when it is much: whoever lacks it can ask for it.
         """
@@ -463,4 +463,5 @@ class Encoded:
 
 
 def message_of(entries: Sequence[Entry]) -> methods.Frames:
-    return methods.Frames([methods.FrameMessage(f.command, f.index, f.term) for f in entries])
+    """Log entries as a message, in which they are called `frames`."""
+    return methods.Frames([methods.FrameMessage(e.command, e.index, e.term) for e in entries])

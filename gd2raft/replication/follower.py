@@ -316,13 +316,10 @@ class Follower(Worker):
             return False
         self._unknown_since = None
         self._held = True
+        votes = not request.frames  # a voter asks for no log entries
         log.info(
-            "following an upstream peer",
-            upstream=self.upstream,
-            entries=request.frames,
-            index=index,
+            "following an upstream peer", upstream=self.upstream, entries=not votes, index=index
         )
-        votes = not request.frames
         await self._hold(connection, votes=votes)
         if connection.closed or self._guide.leads() or self._guide.votes() == votes:
             return False

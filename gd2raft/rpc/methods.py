@@ -55,7 +55,7 @@ class FollowRequest(Message, frozen=True, array_like=True):
 
     `member_since`: index of an entry after which it has seen itself in the pool, 0 when it hasn't
     yet. Only a peer whose state is at least that new, and doesn't have the follower, can know that
-    it was removed. `runs`: it knows follow.run.
+    it was removed. `runs`: it knows follow.run. `frames`: it wants log entries.
     """
 
     index: Index
@@ -74,7 +74,10 @@ class FollowReply(Message, frozen=True, array_like=True):
 
 
 class FrameMessage(Message, frozen=True, array_like=True):
-    """A committed entry of the log, as the store keeps it."""
+    """A committed entry of the log, as the store keeps it.
+
+    Names on the wire say "frame" for a log entry; it is not a frame of the RPC (wire.py).
+    """
 
     command: Payload
     index: Index
@@ -82,7 +85,10 @@ class FrameMessage(Message, frozen=True, array_like=True):
 
 
 class Frames(Message, frozen=True, array_like=True):
-    """Committed entries of the log, in order."""
+    """Committed entries of the log, in order.
+
+    "Frames" is their name on the wire, see FrameMessage.
+    """
 
     frames: Annotated[list[FrameMessage], Meta(max_length=65_536)]
 

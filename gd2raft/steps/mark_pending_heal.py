@@ -1,5 +1,5 @@
-"""brick.blame: before an empty brick takes the place of another, the good copies are made to
-remember that it lacks everything.
+"""Mark a pending heal: before an empty brick takes the place of another, the good copies are made
+to remember that it lacks everything.
 
 AFR offers a way for this: an extended attribute set on the root of a mount whose client says that it
 replaces bricks. AFR then marks the root of every good copy, under its own locks, with "entries,
@@ -25,7 +25,7 @@ from gd2raft.steps.threads import in_thread
 DIRTY = "trusted.afr.dirty"
 REPLACED = "trusted.replace-brick"
 CLIENT_PID = -12
-"""What glusterfs calls a client that adds or replaces bricks:
+"""What glusterfs calls a client that adds or replaces bricks.
 
 AFR refuses REPLACED from any other (seen with 10.3).
 """
