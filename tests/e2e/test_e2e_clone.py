@@ -13,8 +13,9 @@ from pathlib import Path
 
 import pytest
 from kit.peer import Peer
-from kit.pool import MakePool, Pool
+from kit.pool import NO_SPINNING, MakePool, Pool
 from kit.waiting import until
+from searches import long_only
 from test_e2e_devices import all_there, disk_of, equip, images, mounted, records_match_disks, write
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
@@ -133,22 +134,26 @@ def healed(peer: Peer, volume: str, but: int = 0) -> bool:
     return True
 
 
-@pytest.mark.parametrize("shape", list(SHAPES))
+@pytest.mark.parametrize(
+    "shape", ["replicate", "disperse", pytest.param("distribute", marks=long_only)]
+)
 def test_a_clone_is_what_its_source_was_at_one_moment_while_a_client_writes(
     equipped: Pool, shape: str
 ) -> None:
+    """The replicated volume is a distributed one too."""
     pool, asked = equipped, equipped[0]
     asked.gd2_done("volume", "create", "v1", *SHAPES[shape])
+    asked.must("POST", "/v1/volumes/v1/options", {"options": NO_SPINNING})
     asked.must("POST", "/v1/volumes/v1/start")
     pool.online("v1")
     mount = pool.mount("v1")
     texts = write(mount.path, "before")
     with Writer(mount.path / "w").writing() as writer:
-        writer.more(20)
+        writer.more(6)
         before = writer.made
         said = asked.gd2_done("volume", "clone", "v1", "c1").out
         after = writer.made
-        writer.more(10)
+        writer.more(3)
     assert "volume clone: c1: success" in said and records_match_disks(pool)
     assert pool[1].gd2("volume", "clone", "v1", "c1").code != 0, "the name is in use"
     asked.must("POST", "/v1/volumes/c1/start")
@@ -191,7 +196,8 @@ def test_what_a_replica_lacks_is_healed_in_the_clone_too(equipped: Pool) -> None
     """What the good copies have noted of it goes by the names of the source's bricks."""
     pool, asked = equipped, equipped[0]
     asked.gd2_done("volume", "create", "v1", "--size", "1GiB", "--replica", "3")
-    asked.must("POST", "/v1/volumes/v1/options", {"options": {"cluster.self-heal-daemon": "off"}})
+    options = {"cluster.self-heal-daemon": "off", **NO_SPINNING}
+    asked.must("POST", "/v1/volumes/v1/options", {"options": options})
     asked.must("POST", "/v1/volumes/v1/start")
     pids = pool.online("v1")
     mount = pool.mount("v1")

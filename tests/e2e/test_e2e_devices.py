@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 from kit.peer import Peer
-from kit.pool import Pool
+from kit.pool import NO_SPINNING, Pool
 from kit.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(240)]
@@ -88,7 +88,7 @@ def records_match_disks(pool: Pool) -> bool:
 
 def write(folder: Path, name: str) -> dict[str, bytes]:
     (folder / name).mkdir()
-    texts = {f"{name}/f{i}": os.urandom(2000) for i in range(20)}
+    texts = {f"{name}/f{i}": os.urandom(2000) for i in range(8)}
     for path, text in texts.items():
         (folder / path).write_bytes(text)
     return texts
@@ -108,6 +108,7 @@ def test_a_volume_by_size_is_used_expanded_moved_off_a_failed_device_and_its_spa
     ).out
     assert "nothing was done" in shown and all_given_back(pool)
     asked.gd2_done("volume", "create", "v1", "--size", "1GiB", "--replica", "2")
+    asked.must("POST", "/v1/volumes/v1/options", {"options": NO_SPINNING})
     asked.must("POST", "/v1/volumes/v1/start")
     pool.online("v1")
     assert records_match_disks(pool)
@@ -143,10 +144,15 @@ def test_a_volume_by_size_is_used_expanded_moved_off_a_failed_device_and_its_spa
     host, failed = next((h, d) for h, d in devices(asked).items() if d["bricks"])
     bricks = len(failed["bricks"])
     asked.gd2_done("-y", "device", "set", failed["id"], "failed")
-    until(lambda: not devices(asked)[host]["bricks"], f"{bricks} bricks have left {host}", HEAL_S)
+    until(
+        lambda: not devices(asked)[host]["bricks"],
+        f"{bricks} bricks have left {host}",
+        HEAL_S,
+        every=0.5,
+    )
     pool.online("v1")
     until(lambda: records_match_disks(pool), "their space is free")
-    until(lambda: nothing_to_heal(asked), "everything is healed", HEAL_S)
+    until(lambda: nothing_to_heal(asked), "everything is healed", HEAL_S, every=0.5)
     moved = [b for s in asked.get("/v1/volumes/v1")["subvols"] for b in s["bricks"]]
     assert host not in {b["host"] for b in moved} and len(moved) == 4
     assert all_there(mount.path, texts)

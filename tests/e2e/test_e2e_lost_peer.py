@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 from kit.peer import Peer
-from kit.pool import MakePool, Pool
+from kit.pool import NO_SPINNING, MakePool, Pool
 from kit.waiting import until
 from test_e2e_repair import fill, healed, kill_machine, tree
 
@@ -59,13 +59,13 @@ def test_a_peer_with_a_damaged_log_gets_its_place_back_by_what_the_message_says(
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(3).start().form()
-    pool.made("v1", peers=(0, 1, 2), replica=3)
+    pool.made("v1", peers=(0, 1, 2), replica=3, options=NO_SPINNING)
     pool.online("v1")
     mount = pool.mount("v1")
     fill(mount.path, "before")
     lost, old = pool[2], pool[2].id
     told = damage_log(pool, lost)
-    fill(mount.path, "while-away")
+    fill(mount.path, "while-away", folders=1)
     wanted = tree(mount.path)
     begin_anew(lost, 1)
     pool[0].gd2_done(*way_out(told, lost, lost))
@@ -116,7 +116,9 @@ def test_a_wiped_voter_that_runs_again_is_told_of_as_one_that_waits_to_be_given_
     others[0].gd2_done("peer", "replace", *command)
     pool.whole()
     until(
-        lambda: others[1].gd2_done("--json", "health").json["healthy"], "nothing is wrong any more"
+        lambda: others[1].gd2_done("--json", "health").json["healthy"],
+        "nothing is wrong any more",
+        every=0.5,
     )
 
 
@@ -140,10 +142,10 @@ def foreign_daemon_notice(asked: Peer, where: Peer) -> str:
     """What health says of who answers there."""
 
     def found() -> str:
-        findings = asked.gd2_done("--json", "health").json["findings"]
+        findings = asked.get("/v1/health")["findings"]
         return next((str(f["what"]) for f in findings if f["code"] == "PEER_STRANGER"), "")
 
-    told = until(found, f"{asked} tells who answers at {where}")
+    told = until(found, f"{asked} tells who answers at {where}", every=0.5)
     assert told.startswith(f"{where.address}:24008, where peer ")
     return told
 

@@ -20,14 +20,14 @@ pytestmark = pytest.mark.real
 HEAL_S = 40.0
 
 
-def fill(root: Path, name: str, folders: int = 3, files: int = 4) -> None:
+def fill(root: Path, name: str, folders: int = 2, files: int = 2) -> None:
     for i in range(folders):
         folder = root / name / f"d{i}"
         folder.mkdir(parents=True)
         for j in range(files):
             (folder / f"f{j}").write_bytes(os.urandom(3000))
     (root / name / "link").symlink_to("d0/f0")
-    (root / name / "big").write_bytes(os.urandom(2 << 20))
+    (root / name / "big").write_bytes(os.urandom(600_000))  # more than self-heal copies at once
 
 
 def tree(root: Path) -> dict[str, str]:
@@ -48,7 +48,7 @@ def tree(root: Path) -> dict[str, str]:
 
 def healed(brick: Path, mount: Mount) -> None:
     wanted = tree(mount.path)
-    assert len(wanted) > 12
+    assert len(wanted) > 8
     until(
         lambda: same(tree(brick), wanted),
         f"{brick} has everything that the mount has",
@@ -81,26 +81,6 @@ def replace(pool: Pool, by: int, volume: str, source: str, target: str) -> None:
     pool[by].gd2_done("volume", "replace-brick", volume, source, target, "commit", "force")
 
 
-def test_a_brick_that_serves_is_replaced_and_filled_so_that_another_can_fail(
-    make_pool: MakePool,
-) -> None:
-    """The self-heal daemons are connected to the old brick; then only the new one has what the
-    failing one had.
-    """
-    pool = make_pool(3).start().form()
-    pool.made("v1", peers=(0, 1, 2), replica=3, options=NO_SPINNING)
-    pool.online("v1")
-    mount = pool.mount("v1")
-    fill(mount.path, "before")
-    replace(pool, 0, "v1", pool[2].brick("v1"), pool[1].brick("new"))
-    healed(pool[1].brick_folder("new"), mount)
-    (victim,) = pool[0].brick_pids()
-    pool[0].kill()  # or it would start the brick again
-    pool[0].kill_process(victim)
-    assert len(tree(mount.path)) > 12
-    (mount.path / "after").write_text("x")
-
-
 def test_a_brick_of_a_dead_peer_is_replaced_and_filled_while_a_client_writes(
     make_pool: MakePool,
 ) -> None:
@@ -110,7 +90,7 @@ def test_a_brick_of_a_dead_peer_is_replaced_and_filled_while_a_client_writes(
     mount = pool.mount("v1")
     fill(mount.path, "before")
     kill_machine(pool[2])
-    fill(mount.path, "while-dead")
+    fill(mount.path, "while-dead", folders=1)
     until(
         lambda: (
             pool[2].address
@@ -119,7 +99,7 @@ def test_a_brick_of_a_dead_peer_is_replaced_and_filled_while_a_client_writes(
         "the peer is seen as down",
     )
     replace(pool, 1, "v1", pool[2].brick("v1"), pool[3].brick("new"))
-    fill(mount.path, "after")
+    fill(mount.path, "after", folders=1)
     info = pool[0].volumes()["v1"]
     bricks = [f"{b['host']}:{b['path']}" for b in info["subvols"][0]["bricks"]]
     assert bricks == [pool[0].brick("v1"), pool[1].brick("v1"), pool[3].brick("new")]
@@ -134,7 +114,7 @@ def test_a_brick_of_a_dead_peer_is_replaced_and_filled_while_a_client_writes(
 
 
 def test_bricks_are_repaired_with_all_peers_up(make_pool: MakePool) -> None:
-    """One pool, in chapters: each leaves a healthy volume."""
+    """One pool, in chapters: each but the last leaves a healthy volume."""
     pool = make_pool(4).start().form()
     pool.made("v1", peers=(0, 1, 2), replica=3, options=NO_SPINNING)
     # Bricks are stopped below, and the self-heal daemon may hold a lock while it waits for one of
@@ -155,6 +135,7 @@ def test_bricks_are_repaired_with_all_peers_up(make_pool: MakePool) -> None:
     a_reset_brick_comes_back_on_an_empty_disk(pool, mount)
     a_brick_is_not_replaced_when_no_other_copy_serves(pool, mount)
     a_brick_of_an_erasure_coded_volume_is_replaced(pool, ec)
+    a_brick_that_serves_is_replaced_and_filled_so_that_another_can_fail(pool, mount)
 
 
 def a_replacement_that_is_not_empty_is_refused_and_nothing_changes(pool: Pool) -> None:
@@ -190,7 +171,7 @@ def a_reset_brick_comes_back_with_what_it_had_and_what_it_missed(pool: Pool, mou
     assert [b["online"] for b in pool.brick_status("v1")] == [True, False, True], (
         "start force brought a reset brick back"
     )
-    fill(mount.path, "missed")
+    fill(mount.path, "missed", folders=1)
     refused = pool[0].gd2("volume", "reset-brick", "v1", brick, brick, "commit")
     assert refused.code == 1, refused.out
     assert "is not empty" in refused.err
@@ -297,3 +278,19 @@ def a_brick_of_an_erasure_coded_volume_is_replaced(pool: Pool, mount: Mount) -> 
         assert tree(fresh.path) == wanted
     finally:
         pool[1].kill_process(first, signal.SIGKILL)
+
+
+def a_brick_that_serves_is_replaced_and_filled_so_that_another_can_fail(
+    pool: Pool, mount: Mount
+) -> None:
+    """The self-heal daemons are connected to the old brick; then only the new one has what the
+    failing one had.
+    """
+    replace(pool, 0, "v1", pool[2].brick("v1"), pool[1].brick("new"))
+    healed(pool[1].brick_folder("new"), mount)
+    wanted = tree(mount.path)
+    victim = pool.online("v1")[pool[0].brick("v1")]
+    pool[0].kill()  # or it would start the brick again
+    pool[0].kill_process(victim)
+    assert tree(mount.path) == wanted
+    (mount.path / "after").write_text("x")

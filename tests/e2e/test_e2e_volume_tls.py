@@ -12,7 +12,7 @@ import pytest
 from kit.machine import Machine, run_well, tmpfs
 from kit.network import health_says, healthy
 from kit.peer import Peer
-from kit.pool import MakePool, Pool
+from kit.pool import NO_SPINNING, MakePool, Pool
 from kit.traffic import Writer
 from kit.volfile import volfile_answer
 from kit.waiting import until
@@ -61,12 +61,13 @@ def test_a_volume_changes_to_tls_and_back_while_a_client_writes(make_pool: MakeP
     with client_machine(pool) as client:
         pool.start().form()
         pool[0].gd2_done("volume", "create", "v", kind, 3, *(p.brick("v") for p in pool), "force")
+        pool[0].must("POST", "/v1/volumes/v/options", {"options": NO_SPINNING})
         pool[0].must("POST", "/v1/volumes/v/start")
         certify(client, pool[0])
         target = client.folder / "mount"
         target.mkdir()
         run_well(client, ["mount", "-t", "glusterfs", f"{pool[0].address}:/v", target])
-        writer = Writer(client.seen(target), every_s=0.2)
+        writer = Writer(client.seen(target), every_s=0.5)
         writer.start()
         for wanted in ("on", "off"):
             said = pool[0].gd2("volume", "tls", "v", wanted, timeout_s=240)
