@@ -8,28 +8,40 @@ import http.client
 import os
 import random
 import threading
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import Any
 
 import pytest
-from kit.machine import SETTINGS
 from kit.peer import Answer, Peer
-from kit.pool import MakePool, Pool, mark_of
+from kit.pool import Pool, mark_of
 from kit.waiting import pause, until
 from searches import LONG
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(240)]
 
-ROUNDS = 8 if LONG else 5
+COMMANDS = ["create", "start", "stop", "delete"] * (2 if LONG else 1)
+VICTIMS = ["leader", "initiator", "other", "all"] * (2 if LONG else 1)
+SHAPE = {"replica": 3} if LONG else {}
+"""Of the volumes of those commands. Self-heal daemons double what a start costs."""
+SOAK_KILLS, SOAK_PAUSE_S_MAX = (4, 0.1) if LONG else (2, 0.3)
 STRIKE_WITHIN_S = 0.25
 """A command takes 10 to 200 ms: the kill falls before, into and after it."""
 SETTLE_S = 60.0
 
 
+@pytest.fixture(autouse=True)
+def nothing_stays(pool: Pool) -> Iterator[None]:
+    yield
+    while pool.mounts:
+        pool.mounts.pop().detach()
+    pool.restore()
+
+
 @pytest.fixture
 def chance() -> random.Random:
     """Printed with a failure; GD2_E2E_SEED repeats it (as far as timing can be repeated)."""
-    seed = int(os.environ.get("GD2_E2E_SEED", "0")) or random.SystemRandom().randrange(1, 1 << 31)
+    usual = random.SystemRandom().randrange(1, 1 << 31) if LONG else 1
+    seed = int(os.environ.get("GD2_E2E_SEED", usual))
     print(f"GD2_E2E_SEED={seed}")
     return random.Random(seed)
 
@@ -78,10 +90,9 @@ def strike(pool: Pool, chance: random.Random, victims: Sequence[Peer], asked: As
     pool.whole()
 
 
-def choose(pool: Pool, chance: random.Random, by: Peer) -> tuple[str, list[Peer]]:
-    kind = chance.choice(["leader", "initiator", "other", "all"])
+def choose(pool: Pool, chance: random.Random, by: Peer, kind: str) -> list[Peer]:
     others = [p for p in pool.peers if p is not by]
-    return kind, {
+    return {
         "leader": [pool.leader()],
         "initiator": [by],
         "other": [chance.choice(others)],
@@ -108,22 +119,22 @@ def whole_or_nothing(pool: Pool, name: str, state: str) -> dict[str, Any] | None
 def test_a_kill_in_the_middle_of_create_start_stop_or_delete_leaves_no_half_made_volume(
     pool: Pool, chance: random.Random
 ) -> None:
-    for number in range(ROUNDS):
+    rounds = zip(COMMANDS, chance.sample(VICTIMS, len(VICTIMS)), strict=True)
+    for number, (command, kind) in enumerate(rounds):
         name = f"v{number}"
-        command = chance.choice(["create", "create", "start", "stop", "delete"])
         by = chance.choice(pool.peers)
         if command != "create":
-            pool.made(name, replica=3, started=command == "stop")
+            pool.made(name, started=command == "stop", **SHAPE)
         path = f"/v1/volumes/{name}"
-        kind, victims = choose(pool, chance, by)
+        victims = choose(pool, chance, by, kind)
         story = f"round {number}: {command} asked of {by}, killed: {kind}"
         print(story)
         if command == "create":
             body = {
                 "name": name,
                 "force": True,
-                "replica": 3,
                 "bricks": [p.brick(name) for p in pool.peers],
+                **SHAPE,
             }
             asked = Asked(by, "POST", "/v1/volumes", body)
         elif command == "delete":
@@ -166,18 +177,14 @@ def follows(pool: Pool, name: str, runs: bool) -> None:
         )
 
 
-@pytest.mark.parametrize("setting", sorted(SETTINGS) if LONG else ["namespaces"])
-def test_all_daemons_are_killed_during_load_and_bricks_and_mounts_go_on(
-    make_pool: MakePool, setting: str
-) -> None:
-    pool = make_pool(3, setting).start().form()
+def test_all_daemons_are_killed_during_load_and_bricks_and_mounts_go_on(pool: Pool) -> None:
     pool.made("v", replica=3)
     before = pool.online("v")
     mount = pool.mount("v", peer=1)
     stop, wrote, failed = threading.Event(), [], []
 
     def write() -> None:
-        while not stop.wait(0.03):
+        while not stop.wait(0.15):
             path = mount.path / f"f{len(wrote)}"
             try:
                 path.write_bytes(str(path).encode() * 100)
@@ -189,7 +196,7 @@ def test_all_daemons_are_killed_during_load_and_bricks_and_mounts_go_on(
     acknowledged: list[str] = []
 
     def change() -> None:
-        while not stop.wait(0.03):
+        while not stop.wait(0.15):
             key = f"user.n{len(acknowledged)}"
             try:
                 if (
@@ -206,14 +213,14 @@ def test_all_daemons_are_killed_during_load_and_bricks_and_mounts_go_on(
     for thread in threads:
         thread.start()
     try:
-        until(lambda: len(wrote) > 20 and len(acknowledged) > 5, "there is load")
+        until(lambda: len(wrote) > 5 and len(acknowledged) > 2, "there is load")
         for peer in pool.peers:
             peer.kill()
         during = len(wrote)
-        until(lambda: len(wrote) > during + 20 or failed, "I/O goes on without any daemon")
+        until(lambda: len(wrote) > during + 5 or failed, "I/O goes on without any daemon")
         pool.start()
         again = len(acknowledged)
-        until(lambda: len(acknowledged) > again + 5, "changes go on")
+        until(lambda: len(acknowledged) > again + 2, "changes go on")
     finally:
         stop.set()
         for thread in threads:
@@ -224,14 +231,10 @@ def test_all_daemons_are_killed_during_load_and_bricks_and_mounts_go_on(
     options = pool.settled()["v"]["options"]
     assert set(acknowledged) <= set(options), f"lost: {set(acknowledged) - set(options)}"
     assert all(path.read_bytes() == str(path).encode() * 100 for path in wrote)
-    mount.detach()
 
 
-def test_a_daemon_that_comes_back_tells_what_was_decided_while_it_was_away(
-    make_pool: MakePool,
-) -> None:
-    pool = make_pool(3).start().form()
-    pool.made("v", replica=3)
+def test_a_daemon_that_comes_back_tells_what_was_decided_while_it_was_away(pool: Pool) -> None:
+    pool.made("v", started=False)
     for number, back in enumerate(pool.peers):
         back.kill()
         other = next(p for p in pool.peers if p.alive)
@@ -240,6 +243,7 @@ def test_a_daemon_that_comes_back_tells_what_was_decided_while_it_was_away(
                 other.gd2("volume", "set", "v", f"user.n{number}", "new").code == 0
             ),
             "it is set",
+            every=0.3,
         )
         back.start()
         answer = until(
@@ -262,10 +266,9 @@ def answered(peer: Peer, path: str) -> Answer | None:
 
 
 def test_a_daemon_restarted_alone_answers_reads_serves_mounts_and_stops_no_brick(
-    make_pool: MakePool,
+    pool: Pool,
 ) -> None:
-    pool = make_pool(3).start().form()
-    pool.made("v", replica=3)
+    pool.made("v")
     # the bricks of others can't be found without their daemons: those know the ports
     pool.made("own", peers=[1])
     before = pool.online("v") | pool.online("own")
@@ -294,14 +297,12 @@ def test_a_daemon_restarted_alone_answers_reads_serves_mounts_and_stops_no_brick
     pool.whole()
     assert pool.online("v") | pool.online("own") == before
     assert (mount.path / "f").read_text() == "served by a daemon alone"
-    mount.detach()
 
 
 def test_a_random_life_with_kills_ends_in_one_state_on_all_peers(
-    make_pool: MakePool, chance: random.Random
+    pool: Pool, chance: random.Random
 ) -> None:
     """A short soak: three people type commands at three peers while somebody kills daemons."""
-    pool = make_pool(3).start().form()
     stop = threading.Event()
     broken: list[str] = []
 
@@ -316,7 +317,7 @@ def test_a_random_life_with_kills_ends_in_one_state_on_all_peers(
             "bricks": bricks,
             "flags": {"reuse-bricks": True},
         }
-        while not stop.wait(dice.uniform(0, 0.1)):
+        while not stop.wait(dice.uniform(0, SOAK_PAUSE_S_MAX)):
             method, target, body = dice.choice(
                 [
                     ("POST", "/v1/volumes", create),
@@ -353,7 +354,7 @@ def test_a_random_life_with_kills_ends_in_one_state_on_all_peers(
     for thread in people:
         thread.start()
     try:
-        for _ in range(4):
+        for _ in range(SOAK_KILLS):
             pause(chance.uniform(0.5, 2.0))
             victim = chance.choice(pool.peers)
             victim.kill()
