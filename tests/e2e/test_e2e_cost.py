@@ -13,6 +13,7 @@ import pytest
 from kit.peer import Peer
 from kit.pool import MakePool, Pool
 from kit.waiting import until
+from searches import LONG
 
 from bench.peers_pool import OWN_RHYTHM
 
@@ -21,7 +22,7 @@ pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 FRAME = re.compile(
     r'^gd2raft_rpc_frames_total\{direction="out",method="([^"]+)"\} ([0-9.e+]+)$', re.M
 )
-SIZE = 9
+SIZE = 9 if LONG else 5
 
 
 def sent(peer: Peer) -> Counter[str]:
@@ -92,8 +93,11 @@ def test_a_learner_that_starts_asks_the_leader_through_its_upstream(make_pool: M
 
 def test_a_command_sends_messages_only_to_the_peers_of_its_bricks(large: Pool) -> None:
     leader = large.leader()
-    concerned = [p for p in large.peers if p is not leader][:3]
-    body = {"name": "v", "replica": 3, "bricks": [p.brick("b") for p in concerned], "force": True}
+    voters = leader.status["voters"]
+    others = [p for p in large.peers if p is not leader]
+    # a voter and a learner; of both kinds there are more
+    concerned = [next(p for p in others if (p.id in voters) is votes) for votes in (True, False)]
+    body = {"name": "v", "replica": 2, "bricks": [p.brick("b") for p in concerned], "force": True}
     for method, path, wanted, steps_at in (
         ("POST", "/v1/volumes", body, concerned),
         ("POST", "/v1/volumes/v/start", None, concerned),

@@ -83,7 +83,7 @@ def test_a_pool_in_etcd_forms_makes_volumes_and_goes_on_when_its_leader_is_kille
     health_says(pool[1], "ETCD_FULL")
     etcd.alarm("DEACTIVATE")
     healthy(pool[1])
-    pool.made("v1", replica=3)
+    pool.made("v1")
     before = pool.online("v1")
     mount = pool.mount("v1")
     (mount.path / "file").write_text("kept")
@@ -102,7 +102,7 @@ def test_a_pool_in_etcd_forms_makes_volumes_and_goes_on_when_its_leader_is_kille
         lambda: [p["online"] for p in rest[0].peers() if p["id"] not in names] == [False],
         "the killed one is missed",
     )
-    pool.made("v2", peers=[pool.peers.index(peer) for peer in rest], by=by, replica=2)
+    pool.made("v2", peers=[pool.peers.index(peer) for peer in rest], by=by)
     assert (mount.path / "file").read_text() == "kept"
 
     leader.start().ready()
@@ -110,6 +110,22 @@ def test_a_pool_in_etcd_forms_makes_volumes_and_goes_on_when_its_leader_is_kille
     assert pool.online("v1") == before, "its brick ran on and was adopted"
     pool.remove("v2", by)
     pool.remove("v1")
+    the_leader_is_detached_and_is_a_pool_of_its_own_again(pool)
+
+
+def the_leader_is_detached_and_is_a_pool_of_its_own_again(pool: Pool) -> None:
+    leader = pool.leader()
+    stays = [peer for peer in pool.peers if peer is not leader]
+    stays[0].gd2_done("peer", "detach", leader.address)
+    for peer in stays:
+        until(lambda peer=peer: len(peer.peers()) == 2, f"{peer} sees two")
+    until(
+        lambda: len(leader.peers()) == 1 and leader.status["leader"] == leader.id,
+        "the detached one is alone, and leads itself",
+    )
+    pool.leader(stays)
+    stays[0].must("POST", "/v1/peers", {"addresses": [leader.address]})
+    until(lambda: len(leader.peers()) == 3, "it has joined again")
 
 
 def test_without_etcd_changes_are_refused_reads_go_on_and_it_goes_on_by_itself(
@@ -129,14 +145,14 @@ def test_without_etcd_changes_are_refused_reads_go_on_and_it_goes_on_by_itself(
     until(
         lambda: pool[0].call("POST", "/v1/volumes/v/start").status == 200,
         "the volume can be started",
+        every=0.3,
     )
-    pool.online("v")
+    all_daemons_and_etcd_are_killed_and_come_back_with_everything(pool, etcd)
 
 
-def test_all_daemons_and_etcd_are_killed_and_come_back_with_everything(on_etcd: WithEtcd) -> None:
-    pool, etcd = on_etcd(2, 3)
-    probe(pool)
-    pool.made("v", replica=2)
+def all_daemons_and_etcd_are_killed_and_come_back_with_everything(
+    pool: Pool, etcd: EtcdServers
+) -> None:
     pids = pool.online("v")
     for peer in pool.peers:
         peer.kill()
@@ -156,7 +172,7 @@ def test_a_daemon_that_starts_while_etcd_is_away_serves_what_it_knew_and_catches
 ) -> None:
     pool, etcd = on_etcd(2, 1)
     probe(pool)
-    pool.made("v", replica=2)
+    pool.made("v")
     pids = pool.online("v")
     pool[1].kill(signal.SIGTERM)
     pool[0].must("POST", "/v1/volumes/v/options", {"options": {"network.ping-timeout": "17"}})
@@ -176,25 +192,6 @@ def test_a_daemon_that_starts_while_etcd_is_away_serves_what_it_knew_and_catches
         "it has caught up",
     )
     assert pool.online("v", by=1) == pids
-
-
-def test_a_peer_is_detached_the_leader_too_and_is_a_pool_of_its_own_again(
-    on_etcd: WithEtcd,
-) -> None:
-    pool, _ = on_etcd(3, 1)
-    probe(pool)
-    leader = pool.leader()
-    stays = [peer for peer in pool.peers if peer is not leader]
-    stays[0].gd2_done("peer", "detach", leader.address)
-    for peer in stays:
-        until(lambda peer=peer: len(peer.peers()) == 2, f"{peer} sees two")
-    until(
-        lambda: len(leader.peers()) == 1 and leader.status["leader"] == leader.id,
-        "the detached one is alone, and leads itself",
-    )
-    pool.leader(stays)
-    stays[0].must("POST", "/v1/peers", {"addresses": [leader.address]})
-    until(lambda: len(leader.peers()) == 3, "it has joined again")
 
 
 def test_a_daemon_with_another_store_or_another_etcd_does_not_join(

@@ -8,11 +8,12 @@ import secrets
 import shutil
 import signal
 import time
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 from kit.peer import BIN, REST_PORT, Peer
-from kit.pool import MakePool, Pool
+from kit.pool import MakePool, Pool, open_pool
 from kit.waiting import pause, until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
@@ -50,22 +51,29 @@ def known(peer: Peer, where: str) -> None:
     pause(0.3)  # one commit
 
 
+@pytest.fixture(scope="module")
+def with_scripts(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pool]:
+    with open_pool(3, tmp_path_factory.mktemp("p")) as pool:
+        for peer in pool.peers:
+            for operation in OPERATIONS:
+                for when in ("pre", "post"):
+                    put(peer, f"{operation}/{when}")
+        yield pool.start().form()
+
+
 @pytest.fixture
-def four(make_pool: MakePool) -> Pool:
-    """Three peers have bricks in these tests, the fourth has none."""
-    pool = make_pool(4)
-    for peer in pool.peers:
-        for operation in OPERATIONS:
-            for when in ("pre", "post"):
-                put(peer, f"{operation}/{when}")
-    return pool.start().form()
+def three(with_scripts: Pool) -> Pool:
+    """Each peer has a script before and after every operation, and none has run yet."""
+    for peer in with_scripts.peers:
+        (peer.folder / "ran").unlink(missing_ok=True)
+    return with_scripts
 
 
 def test_scripts_run_around_every_operation_on_the_peers_of_its_bricks_with_glusterds_words(
-    four: Pool,
+    three: Pool,
 ) -> None:
-    by, concerned, bystander = four[3], four.peers[:3], four[3]
-    four.made("v1", peers=(0, 1, 2), replica=3, by=3)
+    by, concerned, bystander = three[2], three.peers[:2], three[2]
+    three.made("v1", peers=(0, 1), by=2)
     by.gd2_done("volume", "set", "v1", "performance.io-cache", "on", "user.note", "a b")
     by.gd2_done("volume", "reset", "v1", "user.note")
     by.gd2_done("volume", "add-brick", "v1", *(p.brick("more") for p in concerned), "force")
@@ -101,15 +109,15 @@ def test_scripts_run_around_every_operation_on_the_peers_of_its_bricks_with_glus
     assert ran(bystander) == [], "a peer without bricks ran scripts"
 
 
-def test_options_of_the_pool_run_scripts_on_every_peer_after(four: Pool) -> None:
-    four[1].gd2_done("volume", "set", "all", "cluster.server-quorum-ratio", "60%")
+def test_options_of_the_pool_run_scripts_on_every_peer_after(three: Pool) -> None:
+    three[1].gd2_done("volume", "set", "all", "cluster.server-quorum-ratio", "60%")
     line = "--volname=all -o cluster.server-quorum-ratio=60%"
-    for peer in four.peers:
+    for peer in three.peers:
         until(
             lambda peer=peer: any(r.startswith(f"set/post S50test {line}") for r in ran(peer)),
             f"the script of {peer} has run",
         )
-    assert [p for p in four.peers if any(r.startswith("set/pre") for r in ran(p))] == [four[1]], (
+    assert [p for p in three.peers if any(r.startswith("set/pre") for r in ran(p))] == [three[1]], (
         "before: the asked peer alone"
     )
 
@@ -146,8 +154,8 @@ def test_scripts_find_the_volume_as_glusterd_would_have_it_in_its_folder(
 def test_a_script_that_is_put_there_while_the_daemons_run_is_run_by_the_next_command(
     make_pool: MakePool,
 ) -> None:
-    pool = make_pool(3).start().form()
-    pool.made("v1", replica=3)
+    pool = make_pool(2).start().form()
+    pool.made("v1", peers=[1])
     put(pool[1], "stop/pre")
     known(pool[1], "stop/pre")
     pool[0].must("POST", "/v1/volumes/v1/stop")
@@ -206,7 +214,7 @@ def test_a_daemon_killed_while_a_script_runs_leaves_a_command_that_ends(
     the same one works afterwards.
     """
     pool = make_pool(3).start().form()
-    pool.made("v1", replica=3)
+    pool.made("v1")
     leader = pool.leader()
     script = put(leader, "stop/pre", "exec sleep 20.5")
     known(leader, "stop/pre")

@@ -9,20 +9,16 @@ from collections.abc import Iterator
 
 import pytest
 from kit.peer import Peer
-from kit.pool import MakePool, Pool, mark_of
+from kit.pool import Pool, mark_of
 from kit.waiting import until
 
 pytestmark = pytest.mark.real
 
 
 @pytest.fixture(autouse=True)
-def nothing_stays(request: pytest.FixtureRequest) -> Iterator[None]:
+def nothing_stays(pool: Pool) -> Iterator[None]:
     yield
-    if "pool" in request.fixturenames:
-        pool: Pool = request.getfixturevalue("pool")
-        for name in pool[0].volumes():
-            pool.remove(name)
-        assert pool.settled() == {}
+    pool.restore()
 
 
 def no_brick_runs(pool: Pool) -> None:
@@ -32,7 +28,7 @@ def no_brick_runs(pool: Pool) -> None:
 def test_start_and_stop_are_refused_when_there_is_nothing_to_do_and_force_is_ok_again_and_again(
     pool: Pool,
 ) -> None:
-    pool.made("v", replica=3, started=False)
+    pool.made("v", peers=(0, 1), started=False)
     path = "/v1/volumes/v"
     stop = pool[0].call("POST", f"{path}/stop")
     assert stop.status == 400
@@ -57,7 +53,7 @@ def test_start_and_stop_are_refused_when_there_is_nothing_to_do_and_force_is_ok_
 
 
 def test_a_lost_brick_folder_is_named_and_the_volume_stays_stopped(pool: Pool) -> None:
-    pool.made("v", replica=3)
+    pool.made("v", peers=(0, 1))
     pool[0].must("POST", "/v1/volumes/v/stop")
     no_brick_runs(pool)
     lost = pool[1].brick_folder("v")
@@ -78,11 +74,10 @@ def test_a_lost_brick_folder_is_named_and_the_volume_stays_stopped(pool: Pool) -
 
 
 def test_a_killed_brick_is_seen_to_be_down_and_force_start_brings_it_back(
-    make_pool: MakePool,
+    pool: Pool,
 ) -> None:
     """With its peer's daemon stopped meanwhile, which would bring it back by itself."""
-    pool = make_pool(2).start().form()
-    pool.made("v", replica=2)
+    pool.made("v", peers=(0, 1))
     before = pool.online("v")
     victim = pool[1]
     pid = before[victim.brick("v")]
@@ -107,7 +102,7 @@ def test_a_killed_brick_is_seen_to_be_down_and_force_start_brings_it_back(
 
 
 def test_status_shows_pids_and_ports_of_running_bricks_on_every_peer(pool: Pool) -> None:
-    pool.made("v", replica=3)
+    pool.made("v")
     pool.online("v")
     seen = [
         sorted((b["info"]["path"], b["pid"], b["port"]) for b in pool.brick_status("v", by=i))
@@ -124,7 +119,7 @@ def test_status_shows_pids_and_ports_of_running_bricks_on_every_peer(pool: Pool)
 
 
 def test_an_option_reaches_a_mounted_client_and_reset_takes_it_back(pool: Pool) -> None:
-    pool.made("v", replica=3)
+    pool.made("v", peers=[0])
     pool.online("v")
     mount = pool.mount("v", peer=1)
     (mount.path / "f").write_text("data")
@@ -178,7 +173,7 @@ def test_what_happens_while_a_peer_is_down_reaches_it_when_it_returns(pool: Pool
     """
     away = pool[2]
     away_id = away.id
-    pool.made("with", replica=3)
+    pool.made("with", peers=(0, 2), replica=2)
     pool.made("without", peers=(0, 1), replica=2, started=False)
     pool.online("with")
     away.kill()
@@ -222,7 +217,7 @@ def test_what_happens_while_a_peer_is_down_reaches_it_when_it_returns(pool: Pool
 
 
 def test_a_volume_stops_and_starts_while_it_is_mounted(pool: Pool) -> None:
-    pool.made("v", replica=3)
+    pool.made("v", peers=(0, 1), replica=2)
     pool.online("v")
     mount = pool.mount("v")
     (mount.path / "f").write_text("before")
@@ -238,8 +233,8 @@ def test_a_volume_stops_and_starts_while_it_is_mounted(pool: Pool) -> None:
 
 
 def test_two_volumes_on_the_same_peers_do_not_disturb_each_other(pool: Pool) -> None:
-    pool.made("a", replica=3)
-    pool.made("b", peers=(0, 1, 2))
+    pool.made("a", peers=(0, 1), replica=2)
+    pool.made("b", peers=(0, 1))
     a = pool.online("a")
     pool.online("b")
     mount = pool.mount("a")

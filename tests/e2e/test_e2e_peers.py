@@ -74,21 +74,21 @@ def test_a_peer_that_is_no_good_is_refused_with_the_reason(pool: Pool) -> None:
 
 
 def test_many_join_at_once_and_one_that_cant_keeps_all_of_them_out(make_pool: MakePool) -> None:
-    pool = make_pool(6).start()
-    first, precious = pool[0], pool[5]
-    pool.made("precious", peers=[5], by=5, started=False)
+    pool = make_pool(5).start()
+    first, precious = pool[0], pool[4]
+    pool.made("precious", peers=[4], by=4, started=False)
     free = f"{first.address.rpartition('.')[0]}.99"
-    newcomers = [peer.address for peer in pool.peers[1:5]]
+    newcomers = [peer.address for peer in pool.peers[1:4]]
     ran = first.gd2("peer", "probe", *newcomers, precious.address)
     assert (
         ran.code == 5
-        and "1 of 5 peers can't join, so none did" in ran.err
+        and "1 of 4 peers can't join, so none did" in ran.err
         and "it has 1 volume (precious)" in ran.err
     )
     ran = first.gd2("peer", "probe", *newcomers, free, f"{first.address}:24007")
     assert (
         ran.code == 1
-        and "2 of 6 peers can't join, so none did" in ran.err
+        and "2 of 5 peers can't join, so none did" in ran.err
         and free in ran.err
         and "answers the REST" in ran.err
     )
@@ -103,16 +103,16 @@ def test_many_join_at_once_and_one_that_cant_keeps_all_of_them_out(make_pool: Ma
     assert ran.out.count("is in the pool") == 2
     # who is in it already is passed over
     ran = first.gd2_done("peer", "probe", first.address, *newcomers)
-    assert ran.out.count("is in the pool") == 5
-    pool.whole(pool.peers[:5])
+    assert ran.out.count("is in the pool") == 4
+    pool.whole(pool.peers[:4])
     assert alone(precious) and list(precious.volumes()) == ["precious"]
 
 
 def test_a_newcomer_that_changes_its_mind_when_it_is_invited_keeps_all_out_and_they_can_join_later(
     make_pool: MakePool,
 ) -> None:
-    pool = make_pool(4)
-    pool[3].altered(
+    pool = make_pool(3)
+    pool[2].altered(
         "from gd2raft.peers import probed\nfrom gd2raft.rpc.errors import RpcRefusal\n"
         "async def refuse(*_): raise RpcRefusal('refuses', 'not today')\nprobed.Probed.on_invite = refuse",
         after_imports=True,
@@ -122,8 +122,8 @@ def test_a_newcomer_that_changes_its_mind_when_it_is_invited_keeps_all_out_and_t
     ran = pool[0].gd2("peer", "probe", *newcomers)
     assert ran.code == 1 and "does not join: not today" in ran.err
     until(lambda: all(alone(peer) for peer in pool.peers), "everybody is a pool of one again")
-    pool[3].altered("")
-    pool[3].restart().ready()
+    pool[2].altered("")
+    pool[2].restart().ready()
     pool[0].gd2_done("peer", "probe", *newcomers)
     pool.whole()
 
@@ -216,8 +216,7 @@ def test_a_peer_that_must_stay_is_not_detached(pool: Pool) -> None:
     pool.whole()
 
 
-def test_a_detached_peer_founds_a_volume_of_its_own_or_joins_again(make_pool: MakePool) -> None:
-    pool = make_pool(3).start().form()
+def test_a_detached_peer_founds_a_volume_of_its_own_or_joins_again(pool: Pool) -> None:
     stays, leaves = pool[0], pool[2]
     pool_secret = (stays.state / "auth").read_text()
     stays.must("DELETE", f"/v1/peers/{leaves.id}")
@@ -240,9 +239,8 @@ def test_a_detached_peer_founds_a_volume_of_its_own_or_joins_again(make_pool: Ma
 
 
 def test_a_peer_that_is_down_is_detached_with_force_and_learns_of_it_when_it_returns(
-    make_pool: MakePool,
+    pool: Pool,
 ) -> None:
-    pool = make_pool(3).start().form()
     stays, gone = pool[0], pool[2]
     gone_id = gone.id
     gone.kill()
@@ -283,7 +281,7 @@ def test_of_two_peers_the_dead_one_is_removed_by_the_one_that_still_has_the_say(
 def test_a_peer_that_was_just_probed_can_be_used_at_once_and_every_peer_answers_any_request(
     make_pool: MakePool,
 ) -> None:
-    pool = make_pool(5).start()
+    pool = make_pool(4).start()
     for number, peer in enumerate(pool.peers[1:], 1):
         pool[0].must("POST", "/v1/peers", {"addresses": [peer.address]})
         asked = pool.peers[number - 1]
@@ -294,7 +292,7 @@ def test_a_peer_that_was_just_probed_can_be_used_at_once_and_every_peer_answers_
         )
     pool.whole()
     by = next(n for n, p in enumerate(pool.peers) if p.id in p.status["learners"])
-    pool.made("asked-a-learner", peers=[by, (by + 1) % 5, (by + 2) % 5], by=by, replica=3)
+    pool.made("asked-a-learner", peers=[by, (by + 1) % 4], by=by)
     assert "asked-a-learner" in pool.settled()
-    pool.remove("asked-a-learner", by=(by + 3) % 5)
-    assert set(pool.settled()) == {"v1", "v2", "v3", "v4"}
+    pool.remove("asked-a-learner", by=(by + 3) % 4)
+    assert set(pool.settled()) == {"v1", "v2", "v3"}

@@ -48,8 +48,8 @@ def pool(make_pool: MakePool, grace_s: float) -> Pool:
             after_imports=True,
         )
     pool.start().form()
-    pool.made("asks", replica=3, options={TYPE: "server"})
-    pool.made("other", replica=3)
+    pool.made("asks", options={TYPE: "server"})
+    pool.made("other")
     return pool
 
 
@@ -68,6 +68,7 @@ def test_without_a_majority_only_bricks_of_volumes_that_ask_stop_and_come_back_w
         lambda: "asks" not in serving(alone),
         "the brick of the volume that asks has stopped",
         LOST_S,
+        every=0.5,
     )
     assert time.monotonic() - killed_at > GRACE_S, "it was stopped within the grace"
     assert serving(alone) == {"other": before["other"]}
@@ -80,7 +81,13 @@ def test_without_a_majority_only_bricks_of_volumes_that_ask_stop_and_come_back_w
     assert serving(alone)["other"] == before["other"]
 
 
-def test_a_new_leader_stops_nothing(pool: Pool) -> None:
+def test_bricks_that_ask_outlast_a_leader_but_not_the_majority(pool: Pool) -> None:
+    """One pool, in chapters."""
+    a_new_leader_stops_nothing(pool)
+    a_daemon_that_is_started_alone_starts_no_brick_that_asks_and_stops_those_that_run(pool)
+
+
+def a_new_leader_stops_nothing(pool: Pool) -> None:
     leader = pool.leader()
     others = [p for p in pool.peers if p is not leader]
     before = {p: serving(p) for p in others}
@@ -95,7 +102,7 @@ def test_a_new_leader_stops_nothing(pool: Pool) -> None:
     assert "standing='lost'" not in "".join(p.log_tail() for p in others)
 
 
-def test_a_daemon_that_is_started_without_the_others_starts_no_brick_that_asks_and_stops_those_that_run(
+def a_daemon_that_is_started_alone_starts_no_brick_that_asks_and_stops_those_that_run(
     pool: Pool,
 ) -> None:
     alone = pool[2]
@@ -126,6 +133,7 @@ def test_commands_are_refused_below_the_ratio_and_the_way_out_is_open(pool: Pool
     until(
         lambda: left[0].gd2("volume", "set", "asks", "performance.io-cache", "on").code != 0,
         "the dead peer is missed",
+        every=0.5,
     )
     for words in (
         ("stop", "asks"),
