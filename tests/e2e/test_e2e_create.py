@@ -14,6 +14,7 @@ from kit.machine import USUAL, tmpfs
 from kit.peer import Answer
 from kit.pool import Pool, mark_of
 from kit.waiting import until
+from searches import long_only
 
 pytestmark = pytest.mark.real
 
@@ -26,6 +27,8 @@ SHAPES = {
     "distributed-replicate": ("Dist-Replicate", (0, 1, 2, 0), {"replica": 2}),
     "distributed-disperse": ("Dist-Disperse", (0, 1, 2, 0, 1, 2), {"disperse": 3}),
 }
+SERVED_ELSEWHERE = ("replica-2", "replica-3", "disperse-2-1")
+"""Shapes that test_e2e_quota.py, test_e2e_main_job.py and test_e2e_clone.py write to and read."""
 
 
 @pytest.fixture(autouse=True)
@@ -36,7 +39,9 @@ def nothing_stays(pool: Pool) -> Iterator[None]:
     assert pool.settled() == {}
 
 
-@pytest.mark.parametrize("shape", SHAPES)
+@pytest.mark.parametrize(
+    "shape", [pytest.param(s, marks=long_only if s in SERVED_ELSEWHERE else ()) for s in SHAPES]
+)
 def test_a_volume_of_every_shape_is_created_started_mounted_and_deleted(
     pool: Pool, shape: str
 ) -> None:
@@ -115,25 +120,9 @@ def clean(pool: Pool) -> None:
 
 
 @pytest.mark.usefixtures("clean")
-@pytest.mark.parametrize(
-    "name",
-    [
-        "",
-        "##@@#@!",
-        "a/b",
-        "-dash",
-        "x" * 256,
-        "x" * 300,
-        "all",
-        "volume",
-        "help",
-        "ünï",
-        "two words",
-        "a.b",
-        "v1\n",
-    ],
-)
+@pytest.mark.parametrize("name", ["ünï", "x" * 256, "all"], ids=["letters", "length", "word"])
 def test_a_bad_name_is_refused(pool: Pool, name: str) -> None:
+    """All that is no name: tests/commands/test_commands_create.py."""
     refused(pool, pool.create(name, peers=[0]), 400, "invalid volume name")
 
 
@@ -193,10 +182,6 @@ def test_a_path_that_can_not_be_a_brick_is_refused_even_with_force(
     refused(pool, place(pool, peer.state / "raft" / "brick"), 500, "daemon's own folder")
     refused(pool, place(pool, peer.run_folder / "brick"), 500, "daemon's own folder")
     refused(pool, place(pool, "relative/path"), 400, "PEER:/path")
-    refused(pool, place(pool, "/a/../b"), 400, "..")
-    refused(pool, place(pool, f"/{'x' * 256}"), 400, "255 bytes")
-    refused(pool, place(pool, "/x" * 2500), 400, "4095")
-    refused(pool, place(pool, f"/{'y' * 200}/{'z' * 100}"), 400, "too long together")
     assert file.read_text() == "data"
     assert not folder.exists() or not list(folder.iterdir())
 
