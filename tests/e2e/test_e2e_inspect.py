@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from kit.pool import MakePool, Mount, Pool
+from kit.pool import NO_SPINNING, MakePool, Mount, Pool
 from kit.waiting import until
 
 pytestmark = pytest.mark.real
@@ -24,8 +24,8 @@ HEAL_S = 60.0
 def test_a_volume_is_inspected_and_healed(make_pool: MakePool) -> None:
     """One pool, in chapters."""
     pool = make_pool(3).start().form()
-    pool.made("v1", peers=(0, 1, 2), replica=3)
-    pool.made("v2", peers=(0, 1), replica=2)
+    pool.made("v1", peers=(0, 1, 2), replica=3, options=NO_SPINNING)
+    pool.made("v2", peers=(0, 1), replica=2, options=NO_SPINNING)
     pool.online("v1")
     mount = pool.mount("v1")
     (mount.path / "f").write_bytes(os.urandom(1 << 20))
@@ -46,7 +46,7 @@ def every_brick_tells_of_its_clients_and_memory(pool: Pool) -> None:
             {"fuse", "glustershd"} <= {c["name"] for c in b["details"]["client"]} for b in bricks
         )
 
-    until(known, "every brick names the mount and the self-heal daemon as its clients")
+    until(known, "every brick names the mount and the self-heal daemon as its clients", every=0.5)
     status = pool[2].gd2_done("volume", "status", "v1").out
     for peer in pool.peers:
         assert re.search(
@@ -119,7 +119,7 @@ def locks_of_a_file_are_given_up(pool: Pool, mount: Mount) -> None:
     def taken() -> bool:
         return (
             subprocess.run(
-                [sys.executable, "-c", take, mount.path / "f"],
+                [sys.executable, "-IS", "-c", take, mount.path / "f"],
                 stderr=subprocess.DEVNULL,
                 timeout=30,
             ).returncode
@@ -154,7 +154,7 @@ def bricks_begin_new_logs(pool: Pool) -> None:
         )
         old = kept.stat().st_size
         assert old > 0
-        until(lambda log=log: tells(log), f"{log} is written anew", 30)
+        until(lambda log=log: tells(log), f"{log} is written anew", 30, every=0.5)
         assert kept.stat().st_size - old < 4096, "the brick has left the old log"
     assert (
         len(pool[0].gd2_done("--json", "volume", "log", "rotate", "v1", pool[0].brick("v1")).json)
@@ -209,7 +209,7 @@ def entries_wait_while_a_brick_is_away_and_none_when_it_was_healed(
     pool[0].gd2_done("volume", "reset-brick", "v1", brick, brick, "commit", "force")
     pool.online("v1")
     pool[1].gd2_done("volume", "heal", "v1")
-    until(lambda: counts_of(pool, "v1") == [0, 0, 0], "nothing waits any more", HEAL_S)
+    until(lambda: counts_of(pool, "v1") == [0, 0, 0], "nothing waits any more", HEAL_S, every=0.5)
     assert entries_of(pool, "v1") == [set(), set(), set()]
     assert (pool[2].brick_folder("v1") / "missed").read_bytes() == b"m" * 5000
     assert len(pool[0].gd2_done("--json", "volume", "heal", "v1", "full").json["begun"]) >= 1
@@ -248,7 +248,7 @@ def a_split_brain_is_shown_and_settled(pool: Pool, mount: Mount) -> None:
             entries = set().union(*entries_of(pool, "v2", *words))
             return {(f"/{name}", "split-brain") for name in "fh"} <= entries
 
-        until(seen, "the split-brain is seen")
+        until(seen, "the split-brain is seen", every=0.5)
     assert pool[0].gd2("volume", "heal", "v2").code == 1, "a heal was begun that is switched off"
     pool[1].gd2_done("volume", "heal", "v2", "split-brain", "bigger-file", "/f")
     pool[1].gd2_done("volume", "heal", "v2", "split-brain", "source-brick", bricks[0], "/h")

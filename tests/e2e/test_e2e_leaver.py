@@ -63,7 +63,7 @@ def test_a_leaver_is_shut_out_while_clients_write(make_pool: MakePool) -> None:
         certify(client, peer)
         (target := client.folder / "mount").mkdir()
         run_well(client, ["mount", "-t", "glusterfs", f"{leaver.address}:/tls", target])
-        writers = [Writer(at, 0.3) for at in (client.seen(target), pool.mount("plain").path)]
+        writers = [Writer(at, 0.6) for at in (client.seen(target), pool.mount("plain").path)]
         for writer in writers:
             writer.write("mark")
             writer.start()

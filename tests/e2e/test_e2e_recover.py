@@ -52,7 +52,7 @@ def test_a_pool_of_five_that_lost_three_goes_on_and_the_three_can_not_come_back_
     learners = [p for p in pool.peers if p.id in pool[0].status["learners"]]
     lost = [p for p in pool.peers if p not in learners]
     alone, follows = learners
-    pool.made("precious", peers=[pool.peers.index(p) for p in (alone, follows, lost[0])], replica=3)
+    pool.made("precious", peers=[pool.peers.index(p) for p in (alone, follows, lost[0])])
     pool.online("precious")
     pool.settled()
     bricks = all_bricks(pool)
@@ -119,7 +119,7 @@ def test_an_exported_pool_is_checked_and_restored_elsewhere_with_its_peers_and_v
 ) -> None:
     pool = make_pool(2).start().form()
     first, other = pool.peers
-    pool.made("kept", peers=[0, 1], replica=2)
+    pool.made("kept", peers=[0, 1])
     pool.online("kept")
     bricks = all_bricks(pool)
     file = tmp_path / "pool.export"

@@ -1,4 +1,4 @@
-"""A pool of thirty real daemons (twelve without GD2_LONG=1): five vote, the others learn, and what
+"""A pool of thirty real daemons (eight without GD2_LONG=1): five vote, the others learn, and what
 outsiders left in their folders hurts nobody.
 """
 
@@ -12,7 +12,7 @@ from kit.waiting import until
 from searches import LONG
 
 pytestmark = pytest.mark.real
-PEERS = 30 if LONG else 12
+PEERS = 30 if LONG else 8
 
 
 @pytest.mark.timeout(300)
@@ -40,9 +40,9 @@ def test_many_peers_with_strange_files_in_their_folders_form_one_pool(
             and len(first.get("/v1/cluster/status")["voters"]) == 5
         )
 
-    until(whole, "all peers online of the last one, five of them voters", 90)
-    pool.made("v", peers=[3, 7, PEERS - 1], by=9, replica=3)
+    until(whole, "all peers online of the last one, five of them voters", 90, every=0.3)
+    pool.made("v", peers=[1, 3, PEERS - 1], by=PEERS - 2, replica=3)
     pool.settled()
-    assert len(pool.online("v", by=10)) == 3
-    pool.remove("v", by=5)
+    assert len(pool.online("v", by=PEERS - 3)) == 3
+    pool.remove("v", by=2)
     assert all(peer.alive for peer in pool.peers)

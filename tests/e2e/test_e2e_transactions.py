@@ -145,12 +145,6 @@ def cast(four: Pool) -> Iterator[Cast]:
     four.restore()
 
 
-@pytest.fixture
-def own_cast(make_pool: MakePool) -> Cast:
-    """For a test that kills the leader: who follows whom would change under the next one."""
-    return Cast(make_pool(4).start().form())
-
-
 def test_a_stuck_command_is_visible_holds_its_locks_and_ends_when_its_disk_is_mended(
     cast: Cast,
 ) -> None:
@@ -269,25 +263,14 @@ def test_a_stopped_peer_does_not_hold_the_locks_of_a_committed_command_for_long(
     cast.pool.online("v1", by=cast.pool.peers.index(cast.asked))
 
 
-def test_a_key_is_done_once_although_the_leader_dies(own_cast: Cast) -> None:
-    cast = own_cast
-    body = cast.body("v1", cast.asked, cast.slow)
-    made = cast.asked.call("POST", "/v1/volumes", body, key="k1")
-    assert made.status == 201
-    cast.leader.kill()
-    again = cast.slow.call("POST", "/v1/volumes", body, key="k1")
-    assert (again.status, again.body["id"]) == (201, made.body["id"])
-    other = cast.slow.call("POST", "/v1/volumes", body | {"name": "v2"}, key="k1")
-    assert (other.status, other.code) == (422, "key-reused")
-    assert cast.asked.call("DELETE", "/v1/volumes/v1", {}, key="k2").status == 204
-    assert cast.slow.call("DELETE", "/v1/volumes/v1", {}, key="k2").status == 204
-    assert cast.slow.call("DELETE", "/v1/volumes/v1", {}, key="k3").status == 404
-
-
-def test_a_command_whose_leader_dies_in_the_middle_is_undone_and_its_key_tells_so(
-    own_cast: Cast,
+def test_when_the_leader_dies_a_command_in_the_middle_is_undone_and_keys_tell_what_was_done(
+    make_pool: MakePool,
 ) -> None:
-    cast = own_cast
+    """A pool of its own: who follows whom would change under the next test."""
+    cast = Cast(make_pool(4).start().form())
+    done = cast.body("v0", cast.asked, cast.slow)
+    made = cast.asked.call("POST", "/v1/volumes", done, key="k0")
+    assert made.status == 201
     cast.a_half_made_volume("v1")
     body = cast.body("v2", cast.asked, cast.slow, cast.dead)
     known = cast.asked.get("/v1/transactions")
@@ -296,6 +279,8 @@ def test_a_command_whose_leader_dies_in_the_middle_is_undone_and_its_key_tells_s
     until(lambda: len(cast.asked.get("/v1/transactions")) == 2, "the second create hangs too")
     cast.leader.kill()
     cast.go_on()
+    again = cast.slow.call("POST", "/v1/volumes", done, key="k0")
+    assert (again.status, again.body["id"]) == (201, made.body["id"])
     until(
         lambda: cast.asked.status["quorum"] and not cast.asked.get("/v1/transactions"),
         "the next leader has undone both",
@@ -305,13 +290,19 @@ def test_a_command_whose_leader_dies_in_the_middle_is_undone_and_its_key_tells_s
     again = cast.slow.call("POST", "/v1/volumes", body, key="k1")
     assert first is not None
     assert first.status == again.status == 500, (first, again)
-    assert cast.asked.volumes() == {}
+    assert list(cast.asked.volumes()) == ["v0"]
     assert not any(
         mark_of(p.brick_folder(name))
         for p in (cast.asked, cast.slow, cast.dead)
         for name in ("v1", "v2")
     )
     cast.asked.must("POST", "/v1/volumes", body)
+
+    other = cast.slow.call("POST", "/v1/volumes", done | {"name": "v3"}, key="k0")
+    assert (other.status, other.code) == (422, "key-reused")
+    assert cast.asked.call("DELETE", "/v1/volumes/v0", {}, key="k2").status == 204
+    assert cast.slow.call("DELETE", "/v1/volumes/v0", {}, key="k2").status == 204
+    assert cast.slow.call("DELETE", "/v1/volumes/v0", {}, key="k3").status == 404
 
 
 def dead_id(cast: Cast) -> str:

@@ -32,7 +32,7 @@ def copy_state(original: Peer, copy: Peer) -> None:
     """Of a daemon that runs: again if it has renamed a file meanwhile."""
 
     def copied() -> Path:
-        shutil.rmtree(copy.state)
+        shutil.rmtree(copy.state, ignore_errors=True)
         return shutil.copytree(original.state, copy.state)
 
     until(copied, f"the state of {original} is copied")
@@ -84,7 +84,7 @@ def test_who_votes_no_more_goes_on_getting_every_change(five: Pool) -> None:
             "everybody has the change",
             4,
         )  # type: ignore[misc]
-        pause(0.5)
+        pause(1.0)
     five[0].gd2_done("cluster", "voters", "auto")
     five.whole()
 
@@ -184,11 +184,12 @@ def test_the_voters_follow_the_size_of_the_pool_down_to_one_even_when_the_leader
 def test_a_copy_of_the_leader_ends_by_itself_with_a_message_and_the_original_goes_on(
     make_pool: MakePool,
 ) -> None:
-    pool = make_pool(4).start()
+    pool = make_pool(4)
     members, copy = pool.peers[:3], pool[3]
+    for peer in [peer.start() for peer in members]:
+        peer.ready()
     pool.form(3)
     original = pool.leader(members)
-    copy.kill()
     copy_state(original, copy)
     copy.altered(
         "import gd2raft.peers.duplicate_identity as d; d.PATIENCE_S = 5.0", after_imports=True
@@ -209,12 +210,13 @@ def test_a_copy_of_a_voter_has_no_vote_also_when_another_voter_meets_it_first(
     """The third voter starts anew while the copy runs, and may take the copy for the original; the
     second knows better, and so neither of the two has a voice.
     """
-    pool = make_pool(4).start()
+    pool = make_pool(4)
     members, copy = pool.peers[:3], pool[3]
+    for peer in [peer.start() for peer in members]:
+        peer.ready()
     pool.form(3)
     original = pool.leader(members)
     second, third = (peer for peer in members if peer is not original)
-    copy.kill()
     copy_state(original, copy)
     copy.start()
     pause(2.0)  # it dials the others; whenever the third starts anew, the same must hold
@@ -295,10 +297,11 @@ def test_an_old_copy_of_a_peers_state_that_is_put_back_is_brought_up_to_date_and
         (found,) = until(
             lambda peer=peer: [
                 found
-                for found in peer.gd2_done("--json", "health").json["findings"]
+                for found in peer.get("/v1/health")["findings"]
                 if found["code"] != "PLAIN_HTTP"
             ],
             f"{peer} tells of it",
+            every=0.5,
         )  # type: ignore[misc]
         assert (
             found["code"] == "LOG_LOST"
@@ -310,6 +313,7 @@ def test_an_old_copy_of_a_peers_state_that_is_put_back_is_brought_up_to_date_and
     until(
         lambda: pool[0].gd2_done("--json", "health").json["healthy"],
         "it was started again: no more is said of it",
+        every=0.5,
     )
 
 
