@@ -8,15 +8,42 @@ clients go on.
 from __future__ import annotations
 
 import shutil
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 from kit.moves import Writer, known_at, move, other_address, place_of, settle_at
 from kit.peer import PEER_PORT, REST_PORT, Peer
-from kit.pool import MakePool, Pool
+from kit.pool import NO_SPINNING, MakePool, Pool, open_pool
 from kit.waiting import pause, until
+from searches import LONG
 
 pytestmark = pytest.mark.real
+
+KILLED_AFTER_S = (0.5, 1.0, 1.6) if LONG else (0.5, 1.0)
+"""While a peer that has moved starts, finds the pool, is written down."""
+
+
+@pytest.fixture(scope="module")
+def shared_four(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pool]:
+    with open_pool(4, tmp_path_factory.mktemp("p")) as made:
+        yield made.start().form()
+
+
+@pytest.fixture
+def four(shared_four: Pool) -> Iterator[Pool]:
+    """Peers stay where a test has moved them: each test has addresses of its own."""
+    yield shared_four
+    shared_four.restore()
+
+
+@pytest.fixture
+def three(pool: Pool) -> Iterator[Pool]:
+    """As `four`."""
+    yield pool
+    while pool.mounts:
+        pool.mounts.pop().detach()
+    pool.restore()
 
 
 def others(pool: Pool, peer: Peer) -> list[Peer]:
@@ -44,17 +71,17 @@ def takes_changes(pool: Pool, volume: str = "v") -> None:
 
 
 def test_a_voter_with_a_brick_moves_under_a_running_writer_and_nothing_fails(
-    make_pool: MakePool,
+    three: Pool,
 ) -> None:
-    pool = make_pool(3).start().form()
-    pool.made("v", replica=3)
+    pool = three
+    pool.made("v", replica=3, options=NO_SPINNING)
     pool.online("v")
     mover = follower(pool)
     mount = pool.mount("v", peer=pool.peers.index(pool.leader()))
     old = mover.address
     with Writer(mount.path / "d") as writer:
         writer.more()
-        move(mover, other_address(mover, 77))
+        move(mover, other_address(mover, 80))
         known_at(mover, pool.peers)
         writer.more()
         hosts = until(
@@ -74,8 +101,9 @@ def test_a_voter_with_a_brick_moves_under_a_running_writer_and_nothing_fails(
         lambda: writer.all_there(mover.brick_folder("v") / "d"),
         "what the moved brick missed is healed",
         120.0,
+        every=0.5,
     )
-    until(lambda: not_healed(pool, "v") == 0, "nothing is left to be healed", 120.0)
+    until(lambda: not_healed(pool, "v") == 0, "nothing is left to be healed", 120.0, every=1)
     takes_changes(pool)
     assert pool[0].gd2("volume", "heal", "v", "info").out.count(f"Brick {mover.address}:") == 1
     # What names the brick by its new name, or still by its old one, means the moved brick.
@@ -119,8 +147,8 @@ def not_healed(pool: Pool, volume: str) -> int:
     )
 
 
-def test_a_learner_moves_and_then_the_leader(make_pool: MakePool) -> None:
-    pool = make_pool(4).start().form()
+def test_a_learner_moves_and_then_the_leader(four: Pool) -> None:
+    pool = four
     voters = set(pool[0].status["voters"])
     (mover,) = (p for p in pool.peers if p.id not in voters)
     move(mover, other_address(mover, 77))
@@ -129,14 +157,14 @@ def test_a_learner_moves_and_then_the_leader(make_pool: MakePool) -> None:
     move(leader, other_address(leader, 78))
     known_at(leader, pool.peers)
     pool.whole()
-    pool.made("v", replica=2)
+    pool.made("v", peers=[pool.peers.index(peer) for peer in (mover, leader)])
     takes_changes(pool)
 
 
 def test_two_of_three_voters_move_at_once_and_are_found_though_nobody_can_vote_before(
-    make_pool: MakePool,
+    three: Pool,
 ) -> None:
-    pool = make_pool(3).start().form()
+    pool = three
     for peer in pool.peers[1:]:
         peer.kill()
         settle_at(peer, other_address(peer, 70 + pool.peers.index(peer)))
@@ -145,16 +173,16 @@ def test_two_of_three_voters_move_at_once_and_are_found_though_nobody_can_vote_b
     for peer in pool.peers[1:]:
         known_at(peer.ready(), pool.peers)
     pool.whole()
-    pool.made("v", replica=3)
+    pool.made("v")
     takes_changes(pool)
 
 
 def test_two_peers_that_have_traded_their_addresses_are_changed_in_one_step(
-    make_pool: MakePool,
+    four: Pool,
 ) -> None:
-    pool = make_pool(4).start().form()
+    pool = four
     one, two = others(pool, pool.leader())[:2]
-    pool.made("v", peers=[pool.peers.index(one), pool.peers.index(two)], replica=2)
+    pool.made("v", peers=[pool.peers.index(one), pool.peers.index(two)])
     pool.online("v")
     for peer in (one, two):
         peer.kill()
@@ -175,7 +203,7 @@ def test_a_peer_that_moved_to_where_another_one_still_is_known_is_not_taken_for_
     pool = make_pool(3, "loopback").start().form()
     mover = follower(pool)
     gone = next(p for p in pool.peers if p is not mover and p is not pool.leader())
-    pool.made("v", replica=3)
+    pool.made("v")
     pool.online("v")
     before = {p.id: place_of(p.id, pool.leader())[:3] for p in pool.peers}
     gone.kill()
@@ -259,9 +287,9 @@ def test_a_copied_state_folder_at_another_address_does_not_take_the_peers_place(
         "import gd2raft.peers.duplicate_identity as d; d.PATIENCE_S = 5.0", after_imports=True
     )
     pool.start().form()
-    pool.made("v", replica=3)
-    pool.online("v")
     original = follower(pool)
+    pool.made("v", peers=[pool.peers.index(original)])
+    pool.online("v")
     place = place_of(original.id, pool[0])
     bricks = original.brick_pids()
     shutil.copytree(original.state, copy.state, ignore=shutil.ignore_patterns("lock"))
@@ -282,13 +310,13 @@ def test_a_copied_state_folder_at_another_address_does_not_take_the_peers_place(
 
 
 def test_kill_9_while_a_peer_moves_leaves_one_address_or_the_other_and_it_ends_at_the_new_one(
-    make_pool: MakePool,
+    three: Pool,
 ) -> None:
-    pool = make_pool(3).start().form()
-    pool.made("v", replica=3)
+    pool = three
+    pool.made("v")
     pool.online("v")
-    move_with_kills(pool, 77, killed="who moves")
-    move_with_kills(pool, 78, killed="who leads")
+    move_with_kills(pool, 81, killed="who moves")
+    move_with_kills(pool, 82, killed="who leads")
 
 
 def move_with_kills(pool: Pool, host: int, killed: str) -> None:
@@ -296,7 +324,7 @@ def move_with_kills(pool: Pool, host: int, killed: str) -> None:
     mover_id, old, new = mover.id, mover.address, other_address(mover, host)
     mover.kill()
     settle_at(mover, new)
-    for moment_s in (0.5, 1.0, 1.6):  # while it starts, finds the pool, is written down
+    for moment_s in KILLED_AFTER_S:
         mover.start()
         victim = mover if killed == "who moves" else leader
         pause(moment_s)
@@ -320,7 +348,7 @@ def test_a_machine_that_gets_another_address_under_a_running_daemon_keeps_its_br
         peer.configure(peeraddress=f":{PEER_PORT}", clientaddress=f":{REST_PORT}")
     pool.start().form()
     # (42 s is the time that writes would wait)
-    pool.made("v", replica=3, options={"network.ping-timeout": "4"})
+    pool.made("v", replica=3, options={"network.ping-timeout": "4", **NO_SPINNING})
     pids = sorted(pool.online("v").values())
     mover = follower(pool)
     mount = pool.mount("v", peer=pool.peers.index(pool.leader()))

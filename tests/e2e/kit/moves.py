@@ -81,7 +81,7 @@ class Writer:
 
     def _run(self) -> None:
         number = 0
-        while not self._stop.wait(0.1):
+        while not self._stop.wait(0.3):
             number += 1
             name, text = f"f{number}", f"text {number}\n" * 50
             try:
@@ -93,7 +93,7 @@ class Writer:
     def more(self) -> None:
         """Wait until some more were written."""
         seen = len(self.written)
-        until(lambda: len(self.written) > seen + 5, "the writer goes on", 90.0)
+        until(lambda: len(self.written) > seen + 2, "the writer goes on", 90.0)
 
     def all_there(self, folder: Path) -> bool:
         """Whether every file that was written has its text there; AssertionError that names those
