@@ -68,15 +68,8 @@ def probe(pool: Pool, members: Sequence[Peer] = ()) -> None:
 def test_a_pool_in_etcd_forms_makes_volumes_and_goes_on_when_its_leader_is_killed(
     on_etcd: WithEtcd,
 ) -> None:
-    pool, etcd = on_etcd(3, 3)
+    pool, etcd = on_etcd(3, 1)
     probe(pool)
-    status = pool[1].status
-    assert (status["store"], status["etcd-members"], status["voters"]) == (
-        "etcd",
-        ["etcd:e0", "etcd:e1", "etcd:e2"],
-        [],
-    )
-    assert "etcd, members e0, e1, e2" in pool[1].gd2_done("cluster", "status").out
     advice = f"etcdctl --endpoints={etcd.endpoints[0]} snapshot save FILE"
     assert advice in pool[1].call("GET", "/v1/cluster/export").message
     etcd.alarm("ACTIVATE")
@@ -133,6 +126,13 @@ def test_without_etcd_changes_are_refused_reads_go_on_and_it_goes_on_by_itself(
 ) -> None:
     pool, etcd = on_etcd(2, 3)
     probe(pool)
+    status = pool[1].status
+    assert (status["store"], status["etcd-members"], status["voters"]) == (
+        "etcd",
+        ["etcd:e0", "etcd:e1", "etcd:e2"],
+        [],
+    )
+    assert "etcd, members e0, e1, e2" in pool[1].gd2_done("cluster", "status").out
     pool.made("v", started=False)
     for number in (0, 1):
         etcd.kill(number)

@@ -10,7 +10,7 @@ import pytest
 from kit.machine import run_well, tmpfs
 from kit.network import health_says, healthy, mounted
 from kit.peer import Peer
-from kit.pool import MakePool
+from kit.pool import MakePool, Pool
 from kit.waiting import until
 
 pytestmark = pytest.mark.real
@@ -74,7 +74,7 @@ def test_a_lost_run_folder_and_a_state_disk_that_turns_read_only_are_told(
     peer.get("/v1/volumes/v/heal-info")
     for pid in re.findall(r"pid (\d+)", findings(peer)["SOCKET_LOST"]):
         run_well(machine, ["kill", pid])  # as health advises
-    until(lambda: not findings(peer), "all are started again")
+    until(lambda: not findings(peer), "all are started again", every=0.5)
     pool.online("v")
     peer.gd2_done("volume", "status", "v", "clients")
 
@@ -107,11 +107,42 @@ def test_a_lost_run_folder_and_a_state_disk_that_turns_read_only_are_told(
     (pool.mount("v").path / "file").write_text("written meanwhile")
 
 
-@pytest.mark.parametrize("size", [1, 3])
-def test_a_machine_that_boots_with_a_read_only_state_disk_serves_its_volumes(
-    make_pool: MakePool, size: int
+def test_a_new_secret_that_cannot_be_written_is_written_later(make_pool: MakePool) -> None:
+    pool = make_pool(1, "namespaces")
+    peer, machine = pool[0], pool[0].machine
+    peer.configure(logfile="gd2.log")
+    pool.start()
+    auth, log = peer.state / "auth", machine.seen(peer.folder / "log" / "gd2.log")
+    old = machine.seen(auth).read_text()
+    run_well(machine, ["mount", "-o", "bind,ro", auth, auth])
+    peer.gd2_done("-y", "cluster", "rekey")
+    until(lambda: "auth can't be written" in log.read_text(), "the write has failed")
+    run_well(machine, ["umount", auth])
+    until(lambda: machine.seen(auth).read_text() != old, "the new secret is written")
+    peer.gd2_done("volume", "list")
+
+
+def test_a_lone_machine_that_boots_with_a_read_only_state_disk_serves_its_volumes(
+    make_pool: MakePool,
 ) -> None:
-    pool = make_pool(size, "namespaces").start().form()
+    a_machine_that_boots_with_a_read_only_state_disk_serves_its_volumes(
+        make_pool(1, "namespaces").start()
+    )
+
+
+@pytest.mark.timeout(300)
+def test_a_pool_gets_over_state_disks_that_are_read_only(make_pool: MakePool) -> None:
+    """One pool, in chapters: each leaves the disks writable."""
+    pool = make_pool(3, "namespaces", spare=1).start().form()
+    a_machine_that_boots_with_a_read_only_state_disk_serves_its_volumes(pool)
+    pool.mounts.pop().detach()
+    pool.restore()
+    voters_that_cannot_elect_for_their_disks_are_named_for_that_and_not_as_offline(pool)
+    pool.settled()
+    a_peer_that_cannot_follow_gives_no_mount_the_old_bricks_of_a_volume(pool)
+
+
+def a_machine_that_boots_with_a_read_only_state_disk_serves_its_volumes(pool: Pool) -> None:
     peer, machine = pool[0], pool[0].machine
     pool.made("v", peers=[0])
     peer.kill()
@@ -131,25 +162,9 @@ def test_a_machine_that_boots_with_a_read_only_state_disk_serves_its_volumes(
     assert peer.restart().ready().volumes()["v"]["options"]["user.a"] == "b"
 
 
-def test_a_new_secret_that_cannot_be_written_is_written_later(make_pool: MakePool) -> None:
-    pool = make_pool(1, "namespaces")
-    peer, machine = pool[0], pool[0].machine
-    peer.configure(logfile="gd2.log")
-    pool.start()
-    auth, log = peer.state / "auth", machine.seen(peer.folder / "log" / "gd2.log")
-    old = machine.seen(auth).read_text()
-    run_well(machine, ["mount", "-o", "bind,ro", auth, auth])
-    peer.gd2_done("-y", "cluster", "rekey")
-    until(lambda: "auth can't be written" in log.read_text(), "the write has failed")
-    run_well(machine, ["umount", auth])
-    until(lambda: machine.seen(auth).read_text() != old, "the new secret is written")
-    peer.gd2_done("volume", "list")
-
-
-def test_voters_that_cannot_elect_for_their_disks_are_named_for_that_and_not_as_offline(
-    make_pool: MakePool,
+def voters_that_cannot_elect_for_their_disks_are_named_for_that_and_not_as_offline(
+    pool: Pool,
 ) -> None:
-    pool = make_pool(3, "namespaces").start().form()
     for peer in pool.peers:
         peer.kill()
     for peer in pool.peers:
@@ -160,28 +175,30 @@ def test_voters_that_cannot_elect_for_their_disks_are_named_for_that_and_not_as_
     def codes() -> list[str]:
         return [f["code"] for f in pool[0].get("/v1/health")["findings"]]
 
-    until(lambda: codes().count("DISK_FULL") == 3, "all disks are named")
+    until(lambda: codes().count("DISK_FULL") == 3, "all disks are named", every=0.5)
     assert "PEER_OFFLINE" not in codes()
     for peer in pool.peers:
         run_well(peer.machine, ["mount", "-o", "remount,bind,rw", peer.state, peer.state])
     healthy(pool[0])
 
 
-def test_a_peer_that_cannot_follow_gives_no_mount_the_old_bricks_of_a_volume(
-    make_pool: MakePool,
-) -> None:
+def a_peer_that_cannot_follow_gives_no_mount_the_old_bricks_of_a_volume(pool: Pool) -> None:
     """Such a mount would miss the files on the new brick, and make them a second time."""
-    pool = make_pool(3, "namespaces", spare=1).start().form()
     stuck, client = pool[0], pool.spare[0]
     pool.made("v", peers=[1])
     pool.made("same", peers=[1])
+    pool.settled()
     stuck.kill()
     for options in ("bind", "remount,bind,ro"):
         run_well(stuck.machine, ["mount", "-o", options, stuck.state, stuck.state])
     stuck.start().ready()
     folders = [peer.brick_folder("v") for peer in pool.peers[1:]]
     with mounted(client, f"{stuck.address}:/v") as path:
-        until(lambda: pool[1].gd2_done("volume", "add-brick", "v", pool[2].brick("v")), "it grows")
+        until(
+            lambda: pool[1].gd2_done("volume", "add-brick", "v", pool[2].brick("v")),
+            "it grows",
+            every=0.5,
+        )
         until(
             lambda: (
                 "fuse"
@@ -190,6 +207,7 @@ def test_a_peer_that_cannot_follow_gives_no_mount_the_old_bricks_of_a_volume(
                 )[1]
             ),
             "the mount has the new brick from another peer",
+            every=0.5,
         )
         (path / "new").mkdir()
         assert all((folder / "new").is_dir() for folder in folders)
@@ -200,5 +218,5 @@ def test_a_peer_that_cannot_follow_gives_no_mount_the_old_bricks_of_a_volume(
     with mounted(client, f"{stuck.address}:/same") as path:
         (path / "file").touch()
     run_well(stuck.machine, ["mount", "-o", "remount,bind,rw", stuck.state, stuck.state])
-    until(lambda: client.run(mount).returncode == 0, "it serves the volume again")
+    until(lambda: client.run(mount).returncode == 0, "it serves the volume again", every=1)
     run_well(client, ["umount", target])

@@ -90,6 +90,7 @@ def test_a_peer_with_a_damaged_log_gets_its_place_back_by_what_the_message_says(
 
 def test_a_wiped_voter_that_runs_again_is_told_of_as_one_that_waits_to_be_given_its_place(
     make_pool: MakePool,
+    tmp_path: Path,
 ) -> None:
     pool = make_pool(3).start().form()
     wiped = pool.leader()
@@ -120,13 +121,14 @@ def test_a_wiped_voter_that_runs_again_is_told_of_as_one_that_waits_to_be_given_
         "nothing is wrong any more",
         every=0.5,
     )
+    a_wiped_peer_that_was_given_another_join_secret_is_told_of_too(pool, tmp_path)
 
 
-def test_a_wiped_peer_that_was_given_another_join_secret_is_told_of_too(
-    make_pool: MakePool, tmp_path: Path
+def a_wiped_peer_that_was_given_another_join_secret_is_told_of_too(
+    pool: Pool, tmp_path: Path
 ) -> None:
-    pool = make_pool(3).start().form()
-    wiped = next(peer for peer in pool.peers if peer is not pool.leader())
+    leader = pool.leader()  # later the wiped one leads a pool, too
+    wiped = next(peer for peer in pool.peers if peer is not leader)
     wiped.kill()
     shutil.rmtree(wiped.state)
     secret = tmp_path / "secret"
@@ -134,7 +136,7 @@ def test_a_wiped_peer_that_was_given_another_join_secret_is_told_of_too(
     secret.chmod(0o600)
     wiped.configure(joinsecretfile=str(secret))
     wiped.start().ready()
-    told = foreign_daemon_notice(pool.leader(), wiped)
+    told = foreign_daemon_notice(leader, wiped)
     assert "with another join secret" in told and "joinsecretfile" in told
 
 
