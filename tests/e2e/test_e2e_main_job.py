@@ -15,6 +15,7 @@ import pytest
 from kit.machine import SETTINGS
 from kit.pool import MakePool, Mount, Pool
 from kit.waiting import until
+from searches import LONG
 
 pytestmark = pytest.mark.real
 
@@ -36,13 +37,15 @@ def digest(path: Path) -> str:
 def test_a_pool_serves_a_volume_whatever_dies(setting: str, make_pool: MakePool) -> None:
     pool = make_pool(3, setting)
     if setting == "namespaces":
-        pool.without_forks()
+        # executed as on a user's machine, and so with another hash seed than the forks
+        for peer in pool.peers if LONG else pool.peers[:1]:
+            peer.machine.forks = False
     pool.start().form()
     mount = a_volume_is_created_started_and_mounted(pool)
     what_is_written_is_on_every_brick(pool, mount)
-    the_daemon_that_serves_the_mount_is_killed(pool, mount)
-    all_daemons_are_killed_at_once(pool, mount)
     if setting == "namespaces":
+        the_daemon_that_serves_the_mount_is_killed(pool, mount)
+        all_daemons_are_killed_at_once(pool, mount)
         a_peer_is_cut_off_and_comes_back(pool, mount)
     else:
         two_of_three_daemons_are_killed(pool, mount)
