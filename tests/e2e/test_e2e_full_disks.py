@@ -135,7 +135,7 @@ def test_a_pool_gets_over_state_disks_that_are_read_only(make_pool: MakePool) ->
     """One pool, in chapters: each leaves the disks writable."""
     pool = make_pool(3, "namespaces", spare=1).start().form()
     a_machine_that_boots_with_a_read_only_state_disk_serves_its_volumes(pool)
-    pool.mounts.pop().detach()
+    pool.mounts[0].detach()
     pool.restore()
     voters_that_cannot_elect_for_their_disks_are_named_for_that_and_not_as_offline(pool)
     pool.settled()

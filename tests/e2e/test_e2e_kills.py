@@ -32,8 +32,8 @@ SETTLE_S = 60.0
 @pytest.fixture(autouse=True)
 def nothing_stays(pool: Pool) -> Iterator[None]:
     yield
-    while pool.mounts:
-        pool.mounts.pop().detach()
+    for mount in pool.mounts:
+        mount.detach()
     pool.restore()
 
 

@@ -7,6 +7,7 @@ clients go on.
 
 from __future__ import annotations
 
+import itertools
 import shutil
 from collections.abc import Iterator
 from pathlib import Path
@@ -22,6 +23,7 @@ pytestmark = pytest.mark.real
 
 KILLED_AFTER_S = (0.5, 1.0, 1.6) if LONG else (0.5, 1.0)
 """While a peer that has moved starts, finds the pool, is written down."""
+HOSTS = itertools.count(70)
 
 
 @pytest.fixture(scope="module")
@@ -32,7 +34,7 @@ def shared_four(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pool]:
 
 @pytest.fixture
 def four(shared_four: Pool) -> Iterator[Pool]:
-    """Peers stay where a test has moved them: each test has addresses of its own."""
+    """Peers stay where a test has moved them."""
     yield shared_four
     shared_four.restore()
 
@@ -41,9 +43,14 @@ def four(shared_four: Pool) -> Iterator[Pool]:
 def three(pool: Pool) -> Iterator[Pool]:
     """As `four`."""
     yield pool
-    while pool.mounts:
-        pool.mounts.pop().detach()
+    for mount in pool.mounts:
+        mount.detach()
     pool.restore()
+
+
+def unused_address(peer: Peer) -> str:
+    """One that no peer of a shared pool has had."""
+    return other_address(peer, next(HOSTS))
 
 
 def others(pool: Pool, peer: Peer) -> list[Peer]:
@@ -81,7 +88,7 @@ def test_a_voter_with_a_brick_moves_under_a_running_writer_and_nothing_fails(
     old = mover.address
     with Writer(mount.path / "d") as writer:
         writer.more()
-        move(mover, other_address(mover, 80))
+        move(mover, unused_address(mover))
         known_at(mover, pool.peers)
         writer.more()
         hosts = until(
@@ -151,10 +158,10 @@ def test_a_learner_moves_and_then_the_leader(four: Pool) -> None:
     pool = four
     voters = set(pool[0].status["voters"])
     (mover,) = (p for p in pool.peers if p.id not in voters)
-    move(mover, other_address(mover, 77))
+    move(mover, unused_address(mover))
     known_at(mover, pool.peers)
     leader = pool.leader()
-    move(leader, other_address(leader, 78))
+    move(leader, unused_address(leader))
     known_at(leader, pool.peers)
     pool.whole()
     pool.made("v", peers=[pool.peers.index(peer) for peer in (mover, leader)])
@@ -167,7 +174,7 @@ def test_two_of_three_voters_move_at_once_and_are_found_though_nobody_can_vote_b
     pool = three
     for peer in pool.peers[1:]:
         peer.kill()
-        settle_at(peer, other_address(peer, 70 + pool.peers.index(peer)))
+        settle_at(peer, unused_address(peer))
     for peer in pool.peers[1:]:
         peer.start()
     for peer in pool.peers[1:]:
@@ -244,7 +251,7 @@ def bricks_below(peer: Peer) -> list[int]:
 def test_an_address_is_changed_by_hand_only_to_where_the_peer_answers(pool: Pool) -> None:
     first, moved = pool[0], pool[2]
     before = place_of(moved.id, first)
-    free = other_address(moved, 99)
+    free = unused_address(moved)
     status, code, text = edit(first, moved.id, free)
     assert (status, code) == (500, "unreachable") and "force" in text and moved.id in text
     status, code, text = edit(first, moved.id, pool[1].address, force=True)
@@ -268,7 +275,7 @@ def test_with_force_a_peer_that_is_down_gets_the_address_where_it_will_be(pool: 
     mover_id, old = mover.id, mover.address
     mover.kill()
     asked = others(pool, mover)[0]
-    new = other_address(mover, 77)
+    new = unused_address(mover)
     told = asked.gd2_done("peer", "edit", old, "address", new, "zone", "rack7", "force").out
     assert new in told and mover_id in told and "rack7" in told
     assert place_of(mover_id, asked)[:3] == (f"{new}:{PEER_PORT}", f"{new}:{REST_PORT}", new)
@@ -315,13 +322,13 @@ def test_kill_9_while_a_peer_moves_leaves_one_address_or_the_other_and_it_ends_a
     pool = three
     pool.made("v")
     pool.online("v")
-    move_with_kills(pool, 81, killed="who moves")
-    move_with_kills(pool, 82, killed="who leads")
+    move_with_kills(pool, killed="who moves")
+    move_with_kills(pool, killed="who leads")
 
 
-def move_with_kills(pool: Pool, host: int, killed: str) -> None:
+def move_with_kills(pool: Pool, killed: str) -> None:
     mover, leader = follower(pool), pool.leader()
-    mover_id, old, new = mover.id, mover.address, other_address(mover, host)
+    mover_id, old, new = mover.id, mover.address, unused_address(mover)
     mover.kill()
     settle_at(mover, new)
     for moment_s in KILLED_AFTER_S:
@@ -352,7 +359,7 @@ def test_a_machine_that_gets_another_address_under_a_running_daemon_keeps_its_br
     pids = sorted(pool.online("v").values())
     mover = follower(pool)
     mount = pool.mount("v", peer=pool.peers.index(pool.leader()))
-    new = other_address(mover, 77)
+    new = unused_address(mover)
     with Writer(mount.path / "d") as writer:
         writer.more()
         mover.machine.move_to(new)
