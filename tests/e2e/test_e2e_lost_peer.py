@@ -33,9 +33,13 @@ def damage_log(pool: Pool, peer: Peer) -> str:
     return peer.log_tail()
 
 
-def begin_anew(peer: Peer, number: int) -> None:
+def begin_anew(pool: Pool, peer: Peer, number: int) -> None:
     peer.state.rename(peer.folder / f"state.away{number}")
     peer.start().ready()
+    until(
+        lambda: not any(all(p["online"] for p in o.peers()) for o in pool.peers if o is not peer),
+        "the others miss the peer that it was",
+    )
 
 
 def way_out(told: str, peer: Peer, address: Peer) -> list[str]:
@@ -67,7 +71,7 @@ def test_a_peer_with_a_damaged_log_gets_its_place_back_by_what_the_message_says(
     told = damage_log(pool, lost)
     fill(mount.path, "while-away", folders=1)
     wanted = tree(mount.path)
-    begin_anew(lost, 1)
+    begin_anew(pool, lost, 1)
     pool[0].gd2_done(*way_out(told, lost, lost))
     assert lost.id != old, "it came back under the identity that it had voted by"
     serves(pool, mount.path, wanted)
@@ -76,7 +80,7 @@ def test_a_peer_with_a_damaged_log_gets_its_place_back_by_what_the_message_says(
 
     kill_machine(lost)  # now the disk of the brick is lost too
     shutil.rmtree(lost.brick_folder("v1"))
-    begin_anew(lost, 2)
+    begin_anew(pool, lost, 2)
     command = way_out(told, lost, lost)
     refused = pool[1].gd2(*command)
     assert refused.code == 1 and "does not exist" in refused.err, refused.err
