@@ -113,12 +113,13 @@ def test_a_planted_bug_of_transactions_is_found(monkeypatch: pytest.MonkeyPatch)
     pytest.fail("the simulator does not see it: its silence means nothing")
 
 
-@pytest.mark.parametrize("seed", [1000277, 900005, 10006522])
+@pytest.mark.parametrize("seed", [1000277, 900005, 10006522, 2526579903])
 def test_a_seed_that_once_failed_does_not_fail_again(seed: int) -> None:
     """1000277: a client waited for the last 1e-16 s of its time without end. 900005: a leader
     removed a voter, who had the entry, and crashed before it had it itself: nobody could be elected
     any more. 10006522: a log snapshot from the leader took the place of a state that had grown
-    beyond it meanwhile."""
+    beyond it meanwhile. 2526579903: the only voter lost its leadership while it added a second, who
+    lacked that entry and dropped each request for its vote: nobody was ever elected again."""
     sim.run(seed, peers=sim.peers_of(seed))
 
 

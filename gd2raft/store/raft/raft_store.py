@@ -396,8 +396,15 @@ class RaftStore:
             envelope.message,
             messages.Append | messages.Vote | messages.PreVote | messages.SnapshotChunk,
         ):
-            # we shall vote soon, or did; the message will be repeated
-            self._tasks.spawn(self._become_voter())
+            self._tasks.spawn(self._wake_for(peer, envelope.message))
+
+    async def _wake_for(self, peer: str, message: messages.Message) -> None:
+        """We shall vote soon, or did. A leader repeats its message at once. A candidate does so
+        after its time-out, when this core has stopped again; and it may need our vote, by a
+        configuration that we don't have yet (thesis, 4.1)."""
+        await self._become_voter()
+        if self._voter is not None and isinstance(message, messages.Vote | messages.PreVote):
+            self._voter.receive(peer, message)
 
     def lost(self, peer: str) -> None:
         """The connection to another voter broke (which it does at once when its process ends)."""
