@@ -17,11 +17,11 @@ from pathlib import Path
 import pytest
 
 CORES = os.cpu_count() or 1
-RUNNABLE_MAX = float(os.environ.get("RM", 2)) * CORES
+RUNNABLE_MAX = 2 * CORES
 """Threads, on average over LOOKS."""
 LOOKS, LOOK_EVERY_S = 10, 0.03
 WAIT_S_MAX = 30.0
-NEVER_WAIT = float(os.environ.get("NW", 2)) * CORES
+NEVER_WAIT = 2 * CORES
 """So many workers, and the others not for ever: the load may be somebody else's."""
 ADMITTED = pytest.StashKey[str]()
 

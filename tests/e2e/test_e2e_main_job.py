@@ -43,9 +43,10 @@ def test_a_pool_serves_a_volume_whatever_dies(setting: str, make_pool: MakePool)
     pool.start().form()
     mount = a_volume_is_created_started_and_mounted(pool)
     what_is_written_is_on_every_brick(pool, mount)
-    if setting == "namespaces":
+    if not pool[0].machine.forks:  # also on loopback, with ./dev python
         the_daemon_that_serves_the_mount_is_killed(pool, mount)
         all_daemons_are_killed_at_once(pool, mount)
+    if setting == "namespaces":
         a_peer_is_cut_off_and_comes_back(pool, mount)
     else:
         two_of_three_daemons_are_killed(pool, mount)

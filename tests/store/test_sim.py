@@ -16,7 +16,7 @@ from tests.store import planted, sim, simtransactions
 REPLAYED_S = 12.0 if LONG else 4.0
 
 
-@pytest.mark.parametrize("seed", range(72) if LONG else [0, 1])
+@pytest.mark.parametrize("seed", range(72 if LONG else 6))
 def test_three_simulated_peers_keep_every_promise_under_faults(seed: int) -> None:
     sim.run(seed)
 
