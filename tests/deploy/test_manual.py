@@ -10,6 +10,7 @@ import shutil
 import subprocess
 import sys
 import threading
+import zipfile
 from pathlib import Path
 
 import pytest
@@ -114,6 +115,16 @@ def test_the_bundle_has_what_the_daemon_needs_and_no_tools_of_ours() -> None:
     assert not {"pytest", "ruff", "hatchling", "hypothesis"} & names
     entries = [line for line in bundle.locked(names).splitlines() if not line.startswith(" ")]
     assert sorted(re.split("==", line)[0] for line in entries) == sorted(names)
+
+
+def test_the_wheel_has_every_file_of_the_packages_and_those_for_the_machine(tmp_path: Path) -> None:
+    with zipfile.ZipFile(bundle.own_wheel(tmp_path / "wheel")) as wheel:
+        names = set(wheel.namelist())
+    listing = ["git", "ls-files", "gd2raft", "cli/gd2cli", "volgen/gd2volgen"]
+    files = subprocess.check_output(listing, cwd=ROOT, text=True).splitlines()
+    assert {re.sub("^(cli|volgen)/", "", file) for file in files} <= names
+    for wanted in ("systemd/system/gd2raft.service", "logrotate.d/gd2raft", *FILES):
+        assert any(name.endswith(wanted) for name in names), wanted
 
 
 @pytest.mark.fast

@@ -2,7 +2,7 @@
 volume that is mounted all the while; then beside a glusterd that is in use.
 
 It takes minutes, so it runs when what only the package has was changed, or with GD2_LONG=1. In every
-run test_install_page.py installs the same wheels and unit, and test_takeover_systemd.py takes over.
+run test_manual.py looks into the wheel, and test_takeover_systemd.py takes over with the unit.
 """
 
 from __future__ import annotations

@@ -2,8 +2,8 @@
 come out of nothing, are upgraded, and go again.
 
 It takes minutes, so it runs when the playbooks, the installer or the locked Ansible have
-changed, or with GD2_LONG=1. What they rely on is tested in every run: the bundle by
-test_install_page.py, the words and JSON of `gd2` by tests/released.
+changed, or with GD2_LONG=1. What they rely on has tests of its own: the bundle
+test_install_page.py, the words and JSON of `gd2` tests/released.
 """
 
 from __future__ import annotations

@@ -33,7 +33,7 @@ QUORUM = "cluster.server-quorum-type"
 class ForkedCluster(Cluster):
     """`gd2` and the daemons are forks (kit/forked.py); test_takeover_systemd.py executes them."""
 
-    pace_s = 0.6
+    pace_s = 1.0
 
     def __init__(self, size: int, folder: Path) -> None:
         super().__init__(size, folder)
