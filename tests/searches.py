@@ -2,6 +2,8 @@
 
 import hashlib
 import os
+import random
+import subprocess
 import warnings
 from pathlib import Path
 
@@ -20,6 +22,15 @@ CHARACTERS = st.characters(exclude_categories=["Cs"])
 def sample_of(examples: int) -> settings:
     """For @given: so many new examples with GD2_LONG=1, else a fixed quarter, 50 at most."""
     return settings(max_examples=examples if LONG else min(examples // 4, 50), derandomize=not LONG)
+
+
+def draws() -> random.Random:
+    """For a test that tries one case of many: the same at each run of a commit, others at the next
+    commit. GD2_SEED repeats those of another."""
+    head = subprocess.run(["git", "rev-parse", "HEAD"], cwd=ROOT, capture_output=True, text=True)
+    seed = os.environ.get("GD2_SEED") or head.stdout[:8]
+    print(f"GD2_SEED={seed}")
+    return random.Random(seed)
 
 
 def when_changed(tried: str, *patterns: str) -> pytest.MarkDecorator:

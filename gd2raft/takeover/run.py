@@ -134,13 +134,13 @@ def _begin(config: Config, before: Journal | None, code: str) -> Journal:
 
 def _resume_glusterd(journal: Journal) -> None:
     """An `undo` was interrupted before it started glusterd, which alone knows how its peers are."""
-    if not glusterd.read(Path(journal.workdir)).peers:
-        return
+    alone = not glusterd.read(Path(journal.workdir)).peers
     services.start_glusterd(journal.command)
     deadline = time.monotonic() + quorum.CONNECT_S
     while time.monotonic() < deadline:
         peers = stock.other_peers()
-        if peers and all(p.over or (p.connected and p.state == check.IN_CLUSTER) for p in peers):
+        back_in = (p.over or (p.connected and p.state == check.IN_CLUSTER) for p in peers or ())
+        if peers is not None and (alone or peers) and all(back_in):
             return
         time.sleep(quorum.POLL_S)
 

@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import json
-import os
-import random
 import sys
 import time
 from pathlib import Path
 
 import pytest
 from kit.machine import Namespaced, Running
+from searches import draws
 
 from bench import namespaces, takeover, theirs
 from bench.namespaces import Host
@@ -49,6 +48,12 @@ class ForkedCluster(Cluster):
         self._daemons.append(
             Namespaced(self._rig, peer).start(command, peer.folder / "gd2raft.log")
         )
+
+
+def end_glusterd(peer: Host) -> None:
+    """As if `undo` was killed before it started glusterd."""
+    end = "from gd2raft.takeover import services; services.end_glusterd()"
+    peer.run([sys.executable, "-c", end])
 
 
 def test_three_peers_go_over_and_back_while_clients_write(tmp_path: Path) -> None:
@@ -102,9 +107,8 @@ def test_half_way_only_a_peer_with_the_token_and_the_same_volumes_gets_in(tmp_pa
         cluster.take_over(second, code)
         cluster.until_adopted(second, "spread")
         cluster.take_over(second)
-        cluster.go_back(second)  # and as if that was killed before it started glusterd:
-        end = "from gd2raft.takeover import services; services.end_glusterd()"
-        second.run([sys.executable, "-c", end])
+        cluster.go_back(second)
+        end_glusterd(second)
         cluster.take_over(second, code)
         cluster.until_adopted(second, "spread")
         cluster.take_over(second)  # returns when the pool knows
@@ -119,11 +123,11 @@ def test_half_way_only_a_peer_with_the_token_and_the_same_volumes_gets_in(tmp_pa
 
 def test_killed_at_some_point_it_goes_on_or_back(tmp_path: Path) -> None:
     """All points: ./dev bench takeover --peers 1 --kills"""
-    seed = int(os.environ.get("GD2_SEED") or time.time())
-    print(f"GD2_SEED={seed}")
     with ForkedCluster(1, tmp_path) as cluster:
         cluster.volume("spread", [], 1)
         client, before = cluster.mount("spread"), cluster.processes()
-        assert at_point(cluster, cluster.peers[0], random.Random(seed).randint(1, 10), "spread")
+        assert at_point(cluster, cluster.peers[0], draws().randint(1, 10), "spread")
+        end_glusterd(cluster.peers[0])
+        cluster.take_over(cluster.peers[0])
         assert cluster.processes() == before
         assert client.end() == []
