@@ -19,6 +19,7 @@ import pytest
 from kit.peer import BIN, PEER_PORT, REST_PORT, Peer
 from kit.pool import Pool, open_pool
 from kit.waiting import until
+from searches import draws
 
 pytestmark = pytest.mark.real
 
@@ -107,9 +108,7 @@ def memory_kb(peer: Peer) -> int:
 
 def test_garbage_on_both_ports_is_shrugged_off(alone: Pool) -> None:
     peer = alone[0]
-    seed = int(os.environ.get("GD2_E2E_SEED", "0")) or random.SystemRandom().randrange(1, 1 << 31)
-    print(f"GD2_E2E_SEED={seed}")
-    dice = random.Random(seed)
+    dice = draws()
     pids, had_fds, had_kb = alone.online("v"), fds(peer), memory_kb(peer)
     for _ in range(VISITS):
         visit(peer, dice.choice([REST_PORT, PEER_PORT]), garbage(dice), dice)

@@ -1,7 +1,7 @@
 """A pool is upgraded one peer at a time, from every release, while clients write and commands come
 to old and new peers.
 
-Every run takes one release and one order, drawn anew each time. `--every-order` goes through all
+Every run takes one release and one order, drawn anew for each commit. `--every-order` goes through all
 orders of three and of five peers, from each release. Peers of the same role are interchangeable, so
 an order is one of roles: 3 of three peers, 30 of five.
 """
@@ -10,7 +10,6 @@ from __future__ import annotations
 
 import itertools
 import os
-import random
 import shutil
 import signal
 from collections.abc import Callable
@@ -24,6 +23,7 @@ from kit.volfile import volfile
 from kit.waiting import until
 from kit.wire import recorded, streams
 from releases import RELEASES, NoHistory, Release
+from searches import draws
 
 from gd2raft import __version__
 from gd2raft.core.features import FEATURE_LEVEL, FEATURES
@@ -197,8 +197,9 @@ def upgraded(pool: Pool, old: Program, roles: str, *, thorough: bool = False) ->
     upgrade = Upgrade(pool, old)
     order = upgrade.places(roles)
     pairs = [(upgrade.new, upgrade.old), (upgrade.old, upgrade.new)]
-    random.shuffle(pairs)
-    drawn = random.randrange(len(pairs))
+    chance = draws()
+    chance.shuffle(pairs)
+    drawn = chance.randrange(len(pairs))
     # each in a folder of its own: AFR itself may get a directory that two clients make at once wrong
     folders = [pool.mount("v", by).path / f"client{by}" for by in (0, len(order) - 1)]
     writers = [Writer(folder, every_s=0.4) for folder in folders]
@@ -264,13 +265,14 @@ def test_a_pool_of_before_tls_changes_over_by_itself(
 def test_peers_are_upgraded_in_any_order_go_back_and_come_again(
     make_pool: MakePool, program_of: Callable[[Release], Program]
 ) -> None:
-    order = "".join(random.sample(THREE, 3))
-    release = Release(os.environ.get("GD2_RELEASE") or random.choice(RELEASES).name)
+    chance = draws()
+    order = "".join(chance.sample(THREE, 3))
+    release = Release(os.environ.get("GD2_RELEASE") or chance.choice(RELEASES).name)
     print(f"GD2_RELEASE={release}, order: {order}")
     pool = make_pool(3 + 1)
     if upgraded(pool, program_of(release), order).level == FEATURE_LEVEL:
         return
-    late = random.choice(pool.peers[:3])
+    late = chance.choice(pool.peers[:3])
     late.kill(signal.SIGTERM)
     late.program = [*program_of(release), *late.program]
     log = late.log.stat().st_size

@@ -11,7 +11,7 @@ T = TypeVar("T")
 
 DEADLINE_S = 40.0
 """Generous: machines of CI are slow and shared. No test measures time with it."""
-POLL_S = 0.05
+POLL_S = 0.1
 POLL_S_MAX = 0.25
 """A long wait looks less often, after a tenth of the time so far: each look is work for daemons."""
 NOT_YET = (OSError, http.client.HTTPException, LookupError, ValueError, AssertionError)
