@@ -22,7 +22,7 @@ import xml.etree.ElementTree as ET
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-from bench.namespaces import Host, Rig
+from bench.namespaces import Host, Rig, RigError
 from bench.sides import wait_for
 
 ETC = Path("/etc/glusterfs")
@@ -157,9 +157,21 @@ class Cluster:
     # glusterd
 
     def gluster(self, *words: str, at: int = 0, check: bool = True) -> str:
-        """What the stock command prints."""
+        """What the stock command prints.
+
+        Every 3 s a glusterd dials a peer that is over, and counts it as connected until it has the
+        answer: a command of that moment changes nothing, and is typed again.
+        """
         command = ["gluster", "--mode=script", *words]
-        return self.peers[at].run(command, check=check).stdout
+        for _ in range(3):
+            done = self.peers[at].run(command, check=False)
+            if "Locking failed on" not in done.stderr + done.stdout:
+                break
+        if check and done.returncode:
+            raise RigError(
+                f"{self.peers[at].name}: {' '.join(command)}: {done.stderr or done.stdout}"
+            )
+        return done.stdout
 
     def until_answers(self, peer: Host) -> None:
         wait_for(
