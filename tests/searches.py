@@ -26,9 +26,9 @@ def sample_of(examples: int) -> settings:
 
 def draws() -> random.Random:
     """For a test that tries one case of many: the same at each run of a commit, others at the next
-    commit. GD2_SEED repeats those of another."""
+    commit and at each run with GD2_LONG=1. GD2_SEED repeats those of another run."""
     head = subprocess.run(["git", "rev-parse", "HEAD"], cwd=ROOT, capture_output=True, text=True)
-    seed = os.environ.get("GD2_SEED") or head.stdout[:8]
+    seed = os.environ.get("GD2_SEED") or (os.urandom(4).hex() if LONG else head.stdout[:8])
     print(f"GD2_SEED={seed}")
     return random.Random(seed)
 

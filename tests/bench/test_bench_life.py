@@ -22,7 +22,7 @@ FILES = 30
 @pytest.mark.real
 @pytest.mark.timeout(460)
 @pytest.mark.usefixtures("forked_daemons")
-@long_only  # each phase with kills is in tests/e2e: test_e2e_grow.py, test_e2e_repair.py
+@long_only  # each phase with kills is in tests/e2e
 def test_a_volume_lives_through_everything_under_kill_9_and_no_file_is_lost(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

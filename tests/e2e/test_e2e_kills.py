@@ -5,7 +5,6 @@ made, bricks and mounts go on.
 from __future__ import annotations
 
 import http.client
-import os
 import random
 import threading
 from collections.abc import Iterator, Sequence
@@ -15,7 +14,7 @@ import pytest
 from kit.peer import Answer, Peer
 from kit.pool import Pool, mark_of
 from kit.waiting import pause, until
-from searches import LONG
+from searches import LONG, draws
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(240)]
 
@@ -39,11 +38,7 @@ def nothing_stays(pool: Pool) -> Iterator[None]:
 
 @pytest.fixture
 def chance() -> random.Random:
-    """Printed with a failure; GD2_E2E_SEED repeats it (as far as timing can be repeated)."""
-    usual = random.SystemRandom().randrange(1, 1 << 31) if LONG else 1
-    seed = int(os.environ.get("GD2_E2E_SEED", usual))
-    print(f"GD2_E2E_SEED={seed}")
-    return random.Random(seed)
+    return draws()
 
 
 class Asked(threading.Thread):

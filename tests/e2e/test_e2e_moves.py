@@ -13,9 +13,10 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from kit.moves import Writer, known_at, move, other_address, place_of, settle_at
+from kit.moves import known_at, move, other_address, place_of, settle_at
 from kit.peer import PEER_PORT, REST_PORT, Peer
 from kit.pool import NO_SPINNING, MakePool, Pool, open_pool
+from kit.traffic import writing
 from kit.waiting import pause, until
 from searches import LONG
 
@@ -86,7 +87,7 @@ def test_a_voter_with_a_brick_moves_under_a_running_writer_and_nothing_fails(
     mover = follower(pool)
     mount = pool.mount("v", peer=pool.peers.index(pool.leader()))
     old = mover.address
-    with Writer(mount.path / "d") as writer:
+    with writing(mount.path, every_s=0.3) as writer:
         writer.more()
         move(mover, unused_address(mover))
         known_at(mover, pool.peers)
@@ -102,10 +103,9 @@ def test_a_voter_with_a_brick_moves_under_a_running_writer_and_nothing_fails(
         )
         assert old not in client_hosts(mount.path)
         writer.more()
-    assert writer.errors == []
-    writer.all_there(mount.path / "d")
+    writer.check()
     until(
-        lambda: writer.all_there(mover.brick_folder("v") / "d"),
+        lambda: writer.is_on(mover.brick_folder("v")),
         "what the moved brick missed is healed",
         120.0,
         every=0.5,
@@ -360,13 +360,12 @@ def test_a_machine_that_gets_another_address_under_a_running_daemon_keeps_its_br
     mover = follower(pool)
     mount = pool.mount("v", peer=pool.peers.index(pool.leader()))
     new = unused_address(mover)
-    with Writer(mount.path / "d") as writer:
+    with writing(mount.path, every_s=0.3) as writer:
         writer.more()
         mover.machine.move_to(new)
         mover.address = new
         known_at(mover, pool.peers)
         until(lambda: new in client_hosts(mount.path), "the mounted client was told the new host")
         writer.more()
-    assert writer.errors == []
     assert sorted(pool.online("v").values()) == pids, "a brick was started anew"
     takes_changes(pool)

@@ -13,7 +13,7 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
-from kit.waiting import pause
+from kit.waiting import pause, until
 
 FOLDERS = 4
 """Each costs more than a file, to make, to rebalance and to heal."""
@@ -57,20 +57,28 @@ class Writer(threading.Thread):
             except OSError as error:
                 self.errors.append(f"file {number}: {error}")
 
+    def more(self) -> None:
+        """Wait until some more files are written."""
+        wanted = len(self.sums) + 3
+        until(lambda: len(self.sums) >= wanted, "the writer goes on", 90.0)
+
     def end(self) -> None:
         self.ending.set()
         self.join(60)
         assert not self.is_alive(), "a write hangs"
         assert not self.errors, self.errors[:5]
 
+    def is_on(self, brick: Path) -> bool:
+        return all(_checksum(brick / name) == wanted for name, wanted in self.sums.items())
+
     def check(self, bricks: Sequence[Path] = ()) -> None:
         """Every file is there with its checksum, and listed. What is not found is looked for on the
         `bricks`, to say more.
         """
-        found = {name: self._found(name) for name in self.sums}
+        found = {name: _checksum(self.mount / name) for name in self.sums}
         if None in found.values():
             learn_of_rebalance(self.mount)
-            found = {name: self._found(name) for name in self.sums}
+            found = {name: _checksum(self.mount / name) for name in self.sums}
         missing = [name for name, checksum in found.items() if checksum is None][:5]
         copies = [brick / name for brick in bricks for name in missing if (brick / name).exists()]
         assert not missing, f"not found: {missing}, on the bricks: {copies}"
@@ -85,12 +93,26 @@ class Writer(threading.Thread):
             f"missing in listings: {sorted(self.sums.keys() - listed)[:5]}"
         )
 
-    def _found(self, name: str) -> str | None:
-        """The checksum of what is read through the mount; None when there is no such file."""
-        try:
-            return hashlib.md5((self.mount / name).read_bytes()).hexdigest()
-        except FileNotFoundError:
-            return None
+
+def _checksum(file: Path) -> str | None:
+    try:
+        return hashlib.md5(file.read_bytes()).hexdigest()
+    except FileNotFoundError:
+        return None
+
+
+@contextlib.contextmanager
+def writing(mount: Path, every_s: float, files: int = 0) -> Iterator[Writer]:
+    """Somebody has written `files` files and goes on meanwhile; no write may fail."""
+    writer = Writer(mount, every_s)
+    for number in range(files):
+        writer.write(f"folder{number % FOLDERS}/file{number}")
+    writer.start()
+    try:
+        yield writer
+    finally:
+        writer.ending.set()
+    writer.end()
 
 
 class Reader(threading.Thread):

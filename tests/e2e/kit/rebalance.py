@@ -1,0 +1,93 @@
+"""Jobs that move files between bricks: waiting for their end, and what lies where then."""
+
+from __future__ import annotations
+
+import re
+import warnings
+from pathlib import Path
+from typing import Any
+
+from searches import LONG
+
+from .peer import Peer
+from .pool import Pool
+from .waiting import until
+
+FILES = 100 if LONG else 40
+REPLICATED_FILES = 60 if LONG else 20
+"""Moving or healing a replicated file costs bricks many times what a single copy does."""
+JOB_S = 120.0
+HALF_MADE = re.compile(
+    r"gf_defrag_fix_layout\] .*lookup failed for:/\S+ \[No data available\]"
+    r"|gf_defrag_migrate_single_file\] .*migrate-data failed for /live\S+ \[No such file or directory\]"
+)
+NOT_DATA = {".glusterfs", ".trashcan"}
+
+
+def data_files(folder: Path) -> list[str]:
+    """Files on a brick, DHT's pointers aside."""
+    found = []
+    for path in folder.rglob("*"):
+        inside = path.relative_to(folder)
+        if (
+            inside.parts[0] not in NOT_DATA
+            and path.is_file()
+            and path.lstat().st_mode & 0o7777 != 0o1000
+        ):
+            found.append(str(inside))
+    return found
+
+
+def job_of(peer: Peer, volume: str, what: str = "rebalance") -> dict[str, Any]:
+    found: dict[str, Any] = peer.get(f"/v1/volumes/{volume}/{what}")
+    return found
+
+
+def over(
+    peer: Peer, volume: str, what: str = "rebalance", *, writer_on: Pool | None = None
+) -> dict[str, Any]:
+    """Wait until the volume's job has ended; it must be completed and without failures.
+
+    While somebody makes directories and files on `writer_on`, GlusterFS itself counts one that it
+    meets half made: a directory between its mkdir and its gfid, a file that its other brick doesn't
+    show yet (seen in 4 of some hundred runs). The log of the rebalance says so, and nothing else is
+    passed over; whether a file is lost is looked at by all callers afterwards.
+    """
+    found = until(
+        lambda: (j := job_of(peer, volume, what))["status"] != "in progress" and j,
+        f"the {what} of {volume} ends",
+        JOB_S,
+        every=0.5,  # each asks all its peers and their processes
+    )
+    errors = [
+        line
+        for one in (writer_on.peers if writer_on else [peer])
+        for line in rebalance_errors(one, volume)
+    ]
+    met = sum(HALF_MADE.search(line) is not None for line in errors) if writer_on else 0
+    assert found["status"] == "completed" and found["failures"] <= met, (found, errors[-20:])
+    if found["failures"]:
+        warnings.warn(
+            f"the {what} met {found['failures']} directories or files that were just being made",
+            stacklevel=2,
+        )
+    return found
+
+
+def rebalance_errors(peer: Peer, volume: str) -> list[str]:
+    log = peer.folder / "log" / f"{volume}-rebalance.log"
+    return (
+        [line for line in log.read_text(errors="replace").splitlines() if "] E [" in line]
+        if log.exists()
+        else []
+    )
+
+
+def rebalance_pids(pool: Pool, volume: str) -> dict[Peer, int]:
+    key = f"rebalance/{volume}"
+    return {
+        peer: pid
+        for peer in pool.peers
+        for pid, argv in peer.machine.gluster_processes().items()
+        if key in argv
+    }

@@ -1,0 +1,199 @@
+"""No client misses a file during a rebalance, whatever its processes and their daemons meet."""
+
+from __future__ import annotations
+
+import signal
+
+import pytest
+from kit.pool import NO_SPINNING, MakePool
+from kit.rebalance import FILES, JOB_S, REPLICATED_FILES, data_files, job_of, over, rebalance_pids
+from kit.traffic import FOLDERS, Writer, reading, staying_in
+from kit.waiting import pause, until
+
+pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
+
+AT_ONCE = "from gd2raft.gluster import rebalance; rebalance.CLIENTS_LEARN_S = 0.0"
+
+
+def test_clients_find_every_file_while_a_volume_that_has_just_grown_is_rebalanced_and_shrinks_again(
+    make_pool: MakePool,
+) -> None:
+    """The rebalance begins when they have taken up the new bricks, and calls no folder settled."""
+    pool = make_pool(1).start()
+    first, more = (
+        [pool[0].brick(f"{name}{number}") for number in range(3)] for name in ("first", "more")
+    )
+    pool[0].must(
+        "POST",
+        "/v1/volumes",
+        {"name": "v", "replica": 3, "bricks": first, "force": True, "options": NO_SPINNING},
+    )
+    pool[0].must("POST", "/v1/volumes/v/start")
+    pool.online("v")
+    mounts = [pool.mount("v").path, pool.mount("v").path]
+    filler = Writer(mounts[0])
+    for number in range(REPLICATED_FILES):
+        filler.write(f"folder{number % FOLDERS}/file{number}", 100)
+    with reading(mounts, sorted(filler.sums)):
+        pool[0].must("POST", "/v1/volumes/v/expand", {"bricks": more, "force": True})
+        pool[0].must("POST", "/v1/volumes/v/rebalance/start")
+        assert over(pool[0], "v")["files"] > 0, "nothing was moved"
+        pool[0].must("POST", "/v1/volumes/v/remove-brick/start", {"bricks": more})
+        over(pool[0], "v", "remove-brick")
+        pool[0].must("POST", "/v1/volumes/v/remove-brick/commit", {"bricks": more})
+    filler.check()
+
+
+def test_clients_find_every_file_while_two_peers_share_the_work_of_a_rebalance(
+    make_pool: MakePool,
+) -> None:
+    """Neither calls a folder settled: the other might write another layout for it, when files lie
+    by that of the first.
+    """
+    pool = make_pool(2).start().form()
+    pool.made("v", peers=[0], options=NO_SPINNING)
+    pool.online("v")
+    mounts = [pool.mount("v").path, pool.mount("v", peer=1).path]
+    filler = Writer(mounts[0])
+    for turn, more in enumerate((pool[1].brick("v"), pool[0].brick("more"))):
+        for number in range(FILES):  # each folder is a chance for that
+            filler.write(f"turn{turn}-{number % 10}/file{number}", 100)
+        with reading(mounts, sorted(filler.sums)):
+            pool[0].must("POST", "/v1/volumes/v/expand", {"bricks": [more], "force": True})
+            pool.online("v")
+            pool[0].must("POST", "/v1/volumes/v/rebalance/start")
+            assert over(pool[0], "v")["files"] > 0, "nothing was moved"
+    filler.check()
+
+
+def test_no_file_is_moved_by_two_peers_though_a_daemon_was_away_when_the_rebalance_was_to_begin(
+    make_pool: MakePool,
+) -> None:
+    """Each process counts the peers of a set when it begins: the first takes the share of those
+    that it does not find.
+    """
+    pool = make_pool(3).start().form()
+    pool.made("v", replica=3, options=NO_SPINNING)
+    pool.online("v")
+    filler = Writer(pool.mount("v").path)
+    for number in range(REPLICATED_FILES):
+        filler.write(f"folder{number % FOLDERS}/file{number}", 100)
+    more = [peer.brick("more") for peer in pool.peers]
+    pool[0].must("POST", "/v1/volumes/v/expand", {"bricks": more, "force": True})
+    pool[0].must("POST", "/v1/volumes/v/rebalance/start")
+    pool[1].kill()
+    notes = until(
+        lambda: [
+            p["note"] for p in job_of(pool[0], "v")["parts"] if "can't be found yet" in p["note"]
+        ],
+        "bricks are waited for",
+    )
+    assert pool[1].brick("v") in notes[0], notes
+    assert not rebalance_pids(pool, "v"), "it begins without a brick"
+    pool[1].start().ready()
+    assert over(pool[0], "v")["files"] > 0, "nothing was moved"
+    for peer in pool.peers:
+        text = (peer.folder / "log" / "v-rebalance.log").read_text(errors="replace")
+        assert "node uuid" in text and "node uuid : 00000000-" not in text
+    filler.check()
+
+
+def test_a_rebalance_outlives_its_process_and_its_daemon_and_so_does_its_result(
+    make_pool: MakePool,
+) -> None:
+    pool = make_pool(1)
+    pool[0].altered(AT_ONCE, after_imports=True)  # so it is met early in its work
+    pool.start().made("v", peers=[0, 0], options=NO_SPINNING)
+    pool.online("v")
+    filler = Writer(pool.mount("v").path)
+    for number in range(3 * FILES):
+        filler.write(f"folder{number % FOLDERS}/file{number}")
+    more = [pool[0].brick("more-1"), pool[0].brick("more-2")]
+    pool[0].must("POST", "/v1/volumes/v/expand", {"bricks": more, "force": True})
+    pool[0].must("POST", "/v1/volumes/v/rebalance/start")
+    log = pool[0].folder / "log" / "v-rebalance.log"
+
+    def crawls() -> int:
+        return log.read_bytes().count(b"start_crawl using commit hash") if log.exists() else 0
+
+    pool[0].kill_process(until(lambda: rebalance_pids(pool, "v").get(pool[0]), "it runs"))
+    before = crawls()
+    until(lambda: crawls() > before, "a process is at work again")
+    pool[0].kill()
+    until(lambda: not rebalance_pids(pool, "v"), "the process ends without its daemon", JOB_S)
+    pool[0].start().ready()
+    ended = over(pool[0], "v")
+    filler.check()
+    assert all(data_files(pool[0].brick_folder(name)) for name in ("more-1", "more-2"))
+    pool[0].restart().ready()
+    assert pool[0].get(f"/v1/jobs/{ended['id']}") == ended
+    assert rebalance_pids(pool, "v") == {}
+
+
+def test_a_program_that_stays_in_a_folder_finds_its_files_however_a_rebalance_ends(
+    make_pool: MakePool,
+) -> None:
+    """With the option that the manual advises: its client never looks at the root, where a
+    rebalance says that layouts can't be trusted. It reads a new layout while the files lie by the
+    old one, and keeps an old one when they have moved.
+    """
+    pool = make_pool(1).start()
+    pool.made("v", peers=[0, 0], options=NO_SPINNING)
+    pool.online("v")
+    filler = Writer(pool.mount("v").path)
+    here, below = ([f"{folder}file{n}" for n in range(20)] for folder in ("", "below/"))
+    for name in (*here, *below):
+        filler.write(f"folder/{name}", 100)
+    pool[0].must("POST", "/v1/volumes/v/expand", {"bricks": [pool[0].brick("more")], "force": True})
+    with staying_in(pool.mount("v").path / "folder") as missing:
+        pool[0].gd2_done("volume", "set", "v", "cluster.lookup-optimize", "off")
+        pool[0].must("POST", "/v1/volumes/v/rebalance/start")
+        assert pool[0].must("POST", "/v1/volumes/v/rebalance/stop")["status"] == "stopped"
+        until(lambda: not rebalance_pids(pool, "v"), "the process ends")
+        pool[0].must("POST", "/v1/volumes/v/rebalance/start", {"option": "fix-layout"})
+        assert over(pool[0], "v")["option"] == "fix-layout"
+        after_fix_layout = missing(below)
+        pool[0].must("POST", "/v1/volumes/v/rebalance/start", {"option": "force"})
+        assert over(pool[0], "v")["files"] > 0, "nothing was moved"
+        assert (after_fix_layout, missing(here)) == ([], [])
+    filler.check()
+
+
+def test_directories_are_found_though_the_process_reached_the_new_brick_a_second_before_the_old_one(
+    make_pool: MakePool,
+) -> None:
+    """GlusterFS lists them where it was connected first: nobody has used these since the brick was
+    added, so there it would find none.
+    """
+    pool = make_pool(2).start().form()
+    pool.made("v", peers=[0], options=NO_SPINNING)
+    (old,) = pool.online("v").values()
+    pool[0].must(
+        "POST", "/v1/volumes/v/options", {"options": {"diagnostics.client-log-level": "ERROR"}}
+    )
+    one = Writer(pool.mount("v").path)
+    for n in range(50):
+        one.write(f"folder{n % FOLDERS}/file{n}")
+    pool[0].must("POST", "/v1/volumes/v/expand", {"bricks": [pool[1].brick("v")], "force": True})
+    pool.online("v")
+    pool[0].must("POST", "/v1/volumes/v/rebalance/start")
+    pool[0].kill_process(old, signal.SIGSTOP)
+    log = pool[1].folder / "log" / "v-rebalance.log"
+    until(
+        lambda: log.exists() and "-client-1: Connected" in log.read_text(errors="replace"),
+        "the process has found the new brick",
+        JOB_S,
+    )
+    pause(1.5)
+    assert "-client-0: Connected" not in log.read_text(errors="replace"), (
+        "the old brick is not asked for anything"
+    )
+    pool[0].kill_process(old, signal.SIGCONT)
+    over(pool[0], "v")
+    assert len(list(pool[1].brick_folder("v").glob("folder*"))) == FOLDERS
+    assert all(10 < len(data_files(peer.brick_folder("v"))) < 40 for peer in pool.peers)
+    one.check()
+    assert (
+        "restarting rebalance: it listed directories on a brick that lacks some of them"
+        in pool[1].log.read_text()
+    )
