@@ -61,7 +61,7 @@ class Orders:
         return Order("volume list", [("GET", "/v1/volumes", None)], (LIST, {}))
 
     def status(self) -> Order:
-        """Bricks, and the daemons beside them."""
+        """Bricks, and the volume's services."""
         words = f"status {self.volume}"
         return self._order(
             words, STATUS, {"cmd": "256"}, ("GET", "/bricks", None), ("GET", "/services", None)

@@ -108,7 +108,7 @@ def asked_xlators(theirs: Mapping[str, str]) -> frozenset[str]:
     """The types of xlators that glusterd asks about a value: those in its volfiles of bricks and
     clients.
 
-    It asks none of the daemons beside them, whose files may also be left from an earlier volume.
+    It asks none of the services, whose files may also be left from an earlier volume.
     """
     asked = [text for name, text in theirs.items() if not name.endswith(MAY_BE_OLD)]
     return frozenset(block.type for text in asked for block in blocks_of(text))

@@ -145,8 +145,8 @@ class Probe:
         )
         fetched = following.Following._fetch_snapshot
 
-        def committed(switch: pool_switch.PoolSwitch, frames: Any, hint: Any, opened: Any) -> None:
-            noted(switch, frames, hint, opened)
+        def committed(switch: pool_switch.PoolSwitch, entries: Any, hint: Any, opened: Any) -> None:
+            noted(switch, entries, hint, opened)
             for store in opened:
                 self._reached(store)
 

@@ -115,7 +115,7 @@ def _elements(element: ET.Element, above: str, loose: bool) -> Iterator[str]:
     children = list(element)
     if key := UNORDERED.get(element.tag):
         children.sort(key=lambda child: child.findtext(key) or "")
-    if element.tag == "volume":  # processes beside the bricks, as their peers have answered
+    if element.tag == "volume":  # the services, as their peers have answered
         children.sort(key=_service)
     for child in children:
         yield from _elements(child, path, loose)

@@ -312,7 +312,7 @@ async def test_what_is_committed_in_a_transaction_goes_out_together_at_its_end(
     (line,) = await live(feed, "a")
     for _ in range(2):
         feed.publish(source.add(), unfinished=True)
-    assert [frame.index for frame in feed.held_back()] == [1, 2], "a step takes them along"
+    assert [entry.index for entry in feed.held_back()] == [1, 2], "a step takes them along"
     assert not line.entries
     feed.publish(source.add())
     assert line.entries == [[1, 2, 3]] and not feed.held_back()

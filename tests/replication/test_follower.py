@@ -276,7 +276,7 @@ def test_a_peer_that_is_told_that_its_upstream_is_lost_does_not_wait_for_its_nex
 
 
 def test_entries_that_the_store_did_not_take_are_asked_for_again() -> None:
-    """Nothing else would bring them: in a pool at rest the next frame, whose number shows the gap,
+    """Nothing else would bring them: in a pool at rest the next entry, whose index shows the gap,
     never comes.
     """
 
