@@ -1,0 +1,90 @@
+"""gd2 health: findings, what to do about them, mutes and the exit code."""
+
+from __future__ import annotations
+
+import json
+import re
+
+import pytest
+from cli_kit import (
+    PEER_2,
+)
+
+
+def finding(code, what, **more):
+    return {
+        "code": code, "what": what, "do": f"mend {code}", "severity": "warning", "since": None,
+        "about": {"kind": "peer", "name": "node2", "peer-id": PEER_2, "volume": ""}, **more,
+    }  # fmt: skip
+
+
+def health_of(*findings, muted=()):
+    return {
+        "healthy": not findings, "peers": 2, "volumes": 1, "started": 1,
+        "findings": list(findings), "muted": list(muted), "mutes": [], "upgrade": {}, "versions": {},
+    }  # fmt: skip
+
+
+def test_health_shows_what_is_wrong_since_when_and_what_to_do_once_a_code(gd2, peer):
+    found = [
+        finding("VOLUME_OFFLINE", "volume v1", severity="error", since="2020-01-01T00:00:00Z"),
+        *(finding("BRICK_OFFLINE", f"brick node{i}:/b") for i in (1, 2)),
+    ]
+    peer.answers["GET /v1/health"] = (200, health_of(*found))
+    told = gd2("health", peers=peer)
+    assert told.code == 0
+    assert told.out.startswith("not healthy, 3 found: 2 peers, 1 volume (1 started)\n")
+    assert re.search(r"^VOLUME_OFFLINE +volume v1 +\d+ d$", told.out, re.MULTILINE)
+    assert told.out.count("BRICK_OFFLINE: mend BRICK_OFFLINE") == 1
+    assert json.loads(gd2("health", "--json", peers=peer).out) == health_of(*found)
+
+
+def test_health_names_the_first_commands_to_type_once_each(gd2, peer):
+    found = [finding("BRICK_OFFLINE", "a brick", command=f"start {v}") for v in "aabcd"]
+    peer.answers["GET /v1/health"] = (200, health_of(*found))
+    assert gd2("health", peers=peer).out.endswith(
+        "  BRICK_OFFLINE: mend BRICK_OFFLINE\n    start a\n    start b\n    start c\n"
+    )
+
+
+@pytest.mark.parametrize("healthy", [False, True])
+def test_json_has_the_findings_and_notices_that_do_not_fit_a_screen(gd2, peer, healthy):
+    found = [finding("SOME", f"number {i}") for i in range(32)]
+    peer.answers["GET /v1/health"] = (200, health_of(*found) | {"healthy": healthy})
+    told = gd2("health", peers=peer)
+    assert "... and 2 more (--json shows all)" in (told.err if healthy else told.out)
+    assert json.loads(gd2("health", "--json", peers=peer).out)["findings"] == found
+
+
+def test_notices_of_a_healthy_pool_go_to_standard_error(gd2, peer):
+    notice = finding("PLAIN_HTTP", "it is open", severity="info")
+    peer.answers["GET /v1/health"] = (200, health_of(notice) | {"healthy": True})
+    told = gd2("health", "--check", peers=peer)
+    assert (told.code, told.out) == (0, "healthy: 2 peers, 1 volume (1 started)\n")
+    assert told.err == "notice PLAIN_HTTP: it is open\n  mend PLAIN_HTTP\n"
+    assert not gd2("health", "--json", peers=peer).err
+
+
+def test_check_tells_it_by_the_exit_code(gd2, peer):
+    peer.answers["GET /v1/health"] = (200, health_of(finding("DISK_FULL", "node1")))
+    assert gd2("health", "--check", peers=peer).code == 1
+    peer.answers["GET /v1/health"] = (200, health_of())
+    assert gd2("health", "--check", peers=peer).code == 0
+
+
+def test_a_healthy_pool_is_one_line_and_what_is_muted_another(gd2, peer):
+    peer.answers["GET /v1/health"] = (200, health_of())
+    assert gd2("health", peers=peer).out == "healthy: 2 peers, 1 volume (1 started)\n"
+    muted = [finding("PEER_OFFLINE", "peer node2")]
+    peer.answers["GET /v1/health"] = (200, health_of(muted=muted))
+    assert gd2("health", peers=peer).out.endswith("(1 started)\nmuted: PEER_OFFLINE\n")
+
+
+def test_a_code_is_muted_for_a_while_and_unmuted(gd2, peer):
+    peer.answers["POST /v1/health/mutes/PEER_OFFLINE"] = (204, None)
+    peer.answers["DELETE /v1/health/mutes/PEER_OFFLINE"] = (204, None)
+    assert "for 2h" in gd2("health", "mute", "peer_offline", "for", "2h", peers=peer).out
+    assert peer.seen[-1].body == {"seconds": 7200}
+    assert gd2("health", "unmute", "PEER_OFFLINE", peers=peer).code == 0
+    for wrong in ("mute", "mute X for 2", "mute X for 0s", "silence X", "mute X for 2h 3h"):
+        assert gd2("health", *wrong.split(), peers=peer).code == 2, wrong
