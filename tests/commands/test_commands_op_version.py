@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import pytest
+from peers_kit import found
 from pool_kit import Pool, peer_id, peer_record
-from test_commands_peers import found
 
 from gd2raft.commands.old_daemons import told_by_old_leader
 from gd2raft.core import features, model

@@ -1,0 +1,32 @@
+"""What holds for every command and step that gd2raft brings."""
+
+from __future__ import annotations
+
+import msgspec
+import pytest
+
+from gd2raft.commands import registry
+from gd2raft.steps.registry import steps
+
+pytestmark = pytest.mark.fast
+
+
+def test_every_command_and_step_has_one_name_and_every_undoable_step_an_undo() -> None:
+    assert len({(c.route.method, c.route.path) for c in registry.commands().values()}) == len(
+        registry.commands()
+    )
+    for name, code in steps().items():
+        assert code.kind.name == name and (code.undo is not None or not code.kind.undoable)
+        assert 0 < code.kind.timeout_s <= 60
+
+
+def test_every_request_refuses_fields_that_it_does_not_know() -> None:
+    for command in registry.commands().values():
+        with pytest.raises(msgspec.ValidationError):
+            msgspec.convert({"surprise": 1}, command.request)
+
+
+def test_every_path_names_fields_of_its_request() -> None:
+    for command in registry.commands().values():
+        names = {part[1:-1] for part in command.route.path.split("/") if part.startswith("{")}
+        assert names <= set(command.request.__struct_fields__), command.name
