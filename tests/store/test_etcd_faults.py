@@ -3,7 +3,7 @@ answers are lost: linearizable?
 
 The faults are drawn from a seed that a failure shows; the timing is the machine's, so a seed alone
 does not replay it. A few faults in a few seconds: what one of them can do alone is in
-test_etcd_store.py, scripted.
+test_etcd_store.py and test_etcd_members.py, scripted.
 """
 
 from __future__ import annotations

@@ -1,19 +1,13 @@
-"""What the store on etcd promises beyond the suite: exactly once, fencing, failing over,
-compaction, limits, clear errors.
+"""What the store on etcd promises beyond the suite: exactly once, fencing, limits, clear errors.
+
+One file, because its tests share one etcd.
 """
 
 from __future__ import annotations
 
 import asyncio
-import functools
-import signal
-import ssl
-import subprocess
-import uuid
-from collections.abc import AsyncIterator, Callable, Coroutine, Iterator
-from contextlib import asynccontextmanager
+from collections.abc import Iterator
 from pathlib import Path
-from typing import Any
 
 import msgspec
 import pytest
@@ -23,21 +17,12 @@ from gd2raft.store.etcd.commits import SEALED, Commits
 from gd2raft.store.etcd.gateway import RANGE, REVOKE, TXN, BadEndpoint, Gateway
 from gd2raft.store.etcd.layout import Layout
 from gd2raft.store.etcd.messages import LeaseAnswer, RangeAnswer, TxnAnswer, delete, prefix_end, put
-from gd2raft.store.etcd.store import EtcdStore, Links, Settings, endpoints
-from gd2raft.store.interface import Compacted, NoLeader, NoQuorum, OutcomeUnknown, StoreError
+from gd2raft.store.etcd.store import EtcdStore, Settings, endpoints
+from gd2raft.store.interface import NoLeader, NoQuorum, OutcomeUnknown, StoreError
 from gd2raft.store.raft.disk import RealDisk
+from tests.store.etcd_kit import T, awaited, new_pool, one, opened
 from tests.store.etcd_servers import EtcdServers, LossyProxy, etcd_servers
 from tests.waiting import until
-
-T = 20.0
-
-
-def awaited(test: Callable[..., Coroutine[Any, Any, None]]) -> Callable[..., None]:
-    @functools.wraps(test)
-    def run(**fixtures: Any) -> None:
-        asyncio.run(test(**fixtures))
-
-    return run
 
 
 @pytest.fixture(scope="module")
@@ -45,32 +30,6 @@ def etcd(tmp_path_factory: pytest.TempPathFactory) -> Iterator[EtcdServers]:
     """One that all tests here share and leave running."""
     with etcd_servers(tmp_path_factory.mktemp("etcd"), 1) as servers:
         yield servers
-
-
-@pytest.fixture
-def three(tmp_path: Path) -> Iterator[EtcdServers]:
-    with etcd_servers(tmp_path, 3) as servers:
-        yield servers
-
-
-@asynccontextmanager
-async def opened(
-    urls: list[str], pool: str, peer: str = "a", **links: Callable[..., object]
-) -> AsyncIterator[EtcdStore]:
-    settings = Settings(endpoints=endpoints(urls))
-    store = await EtcdStore.open(peer, pool, settings, Links(**links), create=peer == "a")  # type: ignore[arg-type]
-    try:
-        yield store
-    finally:
-        await store.close()
-
-
-def one(key: str, value: bytes = b"v", *expect: Expect) -> Commit:
-    return Commit(expect, (Put(key, value),))
-
-
-def new_pool() -> str:
-    return str(uuid.uuid4())
 
 
 class Written(msgspec.Struct, frozen=True):
@@ -315,155 +274,6 @@ async def test_a_leader_hands_over(etcd: EtcdServers) -> None:
         await old.transfer_leadership(new._peer)
         await until(new.leads)
         assert not old.leads()
-
-
-# etcd's members come and go
-
-
-@awaited
-async def test_a_store_goes_on_with_another_member_when_its_own_is_killed(
-    three: EtcdServers,
-) -> None:
-    async with opened(three.endpoints, new_pool(), may_lead=lambda store: False) as store:
-        await store.commit(one("k", b"1"), timeout_s=T)
-        watch = store.watch()
-        for number in range(3):
-            three.kill(number)
-            result = await store.commit(one("k", b"%d" % number), timeout_s=T)
-            assert await store.linearizable(timeout_s=T) == result.revision
-            three.start(number)
-            await asyncio.to_thread(three.wait_healthy, number)
-        seen: list[bytes | None] = []
-        async with asyncio.timeout(T):
-            while len(seen) < 3:
-                seen += [event.value for event in await anext(watch)]
-        assert seen == [b"0", b"1", b"2"]
-
-
-@awaited
-async def test_a_member_that_stands_still_is_left_for_another(three: EtcdServers) -> None:
-    """A stopped process keeps its connections: only silence tells."""
-    pool = new_pool()
-    async with opened(three.endpoints, pool) as store:
-        await store.commit(one("k", b"1"), timeout_s=T)
-        stopped = three.endpoints.index(f"http://{store._gateway._name(store._gateway.watched)}")
-        three.kill(stopped, signal.SIGSTOP)
-        async with opened(
-            [url for n, url in enumerate(three.endpoints) if n != stopped], pool, "b"
-        ) as other:
-            done = await other.commit(one("k", b"2"), timeout_s=T)
-            assert store.revision < done.revision, "the watch is silent"
-            assert await store.linearizable(timeout_s=T) == done.revision == store.revision
-        three.kill(stopped, signal.SIGCONT)
-
-
-@awaited
-async def test_without_a_quorum_of_etcd_writes_are_refused_fast_and_reads_go_on(
-    three: EtcdServers,
-) -> None:
-    async with opened(three.endpoints, new_pool()) as store:
-        await store.commit(one("k", b"1"), timeout_s=T)
-        three.kill(0)
-        three.kill(1)
-        await until(lambda: not store.status().quorum)
-        loop = asyncio.get_running_loop()
-        began = loop.time()
-        with pytest.raises(NoQuorum, match="reading still works"):
-            await store.commit(one("k", b"2"), timeout_s=T)
-        with pytest.raises(NoQuorum):
-            await store.linearizable(timeout_s=T)
-        assert loop.time() - began < 1.0
-        assert store.get("k") is not None and not store.leads() and store.status().leader == ""
-        three.start(0)
-        await until(lambda: store.status().quorum)
-        assert (await store.commit(one("k", b"3"), timeout_s=T)).outcome == "done"
-
-
-@awaited
-async def test_what_was_compacted_while_the_watch_was_broken_is_loaded_and_readers_are_told(
-    three: EtcdServers,
-) -> None:
-    pool = new_pool()
-    async with opened(three.endpoints[:1], pool) as alone:
-        first = await alone.commit(one("k", b"1"), timeout_s=T)
-        reader, from_before = alone.watch(), alone.watch("", first.revision)
-        three.kill(0)
-        async with opened(three.endpoints[1:], pool, "b") as other:
-            for number in range(5):
-                done = await other.commit(one("k", b"%d" % number), timeout_s=T)
-            gateway = Gateway(endpoints(three.endpoints[1:]))
-            await gateway.call(
-                "/v3/kv/compaction",
-                {"revision": done.revision, "physical": True},
-                TxnAnswer,
-                timeout_s=T,
-            )
-            await gateway.close()
-            three.start(0)
-            await alone.wait_revision(done.revision, timeout_s=T)
-            for watch in (reader, from_before):
-                with pytest.raises(Compacted, match="list again"):
-                    await asyncio.wait_for(anext(watch), T)
-            item = alone.get("k")
-            assert item is not None and (item.value, item.modified) == (b"4", done.revision)
-            resumed = alone.watch("", alone.revision)
-            last = await other.commit(one("after"), timeout_s=T)
-            events = await asyncio.wait_for(anext(resumed), T)
-            assert [(e.key, e.revision) for e in events] == [("after", last.revision)]
-
-
-# TLS
-
-
-def certificates(folder: Path) -> dict[str, Path]:
-    """A CA, and one certificate for both sides: it names no address, so the client is told not to
-    look for one.
-    """
-    made = {
-        name: folder / f"{name}.pem"
-        for name in ("ca", "ca-key", "cert", "key", "request", "extensions")
-    }
-    made["extensions"].write_text(
-        "subjectAltName=DNS:localhost\nextendedKeyUsage=serverAuth,clientAuth\n"
-    )
-    key = "-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes"
-    words = "req -x509 " + key + " -days 1 -subj /CN=ca -keyout {ca-key} -out {ca}"
-    more = "req " + key + " -subj /CN=etcd -keyout {key} -out {request}"
-    sign = "x509 -req -in {request} -CA {ca} -CAkey {ca-key} -CAcreateserial -days 1 -extfile {extensions} -out {cert}"
-    for command in (words, more, sign):
-        subprocess.run(
-            ["openssl", *command.format(**made).split()],
-            check=True,
-            capture_output=True,
-            timeout=30,
-        )
-    return made
-
-
-@awaited
-async def test_an_etcd_that_asks_for_certificates_is_used_with_them_and_not_without(
-    tmp_path: Path,
-) -> None:
-    files = certificates(tmp_path)
-    flags = {
-        "cert-file": files["cert"],
-        "key-file": files["key"],
-        "trusted-ca-file": files["ca"],
-        "client-cert-auth": "true",
-    }
-    context = ssl.create_default_context(cafile=str(files["ca"]))
-    context.check_hostname = False
-    context.load_cert_chain(files["cert"], files["key"])
-    with etcd_servers(
-        tmp_path, 1, context, **{key: str(value) for key, value in flags.items()}
-    ) as servers:
-        settings = Settings(endpoints=endpoints(servers.endpoints), open_timeout_s=5.0)
-        store = await EtcdStore.open("a", new_pool(), settings, create=True, tls=context)
-        assert (await store.commit(one("k"), timeout_s=T)).outcome == "done"
-        await store.close()
-        for wrong in (ssl.create_default_context(), None):
-            with pytest.raises(StoreError, match=r"CERTIFICATE_VERIFY_FAILED|certificate|SSL|TLS"):
-                await EtcdStore.open("a", new_pool(), settings, create=True, tls=wrong)
 
 
 # the copy on the disk
