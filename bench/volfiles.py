@@ -27,12 +27,9 @@ from bench.glusterd_rpc import GlusterdBroken
 from bench.namespaces import why_not as why_no_rig
 from bench.volfile_cases import VOLUME, Case, Seen, Words
 from bench.volfile_compare import (
-    HALF_WRITTEN,
     IMPLIED,
     IN_SECONDS,
-    INTENDED,
     NOT_COMPLETE,
-    ONE_DEBUG_XLATOR,
     Before,
     asked_xlators,
     drops_unit,
@@ -370,8 +367,8 @@ def write_docs(tally: Tally, options: argparse.Namespace, took_s: float) -> None
         "Ours: gd2raft daemons by REST; volfiles rendered by gd2volgen from the description that a daemon gives (GETSPEC renders from the same).",
         f"Repeat: `./dev bench volfiles --random {options.random} --seed {options.seed} --write-docs`; one case: `--case SEED`.",
         *(
-            f"Meant to differ ({tally.deviations[why]} times here): {why}."
-            for why in (*(meant.why for meant in INTENDED), ONE_DEBUG_XLATOR, HALF_WRITTEN)
+            f"Meant to differ ({times} here): {why}."
+            for why, times in tally.deviations.most_common()
         ),
     ]
     body = "\n".join(
