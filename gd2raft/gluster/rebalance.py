@@ -189,7 +189,7 @@ class Rebalances:
         if op != EVENT_DEFRAG_STATUS or job is None or volume is None:
             return
         if (run := self._runs.get(name)) is None or run.commit_hash != str(self._commit_hash(job)):
-            log.info("a process of an earlier job has ended", volume=name)
+            log.info("the rebalance process of an earlier job has ended", volume=name)
             return
         told = progress_of(info)
         if told is None or told.status not in jobs.ENDED:

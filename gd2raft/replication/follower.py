@@ -350,7 +350,7 @@ class Follower(Worker):
                 return
             if not votes and self._ignored(now):
                 log.info(
-                    "entries were not taken, asking for them again",
+                    "log entries from the upstream peer were not taken, asking for them again",
                     upstream=self.upstream,
                     given=self._given,
                 )

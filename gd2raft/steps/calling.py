@@ -56,7 +56,7 @@ async def call(
         return _checked(name, facts)
     except StepFailed as error:
         log.error(
-            "a step returned what can't be kept",
+            "the result of a transaction's step can't be stored",
             step=name,
             transaction=context.transaction,
             why=str(error),

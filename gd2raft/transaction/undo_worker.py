@@ -148,7 +148,7 @@ class UndoWorker:
                 return False
         self._told.pop(leftover.transaction, None)
         log.info(
-            "undone what a transaction had left here",
+            "undid the steps of an interrupted transaction on this peer",
             transaction=leftover.transaction,
             command=leftover.command,
         )
@@ -188,7 +188,9 @@ class UndoWorker:
             )
         except StoreError as error:
             log.info(
-                "a done undo is not noted yet, it will be tried again", key=key, why=str(error)
+                "the undo of a transaction's step can't be recorded yet, trying again",
+                key=key,
+                why=str(error),
             )
 
     # notes

@@ -84,7 +84,7 @@ class Election(Worker):
                 if self._stands():
                     await self._campaign()
             except EtcdError as error:
-                log.info("this peer could not try to lead", why=str(error))
+                log.info("the leader election in etcd failed", why=str(error))
                 await asyncio.sleep(random.uniform(0.1, LOOK_EVERY_S))
             await self._wait(LOOK_EVERY_S)
 
