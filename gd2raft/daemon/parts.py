@@ -26,6 +26,7 @@ from gd2raft.daemon import glusterd_socket, heap, stale_volfiles, volume_keys
 from gd2raft.daemon.device_evacuation import Evacuation
 from gd2raft.daemon.machine import Machine
 from gd2raft.daemon.metrics import DaemonMetrics
+from gd2raft.daemon.missed_writes import MissedWrites
 from gd2raft.daemon.network_checks import NetworkChecks
 from gd2raft.daemon.peer_rpc import PeerRpc
 from gd2raft.daemon.request_facts import RequestFacts
@@ -363,6 +364,7 @@ class Parts:
             self.quorum,
             self.undo_worker,
             self.evacuation,
+            MissedWrites(pool, self.processes, self.queries),
             self.observer,
         ]
         self.to_close: list[Any] = [

@@ -32,7 +32,7 @@ from gd2raft.core.plan import (
     Unavailable,
 )
 from gd2raft.core.volume_authority import Authority
-from gd2raft.daemon import command_warnings
+from gd2raft.daemon import command_warnings, new_graphs
 from gd2raft.daemon.early_detach import EarlyDetach
 from gd2raft.daemon.machine import Machine
 from gd2raft.daemon.network_checks import NetworkChecks
@@ -257,6 +257,7 @@ class DaemonApi:
         if isinstance(request, PeerAdd) and not context.shows_warnings:
             request = request.not_awaited()
         await self._network.check(request)
+        said = await new_graphs.await_daemons(self._pool, self._peers, request, context.timeout_s)
         left = context.timeout_s - (loop_time() - context.received)
         try:
             done = await self._pool.member.initiator.run(
@@ -278,7 +279,7 @@ class DaemonApi:
             await self._come_online({found.id for found in request.found})
         if not context.shows_warnings:
             return done
-        said = await command_warnings.of_client_lists(self.view(), request, self._reach)
+        said += await command_warnings.of_client_lists(self.view(), request, self._reach)
         said += await self._network.warnings(request) + command_warnings.after(self.view(), request)
         return msgspec.structs.replace(done, warnings=(*done.warnings, *said))
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import time
+from collections.abc import Sequence
 
 import structlog
 
@@ -51,10 +52,12 @@ class MountReadiness:
     async def _poll(self, name: str) -> None:
         until = time.monotonic() + WAIT_S
         while time.monotonic() < until:
-            volume = self._membership.view().volume(name)
+            view = self._membership.view()
+            volume = view.volume(name)
             if volume is None or volume.state is not model.VolumeState.STARTED:
                 return
-            silent = await self._silent(volume)
+            # without a quorum, peers that serve may not be seen online
+            silent = {brick.id for brick in await without_port(view, list(volume.bricks()))}
             if mountable(volume, silent):
                 return
             if mountable(volume, silent & self._away(volume)):
@@ -66,17 +69,16 @@ class MountReadiness:
         online = self._membership.online()
         return {brick.id for brick in volume.bricks() if brick.peer_id not in online}
 
-    async def _silent(self, volume: model.Volume) -> set[str]:
-        """Bricks that have no port yet. Without a quorum, peers that serve may not be seen online."""
-        view = self._membership.view()
 
-        async def port(brick: model.Brick) -> int:
-            peer = view.peer(brick.peer_id)
-            if peer is None:
-                return 0
-            at = peer.client_addresses[0]
-            return await port_of_brick(host_of(at), brick.path, ASK_S, port_of(at))
+async def without_port(view: model.View, bricks: Sequence[model.Brick]) -> list[model.Brick]:
+    """Those that a client would not find now."""
 
-        asked = list(volume.bricks())
-        ports = await asyncio.gather(*map(port, asked))
-        return {brick.id for brick, found in zip(asked, ports, strict=True) if not found}
+    async def port(brick: model.Brick) -> int:
+        peer = view.peer(brick.peer_id)
+        if peer is None:
+            return 0
+        at = peer.client_addresses[0]
+        return await port_of_brick(host_of(at), brick.path, ASK_S, port_of(at))
+
+    ports = await asyncio.gather(*map(port, bricks))
+    return [brick for brick, found in zip(bricks, ports, strict=True) if not found]

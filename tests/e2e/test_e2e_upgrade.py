@@ -8,11 +8,13 @@ an order is one of roles: 3 of three peers, 30 of five.
 
 from __future__ import annotations
 
+import functools
 import itertools
 import os
 import shutil
 import signal
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -41,21 +43,19 @@ ORDERS = [
 JOB_S = 60.0
 
 
-@pytest.fixture(scope="module")
+@functools.cache
+def unpacked(folder: Path, release: Release) -> Program:
+    try:
+        found = release.sources(folder / f"release-{release}")
+    except NoHistory as error:
+        pytest.skip(str(error))
+    return ["/usr/bin/env", *(f"{k}={v}" for k, v in found.items())]
+
+
+@pytest.fixture  # tests that share a fixture would run one after the other
 def program_of(tmp_path_factory: pytest.TempPathFactory) -> Callable[[Release], Program]:
     """The daemon of a release, run by today's Python."""
-    made: dict[Release, Program] = {}
-
-    def program(release: Release) -> Program:
-        if release not in made:
-            try:
-                found = release.sources(tmp_path_factory.mktemp(str(release)))
-            except NoHistory as error:
-                pytest.skip(str(error))
-            made[release] = ["/usr/bin/env", *(f"{k}={v}" for k, v in found.items())]
-        return made[release]
-
-    return program
+    return functools.partial(unpacked, tmp_path_factory.getbasetemp())
 
 
 class Upgrade:
@@ -78,7 +78,10 @@ class Upgrade:
         pool.form(len(self.members))
         self.level = pool[0].status.get("upgrade", {}).get("feature-level", 1)
         pool.made("v", peers=(0, 1, 2), replica=3)
+        pool.made("plain", peers=(0, 1, 2))
         pool.online("v")
+        pool.online("plain")
+        self.plain = pool.mount("plain", peer=1)
 
     def places(self, roles: str) -> list[int]:
         """The numbers of the members in the order of these roles, as they have them now."""
@@ -91,9 +94,18 @@ class Upgrade:
     def change(self, peer: Peer, program: Program) -> None:
         """Meanwhile the others take commands, and afterwards each of the pool does."""
         peer.kill(signal.SIGTERM)
-        self.set_option(next(p for p in self.members if p is not peer))
+        others = [p for p in self.members if p is not peer]
+        self.set_option(others[0])
         peer.program = program
-        peer.start().ready()
+        if new := [p for p in others if p.program == self.new]:
+            with ThreadPoolExecutor() as threads:
+                asked = threads.submit(self.change_graph, new[0])
+                peer.start().ready()
+                asked.result()
+        else:  # released daemons don't wait for one that is down
+            peer.start().ready()
+            self.pool.online("plain", by=self.members.index(others[0]))
+            self.change_graph(others[0])
         self.pool.whole(self.members)
         for other in self.members:
             self.set_option(other)
@@ -107,6 +119,17 @@ class Upgrade:
         size = f"{4 + self.turn % 60}MB"
         peer.must("POST", "/v1/volumes/v/options", {"options": {"performance.cache-size": size}})
         assert peer.volumes()["v"]["options"]["performance.cache-size"] == size
+
+    def change_graph(self, by: Peer) -> None:
+        """Of the client of the volume that has no copies."""
+
+        def caches() -> bool:
+            return "plain-io-cache" in self.plain.xlators()
+
+        before = caches()
+        options = {"performance.io-cache": "off" if before else "on"}
+        by.must("POST", "/v1/volumes/plain/options", {"options": options})
+        until(lambda: caches() != before, "the client has a new graph")
 
     def ask_again(self) -> None:
         """A client may repeat a request anywhere."""
@@ -202,6 +225,7 @@ def upgraded(pool: Pool, old: Program, roles: str, *, thorough: bool = False) ->
     drawn = chance.randrange(len(pairs))
     # each in a folder of its own: AFR itself may get a directory that two clients make at once wrong
     folders = [pool.mount("v", by).path / f"client{by}" for by in (0, len(order) - 1)]
+    folders.append(upgrade.plain.path / "client")
     writers = [Writer(folder, every_s=0.4) for folder in folders]
     for writer in writers:
         writer.mount.mkdir()
@@ -280,15 +304,13 @@ def test_peers_are_upgraded_in_any_order_go_back_and_come_again(
     assert "format" in late.log.read_text()[log:]
 
 
+@pytest.mark.skipif("not config.getoption('--every-order')", reason="by hand: --every-order")
 @pytest.mark.parametrize("release", RELEASES, ids=str)
 @pytest.mark.parametrize("order", ORDERS)
 def test_every_order(
     release: Release,
     order: str,
-    request: pytest.FixtureRequest,
     make_pool: MakePool,
     program_of: Callable[[Release], Program],
 ) -> None:
-    if not request.config.getoption("--every-order"):
-        pytest.skip("by hand: --every-order")
     upgraded(make_pool(len(order) + 1), program_of(release), order, thorough=True)

@@ -263,6 +263,18 @@ def client_graph(description: Description, trusted: bool) -> list[Block]:
     return _insert_below_top(description, _renamed(description, blocks))
 
 
+def options_of_client_xlators() -> set[str]:
+    """The options that say which xlators a client has: it takes up a change of one as a new graph.
+
+    >>> {"performance.io-cache", "performance.cache-size"} & options_of_client_xlators()
+    {'performance.io-cache'}
+    """
+    table = graph_table()
+    conditions = (condition for layer in table.stack["client"] for condition in layer.when)
+    named = {word.removeprefix("!") for condition in conditions for word in condition.split("|")}
+    return named | {insert.option for insert in table.insert}
+
+
 def tls_facts(brick: BrickDescription) -> Facts:
     return frozenset({f"tls-{brick.tls}"}) if brick.tls else NO_FACTS
 
