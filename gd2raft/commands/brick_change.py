@@ -41,7 +41,7 @@ def positions(volume: model.Volume, peer: model.Peer) -> Iterator[Position]:
         yield from (Position(b, subvol, number) for b in subvol.bricks if b.peer_id == peer.id)
 
 
-def find(view: View, volume: model.Volume, peer_text: str, path: str) -> Position:
+def find(view: model.View, volume: model.Volume, peer_text: str, path: str) -> Position:
     """The brick of the volume; its peer may be given by id, name or address (a former one too),
     also when it is dead. Raises Refused.
     """

@@ -17,7 +17,7 @@ from gd2raft.core.wording import counted, some
 CLIENT_IO_THREADS = "performance.client-io-threads"
 
 
-def chosen(view: View, volume: Volume, bricks: list[str]) -> list[Brick]:
+def chosen(view: model.View, volume: Volume, bricks: list[str]) -> list[Brick]:
     """The bricks that PEER:/path texts name. Raises Refused."""
     if not bricks:
         raise Refused(
@@ -32,7 +32,7 @@ def chosen(view: View, volume: Volume, bricks: list[str]) -> list[Brick]:
     return found
 
 
-def _find(view: View, volume: Volume, text: str) -> Brick:
+def _find(view: model.View, volume: Volume, text: str) -> Brick:
     place = layout.parse_brick(text)
     peer, path = view.find_owner(place.peer), normalise(place.path)
     for brick in volume.bricks():

@@ -25,6 +25,20 @@ def mountable(volume: model.Volume, lost: AbstractSet[str]) -> bool:
     return any(_usable(volume, subvol, lost) for subvol in volume.subvols)
 
 
+def can_spare(volume: model.Volume, lost: AbstractSet[str], leaving: AbstractSet[str]) -> bool:
+    """Whether clients can go on without `lost` and risk no split-brain, while `leaving` go too.
+
+    Half of the copies are not enough for that: the other half may be alone next.
+    """
+    gone = {*lost, *leaving}
+    return all(
+        _usable(volume, subvol, gone)
+        and 2 * sum(brick.id in gone for brick in subvol.bricks) < len(subvol.bricks)
+        for subvol in volume.subvols
+        if any(brick.id in lost for brick in subvol.bricks)
+    )
+
+
 def _usable(volume: model.Volume, subvol: model.Subvolume, lost: AbstractSet[str]) -> bool:
     up = [brick for brick in subvol.bricks if brick.id not in lost]
     if subvol.type is not model.SubvolumeType.REPLICATE:

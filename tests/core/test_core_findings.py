@@ -6,7 +6,7 @@ import msgspec
 import pytest
 
 from gd2raft.core import devices, jobs, kv, model, plan
-from gd2raft.core.availability import usable
+from gd2raft.core.availability import can_spare, usable
 from gd2raft.core.findings import BY_NAME, CODES, Finding, Severity
 from gd2raft.core.health_checks import FailingPart, Notice, Seen, findings
 from gd2raft.core.model import Brick, BrickType, Subvolume, SubvolumeType, Volume, VolumeState
@@ -98,6 +98,13 @@ def test_of_two_copies_one_is_enough_and_with_quorum_the_first() -> None:
     assert usable(volume, {"b1"}) and usable(volume, {"b2"})
     auto = msgspec.structs.replace(volume, options={"cluster.quorum-type": "auto"})
     assert usable(auto, {"b2"}) and not usable(auto, {"b1"})
+
+
+def test_a_brick_can_be_spared_while_most_copies_of_its_set_stay() -> None:
+    assert can_spare(replicated(), {"b1"}, set())
+    assert not can_spare(replicated(), {"b1"}, {"b2"})
+    assert not can_spare(replicated(cluster__quorum_type="none"), {"b1", "b2"}, set())
+    assert can_spare(replicated(), set(), {"b1", "b2", "b3"}), "a whole set may leave"
 
 
 def test_an_arbiter_alone_has_no_data() -> None:

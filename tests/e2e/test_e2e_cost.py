@@ -102,7 +102,7 @@ def test_a_command_sends_messages_only_to_the_peers_of_its_bricks(large: Pool) -
         ("POST", "/v1/volumes", body, concerned),
         ("POST", "/v1/volumes/v/start", None, concerned),
         # only the log: peers follow it by themselves
-        ("POST", "/v1/volumes/v/options", {"options": {"performance.io-cache": "on"}}, []),
+        ("POST", "/v1/volumes/v/options", {"options": {"performance.cache-size": "8MB"}}, []),
         ("POST", "/v1/volumes/v/stop", None, concerned),
         ("DELETE", "/v1/volumes/v", None, concerned),
     ):

@@ -3,43 +3,74 @@
 from __future__ import annotations
 
 import signal
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from kit.pool import NO_SPINNING, MakePool
+from kit.pool import NO_SPINNING, MakePool, Pool
 from kit.traffic import Writer, writing
 from kit.waiting import pause, until
+
+from gd2raft.daemon.new_graphs import WAIT_S
 
 pytestmark = pytest.mark.real
 
 NEW_GRAPH = ("volume", "set", "v", "performance.io-cache", "on")
 
 
-def test_a_volume_without_copies_gets_it_when_the_daemon_is_back_and_no_write_fails(
+def replace_brick(pool: Pool) -> tuple[str, ...]:
+    old, new = pool[2].brick("v"), pool[2].brick("new")
+    return ("volume", "replace-brick", "v", old, new, "commit", "force")
+
+
+CASES = {
+    "no copies": ({"peers": [0, 1]}, lambda _: NEW_GRAPH),
+    "two copies": ({"peers": [0, 1], "replica": 2}, lambda _: NEW_GRAPH),
+    "one of three copies goes": ({"replica": 3}, replace_brick),
+}
+
+
+@pytest.mark.parametrize("case", CASES)
+def test_a_volume_that_needs_the_brick_is_changed_when_its_daemon_is_back_and_no_write_fails(
+    make_pool: MakePool, case: str
+) -> None:
+    shape, command = CASES[case]
+    pool = make_pool(3).start().form()
+    pool.made("v", options=NO_SPINNING, **shape)
+    pool.online("v")
+    mount = pool.mount("v")
+    graph = mount.path / ".meta/graphs/active"
+    before = graph.readlink()
+    with writing(mount.path, every_s=0.2) as writer, ThreadPoolExecutor() as threads:
+        writer.more()
+        pool[1].kill(signal.SIGTERM)
+        asked = threads.submit(pool[0].gd2_done, *command(pool))
+        pause(2.0)
+        assert graph.readlink() == before
+        pool[1].start()
+        assert "can't reach" not in asked.result().err
+        until(lambda: graph.readlink() != before, "the client has the new graph")
+        writer.more()
+    writer.check()
+
+
+def test_a_daemon_that_stays_down_is_warned_of_and_a_refusal_does_not_wait_for_it(
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(3)
     short = "from gd2raft.daemon import new_graphs; new_graphs.WAIT_S = 0.5"
     pool[2].altered(short, after_imports=True)
     pool.start().form().made("v", peers=[0, 1])
-    pool.online("v")
-    mount = pool.mount("v")
-    with writing(mount.path, every_s=0.05) as writer, ThreadPoolExecutor() as threads:
-        writer.more()
-        pool[1].kill(signal.SIGTERM)
-        asked = threads.submit(pool[0].gd2_done, *NEW_GRAPH)
-        pause(2.0)
-        pool[1].start()
-        assert not asked.result().err
-        until(lambda: "v-io-cache" in mount.xlators(), "the client has the new graph")
-        writer.more()
-    writer.check()
-
-    pool.whole()
     pool[1].kill()
     assert not pool[2].gd2_done("volume", "set", "v", "performance.cache-size", "8MB").err
-    warned = pool[2].gd2_done("volume", "reset", "v", "io-cache").err
+    warned = pool[2].gd2_done(*NEW_GRAPH).err
     assert f"can't reach the bricks of {pool[1]} until the daemon there is back" in warned
+
+    pool[2].kill()
+    until(lambda: not pool[0].status["quorum"], "the quorum is lost")
+    began = time.monotonic()
+    assert pool[0].gd2(*NEW_GRAPH).code == 6
+    assert time.monotonic() - began < WAIT_S, "a refusal waits for daemons"
 
 
 def test_a_copy_that_missed_writes_for_it_is_healed_when_its_daemon_is_back(
