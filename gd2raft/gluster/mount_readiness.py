@@ -1,4 +1,5 @@
-"""Clients that mount while the machines are starting get the volfile once their mount can succeed.
+"""Clients that mount while the machines or the volume are starting get the volfile once their mount
+can succeed.
 
 After a power cut the first machine is up before the others, and mounts from itself: a client that
 finds too few bricks gives up within a second, and its mount stays failed until somebody comes. It
@@ -8,6 +9,7 @@ must not know how a volfile is made.
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import time
 from collections.abc import Sequence
 
@@ -18,6 +20,7 @@ from gd2raft.core.addresses import host_of, port_of
 from gd2raft.core.availability import mountable
 from gd2raft.gluster.brick_readiness import AGAIN_S, ASK_S
 from gd2raft.membership import Membership
+from gd2raft.store.interface import StoreError
 from gd2raft.sunrpc.portmap import port_of_brick
 
 STARTING_S = 300.0
@@ -26,6 +29,8 @@ WAIT_S = 75.0
 """Less than the 90 s that systemd gives a mount: then its client says itself what is missing."""
 BRICKS_S = 10.0
 """For the bricks of peers that have come online. Clients may reach a peer that this one can't ask."""
+CATCH_UP_S = 3.0
+"""For the news of a volume's start: it is acknowledged before peers without its bricks have it."""
 
 log = structlog.get_logger("gluster")
 
@@ -36,10 +41,14 @@ class MountReadiness:
         self._began = time.monotonic()
         self._waits: dict[str, asyncio.Task[None]] = {}  # by volume, for all its clients
 
-    async def wait(self, volume: model.Volume) -> None:
+    async def wait(self, name: str) -> None:
         """Return when enough peers and bricks are there, or it has taken too long."""
-        now = time.monotonic()
-        if volume.state is not model.VolumeState.STARTED or now > self._began + STARTING_S:
+        store = self._membership.store
+        if self._started(name) is None and store.status().quorum:
+            with contextlib.suppress(StoreError):
+                await store.linearizable(timeout_s=CATCH_UP_S)
+        volume = self._started(name)
+        if volume is None or time.monotonic() > self._began + STARTING_S:
             return
         if mountable(volume, self._away(volume)):
             return
@@ -52,10 +61,9 @@ class MountReadiness:
     async def _poll(self, name: str) -> None:
         until = time.monotonic() + WAIT_S
         while time.monotonic() < until:
-            view = self._membership.view()
-            volume = view.volume(name)
-            if volume is None or volume.state is not model.VolumeState.STARTED:
+            if (volume := self._started(name)) is None:
                 return
+            view = self._membership.view()
             # without a quorum, peers that serve may not be seen online
             silent = {brick.id for brick in await without_port(view, list(volume.bricks()))}
             if mountable(volume, silent):
@@ -63,6 +71,10 @@ class MountReadiness:
             if mountable(volume, silent & self._away(volume)):
                 until = min(until, time.monotonic() + BRICKS_S)
             await asyncio.sleep(AGAIN_S)
+
+    def _started(self, name: str) -> model.Volume | None:
+        volume = self._membership.view().volume(name)
+        return volume if volume and volume.state is model.VolumeState.STARTED else None
 
     def _away(self, volume: model.Volume) -> set[str]:
         """Bricks whose peers are not online."""

@@ -68,8 +68,8 @@ class VolfileServer:
         self._mount_readiness = MountReadiness(membership)
 
     async def await_bricks(self, key: str) -> None:
-        if (volume := self._membership.view().volume(volume_of(key))) is not None:
-            await self._mount_readiness.wait(volume)
+        if is_of_mount(key):
+            await self._mount_readiness.wait(volume_of(key))
 
     async def getspec(self, request: GetspecRequest) -> GetspecReply | None:
         """Other machines get what a client mounts with, and nothing else: bricks, self-heal daemons,

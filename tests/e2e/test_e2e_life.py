@@ -9,7 +9,8 @@ from collections.abc import Iterator
 
 import pytest
 from kit.peer import Peer
-from kit.pool import Pool, mark_of
+from kit.pool import MakePool, Pool, mark_of
+from kit.volfile import volfile
 from kit.waiting import until
 
 pytestmark = pytest.mark.real
@@ -243,3 +244,17 @@ def test_two_volumes_on_the_same_peers_do_not_disturb_each_other(pool: Pool) -> 
     assert pool.online("a") == a
     assert (mount.path / "f").read_text() == "of a"
     mount.detach()
+
+
+def test_a_volume_that_has_just_started_can_be_mounted_through_a_learner_that_lags(
+    make_pool: MakePool,
+) -> None:
+    pool = make_pool(2)
+    as_among_a_thousand = (
+        "from gd2raft.replication import feed as f; f.RATE_FREE, f.PAUSE_EACH_S = 0, 0.5"
+    )
+    pool[0].altered(as_among_a_thousand, after_imports=True)
+    pool.start().form()
+    for name in ("v", "w"):
+        pool.made(name, peers=[0])
+        assert f"volume {name}-client-0".encode() in volfile(pool[1], name)
