@@ -133,6 +133,8 @@ class ConnectionPool:
         deadline = loop.time() + timeout_s
         if 0 < (pause_s := self._pause_left(address)) <= min(patience_s, timeout_s):
             await asyncio.sleep(pause_s)
+            if failure := self._failures.get(address):
+                failure.until = 0.0  # uvloop's timers may be a millisecond early
         try:
             async with asyncio.timeout_at(deadline) as timeout:
                 connection = await self.get(address, expect_peer_id=expect_peer_id)

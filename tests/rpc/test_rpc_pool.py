@@ -92,7 +92,12 @@ def test_after_a_failure_the_next_dial_waits_and_says_so_and_forget_ends_the_wai
     run(main())
 
 
-def test_a_caller_with_patience_waits_for_a_short_pause_and_no_other() -> None:
+def test_a_caller_with_patience_waits_for_a_short_pause_and_no_other(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    sleep = asyncio.sleep
+    monkeypatch.setattr(asyncio, "sleep", lambda seconds: sleep(seconds * 0.9))  # an early timer
+
     async def main() -> None:
         address = free_address()
         host, port = split_address(address)
