@@ -7,7 +7,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from gd2raft.certificates.peer_tls import open_tls
-from gd2raft.core.features import FEATURE_LEVEL
+from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.peers import identity as identities
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.dispatch import Endpoint, Handlers

@@ -28,7 +28,7 @@ from bench.peers_pool import Pool
 from bench.stand_ins import StandIns
 from bench.tree import Tree
 from gd2raft.core import model
-from gd2raft.core.membership import STABLE_S
+from gd2raft.core.pool.membership import STABLE_S
 from gd2raft.store.raft import snapshot
 
 SIZES = "10,100,1000,10000"

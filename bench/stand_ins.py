@@ -21,7 +21,7 @@ from bench.ours import CLIENT_PORT, PEER_PORT
 from bench.sides import NotDone
 from gd2raft.core import model
 from gd2raft.core.kv import Commit, Operation, Put
-from gd2raft.core.membership import FAN_OUT
+from gd2raft.core.pool.membership import FAN_OUT
 from gd2raft.peers.member_list import PEERS_GUARD
 from gd2raft.replication.follower import LEASE_EVERY_S
 from gd2raft.rpc import methods

@@ -18,8 +18,8 @@ from collections.abc import Callable
 
 from bench import arguments, report
 from bench.report import percentile
-from gd2raft.core.liveness import Liveness
-from gd2raft.core.membership import FAN_OUT, choices, voters_wanted
+from gd2raft.core.pool.liveness import Liveness
+from gd2raft.core.pool.membership import FAN_OUT, choices, voters_wanted
 from gd2raft.replication.feed import STATE_AT_REST_S
 from gd2raft.replication.follower import LEASE_EVERY_S, RETRY_S
 

@@ -13,8 +13,8 @@ from typing import NamedTuple
 
 from bench.volfile_cases import Seen, Words
 from bench.volfile_sides import Outcome
-from gd2raft.core.option_conflicts import IO_CACHE, implied
-from gd2raft.core.option_values import in_seconds, truth
+from gd2raft.core.volumes.option_conflicts import IO_CACHE, implied
+from gd2raft.core.volumes.option_values import in_seconds, truth
 from gd2volgen.tables import option_table
 
 OF_THE_DISKS = frozenset({"shared-brick-count"})

@@ -41,7 +41,7 @@ from bench.volfile_compare import (
 )
 from bench.volfile_sides import Ours, Outcome, Theirs
 from gd2raft.commands.op_versions import WITHOUT_NFS
-from gd2raft.core.options import OptionTable
+from gd2raft.core.volumes.options import OptionTable
 from gd2raft.process import installed
 from gd2volgen.tables import option_table
 

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 
 from bench.namespaces import Host, RigError
 from bench.ours import Gd2raft, RestFailed
-from gd2raft.core.options import Option
+from gd2raft.core.volumes.options import Option
 
 USE_S = 25.0
 MEANT_TO_HINDER = (

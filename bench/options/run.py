@@ -12,7 +12,7 @@ from bench import ours, theirs
 from bench.glusterd_rpc import GlusterdBroken, GlusterdRefused
 from bench.namespaces import why_not
 from bench.options import in_use, values
-from gd2raft.core.options import Option
+from gd2raft.core.volumes.options import Option
 from gd2volgen.tables import option_table
 
 

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from gd2raft.core.option_values import truth
-from gd2raft.core.options import Option, default_of
+from gd2raft.core.volumes.option_values import truth
+from gd2raft.core.volumes.options import Option, default_of
 
 SPELLINGS = {
     "bool": ("Enable", "2"),

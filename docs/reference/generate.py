@@ -18,9 +18,9 @@ import click
 
 from gd2cli import main as cli
 from gd2raft import config
-from gd2raft.core.conditions import EVENTS
 from gd2raft.core.findings import ALWAYS_TOLD, CODES, ON_REQUEST, Code
-from gd2raft.core.options import Option
+from gd2raft.core.monitoring.conditions import EVENTS
+from gd2raft.core.volumes.options import Option
 from gd2raft.rest.openapi import openapi
 from gd2raft.rest.routes import Endpoint
 from gd2raft.rest.server import RestServer

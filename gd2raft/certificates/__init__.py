@@ -8,5 +8,5 @@
 Two authorities: `peers` signs what peers show each other, and stays as long as the pool. `services`
 signs what others see (HTTPS), and is another one as soon as the pool's secret is,
 so that what a detached peer kept is worthless. Volumes have one of their own
-(core/volume_authority.py).
+(core/security/volume_authority.py).
 """

@@ -17,7 +17,7 @@ from pathlib import Path
 
 from gd2raft.certificates.issuing import CannotIssue, issue
 from gd2raft.certificates.orders import Issued, Order
-from gd2raft.core.lost_state import BEGIN_ANEW
+from gd2raft.core.pool.lost_state import BEGIN_ANEW
 from gd2raft.durable_files import write_durably
 from gd2raft.rpc.link import DialerTls, ListenerTls, key_digest
 

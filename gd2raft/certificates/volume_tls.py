@@ -1,7 +1,7 @@
 """The certificates with which bricks and services of this peer talk TLS, where a volume has them from
 the pool: three files in the folder `tls/volumes/AUTHORITY` of the state folder, under the names
 that GlusterFS has for them. They have no end, and are rewritten in place when the authority changes
-(core/volume_authority.py).
+(core/security/volume_authority.py).
 """
 
 from __future__ import annotations
@@ -14,8 +14,8 @@ from typing import Protocol
 
 from gd2raft.certificates.issuing import CannotIssue, issue
 from gd2raft.certificates.orders import Issued, Order
-from gd2raft.core import volume_authority
-from gd2raft.core.volume_authority import Authority
+from gd2raft.core.security import volume_authority
+from gd2raft.core.security.volume_authority import Authority
 from gd2raft.durable_files import write_durably
 from gd2raft.membership import Membership
 

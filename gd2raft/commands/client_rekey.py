@@ -1,4 +1,4 @@
-"""client rekey: client machines get a new root while they are mounted (core/volume_authority.py).
+"""client rekey: client machines get a new root while they are mounted (core/security/volume_authority.py).
 
 Between start and commit bricks take the old files and the new ones.
 """
@@ -10,9 +10,10 @@ from typing import Literal
 from msgspec.structs import replace
 
 from gd2raft.commands.volume_rekey import check_all_follow
-from gd2raft.core import plan, volume_authority
+from gd2raft.core import plan
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
-from gd2raft.core.volume_authority import KEY, Authority
+from gd2raft.core.security import volume_authority
+from gd2raft.core.security.volume_authority import KEY, Authority
 from gd2raft.core.wording import some
 
 DELETED_MAX = 2000

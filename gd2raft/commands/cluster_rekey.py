@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from gd2raft.core import features, secret_changes
 from gd2raft.core.plan import Command, Ids, Plan, Request, Route, View
+from gd2raft.core.pool import feature_levels
+from gd2raft.core.security import secret_rotation
 
 
 class ClusterRekey(Request, frozen=True, kw_only=True):
@@ -11,12 +12,12 @@ class ClusterRekey(Request, frozen=True, kw_only=True):
 
 
 def plan_rekey(view: View, request: ClusterRekey, ids: Ids) -> Plan:
-    features.require(
+    feature_levels.require(
         view,
         "secret-changes",
         "the secret can't change yet: not all peers have a daemon that would follow",
     )
-    return Plan(changes=secret_changes.due(view, ""))
+    return Plan(changes=secret_rotation.due(view, ""))
 
 
 COMMAND = Command(

@@ -6,8 +6,9 @@ import msgspec
 
 from gd2raft.commands import lookup, old_daemons, op_versions, refusals
 from gd2raft.commands.hooked import pairs, pool_wide
-from gd2raft.core import model, options, plan
+from gd2raft.core import model, plan
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.volumes import options
 
 OP_VERSION = "cluster.op-version"
 

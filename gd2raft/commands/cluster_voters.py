@@ -8,8 +8,8 @@ from __future__ import annotations
 import msgspec
 
 from gd2raft.core import model, plan
-from gd2raft.core.membership import VOTERS_MAX
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.pool.membership import VOTERS_MAX
 
 REPLACE_AFTER_S_MIN, REPLACE_AFTER_S_MAX = 5, 24 * 3600
 """Shorter than a few leases, a slow peer would be taken for a lost one."""

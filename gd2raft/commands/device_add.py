@@ -8,10 +8,11 @@ from gd2raft.commands import lookup, refusals
 from gd2raft.commands.device_tags import check_tags
 from gd2raft.commands.layout import shown
 from gd2raft.commands.step_kinds import SET_UP_DEVICE, SetUpDevice
-from gd2raft.core import devices, model, plan
-from gd2raft.core.devices import Device, Provisioner
+from gd2raft.core import model, plan
 from gd2raft.core.paths import overlap
 from gd2raft.core.plan import Command, Conflict, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.storage import devices
+from gd2raft.core.storage.devices import Device, Provisioner
 
 PATH_BYTES_MAX = 1024
 PATH_HINT = f"an absolute path of at most {PATH_BYTES_MAX} letters, digits and '_', '.', ':', '-', without '.' and '..', such as /dev/sdb"

@@ -1,5 +1,5 @@
 """device set: its state. online: gets new bricks; offline: gets none; failed: its bricks are moved
-to other devices too (daemon/device_evacuation.py).
+to other devices too (daemon/controllers/device_evacuation.py).
 """
 
 from __future__ import annotations
@@ -7,9 +7,10 @@ from __future__ import annotations
 import msgspec
 
 from gd2raft.commands import lookup
-from gd2raft.core import devices, plan
-from gd2raft.core.devices import State
+from gd2raft.core import plan
 from gd2raft.core.plan import Command, Ids, Plan, Request, Route, View
+from gd2raft.core.storage import devices
+from gd2raft.core.storage.devices import State
 
 
 class DeviceEdit(Request, frozen=True, kw_only=True):

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from gd2raft.commands import lookup, refusals
 from gd2raft.commands.step_kinds import DROP_DEVICE, DropDevice
-from gd2raft.core import devices, plan
+from gd2raft.core import plan
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.storage import devices
 from gd2raft.core.wording import counted, some
 
 

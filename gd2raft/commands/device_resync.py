@@ -9,8 +9,9 @@ import msgspec
 
 from gd2raft.commands import lookup, refusals
 from gd2raft.commands.step_kinds import MEASURE_DEVICE, MeasureDevice
-from gd2raft.core import devices, plan
+from gd2raft.core import plan
 from gd2raft.core.plan import Command, Ids, Plan, Request, Route, View
+from gd2raft.core.storage import devices
 
 
 class DeviceResync(Request, frozen=True, kw_only=True):

@@ -6,8 +6,9 @@ from typing import Annotated
 
 from msgspec import Meta
 
-from gd2raft.core import mutes, plan
+from gd2raft.core import plan
 from gd2raft.core.findings import BY_NAME
+from gd2raft.core.monitoring import mutes
 from gd2raft.core.plan import Command, Ids, NotFound, Plan, Request, Route, View
 
 SECONDS_MAX = 10 * 366 * 86400

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from gd2raft.core import mutes, plan
+from gd2raft.core import plan
 from gd2raft.core.findings import BY_NAME
+from gd2raft.core.monitoring import mutes
 from gd2raft.core.plan import Command, Ids, NotFound, Plan, Request, Route, View
 
 

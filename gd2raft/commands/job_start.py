@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import msgspec
 
-from gd2raft.core import jobs, plan
+from gd2raft.core import plan
 from gd2raft.core.model import Brick, Volume
 from gd2raft.core.plan import Change, Ids, View
+from gd2raft.core.volumes import jobs
 
 
 def new_job(

@@ -6,10 +6,11 @@ from collections.abc import Iterator
 
 import msgspec
 
-from gd2raft.core import devices, model
+from gd2raft.core import model
 from gd2raft.core.model import Peer, View, Volume, VolumeState
-from gd2raft.core.phases import Transaction
 from gd2raft.core.plan import NotFound, Refused, Request
+from gd2raft.core.storage import devices
+from gd2raft.core.transactions.phases import Transaction
 
 KEY_MAX = 1000
 """Of what users name; no key of ours is longer."""

@@ -11,7 +11,7 @@ import msgspec
 from gd2raft.commands import layout, lookup, refusals, sizing
 from gd2raft.commands.layout import shown
 from gd2raft.commands.step_kinds import PREPARE_BRICK, PrepareBrick
-from gd2raft.core import devices, model, plan
+from gd2raft.core import model, plan
 from gd2raft.core.addresses import (
     canonical,
     hosts_of,
@@ -19,11 +19,12 @@ from gd2raft.core.addresses import (
     ip_address,
     is_loopback,
 )
-from gd2raft.core.features import enabled
-from gd2raft.core.heketi import STORAGE
 from gd2raft.core.paths import overlap, within
-from gd2raft.core.placement import Spot
 from gd2raft.core.plan import Ids, NotFound, Refused, View
+from gd2raft.core.pool.feature_levels import enabled
+from gd2raft.core.storage import devices
+from gd2raft.core.storage.heketi import STORAGE
+from gd2raft.core.storage.placement import Spot
 
 PATH_MAX = 4095
 COMPONENT_MAX = 255

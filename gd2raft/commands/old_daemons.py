@@ -12,9 +12,10 @@ import re
 from collections.abc import Iterable, Sequence
 
 from gd2raft.commands.step_kinds import COPY_STORAGE
-from gd2raft.core import features, model
-from gd2raft.core.phases import Transaction
+from gd2raft.core import model
 from gd2raft.core.plan import Conflict, Refused, View
+from gd2raft.core.pool import feature_levels
+from gd2raft.core.transactions.phases import Transaction
 
 CLONE = "volume-clone"
 CLONES_LOCK = "clones"
@@ -28,9 +29,9 @@ HINT = "upgrade its daemon first"
 
 def check_feature_level(cluster: model.Cluster, hostname: str, steps: Sequence[str]) -> None:
     """Raises Refused when a daemon with these steps doesn't know what the pool uses already."""
-    if (level := features.level_of(steps)) < cluster.feature_level:
+    if (level := feature_levels.level_of(steps)) < cluster.feature_level:
         raise Refused(
-            f"peer {hostname} runs gd2raft {features.version_of(steps)}, which goes to feature level {level}; the pool is at {cluster.feature_level}",
+            f"peer {hostname} runs gd2raft {feature_levels.version_of(steps)}, which goes to feature level {level}; the pool is at {cluster.feature_level}",
             hint=HINT,
             code="incompatible-version",
         )
@@ -97,9 +98,10 @@ def locks(members: Sequence[model.Peer], newcomers: Sequence[model.Peer]) -> tup
     if not all(knows_clones(peer.steps) for peer in newcomers):
         held.append(CLONES_LOCK)
     lowest = min(peer.op_version_max for peer in members)
-    level = features.possible_level(members)
+    level = feature_levels.possible_level(members)
     if any(
-        peer.op_version_max < lowest or features.level_of(peer.steps) < level for peer in newcomers
+        peer.op_version_max < lowest or feature_levels.level_of(peer.steps) < level
+        for peer in newcomers
     ):
         held.append(OP_VERSION_LOCK)
     return tuple(held)
@@ -109,14 +111,14 @@ def told_by_old_leader(leader: model.Peer | None, command: str, refusal: Refused
     """A daemon that leads and is older than this one calls what it doesn't know an unknown command
     or a malformed request: the same refusal, or one that says which peer to upgrade.
     """
-    if leader is None or features.level_of(leader.steps) >= features.FEATURE_LEVEL:
+    if leader is None or feature_levels.level_of(leader.steps) >= feature_levels.FEATURE_LEVEL:
         return refusal
     field = re.search(r" is malformed: .*unknown field `([^`]+)`", refusal.message)
     if refusal.code != "unknown-command" and not field:
         return refusal
     what = f"{field[1]} of {command}" if field else command
     return Refused(
-        f"peer {leader.hostname} leads the pool and runs gd2raft {features.version_of(leader.steps)}, which doesn't know {what}",
+        f"peer {leader.hostname} leads the pool and runs gd2raft {feature_levels.version_of(leader.steps)}, which doesn't know {what}",
         hint=f"upgrade the daemon of peer {leader.hostname}; gd2 cluster status shows which others are as old",
         code="old-peer",
     )

@@ -7,13 +7,14 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 
 from gd2raft.commands import op_versions, refusals
-from gd2raft.core import model, option_conflicts, options
+from gd2raft.core import model
 from gd2raft.core.addresses import hosts_of, ip_address
 from gd2raft.core.model import Peer, Volume
-from gd2raft.core.option_conflicts import implied
-from gd2raft.core.option_values import ValueRefused, integer
-from gd2raft.core.options import ADDRESS_FAMILY, user_xlators
 from gd2raft.core.plan import Refused, View
+from gd2raft.core.volumes import option_conflicts, options
+from gd2raft.core.volumes.option_conflicts import implied
+from gd2raft.core.volumes.option_values import ValueRefused, integer
+from gd2raft.core.volumes.options import ADDRESS_FAMILY, user_xlators
 from gd2raft.core.wording import some
 
 READ_SUBVOLUME = "cluster.read-subvolume"

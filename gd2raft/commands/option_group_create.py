@@ -7,8 +7,9 @@ from __future__ import annotations
 import re
 
 from gd2raft.commands import refusals
-from gd2raft.core import model, options, plan
+from gd2raft.core import model, plan
 from gd2raft.core.plan import Command, Conflict, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.volumes import options
 
 NAME_CHARS_MAX = 64
 OPTIONS_MAX = 200

@@ -17,10 +17,11 @@ from gd2raft.commands.layout import check_host
 from gd2raft.commands.peer_names import is_new, named_too
 from gd2raft.commands.step_kinds import INVITE_PEER, WELCOME_PEER, InvitePeer
 from gd2raft.commands.volume_create import check_metadata
-from gd2raft.core import invitations, model, plan
+from gd2raft.core import model, plan
 from gd2raft.core.addresses import canonical_address, present_addresses
 from gd2raft.core.plan import Command, Conflict, Ids, Plan, Refused, Request, Route, View
-from gd2raft.core.requests import ADDED, FOUND
+from gd2raft.core.security import invitations
+from gd2raft.core.transactions.requests import ADDED, FOUND
 
 PEERS_MAX = 10_000
 ADDRESSES_MAX = 16

@@ -27,9 +27,9 @@ from gd2raft.core.addresses import (
     present_addresses,
     short,
 )
-from gd2raft.core.devices import State
 from gd2raft.core.plan import Command, Conflict, Ids, Plan, Request, Route, View
-from gd2raft.core.requests import FOUND
+from gd2raft.core.storage.devices import State
+from gd2raft.core.transactions.requests import FOUND
 
 FORMER_MAX = 8
 

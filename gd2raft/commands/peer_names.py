@@ -14,8 +14,8 @@ import msgspec
 from gd2raft.commands.layout import check_host
 from gd2raft.core import model
 from gd2raft.core.addresses import canonical, given_names, identifies, ip_address, is_loopback
-from gd2raft.core.features import enabled
 from gd2raft.core.plan import Conflict, View
+from gd2raft.core.pool.feature_levels import enabled
 
 if TYPE_CHECKING:
     from gd2raft.commands.peer_add import FoundPeer

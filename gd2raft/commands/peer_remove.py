@@ -9,9 +9,12 @@ from typing import Annotated
 
 from gd2raft.commands import lookup
 from gd2raft.commands.step_kinds import DISMISS_PEER, DismissPeer
-from gd2raft.core import conditions, devices, former_peers, model, plan, secret_changes
+from gd2raft.core import model, plan
+from gd2raft.core.monitoring import conditions
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
-from gd2raft.core.requests import ADDED
+from gd2raft.core.security import former_peers, secret_rotation
+from gd2raft.core.storage import devices
+from gd2raft.core.transactions.requests import ADDED
 from gd2raft.core.wording import counted, some
 
 
@@ -32,7 +35,7 @@ def plan_remove(view: View, request: PeerRemove, ids: Ids) -> Plan:
         locks=(f"peer/{peer.id}",),
         changes=(
             *forgotten(view, peer),
-            *(() if request.keep_secret else secret_changes.due(view, peer.id)),
+            *(() if request.keep_secret else secret_rotation.due(view, peer.id)),
         ),
         after=(dismissal(view, peer),),
         result={"peer": peer.id},

@@ -34,11 +34,12 @@ from gd2raft.commands.step_kinds import (
     PrepareBrick,
 )
 from gd2raft.commands.volume_change import follow_on_peers
-from gd2raft.core import invitations, model, plan
+from gd2raft.core import model, plan
 from gd2raft.core.addresses import canonical, hosts_of
-from gd2raft.core.heketi import STORAGE
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
-from gd2raft.core.requests import ADDED, FOUND
+from gd2raft.core.security import invitations
+from gd2raft.core.storage.heketi import STORAGE
+from gd2raft.core.transactions.requests import ADDED, FOUND
 
 
 class PeerReplace(Request, frozen=True, kw_only=True):

@@ -17,7 +17,7 @@ from gd2raft.commands.peer_names import is_new, named_too
 from gd2raft.commands.volume_create import check_metadata
 from gd2raft.core import model
 from gd2raft.core.plan import Command, CommandError, Ids, Plan, Refused, Request, Route, View, put
-from gd2raft.core.requests import FOUND
+from gd2raft.core.transactions.requests import FOUND
 
 AT_ONCE_MAX = 100
 PROBLEMS_SHOWN = 10

@@ -9,9 +9,9 @@ import struct
 from gd2raft.commands import lookup
 from gd2raft.commands.step_kinds import LIMIT_ROOT, LimitRoot
 from gd2raft.core import model, plan, quotas
-from gd2raft.core.option_values import SIZE_UNITS, ValueRefused, size_bytes
 from gd2raft.core.plan import Refused, View
 from gd2raft.core.quotas import Bound
+from gd2raft.core.volumes.option_values import SIZE_UNITS, ValueRefused, size_bytes
 
 ROOT_GFID = "00000000-0000-0000-0000-000000000001"
 PREFIX = "trusted.glusterfs.quota."

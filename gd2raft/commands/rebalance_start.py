@@ -8,8 +8,9 @@ from gd2raft.commands import lookup, shrink
 from gd2raft.commands.job_start import new_job
 from gd2raft.commands.option_checks import distributed_over
 from gd2raft.commands.volume_change import follow_on_peers
-from gd2raft.core import jobs, model, plan
+from gd2raft.core import model, plan
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.volumes import jobs
 
 HOW = {"": jobs.How.PLAIN, "fix-layout": jobs.How.FIX_LAYOUT, "force": jobs.How.FORCE}
 

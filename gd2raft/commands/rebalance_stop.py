@@ -5,8 +5,9 @@ from __future__ import annotations
 from gd2raft.commands import lookup
 from gd2raft.commands.job_start import moved_to
 from gd2raft.commands.step_kinds import STOP_JOB, StopJob
-from gd2raft.core import jobs, plan
+from gd2raft.core import plan
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.volumes import jobs
 
 
 class RebalanceStop(Request, frozen=True, kw_only=True):

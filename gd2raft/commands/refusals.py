@@ -5,8 +5,8 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Iterator
 
-from gd2raft.core import options
 from gd2raft.core.plan import Refused, View
+from gd2raft.core.volumes import options
 
 OPTIONS_HELP = "`gd2 volume set help` lists the options"
 

@@ -16,10 +16,12 @@ from gd2raft.commands.hooked import around
 from gd2raft.commands.job_start import moved_to
 from gd2raft.commands.step_kinds import BRICK_EMPTIED, LEAVE_BRICK, BrickEmptied, LeaveBrick
 from gd2raft.commands.volume_change import follow_on_peers
-from gd2raft.core import devices, jobs, model, plan
+from gd2raft.core import model, plan
 from gd2raft.core.model import Brick, Volume
 from gd2raft.core.plan import Change, Command, Ids, Plan, Refused, Request, Route, View
-from gd2raft.core.requests import ADDED
+from gd2raft.core.storage import devices
+from gd2raft.core.transactions.requests import ADDED
+from gd2raft.core.volumes import jobs
 from gd2raft.core.wording import counted
 
 

@@ -11,8 +11,9 @@ from gd2raft.commands.hooked import around
 from gd2raft.commands.job_start import new_job
 from gd2raft.commands.step_kinds import BRICK_ONLINE, BrickOnline
 from gd2raft.commands.volume_change import follow_on_peers
-from gd2raft.core import jobs, model, plan
+from gd2raft.core import model, plan
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.volumes import jobs
 
 
 class RemoveBrickStart(Request, frozen=True, kw_only=True):

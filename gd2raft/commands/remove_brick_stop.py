@@ -7,8 +7,9 @@ import msgspec
 from gd2raft.commands import lookup, shrink
 from gd2raft.commands.job_start import moved_to
 from gd2raft.commands.rebalance_stop import stop_on_peers
-from gd2raft.core import jobs, model, plan
+from gd2raft.core import model, plan
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.volumes import jobs
 
 
 class RemoveBrickStop(Request, frozen=True, kw_only=True):

@@ -8,10 +8,11 @@ import msgspec
 
 from gd2raft.commands import layout
 from gd2raft.commands.new_bricks import normalise
-from gd2raft.core import jobs, model
+from gd2raft.core import model
 from gd2raft.core.findings import brick_name
 from gd2raft.core.model import Brick, BrickType, Subvolume, SubvolumeType, Volume
 from gd2raft.core.plan import Conflict, Refused, View
+from gd2raft.core.volumes import jobs
 from gd2raft.core.wording import counted, some
 
 CLIENT_IO_THREADS = "performance.client-io-threads"

@@ -22,9 +22,10 @@ from gd2raft.commands.step_kinds import (
     MakeStorage,
     PrepareBrick,
 )
-from gd2raft.core import devices, model, placement, plan
-from gd2raft.core.placement import Candidate, Spot, Wanted
+from gd2raft.core import model, plan
 from gd2raft.core.plan import Ids, Refused, View
+from gd2raft.core.storage import devices, placement
+from gd2raft.core.storage.placement import Candidate, Spot, Wanted
 
 if TYPE_CHECKING:
     from gd2raft.commands.volume_create import VolumeCreate

@@ -6,7 +6,8 @@ from __future__ import annotations
 
 import msgspec
 
-from gd2raft.core import plan, takeover
+from gd2raft.core import plan
+from gd2raft.core.glusterd import takeover
 from gd2raft.core.plan import Command, Ids, NotFound, Plan, Refused, Request, Route, View
 
 

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from gd2raft.core import glusterd_versions, plan, takeover
+from gd2raft.core import plan
+from gd2raft.core.glusterd import glusterd_versions, takeover
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 
 

@@ -11,8 +11,8 @@ import msgspec
 
 from gd2raft.commands import lookup
 from gd2raft.core import model, plan
-from gd2raft.core.phases import Phase
 from gd2raft.core.plan import Command, Ids, Plan, Request, Route, View
+from gd2raft.core.transactions.phases import Phase
 
 
 class TransactionAbort(Request, frozen=True, kw_only=True):

@@ -9,8 +9,8 @@ import msgspec
 
 from gd2raft.commands import lookup
 from gd2raft.core import model, plan
-from gd2raft.core.phases import Phase
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.transactions.phases import Phase
 
 
 class TransactionResume(Request, frozen=True, kw_only=True):

@@ -6,9 +6,10 @@ import re
 from typing import Annotated
 
 from gd2raft.commands import lookup
-from gd2raft.core import features, plan, users
+from gd2raft.core import plan, users
 from gd2raft.core.plan import Command, Conflict, Ids, Plan, Refused, Request, Route, View
-from gd2raft.core.requests import ADDED, FOUND
+from gd2raft.core.pool import feature_levels
+from gd2raft.core.transactions.requests import ADDED, FOUND
 
 NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._@-]{0,63}")
 RESERVED = ("gd2", "glustercli", "gluster", "anonymous", "admin", "user", "root", "token")
@@ -35,7 +36,7 @@ def plan_add(view: View, request: UserAdd, ids: Ids) -> Plan:
             + ", ".join(RESERVED),
             code="bad-name",
         )
-    features.require(
+    feature_levels.require(
         view, "users", "there can be no users yet: not all peers have a daemon that knows them"
     )
     if users.find(view, name) is not None:

@@ -8,7 +8,7 @@ import msgspec
 
 from gd2raft.core import plan, users
 from gd2raft.core.plan import Command, Ids, NotFound, Plan, Request, Route, View
-from gd2raft.core.requests import ADDED, FOUND
+from gd2raft.core.transactions.requests import ADDED, FOUND
 
 
 class UserRenew(Request, frozen=True, kw_only=True):

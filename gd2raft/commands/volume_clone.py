@@ -24,10 +24,11 @@ from gd2raft.commands.step_kinds import (
     FreezeStorage,
     PrepareBrick,
 )
-from gd2raft.core import devices, model, placement, plan
+from gd2raft.core import model, plan
 from gd2raft.core.findings import brick_name
-from gd2raft.core.placement import NoSpace, Spot
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.storage import devices, placement
+from gd2raft.core.storage.placement import NoSpace, Spot
 
 OPTIONS_LEFT_OUT = ("features.barrier",)
 QUOTA = ("features.quota", "features.inode-quota")

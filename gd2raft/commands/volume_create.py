@@ -22,13 +22,14 @@ from gd2raft.commands.new_bricks import (
     records,
     resolve,
 )
-from gd2raft.core import model, options, plan
+from gd2raft.core import model, plan
 from gd2raft.core.addresses import (
     only_ipv6,
 )
 from gd2raft.core.kv import VALUE_BYTES_MAX
-from gd2raft.core.placement import Spot
 from gd2raft.core.plan import Command, Conflict, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.storage.placement import Spot
+from gd2raft.core.volumes import options
 
 NAME_MAX = 255
 RESERVED = frozenset(

@@ -11,8 +11,9 @@ from gd2raft.commands import lookup, shrink, sizing
 from gd2raft.commands.hooked import around
 from gd2raft.commands.job_start import forgotten
 from gd2raft.commands.volume_change import follow_on_peers
-from gd2raft.core import devices, model, plan, quotas
+from gd2raft.core import model, plan, quotas
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.storage import devices
 
 
 class VolumeDelete(Request, frozen=True, kw_only=True):

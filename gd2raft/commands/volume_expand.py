@@ -33,8 +33,8 @@ from gd2raft.commands.step_kinds import (
 from gd2raft.commands.volume_change import follow_on_peers
 from gd2raft.core import model, plan
 from gd2raft.core.model import Brick, Subvolume, SubvolumeType, Volume, VolumeState
-from gd2raft.core.placement import Spot
 from gd2raft.core.plan import Command, Conflict, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.storage.placement import Spot
 from gd2raft.core.wording import counted
 
 

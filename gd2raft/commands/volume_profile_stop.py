@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from gd2raft.commands import lookup
 from gd2raft.commands.volume_change import change_volume
+from gd2raft.core.monitoring.throughput import OPTIONS
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
-from gd2raft.core.throughput import OPTIONS
 
 
 class VolumeProfileStop(Request, frozen=True, kw_only=True):

@@ -13,9 +13,12 @@ import msgspec
 from gd2raft.commands import lookup
 from gd2raft.commands.step_kinds import BRICK_PASSWORD, BrickPassword
 from gd2raft.commands.volume_change import change_volume, follow_on_peers
-from gd2raft.core import features, jobs, model, plan, secret_changes
+from gd2raft.core import model, plan
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
-from gd2raft.core.requests import ADDED
+from gd2raft.core.pool import feature_levels
+from gd2raft.core.security import secret_rotation
+from gd2raft.core.transactions.requests import ADDED
+from gd2raft.core.volumes import jobs
 
 
 class VolumeRekey(Request, frozen=True, kw_only=True):
@@ -27,7 +30,7 @@ class VolumeRekey(Request, frozen=True, kw_only=True):
 
 def plan_rekey(view: View, request: VolumeRekey, ids: Ids) -> Plan:
     volume = lookup.volume(view, request.volume)
-    key, changed_at = model.volume_key(volume.name), secret_changes.changed_at(view.glance)
+    key, changed_at = model.volume_key(volume.name), secret_rotation.changed_at(view.glance)
     new = msgspec.structs.replace(
         volume, username=ids.uuid(), password=ids.uuid(), rekeyed=changed_at
     )
@@ -55,7 +58,7 @@ def plan_rekey(view: View, request: VolumeRekey, ids: Ids) -> Plan:
 
 def check_all_follow(view: View) -> None:
     """Raises Refused."""
-    features.require(
+    feature_levels.require(
         view, "live-keys", "not all peers have a daemon that can change keys while volumes run"
     )
 

@@ -27,10 +27,11 @@ from gd2raft.commands.new_bricks import (
 )
 from gd2raft.commands.step_kinds import HOLD_BRICK, HoldBrick
 from gd2raft.commands.volume_change import follow_on_peers
-from gd2raft.core import devices, model, plan
-from gd2raft.core.placement import Spot
+from gd2raft.core import model, plan
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
-from gd2raft.core.requests import ADDED
+from gd2raft.core.storage import devices
+from gd2raft.core.storage.placement import Spot
+from gd2raft.core.transactions.requests import ADDED
 from gd2raft.core.wording import counted
 
 

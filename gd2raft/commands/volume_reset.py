@@ -5,8 +5,10 @@ from __future__ import annotations
 from gd2raft.commands import bitrot, lookup, op_versions, option_checks, refusals
 from gd2raft.commands.hooked import around
 from gd2raft.commands.volume_change import change_volume
-from gd2raft.core import lifted_lists, model, options, quotas, volume_tls
+from gd2raft.core import model, quotas
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.security import removed_acls, volume_tls
+from gd2raft.core.volumes import options
 
 
 class VolumeReset(Request, frozen=True, kw_only=True):
@@ -35,7 +37,7 @@ def plan_reset(view: View, request: VolumeReset, ids: Ids) -> Plan:
     option_checks.check_usable(view, volume.options, updated.options)
     if updated.options.get(options.ADDRESS_FAMILY) != volume.options.get(options.ADDRESS_FAMILY):
         option_checks.check_family(updated.options, filter(None, map(view.peer, volume.peer_ids())))
-    return change_volume(view, lifted_lists.noted(volume, updated), hook=around("reset", volume))
+    return change_volume(view, removed_acls.noted(volume, updated), hook=around("reset", volume))
 
 
 def check_chosen(names: list[str], everything: bool) -> None:

@@ -16,7 +16,7 @@ from gd2raft.commands.volume_change import follow_on_peers
 from gd2raft.core import model, plan
 from gd2raft.core.findings import brick_name
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
-from gd2raft.core.requests import ADDED
+from gd2raft.core.transactions.requests import ADDED
 
 
 class VolumeResetBrickCommit(Request, frozen=True, kw_only=True):

@@ -12,7 +12,7 @@ from gd2raft.commands import brick_change, lookup, shrink
 from gd2raft.commands.volume_change import follow_on_peers
 from gd2raft.core import model, plan
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
-from gd2raft.core.requests import ADDED
+from gd2raft.core.transactions.requests import ADDED
 
 
 class VolumeResetBrickStart(Request, frozen=True, kw_only=True):

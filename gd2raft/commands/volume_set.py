@@ -8,9 +8,10 @@ from gd2raft.commands import lookup, option_checks
 from gd2raft.commands.hooked import around, pairs
 from gd2raft.commands.option_checks import with_options
 from gd2raft.commands.volume_change import change_volume
-from gd2raft.core import lifted_lists, model, volume_tls
-from gd2raft.core.options import ADDRESS_FAMILY
+from gd2raft.core import model
 from gd2raft.core.plan import Command, Ids, NotFound, Plan, Refused, Request, Route, View
+from gd2raft.core.security import removed_acls, volume_tls
+from gd2raft.core.volumes.options import ADDRESS_FAMILY
 
 
 class VolumeSet(Request, frozen=True, kw_only=True):
@@ -45,7 +46,7 @@ def plan_set(view: View, request: VolumeSet, ids: Ids) -> Plan:
         option_checks.check_family(changed, filter(None, map(view.peer, volume.peer_ids())))
     updated = volume_tls.with_options(view, volume, changed)
     hook = msgspec.structs.replace(around("set", volume), options=pairs(wanted))
-    return change_volume(view, lifted_lists.noted(volume, updated), hook=hook)
+    return change_volume(view, removed_acls.noted(volume, updated), hook=hook)
 
 
 def group_options(view: View, name: str) -> dict[str, str]:

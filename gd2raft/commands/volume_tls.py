@@ -16,12 +16,14 @@ import msgspec
 from gd2raft.commands import brick_change, lookup, shrink
 from gd2raft.commands.step_kinds import BRICK_ONLINE, BrickOnline
 from gd2raft.commands.volume_change import follow_on_peers
-from gd2raft.core import features, model, plan, volume_authority
-from gd2raft.core.option_values import truth
+from gd2raft.core import model, plan
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
-from gd2raft.core.requests import ADDED
-from gd2raft.core.volume_authority import KEY, Authority
-from gd2raft.core.volume_tls import OPTIONS, Spoken, spoken
+from gd2raft.core.pool import feature_levels
+from gd2raft.core.security import volume_authority
+from gd2raft.core.security.volume_authority import KEY, Authority
+from gd2raft.core.security.volume_tls import OPTIONS, Spoken, spoken
+from gd2raft.core.transactions.requests import ADDED
+from gd2raft.core.volumes.option_values import truth
 
 
 class VolumeTls(Request, frozen=True, kw_only=True):
@@ -91,7 +93,7 @@ def authority_change(
 
 def check(view: View, volume: model.Volume, wanted: Spoken) -> None:
     """Raises Refused."""
-    features.require(view, "volume-tls", "not all peers have a daemon that can do this")
+    feature_levels.require(view, "volume-tls", "not all peers have a daemon that can do this")
     settled = not (volume.running_tls or any(brick.tls for brick in volume.bricks()))
     if wanted == "on" and settled and has_own_certificates(volume):
         raise Refused(

@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 
 from gd2raft.core import plan
+from gd2raft.core.monitoring.webhooks import URL_CHARS_MAX, WEBHOOKS, Webhook
 from gd2raft.core.plan import Command, Conflict, Ids, Plan, Refused, Request, Route, View
-from gd2raft.core.webhooks import URL_CHARS_MAX, WEBHOOKS, Webhook
 
 WEBHOOKS_MAX = 50
 SECRET_CHARS_MAX = 4096

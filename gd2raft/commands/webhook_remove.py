@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from gd2raft.commands.webhook_add import check_url
 from gd2raft.core import plan
+from gd2raft.core.monitoring.webhooks import REACHED, WEBHOOKS
 from gd2raft.core.plan import Command, Conflict, Ids, Plan, Request, Route, View
-from gd2raft.core.webhooks import REACHED, WEBHOOKS
 
 
 class WebhookRemove(Request, frozen=True, kw_only=True):

@@ -8,8 +8,10 @@ import functools
 from collections.abc import Callable, Iterable, Sequence
 from typing import NamedTuple
 
-from gd2raft.core import jobs, model, secret_changes, volume_authority
+from gd2raft.core import model
 from gd2raft.core.kv import Event
+from gd2raft.core.security import secret_rotation, volume_authority
+from gd2raft.core.volumes import jobs
 
 
 class Changes:
@@ -70,7 +72,7 @@ def tell(listeners: Iterable[Listener], changes: Changes | None) -> None:
 def volumes_in(changes: Changes, view: Callable[[], model.View]) -> set[str] | None:
     """The volumes that these changes are about; None: it may be any."""
     if changes.under(
-        model.GLOBAL_OPTIONS, model.PEERS, secret_changes.CHANGES, volume_authority.KEY
+        model.GLOBAL_OPTIONS, model.PEERS, secret_rotation.CHANGES, volume_authority.KEY
     ):
         return None
     names = {e.key[len(model.VOLUMES) :] for e in changes.under(model.VOLUMES)}

@@ -1,5 +1,5 @@
-"""What health can report: the codes, each with its meaning and what to do. PURE. health_checks.py
-and reachability.py find them.
+"""What health can report: the codes, each with its meaning and what to do. PURE. core/monitoring/health_checks.py
+and core/monitoring/reachability.py find them.
 
 Codes are stable: scripts, alert rules and runbooks rely on them. `CODES` is the only table of them:
 the worst come first, docs/reference/health.md is made of it.

@@ -4,7 +4,7 @@ A command file (gd2raft/commands) has a request type, a pure `plan(view, request
 a COMMAND. A step is named by a StepKind object, never by a bare string, and is implemented once per
 peer in gd2raft/steps. Nothing here runs anything.
 
-Life of a plan (core/transaction.py): one commit takes the locks and the claims; steps `before` run
+Life of a plan (core/transactions/transaction.py): one commit takes the locks and the claims; steps `before` run
 and can be undone; one commit makes the changes; steps `after` make the world follow; one commit
 frees the locks.
 """

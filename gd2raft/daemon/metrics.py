@@ -12,11 +12,12 @@ from collections import Counter
 from collections.abc import Callable
 from typing import NamedTuple
 
-from gd2raft.core import model, mutes
-from gd2raft.core.exposition import Validity, gauge, head, sample
+from gd2raft.core import model
 from gd2raft.core.findings import ALWAYS_TOLD, CODES, ON_REQUEST
-from gd2raft.core.health_checks import Seen, findings
-from gd2raft.core.phases import Phase, Transaction
+from gd2raft.core.monitoring import mutes
+from gd2raft.core.monitoring.exposition import Validity, gauge, head, sample
+from gd2raft.core.monitoring.health_checks import Seen, findings
+from gd2raft.core.transactions.phases import Phase, Transaction
 from gd2raft.daemon.usage_metrics import Usage
 from gd2raft.peers.pool_membership import PoolMembership
 from gd2raft.process import ProcessManager

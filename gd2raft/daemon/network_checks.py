@@ -2,7 +2,7 @@
 after bricks were started. Also answers these questions for this peer.
 
 Nothing runs unless somebody asks. A peer that can't be asked, or is too old, reports nothing.
-core/reachability.py chooses the checks, peers/reach.py makes them.
+core/monitoring/reachability.py chooses the checks, peers/reach.py makes them.
 """
 
 from __future__ import annotations
@@ -26,12 +26,13 @@ from gd2raft.commands.volume_reset_brick_commit import VolumeResetBrickCommit
 from gd2raft.commands.volume_set import VolumeSet
 from gd2raft.commands.volume_start import VolumeStart
 from gd2raft.commands.volume_tls import VolumeTls, has_own_certificates, next_bricks
-from gd2raft.core import model, reachability
+from gd2raft.core import model
 from gd2raft.core.findings import ASKED_MAX, Finding, brick_name
-from gd2raft.core.options import ADDRESS_FAMILY
+from gd2raft.core.monitoring import reachability
+from gd2raft.core.monitoring.reachability import Check, VolumeClients
 from gd2raft.core.plan import Failed, Refused, Request
-from gd2raft.core.reachability import Check, VolumeClients
-from gd2raft.daemon.command_warnings import has_option
+from gd2raft.core.volumes.options import ADDRESS_FAMILY
+from gd2raft.daemon.admission.command_warnings import has_option
 from gd2raft.daemon.machine import Machine
 from gd2raft.daemon.peer_clocks import PeerClocks
 from gd2raft.gluster import tls_files

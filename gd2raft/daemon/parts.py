@@ -18,18 +18,22 @@ import structlog
 from gd2raft.certificates.service_tls import ServiceTls, Shown
 from gd2raft.certificates.volume_tls import VolumeTls
 from gd2raft.config import Config
-from gd2raft.core import heketi, model, secret_changes, throughput
+from gd2raft.core import model
 from gd2raft.core.addresses import host_of, hosts_of
 from gd2raft.core.changes import Changes, Listener, tell, volumes_in
 from gd2raft.core.kv import Event
-from gd2raft.daemon import glusterd_socket, heap, stale_volfiles, volume_keys
-from gd2raft.daemon.device_evacuation import Evacuation
+from gd2raft.core.monitoring import throughput
+from gd2raft.core.security import secret_rotation
+from gd2raft.core.storage import heketi
+from gd2raft.daemon import glusterd_socket, heap
+from gd2raft.daemon.admission.request_facts import RequestFacts
+from gd2raft.daemon.controllers import key_rotation, stale_volfiles
+from gd2raft.daemon.controllers.device_evacuation import Evacuation
+from gd2raft.daemon.controllers.heal_after_restart import MissedWrites
 from gd2raft.daemon.machine import Machine
 from gd2raft.daemon.metrics import DaemonMetrics
-from gd2raft.daemon.missed_writes import MissedWrites
 from gd2raft.daemon.network_checks import NetworkChecks
 from gd2raft.daemon.peer_rpc import PeerRpc
-from gd2raft.daemon.request_facts import RequestFacts
 from gd2raft.daemon.rest_backend import DaemonApi
 from gd2raft.daemon.step_context import StepWorld
 from gd2raft.daemon.volume_queries import VolumeQueries
@@ -92,7 +96,7 @@ class Parts:
         self,
         config: Config,
         pool: PoolMembership,
-        spawn: volume_keys.Spawn,
+        spawn: key_rotation.Spawn,
         stop: Callable[..., None],
     ) -> None:
         self.config = config
@@ -342,12 +346,12 @@ class Parts:
             self.rpc.serve(part.handlers())
             self.connections.serve(part.handlers())
         secret_change = SecretChange(pool, self.service_tls.wake, self._spawn)
-        self.passwords = volume_keys.Passwords(pool, self._spawn)
-        certificates = volume_keys.Certificates(pool, self.gluster.certificates, self._spawn)
+        self.passwords = key_rotation.Passwords(pool, self._spawn)
+        certificates = key_rotation.Certificates(pool, self.gluster.certificates, self._spawn)
         self._listeners = [
             Listener.of(self.passwords.on_events, *self.passwords.about),
             Listener.of(certificates.on_events, *certificates.about),
-            Listener.of(secret_change.on_events, secret_changes.CHANGES, secret_changes.DUE),
+            Listener.of(secret_change.on_events, secret_rotation.CHANGES, secret_rotation.DUE),
             Listener.of(self.undo_worker.on_events, model.LEFTOVERS, model.TRANSACTIONS),
             Listener.of(self.storage.on_events, model.DEVICES, model.SPACES),
             Listener.of(self.evacuation.on_events, model.DEVICES, model.SPACES),
@@ -414,7 +418,7 @@ class Parts:
             (identity.pool_key, self.pool.secret),
             identity.peer_id,
             tuple(dict.fromkeys(host for host in (*hosts, *names) if host and host.isascii())),
-            secret_changes.chain(self.pool.view(), self.pool.secret),
+            secret_rotation.chain(self.pool.view(), self.pool.secret),
         )
 
     def _switched(self) -> None:

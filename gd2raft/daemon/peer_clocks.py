@@ -1,6 +1,6 @@
 """How far the clocks of other peers are from ours: each answer to reach checks tells the time.
 
-core/clock_skew.py says whose clock is wrong.
+core/monitoring/clock_skew.py says whose clock is wrong.
 """
 
 from __future__ import annotations
@@ -9,8 +9,8 @@ import asyncio
 import time
 from collections.abc import Awaitable, Callable
 
-from gd2raft.core import clock_skew, reachability
 from gd2raft.core.findings import Finding
+from gd2raft.core.monitoring import clock_skew, reachability
 from gd2raft.membership import Membership
 
 

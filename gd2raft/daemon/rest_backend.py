@@ -19,10 +19,9 @@ from gd2raft.commands.peer_remove import PeerRemove
 from gd2raft.commands.peer_replace import PeerReplace
 from gd2raft.commands.peers_add import PeersAdd
 from gd2raft.config import Config
-from gd2raft.core import export_secrets, model
+from gd2raft.core import model
 from gd2raft.core.findings import ASKED_MAX
 from gd2raft.core.kv import ABSENT, Commit, Event, Expect, Put
-from gd2raft.core.options import OptionTable
 from gd2raft.core.plan import (
     Failed,
     Moved,
@@ -31,12 +30,14 @@ from gd2raft.core.plan import (
     Request,
     Unavailable,
 )
-from gd2raft.core.volume_authority import Authority
-from gd2raft.daemon import command_warnings, new_graphs
-from gd2raft.daemon.early_detach import EarlyDetach
+from gd2raft.core.security import export_secrets
+from gd2raft.core.security.volume_authority import Authority
+from gd2raft.core.volumes.options import OptionTable
+from gd2raft.daemon.admission import command_warnings, graph_switch
+from gd2raft.daemon.admission.early_detach import EarlyDetach
+from gd2raft.daemon.admission.request_facts import RequestFacts
 from gd2raft.daemon.machine import Machine
 from gd2raft.daemon.network_checks import NetworkChecks
-from gd2raft.daemon.request_facts import RequestFacts
 from gd2raft.daemon.volume_queries import VolumeQueries
 from gd2raft.gluster import option_groups
 from gd2raft.gluster.brick_status import volume_size
@@ -257,7 +258,7 @@ class DaemonApi:
         if isinstance(request, PeerAdd) and not context.shows_warnings:
             request = request.not_awaited()
         await self._network.check(request)
-        said = await new_graphs.await_daemons(self._pool, self._peers, request, context.timeout_s)
+        said = await graph_switch.await_daemons(self._pool, self._peers, request, context.timeout_s)
         left = context.timeout_s - (loop_time() - context.received)
         try:
             done = await self._pool.member.initiator.run(

@@ -11,8 +11,8 @@ from typing import Any
 
 from gd2raft.config import Config
 from gd2raft.core import model
-from gd2raft.core.features import enabled
-from gd2raft.core.membership import first_upstreams
+from gd2raft.core.pool.feature_levels import enabled
+from gd2raft.core.pool.membership import first_upstreams
 from gd2raft.daemon.volume_queries import HEAL_S, VolumeQueries
 from gd2raft.devices.manager import Storage
 from gd2raft.gluster.diagnostics import glfsheal

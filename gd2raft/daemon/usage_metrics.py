@@ -12,7 +12,7 @@ import time
 import weakref
 from time import process_time_ns
 
-from gd2raft.core.exposition import gauge, head, series
+from gd2raft.core.monitoring.exposition import gauge, head, series
 from gd2raft.rpc.traffic import Tally, Traffic
 
 MEMORY_CPU_MS = 50

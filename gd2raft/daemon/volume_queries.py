@@ -13,7 +13,8 @@ from typing import Any
 import msgspec
 
 from gd2raft.certificates.issuing import CannotIssue
-from gd2raft.core import jobs, model
+from gd2raft.core import model
+from gd2raft.core.volumes import jobs
 from gd2raft.gluster.brick_status import brick_facts
 from gd2raft.gluster.diagnostics.query import AskFailed, Here
 from gd2raft.gluster.diagnostics.registry import ACTS, ASKS

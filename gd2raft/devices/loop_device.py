@@ -25,9 +25,9 @@ from gd2raft.commands.step_kinds import (
     MeasureDevice,
     SetUpDevice,
 )
-from gd2raft.core.devices import LOOP_EXTENT
 from gd2raft.core.paths import overlap
-from gd2raft.core.placement import shown
+from gd2raft.core.storage.devices import LOOP_EXTENT
+from gd2raft.core.storage.placement import shown
 from gd2raft.devices import command_lines, mounts
 from gd2raft.devices.run_command import DeviceAway, ProvisionFailed, run
 from gd2raft.durable_files import sync_folder

@@ -28,10 +28,11 @@ from gd2raft.commands.step_kinds import (
     MeasureDevice,
     SetUpDevice,
 )
-from gd2raft.core import devices, model
-from gd2raft.core.devices import Device, Space
+from gd2raft.core import model
 from gd2raft.core.kv import Event, Expect
 from gd2raft.core.plan import Change, make_commit
+from gd2raft.core.storage import devices
+from gd2raft.core.storage.devices import Device, Space
 from gd2raft.devices.freeze import Hold, freeze
 from gd2raft.devices.loop_device import Loop
 from gd2raft.devices.lvm import Lvm

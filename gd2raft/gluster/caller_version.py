@@ -5,7 +5,8 @@ It need not be the installed one: clients are on other machines, and bricks outl
 
 from __future__ import annotations
 
-from gd2raft.core import gluster_versions, model
+from gd2raft.core import model
+from gd2raft.core.volumes import gluster_versions
 from gd2raft.process import procfs
 from gd2raft.sunrpc.backend import GetspecRequest
 from gd2volgen.tables import option_table

@@ -18,7 +18,7 @@ import structlog
 import gd2volgen
 from gd2raft.core import model, quotas
 from gd2raft.core.kv import Versioned
-from gd2raft.core.option_values import truth
+from gd2raft.core.volumes.option_values import truth
 from gd2raft.gluster import node_services
 from gd2raft.gluster.rebalance import Rebalances
 from gd2raft.gluster.server_quorum import ServerQuorum

@@ -22,10 +22,11 @@ from pathlib import Path
 import msgspec
 import structlog
 
-from gd2raft.core import model, workdir
+from gd2raft.core import model
+from gd2raft.core.glusterd import workdir
 from gd2raft.core.hooks import COUNTED, OPERATIONS, VERSION, Hook, When, words
 from gd2raft.core.kv import Event
-from gd2raft.core.phases import Remembered
+from gd2raft.core.transactions.phases import Remembered
 from gd2raft.membership import Membership
 from gd2raft.process.file_watch import FolderWatch
 from gd2raft.process.script_runner import Scripts, may_be_script, trouble

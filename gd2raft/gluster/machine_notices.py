@@ -12,10 +12,11 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from gd2raft.core import model, option_conflicts
-from gd2raft.core.option_values import truth
-from gd2raft.core.own_bricks import rejected_peers
-from gd2raft.core.volume_tls import running
+from gd2raft.core import model
+from gd2raft.core.security.volume_tls import running
+from gd2raft.core.volumes import option_conflicts
+from gd2raft.core.volumes.option_values import truth
+from gd2raft.core.volumes.own_bricks import rejected_peers
 from gd2raft.gluster import hooks, tls_files
 from gd2raft.process import installed
 

@@ -16,9 +16,10 @@ from pathlib import Path
 import msgspec
 import structlog
 
-from gd2raft.core import jobs, model
-from gd2raft.core.jobs import Job, Kind, Phase, Progress, Status
+from gd2raft.core import model
 from gd2raft.core.kv import Commit, Expect, Put
+from gd2raft.core.volumes import jobs
+from gd2raft.core.volumes.jobs import Job, Kind, Phase, Progress, Status
 from gd2raft.gluster.brick_readiness import WAIT_S as BRICKS_WAIT_S
 from gd2raft.gluster.brick_readiness import BrickReadiness
 from gd2raft.gluster.rebalance_notes import Notes

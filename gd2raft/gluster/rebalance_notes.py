@@ -8,7 +8,7 @@ from pathlib import Path
 import msgspec
 import structlog
 
-from gd2raft.core.jobs import Job, Progress, Status
+from gd2raft.core.volumes.jobs import Job, Progress, Status
 
 log = structlog.get_logger("rebalance")
 

@@ -10,7 +10,7 @@ from collections.abc import Mapping
 import msgspec
 
 from gd2raft.core import model
-from gd2raft.core.jobs import Job, Progress, Status
+from gd2raft.core.volumes.jobs import Job, Progress, Status
 from gd2raft.gluster import rebalance_log
 from gd2raft.process import ServiceSpec, procfs
 from gd2raft.sunrpc.brickop import BrickOp, BrickOpClient, BrickOpFailed

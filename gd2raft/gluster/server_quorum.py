@@ -12,8 +12,9 @@ from collections.abc import Callable, Sequence
 
 import structlog
 
-from gd2raft.core import model, takeover
-from gd2raft.core.server_quorum import RATIO, Judge, Standing, asks, needed
+from gd2raft.core import model
+from gd2raft.core.glusterd import takeover
+from gd2raft.core.pool.server_quorum import RATIO, Judge, Standing, asks, needed
 from gd2raft.membership import Membership
 from gd2raft.tasks import Worker, loop_time
 

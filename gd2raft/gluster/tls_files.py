@@ -14,8 +14,9 @@ from collections.abc import Mapping
 from datetime import UTC, datetime
 from pathlib import Path
 
-from gd2raft.core import model, volume_authority
-from gd2raft.core.option_values import truth
+from gd2raft.core import model
+from gd2raft.core.security import volume_authority
+from gd2raft.core.volumes.option_values import truth
 from gd2raft.rpc.link import key_digest
 
 SERVER, CLIENT = "server.ssl", "client.ssl"

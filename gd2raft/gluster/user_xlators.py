@@ -6,7 +6,7 @@ import os
 import subprocess
 from collections.abc import Iterable
 
-from gd2raft.core.options import user_xlators
+from gd2raft.core.volumes.options import user_xlators
 from gd2raft.process.spawn import find_program
 from gd2raft.process.specs import Refusal
 

@@ -18,8 +18,9 @@ import structlog
 import gd2volgen
 from gd2raft.certificates import volume_tls
 from gd2raft.certificates.issuing import CannotIssue
-from gd2raft.core import lifted_lists, model, peer_access
+from gd2raft.core import model
 from gd2raft.core.addresses import port_of
+from gd2raft.core.security import peer_access, removed_acls
 from gd2raft.gluster import caller_version, node_services
 from gd2raft.gluster.desired_processes import DesiredProcesses
 from gd2raft.gluster.former_connections import FormerConnections
@@ -170,7 +171,7 @@ class VolfileServer:
                 status = self._processes.status(brick.path)
                 version = caller_version.of_brick(request, status.pid)
                 seen = self._former.for_brick(view, peer_access.for_brick(view, volume, brick))
-                seen = lifted_lists.for_brick(view, seen, running=status.online)
+                seen = removed_acls.for_brick(view, seen, running=status.online)
                 spec = gd2volgen.brick_volfile(describer.describe(seen, version), brick.index)
                 return GetspecReply(spec, {}, f"brick/{volume.name}")
         return None

@@ -10,8 +10,9 @@ from pathlib import Path
 
 import gd2volgen
 from gd2raft.certificates import volume_tls
-from gd2raft.core import model, own_bricks
-from gd2raft.core.volume_tls import for_volfiles
+from gd2raft.core import model
+from gd2raft.core.security.volume_tls import for_volfiles
+from gd2raft.core.volumes import own_bricks
 from gd2volgen.description import BrickDescription, Description, Subvol, ThinArbiter
 
 GLUSTER_TYPES = {

@@ -8,8 +8,8 @@ from collections.abc import Mapping
 
 from gd2raft.core import model
 from gd2raft.core.addresses import canonical
-from gd2raft.core.option_values import truth
-from gd2raft.core.reachability import BrickClients, VolumeClients
+from gd2raft.core.monitoring.reachability import BrickClients, VolumeClients
+from gd2raft.core.volumes.option_values import truth
 from gd2raft.gluster import tls_refusals
 from gd2raft.process import ProcessManager
 from gd2raft.sunrpc.backend import CLIENT_GROUP

@@ -15,9 +15,11 @@ from typing import Any
 
 import msgspec
 
-from gd2raft.core import jobs, model, server_quorum
-from gd2raft.core.option_values import truth
+from gd2raft.core import model
 from gd2raft.core.plan import CommandError
+from gd2raft.core.pool import server_quorum
+from gd2raft.core.volumes import jobs
+from gd2raft.core.volumes.option_values import truth
 from gd2raft.gluster_cli.call import Call, Refusal
 from gd2raft.gluster_cli.options import all_options, numbered
 from gd2raft.gluster_cli.peers import names_of, other_peers
@@ -25,9 +27,9 @@ from gd2raft.gluster_cli.rebalance import is_task, status_of
 from gd2raft.gluster_cli.services import own_services
 from gd2raft.gluster_cli.wire import Values
 from gd2raft.rest.asks import ASK_S
-from gd2raft.rest.diagnostics import ServiceStatus
-from gd2raft.rest.jobs import JobInfo
 from gd2raft.rest.schemas import BrickStatus, VolumeInfo, brick_status, hosts_of_volume, volume_info
+from gd2raft.rest.v1.diagnostics import ServiceStatus
+from gd2raft.rest.v1.jobs import JobInfo
 
 FOLDER = "/var/run/gluster"
 DETAIL, VOLUME_OPTIONS = 1, 2

@@ -9,13 +9,13 @@ from functools import partial
 
 from gd2raft.commands import lookup
 from gd2raft.core import model
-from gd2raft.core.option_values import truth
+from gd2raft.core.volumes.option_values import truth
 from gd2raft.gluster_cli.call import Call, Refusal
 from gd2raft.gluster_cli.volume_changes import change
 from gd2raft.gluster_cli.wire import Values
 from gd2raft.gluster_cli.words import SHD_OFF
 from gd2raft.rest.schemas import BrickStatus
-from gd2raft.rest.self_heal import SHD_OPTIONS, HealCount, HealStatistics
+from gd2raft.rest.v1.self_heal import SHD_OPTIONS, HealCount, HealStatistics
 
 
 async def heal(call: Call) -> Values:

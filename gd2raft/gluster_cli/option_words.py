@@ -8,9 +8,10 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Mapping
 
-from gd2raft.core import model, option_values, options
-from gd2raft.core.option_values import ValueRefused, truth
-from gd2raft.core.options import Option
+from gd2raft.core import model
+from gd2raft.core.volumes import option_values, options
+from gd2raft.core.volumes.option_values import ValueRefused, truth
+from gd2raft.core.volumes.options import Option
 
 INVALID = "Error, Validation Failed"
 USE_BITROT = {

@@ -9,9 +9,9 @@ from collections.abc import Mapping
 from typing import Any
 
 from gd2raft.commands import lookup
-from gd2raft.core import options
-from gd2raft.core.gluster_versions import GLUSTERFS_11
 from gd2raft.core.plan import CommandError
+from gd2raft.core.volumes import options
+from gd2raft.core.volumes.gluster_versions import GLUSTERFS_11
 from gd2raft.gluster_cli import option_order, option_words
 from gd2raft.gluster_cli.call import Call, Refusal
 from gd2raft.gluster_cli.option_help import help_text

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from gd2raft.core.fops import FOPS
+from gd2raft.core.volumes.fops import FOPS
 from gd2raft.gluster_cli.call import Call, Refusal
 from gd2raft.gluster_cli.volume_changes import change
 from gd2raft.gluster_cli.wire import Values
-from gd2raft.rest.diagnostics import BrickAnswer
+from gd2raft.rest.v1.diagnostics import BrickAnswer
 
 START, STOP, INFO, TOP = 1, 2, 3, 4
 INFOS = {1: "info", 2: "info-incremental", 3: "info-cumulative", 4: "info-clear"}

@@ -7,13 +7,13 @@ from typing import Any
 
 from gd2raft.commands import lookup
 from gd2raft.commands.rebalance_start import check_distributed
-from gd2raft.core import jobs
 from gd2raft.core.plan import CommandError
+from gd2raft.core.volumes import jobs
 from gd2raft.gluster_cli.brick_words import named, place
 from gd2raft.gluster_cli.call import Call, Refusal
 from gd2raft.gluster_cli.peers import other_peers
 from gd2raft.gluster_cli.wire import Values
-from gd2raft.rest.jobs import JobInfo, JobPart
+from gd2raft.rest.v1.jobs import JobInfo, JobPart
 
 STARTS = {1: "", 4: "fix-layout", 5: "force"}
 STOP, STATUS = 2, 3

@@ -7,9 +7,9 @@ that it has left behind at a takeover are listed too.
 from __future__ import annotations
 
 from gd2raft.core import model
-from gd2raft.core.volume_services import expected
+from gd2raft.core.volumes.volume_services import expected
 from gd2raft.gluster_cli.call import Call
-from gd2raft.rest.diagnostics import SERVICES_S, ServiceStatus, services_of
+from gd2raft.rest.v1.diagnostics import SERVICES_S, ServiceStatus, services_of
 
 BRICKLESS_MAX = 100
 

@@ -8,18 +8,19 @@ from collections.abc import Mapping
 from typing import Any
 
 from gd2raft.commands import lookup
-from gd2raft.core import jobs, model
-from gd2raft.core.option_values import truth
+from gd2raft.core import model
+from gd2raft.core.volumes import jobs
+from gd2raft.core.volumes.option_values import truth
 from gd2raft.gluster_cli.brick_words import place
 from gd2raft.gluster_cli.call import NOT_SUPPORTED, Call, Refusal
 from gd2raft.gluster_cli.peers import other_peers
 from gd2raft.gluster_cli.rebalance import is_task, status_of
 from gd2raft.gluster_cli.services import volume_services
 from gd2raft.gluster_cli.wire import Values
-from gd2raft.rest.diagnostics import BrickAnswer, ServiceStatus
-from gd2raft.rest.jobs import JobInfo
 from gd2raft.rest.schemas import BrickStatus
-from gd2raft.rest.self_heal import SHD_OPTIONS
+from gd2raft.rest.v1.diagnostics import BrickAnswer, ServiceStatus
+from gd2raft.rest.v1.jobs import JobInfo
+from gd2raft.rest.v1.self_heal import SHD_OPTIONS
 
 DETAIL, TASKS, CLIENT_LIST = 32, 64, 128
 TOLD = {1: "mem", 2: "clients", 4: "inode", 8: "fd", 16: "callpool"}

@@ -7,8 +7,8 @@ from typing import Any
 from gd2raft.commands import lookup
 from gd2raft.gluster_cli.call import Call, Refusal
 from gd2raft.gluster_cli.wire import Values
-from gd2raft.rest.diagnostics import SECTIONS
-from gd2raft.rest.maintenance import ClearedLocks, RotatedLog
+from gd2raft.rest.v1.diagnostics import SECTIONS
+from gd2raft.rest.v1.maintenance import ClearedLocks, RotatedLog
 
 
 async def statedump(call: Call) -> Values:

@@ -6,13 +6,13 @@ from __future__ import annotations
 
 from typing import Any
 
-from gd2raft.core.option_values import truth
 from gd2raft.core.plan import CommandError
+from gd2raft.core.volumes.option_values import truth
 from gd2raft.gluster_cli.brick_words import place, said_by
 from gd2raft.gluster_cli.call import Call, Refusal
 from gd2raft.gluster_cli.wire import Values
-from gd2raft.rest.jobs import JobInfo
 from gd2raft.rest.schemas import VolumeInfo
+from gd2raft.rest.v1.jobs import JobInfo
 
 BRIEFLY = {"wait": "6"}
 """glusterd takes so long to begin to empty bricks, and by then few files have moved."""

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from gd2raft.core import model, workdir
+from gd2raft.core import model
+from gd2raft.core.glusterd import workdir
 from gd2raft.gluster_cli.call import NO_VOLUME, Call, Refusal
 from gd2raft.gluster_cli.wire import Values
 from gd2raft.rest import schemas

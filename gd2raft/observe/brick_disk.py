@@ -15,7 +15,7 @@ import time
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from gd2raft.core.brick_layout import INDEX, handle_of, is_entry
+from gd2raft.core.volumes.brick_layout import INDEX, handle_of, is_entry
 
 FULL_SHARE = 0.90
 SPACE_SHARE = 0.88

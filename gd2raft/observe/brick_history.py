@@ -12,8 +12,9 @@ from collections import deque
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Any
 
-from gd2raft.core import model, throughput
-from gd2raft.core.throughput import SLOT_S, SLOTS_KEPT, Load
+from gd2raft.core import model
+from gd2raft.core.monitoring import throughput
+from gd2raft.core.monitoring.throughput import SLOT_S, SLOTS_KEPT, Load
 from gd2raft.membership import Membership
 from gd2raft.rest.backend import Answered
 from gd2raft.tasks import Worker

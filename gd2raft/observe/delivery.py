@@ -12,13 +12,14 @@ import time
 
 import structlog
 
-from gd2raft.core import events, model, webhooks
+from gd2raft.core import events, model
 from gd2raft.core.events import Listed
 from gd2raft.core.kv import ABSENT, Commit, Expect, Put, Versioned
-from gd2raft.core.volume_authority import pool_id
-from gd2raft.core.webhooks import REACHED, Hook, Reached, Webhook, body_of, missed_event
+from gd2raft.core.monitoring import webhooks
+from gd2raft.core.monitoring.webhooks import REACHED, Hook, Reached, Webhook, body_of, missed_event
+from gd2raft.core.security.volume_authority import pool_id
 from gd2raft.membership import Membership
-from gd2raft.rest.webhooks import NotTaken, Sender, load_client
+from gd2raft.rest.v1.webhooks import NotTaken, Sender, load_client
 from gd2raft.store.interface import StoreError
 from gd2raft.tasks import Worker, wait_event
 

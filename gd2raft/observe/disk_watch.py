@@ -14,7 +14,7 @@ import math
 import time
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 
-from gd2raft.core.brick_layout import INDEX
+from gd2raft.core.volumes.brick_layout import INDEX
 from gd2raft.observe.brick_disk import Disk, WatchedBrick, look_at, percent_if_full
 from gd2raft.observe.brick_pulse import Pulse, pulse_of
 from gd2raft.process.file_watch import FolderWatch, WriteWatch

@@ -14,7 +14,7 @@ from typing import Any
 import structlog
 
 from gd2raft.core.addresses import canonical
-from gd2raft.core.gluster_events import (
+from gd2raft.core.monitoring.gluster_events import (
     ENDS,
     MOUNT_SWITCH_S,
     PORT,

@@ -13,8 +13,8 @@ from collections.abc import Iterator
 import msgspec
 
 from gd2raft.core import model
-from gd2raft.core.conditions import MACHINE, Condition, lost_bricks
-from gd2raft.core.gluster_events import split_brains
+from gd2raft.core.monitoring.conditions import MACHINE, Condition, lost_bricks
+from gd2raft.core.monitoring.gluster_events import split_brains
 from gd2raft.membership import Membership
 from gd2raft.observe.brick_disk import Disk, WatchedBrick
 from gd2raft.observe.brick_pulse import Pulse

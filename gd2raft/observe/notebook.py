@@ -16,10 +16,11 @@ from collections.abc import Set as AbstractSet
 
 import structlog
 
-from gd2raft.core import conditions, events, model
-from gd2raft.core.conditions import Condition, Conditions
+from gd2raft.core import events, model
 from gd2raft.core.events import Event
 from gd2raft.core.kv import Commit, Put
+from gd2raft.core.monitoring import conditions
+from gd2raft.core.monitoring.conditions import Condition, Conditions
 from gd2raft.membership import Membership
 from gd2raft.store.interface import StoreError
 from gd2raft.tasks import Worker

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from gd2raft.core import jobs, model, webhooks
+from gd2raft.core import model
 from gd2raft.core.kv import Event as Change
+from gd2raft.core.monitoring import webhooks
+from gd2raft.core.volumes import jobs
 from gd2raft.membership import Membership
 from gd2raft.observe.brick_history import AskHere, BrickHistory
 from gd2raft.observe.delivery import Delivery

@@ -10,9 +10,10 @@ import asyncio
 import time
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 
-from gd2raft.core import model, reachability
-from gd2raft.core.gluster_events import Subject, bricks_of, is_intact
-from gd2raft.core.reachability import VolumeClients
+from gd2raft.core import model
+from gd2raft.core.monitoring import reachability
+from gd2raft.core.monitoring.gluster_events import Subject, bricks_of, is_intact
+from gd2raft.core.monitoring.reachability import VolumeClients
 from gd2raft.membership import Membership
 from gd2raft.tasks import Worker
 

@@ -8,10 +8,12 @@ import asyncio
 import time
 from collections.abc import Callable, Sequence
 
-from gd2raft.core import conditions, events, jobs, model, webhooks
-from gd2raft.core.conditions import Condition
+from gd2raft.core import events, model
 from gd2raft.core.events import KINDS, Event
 from gd2raft.core.kv import Event as Change
+from gd2raft.core.monitoring import conditions, webhooks
+from gd2raft.core.monitoring.conditions import Condition
+from gd2raft.core.volumes import jobs
 from gd2raft.membership import Membership
 from gd2raft.observe.notebook import Notebook
 from gd2raft.observe.quorum_alarm import raise_alarm

@@ -8,11 +8,12 @@ import asyncio
 import uuid
 from typing import Any
 
-from gd2raft.core import model, webhooks
+from gd2raft.core import model
 from gd2raft.core.events import Event, Listed, Place
+from gd2raft.core.monitoring import webhooks
 from gd2raft.membership import Membership
 from gd2raft.observe.delivery import RETRY_S, back_off
-from gd2raft.rest.webhooks import NotTaken, Sender
+from gd2raft.rest.v1.webhooks import NotTaken, Sender
 
 NAME = "PEER_NO_QUORUM"
 WITH_ETCD = 3

@@ -7,7 +7,7 @@ from typing import Protocol
 
 import structlog
 
-from gd2raft.core.membership import STABLE_S, Candidate, VotersWished, next_voter_change
+from gd2raft.core.pool.membership import STABLE_S, Candidate, VotersWished, next_voter_change
 from gd2raft.store.interface import StoreError
 from gd2raft.tasks import Worker, wait_event
 

@@ -10,8 +10,10 @@ from typing import Any
 
 import msgspec
 
-from gd2raft.core import features, model, takeover
-from gd2raft.core.membership import voters_wanted
+from gd2raft.core import model
+from gd2raft.core.glusterd import takeover
+from gd2raft.core.pool import feature_levels
+from gd2raft.core.pool.membership import voters_wanted
 from gd2raft.peers.member import Member
 
 
@@ -55,14 +57,14 @@ def cluster_status(member: Member) -> dict[str, Any]:
                 "name": p.name,
                 "zone": p.zone or p.id,
                 "online": p.id in online,
-                "version": "glusterd" if p.id in glusterds else features.version_of(p.steps),
+                "version": "glusterd" if p.id in glusterds else feature_levels.version_of(p.steps),
                 "role": role_of(p.id, status.leader, known)
                 if member.replicates or p.id == status.leader
                 else "follower",
             }
             for p in peers
         ],
-        "upgrade": features.upgrade_status(view, online),
+        "upgrade": feature_levels.upgrade_status(view, online),
         "locks": [
             msgspec.to_builtins(model.load(key, item.value, model.Lock))
             | {"name": key[len(model.LOCKS) :], "age-s": age(key, item.value)}

@@ -10,7 +10,7 @@ from typing import Protocol
 
 from gd2raft.core import model
 from gd2raft.core.kv import Versioned
-from gd2raft.core.liveness import Liveness
+from gd2raft.core.pool.liveness import Liveness
 from gd2raft.membership import Membership
 from gd2raft.peers.exit_check import ExitCheck
 from gd2raft.peers.member_list import PEERS_GUARD

@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 from typing import Protocol
 
 from gd2raft.core import model
-from gd2raft.core.membership import upstreams
+from gd2raft.core.pool.membership import upstreams
 from gd2raft.membership import Membership
 from gd2raft.peers.identity import Identity
 from gd2raft.peers.online_peers import OnlinePeers

@@ -21,7 +21,7 @@ from pathlib import Path
 import msgspec
 import structlog
 
-from gd2raft.core.lost_state import BEGIN_ANEW
+from gd2raft.core.pool.lost_state import BEGIN_ANEW
 from gd2raft.durable_files import write_durably
 
 FILE = "peer.json"

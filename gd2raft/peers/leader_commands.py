@@ -11,8 +11,8 @@ import msgspec
 from gd2raft.commands.peer_remove import PeerRemove, check_removable
 from gd2raft.commands.peer_replace import PeerReplace, check_lost
 from gd2raft.core import model
-from gd2raft.core.liveness import LOST_GRACE_S, Liveness
 from gd2raft.core.plan import REGAIN_QUORUM, NotFound, Refused, View
+from gd2raft.core.pool.liveness import LOST_GRACE_S, Liveness
 from gd2raft.membership import Membership
 from gd2raft.peers.autopilot import Autopilot
 from gd2raft.peers.peer_client import PeerClient

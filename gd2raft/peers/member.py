@@ -15,15 +15,13 @@ import msgspec
 import structlog
 
 from gd2raft.commands.registry import commands
-from gd2raft.core import features, model
+from gd2raft.core import model
 from gd2raft.core.changes import Changes
 from gd2raft.core.kv import Commit, Event, Expect, Put
-from gd2raft.core.membership import (
-    FAN_OUT,
-    VotersWished,
-)
-from gd2raft.core.options import OptionTable
-from gd2raft.core.phases import StepOutcome
+from gd2raft.core.pool import feature_levels
+from gd2raft.core.pool.membership import FAN_OUT, VotersWished
+from gd2raft.core.transactions.phases import StepOutcome
+from gd2raft.core.volumes.options import OptionTable
 from gd2raft.gluster.hooks import Hooks
 from gd2raft.peers.autopilot import Autopilot
 from gd2raft.peers.followers import Followers
@@ -224,7 +222,7 @@ class Member:
     def _note_feature_level(self) -> None:
         """The log on this peer's disk is not for daemons that don't know what the pool uses."""
         view = self.view()
-        if (cluster := view.cluster()) and features.enabled(view, "log-names-level"):
+        if (cluster := view.cluster()) and feature_levels.enabled(view, "log-names-level"):
             self.log.raise_format(cluster.feature_level)
 
     async def _become_current(self) -> None:

@@ -11,8 +11,8 @@ from collections.abc import Sequence
 
 import structlog
 
-from gd2raft.core.exposition import Validity
-from gd2raft.core.liveness import Liveness, Told
+from gd2raft.core.monitoring.exposition import Validity
+from gd2raft.core.pool.liveness import Liveness, Told
 from gd2raft.peers.member_list import MemberList
 from gd2raft.rpc import methods
 

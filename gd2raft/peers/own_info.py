@@ -11,7 +11,8 @@ import structlog
 
 from gd2raft import __version__
 from gd2raft.config import Config, ConfigError, read_secret
-from gd2raft.core import features, model
+from gd2raft.core import model
+from gd2raft.core.pool import feature_levels
 from gd2raft.gluster.hooks import Hooks
 from gd2raft.peers.pool_membership import PoolMembership
 from gd2raft.process import installed
@@ -41,7 +42,7 @@ class OwnInfo:
             self._config.peeraddress,
             installed.op_version(),
             self.instance,
-            features.FEATURE_LEVEL,
+            feature_levels.FEATURE_LEVEL,
         )
 
     def about(self, refusal: str) -> methods.AskReply:

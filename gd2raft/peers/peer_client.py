@@ -11,10 +11,11 @@ from typing import Any
 
 import msgspec
 
-from gd2raft.core import jobs, model, plan
-from gd2raft.core.phases import StepOutcome, StepProblem
+from gd2raft.core import model, plan
+from gd2raft.core.monitoring.reachability import VolumeClients
 from gd2raft.core.plan import CommandError
-from gd2raft.core.reachability import VolumeClients
+from gd2raft.core.transactions.phases import StepOutcome, StepProblem
+from gd2raft.core.volumes import jobs
 from gd2raft.membership import Membership
 from gd2raft.rest.backend import Answered
 from gd2raft.rpc import methods

@@ -16,8 +16,8 @@ from typing import Any
 from gd2raft.certificates.peer_tls import PeerTls, forget_others, open_tls
 from gd2raft.config import Config
 from gd2raft.core import model
-from gd2raft.core.lost_state import BEGIN_ANEW
 from gd2raft.core.plan import Request
+from gd2raft.core.pool.lost_state import BEGIN_ANEW
 from gd2raft.peers import identity as identities
 from gd2raft.peers.identity import Identity
 from gd2raft.peers.member import Member

@@ -14,8 +14,9 @@ import msgspec
 import structlog
 
 from gd2raft.config import Config, join_address
-from gd2raft.core import features, model
+from gd2raft.core import model
 from gd2raft.core.kv import ABSENT, Commit, Event, Expect, Put
+from gd2raft.core.pool import feature_levels
 from gd2raft.peers import identity as identities
 from gd2raft.peers import store_backend, takeover_arrival
 from gd2raft.peers.duplicate_identity import DuplicateIdentity
@@ -223,7 +224,7 @@ class PoolSwitch:
                     model.Cluster(
                         id=self.pool.pool_id,
                         op_version=installed.op_version(),
-                        feature_level=features.FEATURE_LEVEL,
+                        feature_level=feature_levels.FEATURE_LEVEL,
                     )
                 ),
             ),

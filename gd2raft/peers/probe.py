@@ -15,8 +15,8 @@ import structlog
 from gd2raft.commands.peer_add import FoundPeer, check_addresses
 from gd2raft.config import CLIENT_PORT, PEER_PORT, join_address
 from gd2raft.core.addresses import canonical, host_of, identifies, ip_address, misspelt
-from gd2raft.core.invitations import id_of
 from gd2raft.core.plan import Conflict, Failed, Refused
+from gd2raft.core.security.invitations import id_of
 from gd2raft.peers.names import LookupFailed, Names
 from gd2raft.peers.service_detection import who_answers
 from gd2raft.rpc import methods

@@ -14,7 +14,7 @@ import msgspec
 import structlog
 
 from gd2raft.config import Config
-from gd2raft.core import devices
+from gd2raft.core.storage import devices
 from gd2raft.core.wording import counted
 from gd2raft.peers import store_backend
 from gd2raft.peers.identity import Identity

@@ -1,7 +1,7 @@
 """Tries from this machine whether another peer or a brick can be reached, and says why not.
 
 Only the network is judged: a daemon that is slow, or a brick that doesn't run, is no failure here.
-It must not know who else is asked (core/reachability.py).
+It must not know who else is asked (core/monitoring/reachability.py).
 """
 
 from __future__ import annotations
@@ -13,9 +13,9 @@ from collections.abc import Awaitable, Iterable, Sequence
 
 from gd2raft.core import model
 from gd2raft.core.addresses import host_of, ip_address, is_loopback, join_address, port_of
-from gd2raft.core.option_values import integer
-from gd2raft.core.options import ADDRESS_FAMILY
-from gd2raft.core.reachability import find_brick, thin_arbiter_of
+from gd2raft.core.monitoring.reachability import find_brick, thin_arbiter_of
+from gd2raft.core.volumes.option_values import integer
+from gd2raft.core.volumes.options import ADDRESS_FAMILY
 from gd2raft.membership import Membership
 from gd2raft.peers.names import LOOKUP_S, DnsSilent, LookupFailed, Names
 from gd2raft.peers.service_detection import REST_OF_OURS, who_answers

@@ -1,4 +1,4 @@
-"""The pool's secret for REST changes when a peer has left (core/secret_changes.py), and no command
+"""The pool's secret for REST changes when a peer has left (core/security/secret_rotation.py), and no command
 fails for it.
 
 A peer takes the new secret as soon as it hears of it, writes it into the file `auth` a moment later,
@@ -16,9 +16,9 @@ import structlog
 
 from gd2raft.certificates.issuing import CannotIssue, issue
 from gd2raft.certificates.orders import Order
-from gd2raft.core import secret_changes, volume_authority
 from gd2raft.core.kv import ABSENT, Commit, Event, Expect, Put
 from gd2raft.core.model import dump, load
+from gd2raft.core.security import secret_rotation, volume_authority
 from gd2raft.peers.identity import IdentityError
 from gd2raft.peers.pool_membership import PoolMembership
 from gd2raft.store.interface import StoreError
@@ -48,11 +48,11 @@ class SecretChange:
     def on_events(self, events: Sequence[Event] | None) -> None:
         """Of secret_changes.CHANGES and DUE; None: anything may have changed."""
         pool = self._pool
-        new = secret_changes.latest(pool.view(), pool.secret)
+        new = secret_rotation.latest(pool.view(), pool.secret)
         if new != pool.secret and new not in pool.other_secrets:
             pool.other_secrets = (*pool.other_secrets, new)
             self._spawn(self._take(new, pool.pool_id))
-        if not self._leading and pool.view().reader.get(secret_changes.DUE) is not None:
+        if not self._leading and pool.view().reader.get(secret_rotation.DUE) is not None:
             self._leading = True
             self._spawn(self._change())
 
@@ -60,7 +60,7 @@ class SecretChange:
         await asyncio.sleep(SPREADS_S)
         pool = self._pool
         old = pool.secret
-        if pool.pool_id != pool_id or secret_changes.latest(pool.view(), old) != new:
+        if pool.pool_id != pool_id or secret_rotation.latest(pool.view(), old) != new:
             pool.other_secrets = tuple(s for s in pool.other_secrets if s != new)
             return  # this peer has left, or the next change is here
         pool.change_secret(new)
@@ -88,7 +88,7 @@ class SecretChange:
     async def _change(self) -> None:
         """Whoever leads does it; the others wait until it is done."""
         try:
-            while (item := self._pool.store.get(secret_changes.DUE)) is not None:
+            while (item := self._pool.store.get(secret_rotation.DUE)) is not None:
                 if self._pool.leads():
                     try:
                         await self._commit(item.modified)
@@ -99,17 +99,17 @@ class SecretChange:
             self._leading = False
 
     async def _commit(self, due: int) -> None:
-        current = secret_changes.latest(self._pool.view(), self._pool.secret)
+        current = secret_rotation.latest(self._pool.view(), self._pool.secret)
         salt = secrets.token_hex(32)
-        vouched = await self._vouch(current, secret_changes.following(current, salt))
-        change = secret_changes.Change(salt=salt, certificate=vouched)
-        put = [Put(secret_changes.key_of(current), dump(change))]
+        vouched = await self._vouch(current, secret_rotation.following(current, salt))
+        change = secret_rotation.Change(salt=salt, certificate=vouched)
+        put = [Put(secret_rotation.key_of(current), dump(change))]
         item = self._pool.store.get(key := volume_authority.KEY)
         if item is not None:
             authority = load(key, item.value, volume_authority.Authority)
             put.append(Put(key, dump(authority.after_detach(secrets.token_hex(32)), item.value)))
-        expect = Expect(secret_changes.DUE, due), Expect(key, item.modified if item else ABSENT)
-        commit = Commit(expect, tuple(put), (secret_changes.DUE,))
+        expect = Expect(secret_rotation.DUE, due), Expect(key, item.modified if item else ABSENT)
+        commit = Commit(expect, tuple(put), (secret_rotation.DUE,))
         await self._pool.store.commit(commit, timeout_s=COMMIT_TIMEOUT_S)
 
     async def _vouch(self, old: str, new: str) -> str:

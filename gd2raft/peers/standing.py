@@ -6,7 +6,7 @@ key. It is looked at for every message, so that a detach counts at once, also wh
 open. Others are guests, who may read: with the pool's secret of now, or with its key as long as
 nobody has left with that.
 
-While a pool is upgraded, clear text goes on beside TLS for the older daemons (core/features.py).
+While a pool is upgraded, clear text goes on beside TLS for the older daemons (core/pool/feature_levels.py).
 """
 
 from __future__ import annotations
@@ -14,8 +14,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any, Protocol
 
-from gd2raft.core import model, secret_changes
-from gd2raft.core.features import enabled
+from gd2raft.core import model
+from gd2raft.core.pool.feature_levels import enabled
+from gd2raft.core.security import secret_rotation
 from gd2raft.membership import Membership
 from gd2raft.peers.identity import Identity
 from gd2raft.peers.member_list import MemberList
@@ -70,7 +71,7 @@ class Standing:
             return False  # it came under this id before its owner joined
         if method in (methods.FOLLOW_OPEN, methods.JOIN_ASK) or connection.link.guest_key == key:
             return True
-        return not secret_changes.changed_at(view)
+        return not secret_rotation.changed_at(view)
 
     def is_member(self, connection: Connection) -> bool:
         peer_id, link = connection.peer.peer_id, connection.link

@@ -21,9 +21,11 @@ from pathlib import Path
 import msgspec
 import structlog
 
-from gd2raft.core import glusterd_versions, invitations, model, takeover
-from gd2raft.core.invitations import Invitation
+from gd2raft.core import model
+from gd2raft.core.glusterd import glusterd_versions, takeover
 from gd2raft.core.kv import Commit, Expect, Put
+from gd2raft.core.security import invitations
+from gd2raft.core.security.invitations import Invitation
 from gd2raft.peers.pool_membership import PoolMembership
 from gd2raft.rpc import methods
 from gd2raft.rpc.connection import Connection

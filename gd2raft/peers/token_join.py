@@ -13,10 +13,10 @@ import structlog
 from gd2raft.commands.peer_add import PeerAdd
 from gd2raft.commands.peer_replace import PeerReplace
 from gd2raft.config import Config, join_address
-from gd2raft.core import invitations
 from gd2raft.core.addresses import host_of
-from gd2raft.core.invitations import Invitation, Token
 from gd2raft.core.plan import CommandError, Conflict, Failed, Refused
+from gd2raft.core.security import invitations
+from gd2raft.core.security.invitations import Invitation, Token
 from gd2raft.peers.pool_membership import PoolMembership
 from gd2raft.peers.probe import Prober, parse_address
 from gd2raft.peers.probed import why_not

@@ -14,8 +14,9 @@ import msgspec
 import structlog
 
 from gd2raft.commands.old_daemons import OP_VERSION_LOCK
-from gd2raft.core import features, model
+from gd2raft.core import model
 from gd2raft.core.kv import ABSENT, Commit, Expect, Put
+from gd2raft.core.pool import feature_levels
 from gd2raft.membership import Membership
 from gd2raft.peers.member_list import PEERS_GUARD
 from gd2raft.rpc.hello import HelloInfo, Refusal
@@ -78,7 +79,7 @@ class PoolUpgrade:
         return (
             self._membership.leads()
             and cluster is not None
-            and cluster.feature_level < features.FEATURE_LEVEL
+            and cluster.feature_level < feature_levels.FEATURE_LEVEL
         )
 
     async def look(self) -> None:
@@ -86,7 +87,7 @@ class PoolUpgrade:
         view = self._membership.view()
         cluster, peers = view.cluster(), view.peers()
         assert cluster is not None, "a pool without a cluster record"
-        level = min(features.possible_level(peers), features.FEATURE_LEVEL)
+        level = min(feature_levels.possible_level(peers), feature_levels.FEATURE_LEVEL)
         if level <= cluster.feature_level or not self._is_time(
             cluster, peers, self._membership.online()
         ):
@@ -101,7 +102,7 @@ class PoolUpgrade:
         if self._follow_since is None:
             self._follow_since = self._now()
         waited_s = self._now() - self._follow_since
-        return cluster.upgrade == "finish" or waited_s >= features.RAISE_AFTER_S
+        return cluster.upgrade == "finish" or waited_s >= feature_levels.RAISE_AFTER_S
 
     async def _raise(self, cluster: model.Cluster, level: int) -> None:
         """Unless a peer, or the operator's wish, changes meanwhile, or an old daemon is joining."""

@@ -6,8 +6,8 @@ import itertools
 from typing import Protocol
 
 from gd2raft.core import model
-from gd2raft.core.liveness import Liveness
-from gd2raft.core.membership import VOTERS_MAX, Candidate, VotersWished, voters_wanted
+from gd2raft.core.pool.liveness import Liveness
+from gd2raft.core.pool.membership import VOTERS_MAX, Candidate, VotersWished, voters_wanted
 from gd2raft.membership import Membership
 from gd2raft.peers.member_list import MemberList
 from gd2raft.peers.peer_client import PeerClient

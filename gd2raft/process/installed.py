@@ -7,7 +7,8 @@ import os
 import re
 from pathlib import Path
 
-from gd2raft.core import gluster_versions, model
+from gd2raft.core import model
+from gd2raft.core.volumes import gluster_versions
 from gd2raft.process.spawn import find_program
 from gd2raft.process.specs import Refusal
 

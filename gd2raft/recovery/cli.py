@@ -13,7 +13,7 @@ import time
 from pathlib import Path
 
 from gd2raft import config as configuration
-from gd2raft.core import export_secrets, volume_authority
+from gd2raft.core.security import export_secrets, volume_authority
 from gd2raft.core.wording import counted
 from gd2raft.peers import identity as identities
 from gd2raft.peers.identity import IdentityError

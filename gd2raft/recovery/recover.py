@@ -22,9 +22,10 @@ from pathlib import Path
 
 import msgspec
 
-from gd2raft.core import exposure, model, restored_access
+from gd2raft.core import model
 from gd2raft.core.addresses import PeerIndex, hosts_of
 from gd2raft.core.kv import Commit, Frozen, Items, KeyValueState, Operation, Put
+from gd2raft.core.security import exposure, restored_access
 from gd2raft.durable_files import write_durably
 from gd2raft.peers import identity as identities
 from gd2raft.peers import recovery_notice

@@ -11,7 +11,7 @@ import asyncio
 from collections.abc import Sequence
 from typing import Protocol
 
-from gd2raft.core.membership import FAN_OUT, misplaced
+from gd2raft.core.pool.membership import FAN_OUT, misplaced
 from gd2raft.replication.feed import Feed
 
 FOLLOWERS_MAX = FAN_OUT + FAN_OUT // 4

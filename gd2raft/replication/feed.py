@@ -18,7 +18,7 @@ from typing import Protocol
 import msgspec
 import structlog
 
-from gd2raft.core.liveness import Liveness
+from gd2raft.core.pool.liveness import Liveness
 from gd2raft.membership import Membership
 from gd2raft.rpc import methods
 from gd2raft.rpc.connection import Connection

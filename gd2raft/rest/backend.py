@@ -12,12 +12,13 @@ from typing import Any, Protocol
 
 import msgspec
 
-from gd2raft.core import jobs, model
+from gd2raft.core import model
 from gd2raft.core.findings import Finding
 from gd2raft.core.kv import Event, Expect
-from gd2raft.core.options import OptionTable
 from gd2raft.core.plan import CommandError, Request
-from gd2raft.core.volume_authority import Authority
+from gd2raft.core.security.volume_authority import Authority
+from gd2raft.core.volumes import jobs
+from gd2raft.core.volumes.options import OptionTable
 
 Builtins = Mapping[str, Any]
 

@@ -52,7 +52,7 @@ class Call:
         self.received = loop_time()
         self.user = ""
         self.access = EVERYTHING
-        """What the user may; nobody else reads it than accounts.py, and lists that leave out what isn't
+        """What the user may; nobody else reads it than rest/v1/accounts.py, and lists that leave out what isn't
         the user's."""
         self.claims: Mapping[str, object] = {}  # of its token
         self.token_key: object = None  # what verified the token

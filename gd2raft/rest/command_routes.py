@@ -9,16 +9,17 @@ from typing import Any, TypeVar
 from urllib.parse import quote
 
 from gd2raft.commands import lookup
-from gd2raft.core import devices as device_records
-from gd2raft.core import jobs as records
 from gd2raft.core import model
 from gd2raft.core.kv import Expect
 from gd2raft.core.plan import BadExtension, Command, CommandError, Moved, NotFound, Refused
-from gd2raft.rest import accounts, body, devices, jobs, options, schemas, transactions
+from gd2raft.core.storage import devices as device_records
+from gd2raft.core.volumes import jobs as records
+from gd2raft.rest import body, schemas
 from gd2raft.rest.backend import Done, RequestContext
 from gd2raft.rest.call import Call
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import REVISION_MAX, TIMEOUT, WAIT, Endpoint, fields_of
+from gd2raft.rest.v1 import accounts, devices, jobs, options, transactions
 
 COMMAND_ERRORS = (400, 403, 404, 409, 412, 422, 500, 503, 504)
 

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator
 from itertools import accumulate
 from typing import Protocol
 
-from gd2raft.core.exposition import Piece, Validity, gauge, head, sample
+from gd2raft.core.monitoring.exposition import Piece, Validity, gauge, head, sample
 from gd2raft.rest.backend import Api
 from gd2raft.rest.heketi.metrics import figures
 

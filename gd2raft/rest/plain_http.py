@@ -7,7 +7,7 @@ from __future__ import annotations
 import hmac
 
 from gd2raft.core.plan import CommandError
-from gd2raft.core.rest_options import plain_http
+from gd2raft.core.security.rest_options import plain_http
 from gd2raft.rest.call import Call
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import Routes

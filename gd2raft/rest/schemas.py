@@ -10,9 +10,10 @@ from typing import Any, Literal, cast
 
 import msgspec
 
-from gd2raft.core import devices, model
-from gd2raft.core.availability import usable
-from gd2raft.core.membership import voters_wanted
+from gd2raft.core import model
+from gd2raft.core.pool.membership import voters_wanted
+from gd2raft.core.storage import devices
+from gd2raft.core.volumes.availability import usable
 from gd2raft.rest.backend import BrickFacts, SizeInfo
 
 VolumeTypeName = Literal["Distribute", "Replicate", "Disperse", "Dist-Replicate", "Dist-Disperse"]

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from time import monotonic
 
-from gd2raft.core.exposition import TEXT_TYPE
+from gd2raft.core.monitoring.exposition import TEXT_TYPE
 from gd2raft.rest.call import Call, base_headers
 from gd2raft.rest.metrics import Metrics
 from gd2raft.rest.reply import Reply

@@ -21,29 +21,7 @@ from structlog.typing import FilteringBoundLogger as Log
 from gd2raft.commands.registry import commands as all_commands
 from gd2raft.core.kv import Event
 from gd2raft.core.plan import Command, CommandError, NotFound, OutcomeUnknown, Unavailable
-from gd2raft.rest import (
-    accounts,
-    auth,
-    bitrot,
-    devices,
-    diagnostics,
-    events,
-    exports,
-    health,
-    invitations,
-    jobs,
-    maintenance,
-    plain_http,
-    quota,
-    read_routes,
-    self_heal,
-    split_brain,
-    system,
-    upgrade,
-    volume_tls,
-    watch,
-    webhooks,
-)
+from gd2raft.rest import auth, bitrot, plain_http, quota
 from gd2raft.rest.backend import Api, Limits
 from gd2raft.rest.call import Call, base_headers, request_id
 from gd2raft.rest.command_routes import endpoint_of
@@ -59,6 +37,25 @@ from gd2raft.rest.reply import Internal, Late, NotAllowed, Reply, error_reply
 from gd2raft.rest.routes import Endpoint, Router
 from gd2raft.rest.scrape import Scrape, is_scrape
 from gd2raft.rest.ui import files, history, sessions
+from gd2raft.rest.v1 import (
+    accounts,
+    devices,
+    diagnostics,
+    events,
+    exports,
+    health,
+    invitations,
+    jobs,
+    maintenance,
+    read_routes,
+    self_heal,
+    split_brain,
+    system,
+    upgrade,
+    volume_tls,
+    watch,
+    webhooks,
+)
 from gd2raft.tasks import loop_time
 
 HANDLER_GRACE_S = 5.0

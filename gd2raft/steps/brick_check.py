@@ -11,7 +11,7 @@ import uuid
 from collections.abc import Iterable, Mapping
 
 from gd2raft.commands.step_kinds import CHECK_BRICK, CheckBrick
-from gd2raft.core import options
+from gd2raft.core.volumes import options
 from gd2raft.gluster import tls_files, user_xlators
 from gd2raft.steps import brick_paths
 from gd2raft.steps.brick_prepare import INDICES

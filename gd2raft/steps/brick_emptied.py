@@ -16,7 +16,8 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from gd2raft.commands.step_kinds import BRICK_EMPTIED, BrickEmptied
-from gd2raft.core import jobs, model
+from gd2raft.core import model
+from gd2raft.core.volumes import jobs
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, nothing_to_undo
 from gd2raft.steps.threads import in_thread
 

@@ -7,9 +7,9 @@ that are no peers any more are meant to be refused.
 from __future__ import annotations
 
 from gd2raft.commands.step_kinds import BRICK_PASSWORD, BrickPassword
-from gd2raft.core import exposure
 from gd2raft.core.addresses import canonical, hosts_of, is_loopback
-from gd2raft.core.peer_access import is_squashed
+from gd2raft.core.security import exposure
+from gd2raft.core.security.peer_access import is_squashed
 from gd2raft.core.wording import some
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, nothing_to_undo
 

@@ -17,9 +17,10 @@ from gd2raft.commands.step_kinds import (
     BrickRecoverable,
     BrickRedundant,
 )
-from gd2raft.core import heal_sources, model
+from gd2raft.core import model
 from gd2raft.core.findings import brick_name
-from gd2raft.core.heal_sources import Found, Marks, is_lost
+from gd2raft.core.volumes import heal_sources
+from gd2raft.core.volumes.heal_sources import Found, Marks, is_lost
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, nothing_to_undo
 
 HEAL_S, POLL_S = 10.0, 0.5

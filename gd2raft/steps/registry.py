@@ -12,9 +12,9 @@ from typing import Any
 import gd2raft.steps as package
 from gd2raft import __version__
 from gd2raft.commands.extension_checks import check_step
-from gd2raft.core import features
 from gd2raft.core.extensions import load_all
 from gd2raft.core.plan import BadExtension
+from gd2raft.core.pool import feature_levels
 from gd2raft.steps.step import StepCode
 
 
@@ -51,4 +51,4 @@ def steps() -> dict[str, StepCode[Any]]:
 
 def abilities() -> tuple[str, ...]:
     """What this daemon tells the pool that it can: its steps, its version and its feature level."""
-    return tuple(sorted((*steps(), *features.marks(__version__))))
+    return tuple(sorted((*steps(), *feature_levels.marks(__version__))))

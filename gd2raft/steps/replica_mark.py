@@ -25,7 +25,7 @@ from gd2raft.commands.step_kinds import (
     MarkReplaced,
     MarkReplica,
 )
-from gd2raft.core.brick_layout import INDEX
+from gd2raft.core.volumes.brick_layout import INDEX
 from gd2raft.gluster.diagnostics.self_heal import indexed
 from gd2raft.steps.brick_paths import explain, explained, volume_id_of
 from gd2raft.steps.brick_redundant import marks_on

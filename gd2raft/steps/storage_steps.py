@@ -19,7 +19,7 @@ from gd2raft.commands.step_kinds import (
     FreeStorage,
     SetUpDevice,
 )
-from gd2raft.core import devices
+from gd2raft.core.storage import devices
 from gd2raft.devices.manager import Storage
 from gd2raft.steps import brick_paths
 from gd2raft.steps.step import Code, Facts, StepCode, StepContext, StepFailed, nothing_to_undo

@@ -18,9 +18,10 @@ from pathlib import Path
 import msgspec
 
 from gd2raft.config import FROM_GLUSTERD, Config
-from gd2raft.core import model, takeover
+from gd2raft.core import model
+from gd2raft.core.glusterd import takeover
 from gd2raft.core.kv import Items
-from gd2raft.core.server_quorum import asks
+from gd2raft.core.pool.server_quorum import asks
 from gd2raft.durable_files import write_durably
 from gd2raft.peers import identity as identities
 from gd2raft.peers import takeover_arrival

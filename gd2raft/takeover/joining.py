@@ -13,10 +13,11 @@ from pathlib import Path
 import msgspec
 
 from gd2raft.certificates import peer_tls
-from gd2raft.core import invitations, model
-from gd2raft.core.features import FEATURE_LEVEL
-from gd2raft.core.invitations import Invitation, Token
+from gd2raft.core import model
 from gd2raft.core.plan import Refused
+from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
+from gd2raft.core.security import invitations
+from gd2raft.core.security.invitations import Invitation, Token
 from gd2raft.durable_files import write_durably
 from gd2raft.peers import takeover_arrival
 from gd2raft.peers.identity import Identity

@@ -9,8 +9,8 @@ import socket
 from concurrent.futures import ThreadPoolExecutor
 
 from gd2raft.config import Config
-from gd2raft.core.brick_layout import INDEX, is_entry
-from gd2raft.core.options import is_user_option
+from gd2raft.core.volumes.brick_layout import INDEX, is_entry
+from gd2raft.core.volumes.options import is_user_option
 from gd2raft.peers import identity
 from gd2raft.process import procfs
 from gd2raft.process.command_line import GLUSTER_RUN

@@ -8,7 +8,7 @@ from __future__ import annotations
 import time
 from collections.abc import Sequence
 
-from gd2raft.core.server_quorum import TYPE
+from gd2raft.core.pool.server_quorum import TYPE
 from gd2raft.takeover import stock
 from gd2raft.takeover.check import IN_CLUSTER
 from gd2raft.takeover.folder import GlusterdFolder

@@ -11,7 +11,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from gd2raft.core import model, quotas
-from gd2raft.core.option_values import truth
+from gd2raft.core.volumes.option_values import truth
 from gd2raft.durable_files import write_durably
 from gd2raft.gluster.node_services import ALL_VOLUMES, quotad_overflows, quotad_volfile
 from gd2raft.gluster.volgen_input import Describer

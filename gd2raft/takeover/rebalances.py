@@ -4,7 +4,8 @@ job that has ended, and back. PURE.
 
 from __future__ import annotations
 
-from gd2raft.core import jobs, model
+from gd2raft.core import model
+from gd2raft.core.volumes import jobs
 from gd2raft.takeover.folder import GlusterdFolder, GlusterdVolume, Values
 
 NO_ID = "00000000-0000-0000-0000-000000000000"

@@ -12,9 +12,10 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from gd2raft.commands.layout import Layout, subvolumes
 from gd2raft.config import Config, join_address
-from gd2raft.core import model, takeover, workdir
-from gd2raft.core.features import FEATURE_LEVEL
+from gd2raft.core import model
+from gd2raft.core.glusterd import takeover, workdir
 from gd2raft.core.kv import Commit, KeyValueState, Operation, Put
+from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.takeover import rebalances
 from gd2raft.takeover.folder import GlusterdFolder, GlusterdVolume, Values
 

@@ -19,8 +19,9 @@ from pathlib import Path
 import msgspec
 
 from gd2raft.config import Config, join_address
-from gd2raft.core import glusterd_versions, model, takeover
-from gd2raft.core.server_quorum import TYPE as QUORUM_TYPE
+from gd2raft.core import model
+from gd2raft.core.glusterd import glusterd_versions, takeover
+from gd2raft.core.pool.server_quorum import TYPE as QUORUM_TYPE
 from gd2raft.durable_files import write_durably
 from gd2raft.gluster.node_services import QUOTAD
 from gd2raft.peers import identity as identities

@@ -13,10 +13,11 @@ from collections.abc import Iterable, Mapping, Sequence
 
 import msgspec
 
-from gd2raft.core import glusterd_versions, model, quota_conf, quotas, takeover, workdir
-from gd2raft.core.gluster_versions import GLUSTERFS_11
-from gd2raft.core.glusterd_versions import Version, Versions, VolumeVersion, newest
-from gd2raft.core.server_quorum import TYPE as QUORUM_TYPE
+from gd2raft.core import model, quota_conf, quotas
+from gd2raft.core.glusterd import glusterd_versions, takeover, workdir
+from gd2raft.core.glusterd.glusterd_versions import Version, Versions, VolumeVersion, newest
+from gd2raft.core.pool.server_quorum import TYPE as QUORUM_TYPE
+from gd2raft.core.volumes.gluster_versions import GLUSTERFS_11
 from gd2raft.takeover import rebalances
 from gd2raft.takeover.folder import (
     GlusterdFolder,

@@ -13,21 +13,18 @@ from typing import Any
 import msgspec
 import structlog
 
-from gd2raft.core import command_events, events, model
-from gd2raft.core.endings import describe
+from gd2raft.core import events, model
 from gd2raft.core.kv import Commit, Put, TooLarge
-from gd2raft.core.phases import (
-    RESULTS_KEPT,
-    StepOutcome,
-    StepProblem,
-)
 from gd2raft.core.plan import (
     OutcomeUnknown,
     Refused,
     Step,
     StepKind,
 )
-from gd2raft.core.transaction import Finish, Instruction, Life, Propose, Run
+from gd2raft.core.transactions import command_events
+from gd2raft.core.transactions.endings import describe
+from gd2raft.core.transactions.phases import RESULTS_KEPT, StepOutcome, StepProblem
+from gd2raft.core.transactions.transaction import Finish, Instruction, Life, Propose, Run
 from gd2raft.membership import Membership
 from gd2raft.store.interface import OutcomeUnknown as StoreOutcomeUnknown
 from gd2raft.store.interface import StoreError

@@ -14,7 +14,8 @@ from typing import Protocol
 import structlog
 
 from gd2raft.commands.old_daemons import told_by_old_leader
-from gd2raft.core import model, takeover
+from gd2raft.core import model
+from gd2raft.core.glusterd import takeover
 from gd2raft.core.kv import Expect
 from gd2raft.core.plan import (
     REGAIN_QUORUM,
@@ -25,7 +26,7 @@ from gd2raft.core.plan import (
     Request,
     Unavailable,
 )
-from gd2raft.core.requests import digest, encoded
+from gd2raft.core.transactions.requests import digest, encoded
 from gd2raft.store.interface import Store, StoreStatus
 from gd2raft.transaction.messages import CommandCall, Done, NotLeader
 from gd2raft.transaction.results import remembered

@@ -16,10 +16,6 @@ from typing import Any, NamedTuple
 import structlog
 
 from gd2raft.core import model
-from gd2raft.core.phases import (
-    Phase,
-    Transaction,
-)
 from gd2raft.core.plan import (
     LOCK_WAIT_S,
     Command,
@@ -32,7 +28,8 @@ from gd2raft.core.plan import (
     StepKind,
     Unavailable,
 )
-from gd2raft.core.transaction import Life
+from gd2raft.core.transactions.phases import Phase, Transaction
+from gd2raft.core.transactions.transaction import Life
 from gd2raft.membership import Membership
 from gd2raft.store.interface import StoreError
 from gd2raft.tasks import cancel_tasks

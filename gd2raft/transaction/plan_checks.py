@@ -12,7 +12,7 @@ import structlog
 
 from gd2raft.commands.old_daemons import check_can_do
 from gd2raft.core.plan import Command, CommandError, Failed, Plan, StepKind, View
-from gd2raft.core.transaction import steps_of
+from gd2raft.core.transactions.transaction import steps_of
 from gd2raft.store.interface import StoreError
 
 TEXT_CHARS_MAX = 1000

@@ -9,12 +9,8 @@ from typing import Any, NamedTuple
 import msgspec
 
 from gd2raft.commands.hooked import hooked
-from gd2raft.core import command_events, model, server_quorum, takeover
-from gd2raft.core.phases import (
-    Phase,
-    Transaction,
-    plan_fields,
-)
+from gd2raft.core import model
+from gd2raft.core.glusterd import takeover
 from gd2raft.core.plan import (
     Command,
     Ids,
@@ -23,7 +19,10 @@ from gd2raft.core.plan import (
     StepKind,
     View,
 )
-from gd2raft.core.transaction import Life
+from gd2raft.core.pool import server_quorum
+from gd2raft.core.transactions import command_events
+from gd2raft.core.transactions.phases import Phase, Transaction, plan_fields
+from gd2raft.core.transactions.transaction import Life
 from gd2raft.membership import Membership
 from gd2raft.transaction.messages import CommandCall
 from gd2raft.transaction.plan_checks import check_result, check_steps, check_undoable

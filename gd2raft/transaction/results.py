@@ -5,8 +5,8 @@ call, wherever it is asked.
 from __future__ import annotations
 
 from gd2raft.core import model
-from gd2raft.core.phases import Phase, Remembered, Transaction
 from gd2raft.core.plan import REGAIN_QUORUM, Conflict, Failed, Refused, Unavailable
+from gd2raft.core.transactions.phases import Phase, Remembered, Transaction
 from gd2raft.store.interface import NoLeader, NoQuorum, Store, StoreError
 from gd2raft.transaction.messages import CommandCall, Done
 

@@ -13,8 +13,8 @@ import msgspec
 import structlog
 
 from gd2raft.core import model
-from gd2raft.core.phases import StepOutcome, StepProblem, fence
 from gd2raft.core.plan import StepKind
+from gd2raft.core.transactions.phases import StepOutcome, StepProblem, fence
 from gd2raft.membership import Membership
 from gd2raft.tasks import cancel_tasks
 from gd2raft.transaction.messages import StepCall

@@ -18,8 +18,8 @@ import structlog
 
 from gd2raft.core import model
 from gd2raft.core.kv import Event, Expect, Versioned
-from gd2raft.core.phases import Leftover, Transaction, Undo, held_on
 from gd2raft.core.plan import Change, StepKind, make_commit
+from gd2raft.core.transactions.phases import Leftover, Transaction, Undo, held_on
 from gd2raft.membership import Membership
 from gd2raft.store.interface import StoreError
 from gd2raft.tasks import cancel_tasks, wait_event

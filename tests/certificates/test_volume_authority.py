@@ -12,9 +12,10 @@ from msgspec.structs import replace
 
 from gd2raft.certificates.orders import Issued, Order, fill
 from gd2raft.certificates.volume_tls import VolumeTls, folder
-from gd2raft.core import model, restored_access
+from gd2raft.core import model
 from gd2raft.core.kv import Commit, Items, KeyValueState, Operation, Put, Versioned
-from gd2raft.core.volume_authority import CLIENTS, KEY, Authority, Client
+from gd2raft.core.security import restored_access
+from gd2raft.core.security.volume_authority import CLIENTS, KEY, Authority, Client
 
 
 def member(view: model.View | None = None, pool: str = "pool", key: str = "key") -> SimpleNamespace:

@@ -6,9 +6,9 @@ from typing import Any
 
 from pool_kit import Pool, host
 
-from gd2raft.core import jobs
 from gd2raft.core.model import Volume
 from gd2raft.core.plan import Plan
+from gd2raft.core.volumes import jobs
 
 
 def bricks(*numbers: int, name: str = "b") -> list[str]:

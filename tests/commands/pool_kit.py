@@ -15,9 +15,11 @@ import msgspec
 
 from gd2raft.commands import step_kinds
 from gd2raft.commands.registry import commands
-from gd2raft.core import devices, model
+from gd2raft.core import model
 from gd2raft.core.kv import Commit, KeyValueState, Operation, Result, Versioned
-from gd2raft.core.phases import (
+from gd2raft.core.plan import Ids, Plan, Step, View, make_commit, put
+from gd2raft.core.storage import devices
+from gd2raft.core.transactions.phases import (
     Phase,
     StepOutcome,
     StepProblem,
@@ -26,8 +28,7 @@ from gd2raft.core.phases import (
     fence,
     plan_fields,
 )
-from gd2raft.core.plan import Ids, Plan, Step, View, make_commit, put
-from gd2raft.core.transaction import Finish, Instruction, Life, Propose, Run
+from gd2raft.core.transactions.transaction import Finish, Instruction, Life, Propose, Run
 from gd2raft.store.watch import History, HistoryWatch
 from gd2volgen.tables import option_table
 

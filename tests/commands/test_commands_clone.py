@@ -10,10 +10,11 @@ from peers_kit import found
 from pool_kit import Pool, World, broken, drive, host, peer_id, peer_record
 from test_commands_devices import GIB, device, equipped, free, refused, sized, spaces
 
-from gd2raft.core import devices, model
-from gd2raft.core.devices import State
+from gd2raft.core import model
 from gd2raft.core.plan import Plan, Refused
-from gd2raft.core.transaction import Life, Propose
+from gd2raft.core.storage import devices
+from gd2raft.core.storage.devices import State
+from gd2raft.core.transactions.transaction import Life, Propose
 
 pytestmark = pytest.mark.fast
 

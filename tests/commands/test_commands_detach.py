@@ -6,8 +6,10 @@ import pytest
 from peers_kit import add, refused
 from pool_kit import Pool, World, peer_id, peer_record, unreachable
 
-from gd2raft.core import conditions, devices, model
+from gd2raft.core import model
+from gd2raft.core.monitoring import conditions
 from gd2raft.core.plan import NotFound
+from gd2raft.core.storage import devices
 
 pytestmark = pytest.mark.fast
 

@@ -10,11 +10,12 @@ import msgspec
 import pytest
 from pool_kit import Pool, World, broken, drive, host, peer_id, peer_record
 
-from gd2raft.core import devices, model
-from gd2raft.core.devices import Device, State
+from gd2raft.core import model
 from gd2raft.core.plan import Change, Conflict, NotFound, Plan, Refused, make_commit
-from gd2raft.core.transaction import Propose
-from gd2raft.rest.devices import volume_of
+from gd2raft.core.storage import devices
+from gd2raft.core.storage.devices import Device, State
+from gd2raft.core.transactions.transaction import Propose
+from gd2raft.rest.v1.devices import volume_of
 
 pytestmark = pytest.mark.fast
 

@@ -10,10 +10,11 @@ import pytest
 from moves_kit import bricks, ended, expand, job, kinds, now, started
 from pool_kit import Pool, World, answer, broken, drive, peer_id
 
-from gd2raft.core import jobs, model
+from gd2raft.core import model
 from gd2raft.core.model import BrickType, SubvolumeType, VolumeState
 from gd2raft.core.plan import Conflict, Refused
-from gd2raft.core.transaction import Finish, Propose, Run
+from gd2raft.core.transactions.transaction import Finish, Propose, Run
+from gd2raft.core.volumes import jobs
 
 pytestmark = pytest.mark.fast
 

@@ -7,8 +7,9 @@ from peers_kit import found
 from pool_kit import Pool, peer_id, peer_record
 
 from gd2raft.commands.old_daemons import told_by_old_leader
-from gd2raft.core import features, model
+from gd2raft.core import model
 from gd2raft.core.plan import Refused
+from gd2raft.core.pool import feature_levels
 from gd2raft.steps.registry import abilities
 
 pytestmark = pytest.mark.fast
@@ -76,7 +77,7 @@ def test_the_op_version_rises_when_every_peer_can_follow(name: str) -> None:
 
 
 def test_a_daemon_that_is_behind_the_feature_level_does_not_join_and_keeps_it_from_rising() -> None:
-    newest = list(features.marks("0.2.0"))
+    newest = list(feature_levels.marks("0.2.0"))
     pool = Pool(0)
     pool.store(model.peer_key(peer_id(1)), peer_record(1, steps=tuple(newest)))
     joining = {"addresses": ["node9"], "found": found(9)}

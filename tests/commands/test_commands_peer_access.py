@@ -6,8 +6,9 @@ import pytest
 from msgspec.structs import replace
 from pool_kit import Pool, host, peer_id, peer_record
 
-from gd2raft.core import exposure, former_peers, lifted_lists, model, peer_access, secret_changes
-from gd2raft.core.reachability import BrickClients, VolumeClients, of_clients
+from gd2raft.core import model
+from gd2raft.core.monitoring.reachability import BrickClients, VolumeClients, of_clients
+from gd2raft.core.security import exposure, former_peers, peer_access, removed_acls, secret_rotation
 
 pytestmark = pytest.mark.fast
 
@@ -61,7 +62,7 @@ def test_a_leaver_is_rejected_until_the_password_changes_unless_it_may_be_a_clie
         return former_peers.shut_out(pool.view().glance, guarded)
 
     assert not rejected("10.9.*"), "as with keep-secret"
-    pool.store(secret_changes.key_of("old"), secret_changes.Change(salt="s"))
+    pool.store(secret_rotation.key_of("old"), secret_rotation.Change(salt="s"))
     assert rejected("10.9.*") == {"10.0.0.3", "fd00::3"}
     assert rejected("10.0.0.0/24") == rejected("/a(10.0.0.3)") == {"fd00::3"}
     assert not rejected("*") | rejected("web") | rejected("10.9.*", pool.state.revision)
@@ -90,7 +91,7 @@ def started_with(pool: Pool, options: dict[str, str]) -> None:
 def of_bricks(pool: Pool) -> model.Volume:
     volume = pool.view().volume("v")
     assert volume is not None
-    return lifted_lists.for_brick(pool.view().glance, volume)
+    return removed_acls.for_brick(pool.view().glance, volume)
 
 
 @pytest.mark.parametrize(
@@ -125,12 +126,12 @@ def test_bricks_that_started_while_a_leaver_was_rejected_let_it_in_again() -> No
 def test_a_reset_list_of_names_lets_all_in_unless_auth_allow_is_narrower() -> None:
     pool = Pool()
     started_with(pool, {"auth.ssl-allow": "app1"})
-    assert lifted_lists.still_in_effect(of_bricks(pool)) == ""
+    assert removed_acls.still_in_effect(of_bricks(pool)) == ""
     pool.do("volume-reset", None, volume="v", options=["auth.ssl-allow"])
-    assert lifted_lists.still_in_effect(of_bricks(pool)) == ""
+    assert removed_acls.still_in_effect(of_bricks(pool)) == ""
     assert of_bricks(pool).options["auth.ssl-allow"] == "*"
     pool.do("volume-set", None, volume="v", options={"auth.allow": "10.0.0.9"})
     assert "auth.ssl-allow" not in of_bricks(pool).options
-    assert "auth.allow doesn't count" in lifted_lists.still_in_effect(of_bricks(pool))
+    assert "auth.allow doesn't count" in removed_acls.still_in_effect(of_bricks(pool))
     pool.do("volume-set", None, volume="v", options={"auth.ssl-allow": "*"})
-    assert lifted_lists.still_in_effect(of_bricks(pool)) == ""
+    assert removed_acls.still_in_effect(of_bricks(pool)) == ""

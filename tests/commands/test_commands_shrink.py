@@ -9,9 +9,10 @@ from moves_kit import bricks, ended, job, kinds, now, paths, started
 from pool_kit import Pool, World, broken, host, peer_id
 
 from gd2raft.commands import shrink
-from gd2raft.core import jobs, model
+from gd2raft.core import model
 from gd2raft.core.model import SubvolumeType
 from gd2raft.core.plan import Conflict, Refused
+from gd2raft.core.volumes import jobs
 
 pytestmark = pytest.mark.fast
 

@@ -8,8 +8,8 @@ from peers_kit import refused
 from pool_kit import Pool, World, broken, peer_id
 
 from gd2raft.core import model
-from gd2raft.core.phases import Leftover
 from gd2raft.core.plan import Change, make_commit
+from gd2raft.core.transactions.phases import Leftover
 
 pytestmark = pytest.mark.fast
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from pool_kit import Pool, peer_id
 
-from gd2raft.core import takeover
+from gd2raft.core.glusterd import takeover
 from gd2raft.core.plan import Refused, Unavailable
 
 pytestmark = pytest.mark.fast

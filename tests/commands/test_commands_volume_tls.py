@@ -5,10 +5,11 @@ from __future__ import annotations
 import pytest
 from pool_kit import Pool
 
-from gd2raft.core import model, volume_authority
-from gd2raft.core.features import FEATURE_LEVEL
+from gd2raft.core import model
 from gd2raft.core.plan import Refused
-from gd2raft.core.volume_tls import running, spoken
+from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
+from gd2raft.core.security import volume_authority
+from gd2raft.core.security.volume_tls import running, spoken
 
 pytestmark = pytest.mark.fast
 

@@ -16,7 +16,12 @@ from hypothesis import example, given
 from hypothesis import strategies as st
 from searches import sample_of
 
-from gd2raft.core.client_addresses import AddressRefused, as_glusterfs_reads, check, with_loopback
+from gd2raft.core.volumes.client_addresses import (
+    AddressRefused,
+    as_glusterfs_reads,
+    check,
+    with_loopback,
+)
 
 ADDR = sorted(Path("/usr/lib").glob("*/glusterfs/*/auth/addr.so"))
 ACCEPT, REJECT, DONT_CARE = range(3)

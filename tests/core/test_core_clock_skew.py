@@ -2,8 +2,9 @@
 
 import pytest
 
-from gd2raft.core import clock_skew, model
+from gd2raft.core import model
 from gd2raft.core.kv import KeyValueState
+from gd2raft.core.monitoring import clock_skew
 
 pytestmark = pytest.mark.fast
 

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from gd2raft.core import conditions, events, kv, model, webhooks
-from gd2raft.core.conditions import Condition, Conditions, update
+from gd2raft.core import events, kv, model
 from gd2raft.core.events import Event, Listed, Place
-from gd2raft.core.webhooks import Reached
+from gd2raft.core.monitoring import conditions, webhooks
+from gd2raft.core.monitoring.conditions import Condition, Conditions, update
+from gd2raft.core.monitoring.webhooks import Reached
 
 pytestmark = pytest.mark.fast
 

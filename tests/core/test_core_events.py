@@ -8,10 +8,10 @@ from types import SimpleNamespace
 import pytest
 
 from gd2raft.core import events, kv, model
-from gd2raft.core.command_events import ARGUMENTS, about, event_of
 from gd2raft.core.events import Event, Place, place_of
-from gd2raft.core.phases import Phase, Remembered, Transaction
 from gd2raft.core.plan import Change, Plan
+from gd2raft.core.transactions.command_events import ARGUMENTS, about, event_of
+from gd2raft.core.transactions.phases import Phase, Remembered, Transaction
 
 pytestmark = pytest.mark.fast
 

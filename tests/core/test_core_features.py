@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import pytest
 
-from gd2raft.core import features, model
+from gd2raft.core import model
+from gd2raft.core.pool import feature_levels
 
 pytestmark = pytest.mark.fast
 
-OLD, NEW = ("brick.check",), ("brick.check", *features.marks("0.2.0"))
+OLD, NEW = ("brick.check",), ("brick.check", *feature_levels.marks("0.2.0"))
 
 
 def peer(name: str, steps: tuple[str, ...]) -> model.Peer:
@@ -19,12 +20,15 @@ def peer(name: str, steps: tuple[str, ...]) -> model.Peer:
 
 def waits(cluster: model.Cluster, *steps: tuple[str, ...], online: int = 9) -> str:
     peers = [peer(f"n{number}", has) for number, has in enumerate(steps)]
-    return "; ".join(features.waiting_for(cluster, peers, {p.id for p in peers[:online]}))
+    return "; ".join(feature_levels.waiting_for(cluster, peers, {p.id for p in peers[:online]}))
 
 
 def test_a_pool_goes_as_far_as_its_oldest_daemon():
-    assert features.possible_level([peer("a", NEW), peer("b", OLD)]) == 1
-    assert features.possible_level([peer("a", NEW), peer("b", NEW)]) == features.FEATURE_LEVEL
+    assert feature_levels.possible_level([peer("a", NEW), peer("b", OLD)]) == 1
+    assert (
+        feature_levels.possible_level([peer("a", NEW), peer("b", NEW)])
+        == feature_levels.FEATURE_LEVEL
+    )
 
 
 def test_what_an_upgrade_waits_for_is_said():
@@ -34,4 +38,4 @@ def test_what_an_upgrade_waits_for_is_said():
     assert waits(begun, NEW, NEW, online=1) == "peer n1 is offline"
     assert "finish" in waits(model.Cluster(id="c", upgrade="hold"), NEW, NEW)
     assert "within 60 s" in waits(begun, NEW, NEW)
-    assert waits(model.Cluster(id="c", feature_level=features.FEATURE_LEVEL), NEW, NEW) == ""
+    assert waits(model.Cluster(id="c", feature_level=feature_levels.FEATURE_LEVEL), NEW, NEW) == ""

@@ -5,13 +5,15 @@ from __future__ import annotations
 import msgspec
 import pytest
 
-from gd2raft.core import devices, jobs, kv, model, plan
-from gd2raft.core.availability import can_spare, usable
+from gd2raft.core import kv, model, plan
 from gd2raft.core.findings import BY_NAME, CODES, Finding, Severity
-from gd2raft.core.health_checks import FailingPart, Notice, Seen, findings
 from gd2raft.core.model import Brick, BrickType, Subvolume, SubvolumeType, Volume, VolumeState
-from gd2raft.core.phases import Leftover, Phase, Transaction
-from gd2raft.core.rest_options import PLAIN_HTTP
+from gd2raft.core.monitoring.health_checks import FailingPart, Notice, Seen, findings
+from gd2raft.core.security.rest_options import PLAIN_HTTP
+from gd2raft.core.storage import devices
+from gd2raft.core.transactions.phases import Leftover, Phase, Transaction
+from gd2raft.core.volumes import jobs
+from gd2raft.core.volumes.availability import can_spare, usable
 
 pytestmark = pytest.mark.fast
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from gd2raft.core import kv, model
-from gd2raft.core.gluster_events import (
+from gd2raft.core.monitoring.gluster_events import (
     DATAGRAM_BYTES_MAX,
     Settling,
     Taken,

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from gd2raft.core.heal_sources import Found, Marks, fragments_behind, replicas_behind
 from gd2raft.core.model import Brick, Subvolume, SubvolumeType
+from gd2raft.core.volumes.heal_sources import Found, Marks, fragments_behind, replicas_behind
 
 pytestmark = pytest.mark.fast
 

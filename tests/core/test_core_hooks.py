@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from gd2raft.core import model, workdir
+from gd2raft.core import model
+from gd2raft.core.glusterd import workdir
 from gd2raft.core.hooks import Hook, When, words
 
 pytestmark = pytest.mark.fast

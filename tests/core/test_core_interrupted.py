@@ -31,7 +31,7 @@ from searches import sample_of
 from gd2raft.core import model
 from gd2raft.core.model import VolumeState
 from gd2raft.core.plan import Step
-from gd2raft.core.transaction import Finish, Instruction, Life, Propose, Run
+from gd2raft.core.transactions.transaction import Finish, Instruction, Life, Propose, Run
 
 pytestmark = pytest.mark.fast
 

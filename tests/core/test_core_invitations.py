@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from gd2raft.core import invitations
-from gd2raft.core.invitations import Invitation, Token, check, token_of
 from gd2raft.core.plan import CommandError
+from gd2raft.core.security import invitations
+from gd2raft.core.security.invitations import Invitation, Token, check, token_of
 
 pytestmark = pytest.mark.fast
 

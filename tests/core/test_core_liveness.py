@@ -9,7 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from searches import sample_of
 
-from gd2raft.core.liveness import LEASE_S, LOST_GRACE_S, ORPHANS_S, Liveness, Told
+from gd2raft.core.pool.liveness import LEASE_S, LOST_GRACE_S, ORPHANS_S, Liveness, Told
 
 pytestmark = pytest.mark.fast
 

@@ -10,7 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from searches import sample_of
 
-from gd2raft.core.membership import (
+from gd2raft.core.pool.membership import (
     FAN_OUT,
     VOTERS_MAX,
     Candidate,

@@ -14,10 +14,19 @@ from hypothesis import given
 from hypothesis import strategies as st
 from searches import sample_of
 
-from gd2raft.core import placement
-from gd2raft.core.devices import Device
-from gd2raft.core.placement import GIB, MIB, TIB, Candidate, NoSpace, Wanted, place, place_one
 from gd2raft.core.plan import Refused
+from gd2raft.core.storage import placement
+from gd2raft.core.storage.devices import Device
+from gd2raft.core.storage.placement import (
+    GIB,
+    MIB,
+    TIB,
+    Candidate,
+    NoSpace,
+    Wanted,
+    place,
+    place_one,
+)
 
 pytestmark = pytest.mark.fast
 

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from gd2raft.core import model, reachability
+from gd2raft.core import model
 from gd2raft.core.kv import Versioned
-from gd2raft.core.reachability import BrickClients, VolumeClients
+from gd2raft.core.monitoring import reachability
+from gd2raft.core.monitoring.reachability import BrickClients, VolumeClients
 
 
 class Records:

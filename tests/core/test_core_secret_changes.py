@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from gd2raft.core import model, plan, secret_changes
+from gd2raft.core import model, plan
 from gd2raft.core.kv import KeyValueState, Operation
-from gd2raft.core.secret_changes import Change, key_of, latest
+from gd2raft.core.security import secret_rotation
+from gd2raft.core.security.secret_rotation import Change, key_of, latest
 
 pytestmark = pytest.mark.fast
 
@@ -24,5 +25,5 @@ def test_a_peer_that_missed_two_changes_has_the_secret_of_the_others() -> None:
     assert len(set(secrets)) == 3
     assert {latest(view, secret) for secret in secrets} == {secrets[-1]}
     assert latest(view, "00" * 32) == "00" * 32, "one that an administrator has written stays"
-    stored = b"".join(item.value for _, item in state.list(secret_changes.CHANGES))
+    stored = b"".join(item.value for _, item in state.list(secret_rotation.CHANGES))
     assert not any(secret.encode() in stored for secret in secrets)

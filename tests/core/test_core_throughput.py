@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from gd2raft.core import model
-from gd2raft.core.throughput import Load, of_volume, rate
+from gd2raft.core.monitoring.throughput import Load, of_volume, rate
 
 pytestmark = pytest.mark.fast
 

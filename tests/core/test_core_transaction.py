@@ -11,9 +11,10 @@ import pytest
 from pool_kit import Pool, World, answer, broken, drive, peer_id, unreachable
 
 from gd2raft.core import model
-from gd2raft.core.endings import filled_in
 from gd2raft.core.kv import Commit, Expect, Put, Versioned
-from gd2raft.core.phases import (
+from gd2raft.core.plan import Arguments, Barrier, Change, Plan, Step, StepKind
+from gd2raft.core.transactions.endings import filled_in
+from gd2raft.core.transactions.phases import (
     POSSIBLE,
     Leftover,
     Phase,
@@ -23,8 +24,7 @@ from gd2raft.core.phases import (
     fence,
     held_on,
 )
-from gd2raft.core.plan import Arguments, Barrier, Change, Plan, Step, StepKind
-from gd2raft.core.transaction import Finish, Life, Propose, Run
+from gd2raft.core.transactions.transaction import Finish, Life, Propose, Run
 
 pytestmark = pytest.mark.fast
 

@@ -14,13 +14,14 @@ from memberships import KnownPool
 from waiting import until
 
 from gd2raft.commands.volume_replace_brick import VolumeReplaceBrick
-from gd2raft.core import devices, model
-from gd2raft.core.devices import Device, Space, State
+from gd2raft.core import model
 from gd2raft.core.kv import Commit, Event
 from gd2raft.core.model import Brick, Subvolume, SubvolumeType, Volume, VolumeState
 from gd2raft.core.plan import Refused, delete, make_commit, put
-from gd2raft.daemon import device_evacuation
-from gd2raft.daemon.device_evacuation import Evacuation, is_whole
+from gd2raft.core.storage import devices
+from gd2raft.core.storage.devices import Device, Space, State
+from gd2raft.daemon.controllers import device_evacuation
+from gd2raft.daemon.controllers.device_evacuation import Evacuation, is_whole
 from gd2raft.store.memory import MemoryStore
 
 pytestmark = pytest.mark.fast

@@ -14,10 +14,11 @@ from memberships import KnownPool
 from waiting import until
 
 from gd2raft.commands.step_kinds import MakeStorage, MeasureDevice
-from gd2raft.core import devices, model
-from gd2raft.core.devices import Device, Space
+from gd2raft.core import model
 from gd2raft.core.kv import Commit, Event
 from gd2raft.core.plan import delete, make_commit, put
+from gd2raft.core.storage import devices
+from gd2raft.core.storage.devices import Device, Space
 from gd2raft.devices import manager
 from gd2raft.devices.manager import Storage
 from gd2raft.devices.run_command import DeviceAway, ProvisionFailed

@@ -14,7 +14,7 @@ from kit.pool import MakePool
 from kit.waiting import until
 
 from gd2raft.certificates.peer_tls import open_tls
-from gd2raft.core.features import FEATURE_LEVEL
+from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.peers import identity
 from gd2raft.rpc import methods
 from gd2raft.rpc.errors import HelloRefused, RemoteError

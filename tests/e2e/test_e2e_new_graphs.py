@@ -11,7 +11,7 @@ from kit.pool import NO_SPINNING, MakePool, Pool
 from kit.traffic import Writer, writing
 from kit.waiting import pause, until
 
-from gd2raft.daemon.new_graphs import WAIT_S
+from gd2raft.daemon.admission.graph_switch import WAIT_S
 
 pytestmark = pytest.mark.real
 
@@ -58,7 +58,9 @@ def test_a_daemon_that_stays_down_is_warned_of_and_a_refusal_does_not_wait_for_i
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(3)
-    short = "from gd2raft.daemon import new_graphs; new_graphs.WAIT_S = 0.5"
+    short = (
+        "from gd2raft.daemon.admission import graph_switch as new_graphs; new_graphs.WAIT_S = 0.5"
+    )
     pool[2].altered(short, after_imports=True)
     pool.start().form().made("v", peers=[0, 1])
     pool[1].kill()

@@ -44,7 +44,7 @@ def pool(make_pool: MakePool, grace_s: float) -> Pool:
     pool = make_pool(3)
     for peer in pool.peers if grace_s != GRACE_S else []:
         peer.altered(
-            f"from gd2raft.core import server_quorum; server_quorum.GRACE_S = {grace_s}",
+            f"from gd2raft.core.pool import server_quorum; server_quorum.GRACE_S = {grace_s}",
             after_imports=True,
         )
     pool.start().form()

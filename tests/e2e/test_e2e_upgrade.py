@@ -28,7 +28,7 @@ from releases import RELEASES, NoHistory, Release
 from searches import draws
 
 from gd2raft import __version__
-from gd2raft.core.features import FEATURE_LEVEL, FEATURES
+from gd2raft.core.pool.feature_levels import FEATURE_LEVEL, FEATURES
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(900)]
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from gd2raft.core.volume_authority import Authority
-from gd2raft.core.volume_tls import PEER_NAMES
+from gd2raft.core.security.volume_authority import Authority
+from gd2raft.core.security.volume_tls import PEER_NAMES
 from gd2raft.gluster.former_connections import staying
 
 pytestmark = pytest.mark.fast

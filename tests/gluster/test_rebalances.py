@@ -14,10 +14,11 @@ import pytest
 from memberships import KnownPool
 from waiting import until
 
-from gd2raft.core import jobs, model
-from gd2raft.core.jobs import How, Job, Kind, Phase, Progress, Status
+from gd2raft.core import model
 from gd2raft.core.kv import Commit, KeyValueState, Operation, Versioned
 from gd2raft.core.plan import Change, make_commit
+from gd2raft.core.volumes import jobs
+from gd2raft.core.volumes.jobs import How, Job, Kind, Phase, Progress, Status
 from gd2raft.gluster import rebalance, rebalance_log, rebalance_process
 from gd2raft.gluster.rebalance import Rebalances
 from gd2raft.gluster.rebalance_process import progress_of

@@ -13,8 +13,9 @@ from aiohttp.test_utils import RawTestServer
 from memberships import KnownPool
 from waiting import until
 
-from gd2raft.core import events, health_checks, model, webhooks
+from gd2raft.core import events, model
 from gd2raft.core.kv import Commit, Put
+from gd2raft.core.monitoring import health_checks, webhooks
 from gd2raft.observe import delivery
 from gd2raft.store.memory import MemoryStore
 

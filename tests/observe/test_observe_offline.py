@@ -8,7 +8,8 @@ import pytest
 from memberships import KnownPool
 from waiting import until
 
-from gd2raft.core import conditions, events
+from gd2raft.core import events
+from gd2raft.core.monitoring import conditions
 from gd2raft.observe.notebook import Notebook
 from gd2raft.observe.pool_watch import PoolWatch
 from gd2raft.store.memory import MemoryStore

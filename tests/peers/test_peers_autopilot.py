@@ -10,7 +10,7 @@ import asyncio
 import pytest
 from waiting import until
 
-from gd2raft.core.membership import STABLE_S, Candidate, VotersWished
+from gd2raft.core.pool.membership import STABLE_S, Candidate, VotersWished
 from gd2raft.peers import autopilot
 from gd2raft.peers.autopilot import Autopilot
 

@@ -11,8 +11,8 @@ import pytest
 from memberships import KnownPool
 
 from gd2raft.core import model
-from gd2raft.core.features import FEATURE_LEVEL
 from gd2raft.core.kv import Commit, KeyValueState, Operation, Put
+from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.peers.identity import new_identity
 from gd2raft.peers.member_list import MemberList
 from gd2raft.peers.standing import CLEAR_TEXT, OTHER_KEY, Standing

@@ -7,15 +7,16 @@ import asyncio
 import pytest
 
 from gd2raft.commands.old_daemons import OP_VERSION_LOCK
-from gd2raft.core import features, model
+from gd2raft.core import model
 from gd2raft.core.kv import Commit, KeyValueState, Operation, Put, Result
+from gd2raft.core.pool import feature_levels
 from gd2raft.peers.member_list import PEERS_GUARD
 from gd2raft.peers.upgrade import PoolUpgrade, is_too_old, too_old
 from gd2raft.rpc.hello import HelloInfo
 
 pytestmark = pytest.mark.fast
 
-OLD, NEW = ("brick.check",), ("brick.check", *features.marks("0.2.0"))
+OLD, NEW = ("brick.check",), ("brick.check", *feature_levels.marks("0.2.0"))
 
 
 class Pool:
@@ -73,7 +74,7 @@ def test_the_level_rises_a_minute_after_the_last_peer_was_upgraded() -> None:
     assert pool.level_at(0) == pool.level_at(1000) == 1
     pool.peer("n1", NEW)
     assert pool.level_at(1001) == pool.level_at(1060) == 1
-    assert pool.level_at(1061) == features.FEATURE_LEVEL
+    assert pool.level_at(1061) == feature_levels.FEATURE_LEVEL
 
 
 def test_a_peer_that_is_away_may_come_back_with_its_old_daemon() -> None:
@@ -83,7 +84,7 @@ def test_a_peer_that_is_away_may_come_back_with_its_old_daemon() -> None:
     assert pool.level_at(100) == 1
     pool.away = set()
     assert pool.level_at(101) == 1
-    assert pool.level_at(161) == features.FEATURE_LEVEL
+    assert pool.level_at(161) == feature_levels.FEATURE_LEVEL
 
 
 def test_the_operator_holds_it_or_has_it_at_once() -> None:
@@ -91,7 +92,7 @@ def test_the_operator_holds_it_or_has_it_at_once() -> None:
     pool.put(model.CLUSTER, model.Cluster(id="c", upgrade="hold"))
     assert pool.level_at(0) == pool.level_at(10_000) == 1
     pool.put(model.CLUSTER, model.Cluster(id="c", upgrade="finish"))
-    assert pool.level_at(10_001) == features.FEATURE_LEVEL
+    assert pool.level_at(10_001) == feature_levels.FEATURE_LEVEL
 
 
 def test_it_does_not_rise_while_an_old_daemon_joins() -> None:

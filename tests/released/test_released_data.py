@@ -12,21 +12,12 @@ from typing import Any
 import pytest
 from releases import HERE, RELEASES, Release
 
-from gd2raft.core import (
-    conditions,
-    devices,
-    events,
-    invitations,
-    jobs,
-    kv,
-    model,
-    mutes,
-    quotas,
-    secret_changes,
-    transaction,
-    users,
-    volume_authority,
-)
+from gd2raft.core import events, kv, model, quotas, users
+from gd2raft.core.monitoring import conditions, mutes
+from gd2raft.core.security import invitations, secret_rotation, volume_authority
+from gd2raft.core.storage import devices
+from gd2raft.core.transactions import transaction
+from gd2raft.core.volumes import jobs
 from gd2raft.peers import identity
 from gd2raft.store.raft import wal
 from gd2raft.store.raft.errors import StorageError
@@ -37,7 +28,7 @@ from gd2raft.store.raft.storage import WAL
 sys.path.insert(0, str(HERE.parent / "rest"))
 from rest_kit import Rest
 
-from gd2raft.core import former_peers
+from gd2raft.core.security import former_peers
 
 pytestmark = pytest.mark.fast
 
@@ -58,7 +49,7 @@ RECORDS: dict[str, type[model.Record]] = {
     model.EVENTS: events.Event,
     users.USERS: users.User,
     invitations.INVITATIONS: invitations.Invitation,
-    secret_changes.CHANGES: secret_changes.Change,
+    secret_rotation.CHANGES: secret_rotation.Change,
     volume_authority.KEY: volume_authority.Authority,
     mutes.MUTES: mutes.Mute,
     former_peers.FORMER_PEERS: former_peers.FormerPeer,

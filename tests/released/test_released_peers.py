@@ -16,7 +16,7 @@ from releases import RELEASES, Release
 from gd2raft.commands.peer_add import FoundPeer, PeerAdd
 from gd2raft.commands.registry import commands
 from gd2raft.commands.volume_start import VolumeStart
-from gd2raft.core.requests import ADDED, digest, encoded
+from gd2raft.core.transactions.requests import ADDED, digest, encoded
 from gd2raft.steps.registry import steps
 
 pytestmark = pytest.mark.fast
@@ -69,7 +69,7 @@ def test_a_request_has_for_an_old_leader_just_the_fields_that_it_knows(release: 
             fields = [field for _, field in sorted(known.get(type_.__name__, {}).items())]
             assert list(sent) == fields, (
                 f"{type_.__name__} of {name}: put a new field at the end, with a default, and mark it "
-                "ADDED (gd2raft/core/requests.py)"
+                "ADDED (gd2raft/core/transactions/requests.py)"
             )
 
 

@@ -10,8 +10,8 @@ import pytest
 from memberships import KnownPool
 
 from gd2raft.core.kv import Event
-from gd2raft.core.liveness import LOST_GRACE_S, Liveness
-from gd2raft.core.membership import FAN_OUT
+from gd2raft.core.pool.liveness import LOST_GRACE_S, Liveness
+from gd2raft.core.pool.membership import FAN_OUT
 from gd2raft.peers.pool_switch import leaves_open
 from gd2raft.replication import fan_out
 from gd2raft.replication.feed import (

@@ -15,9 +15,12 @@ from rest_kit import OTHER, PEER, MemoryApi, found_peer
 
 from gd2raft.commands import lookup, old_daemons
 from gd2raft.commands.peer_add import FoundPeer
-from gd2raft.core import devices, jobs, kv, model, takeover
-from gd2raft.core.phases import Leftover, Phase, Transaction, plan_fields
+from gd2raft.core import kv, model
+from gd2raft.core.glusterd import takeover
 from gd2raft.core.plan import Plan, Refused
+from gd2raft.core.storage import devices
+from gd2raft.core.transactions.phases import Leftover, Phase, Transaction, plan_fields
+from gd2raft.core.volumes import jobs
 from gd2raft.rest.backend import Answered
 from gd2raft.steps.registry import abilities
 

@@ -9,8 +9,9 @@ from typing import Any
 
 from rest_kit import OTHER, PEER, SECRET, Answer, Rest, make_token
 
-from gd2raft.core import devices, model
-from gd2raft.core.devices import hex_of
+from gd2raft.core import model
+from gd2raft.core.storage import devices
+from gd2raft.core.storage.devices import hex_of
 
 GIB = 1 << 30
 NODE, OTHER_NODE = hex_of(PEER), hex_of(OTHER)

@@ -29,9 +29,10 @@ from gd2raft.commands.peers_add import PeersAdd
 from gd2raft.commands.quota_limit import QuotaSetLimit
 from gd2raft.commands.quota_remove import QuotaRemove
 from gd2raft.commands.registry import commands
-from gd2raft.core import jobs, kv, model, plan
-from gd2raft.core.features import FEATURE_LEVEL, marks
-from gd2raft.core.volume_authority import Authority
+from gd2raft.core import kv, model, plan
+from gd2raft.core.pool.feature_levels import FEATURE_LEVEL, marks
+from gd2raft.core.security.volume_authority import Authority
+from gd2raft.core.volumes import jobs
 from gd2raft.daemon.event_loop import Loop
 from gd2raft.rest.backend import Answered, BrickFacts, Compacted, Limits, RequestContext, SizeInfo
 from gd2raft.rest.server import RestServer

@@ -11,7 +11,7 @@ import pytest
 from rest_kit import OTHER, PEER, Rest
 from test_rest_repair import code_of, good
 
-from gd2raft.core import devices
+from gd2raft.core.storage import devices
 
 pytestmark = pytest.mark.fast
 

@@ -8,7 +8,7 @@ from test_rest_watch import Stream
 
 from gd2raft.core import events, kv, model, users
 from gd2raft.core.events import Event
-from gd2raft.rest.accounts import secret_of
+from gd2raft.rest.v1.accounts import secret_of
 
 
 def add(rest: Rest, name: str, at: float = 10.0, **more: object) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from rest_kit import Rest, make_token, read_all
 
-from gd2raft.rest import exports
+from gd2raft.rest.v1 import exports
 
 PATH = "/v1/cluster/export"
 

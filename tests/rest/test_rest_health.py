@@ -5,9 +5,9 @@ from __future__ import annotations
 from rest_kit import OTHER, PEER, Rest
 
 from gd2raft.core import model
-from gd2raft.core.conditions import MACHINE, Condition, Conditions, key_of
 from gd2raft.core.findings import ASKED_MAX, BY_NAME
-from gd2raft.core.rest_options import PLAIN_HTTP
+from gd2raft.core.monitoring.conditions import MACHINE, Condition, Conditions, key_of
+from gd2raft.core.security.rest_options import PLAIN_HTTP
 from gd2raft.rest.backend import BrickFacts
 
 

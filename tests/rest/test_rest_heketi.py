@@ -12,9 +12,10 @@ from kit.waiting import until
 from rest_kit import OTHER, PEER, Rest, make_token
 from test_rest_openapi import complaints
 
-from gd2raft.core import devices, heketi, kv, model
-from gd2raft.core.devices import hex_of
-from gd2raft.core.heketi import Operation, Outcome
+from gd2raft.core import kv, model
+from gd2raft.core.storage import devices, heketi
+from gd2raft.core.storage.devices import hex_of
+from gd2raft.core.storage.heketi import Operation, Outcome
 from gd2raft.rest.backend import BrickFacts
 
 pytestmark = pytest.mark.fast

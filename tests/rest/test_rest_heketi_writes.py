@@ -24,9 +24,10 @@ from heketi_kit import (
 from kit.waiting import until
 from rest_kit import OTHER, PEER, Answer, Rest, make_token
 
-from gd2raft.core import devices, heketi, model, plan
-from gd2raft.core.devices import hex_of
-from gd2raft.core.heketi import Operation
+from gd2raft.core import model, plan
+from gd2raft.core.storage import devices, heketi
+from gd2raft.core.storage.devices import hex_of
+from gd2raft.core.storage.heketi import Operation
 from gd2raft.rest.backend import RequestContext
 from gd2raft.rest.heketi import requests
 from gd2raft.rest.heketi.queue import WAITING_MAX

@@ -11,7 +11,8 @@ import pytest
 from rest_kit import OTHER, Answer, Rest
 from test_rest_openapi import check, document_of
 
-from gd2raft.core import jobs, model
+from gd2raft.core import model
+from gd2raft.core.volumes import jobs
 
 
 def asked(rest: Rest, method: str, path: str, body: object = None, status: int = 200) -> Any:

@@ -12,9 +12,9 @@ from rest_kit import OTHER, SECRET, Answer, Rest
 
 from bench import report
 from gd2raft.core import model
-from gd2raft.core.phases import Leftover, Phase, Transaction
 from gd2raft.core.plan import Command, Ids, Plan, Request, Route, View
 from gd2raft.core.plan import Failed as FailedError
+from gd2raft.core.transactions.phases import Leftover, Phase, Transaction
 from gd2raft.rest.server import RestServer
 
 pytestmark = pytest.mark.fast

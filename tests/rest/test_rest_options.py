@@ -12,7 +12,7 @@ from rest_kit import Rest
 from test_rest_openapi import check, document_of
 from test_rest_repair import good, started
 
-from gd2raft.core.options import default_of
+from gd2raft.core.volumes.options import default_of
 from gd2volgen.tables import option_table
 
 pytestmark = pytest.mark.fast

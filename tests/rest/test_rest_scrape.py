@@ -7,8 +7,8 @@ import socket
 from rest_kit import Answer, Rest, read_answer, read_answer_of
 
 from gd2raft.core import model
-from gd2raft.core.exposition import sample
-from gd2raft.core.rest_options import PLAIN_HTTP
+from gd2raft.core.monitoring.exposition import sample
+from gd2raft.core.security.rest_options import PLAIN_HTTP
 
 SCRAPE = b"GET /metrics HTTP/1.1\r\nHost: node1\r\n\r\n"
 PING = b"GET /ping HTTP/1.1\r\nHost: node1\r\n\r\n"

@@ -6,8 +6,8 @@ import msgspec
 from rest_kit import OTHER, PEER, Rest
 
 from gd2raft.core import model
-from gd2raft.core.phases import Leftover, Phase, Remembered, Transaction, Undo
 from gd2raft.core.plan import Plan
+from gd2raft.core.transactions.phases import Leftover, Phase, Remembered, Transaction, Undo
 
 ID = "11111111-2222-4333-8444-555555555555"
 

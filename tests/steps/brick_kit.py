@@ -15,8 +15,8 @@ import pytest
 
 from gd2raft.commands.step_kinds import CheckBrick, PrepareBrick
 from gd2raft.core import model
-from gd2raft.core.devices import Device, device_key
 from gd2raft.core.kv import Items, Versioned
+from gd2raft.core.storage.devices import Device, device_key
 from gd2raft.steps import brick_check, brick_prepare, notes
 from gd2raft.steps.brick_paths import VOLUME_ID
 from gd2raft.steps.step import RunningBrick, StepFailed

@@ -15,7 +15,7 @@ from typing import Any
 import pytest
 from brick_kit import ME, Place, mark, mounted
 
-from gd2raft.core.devices import Device
+from gd2raft.core.storage.devices import Device
 from gd2raft.steps import brick_paths, notes
 from gd2raft.steps.brick_paths import GFID, VOLUME_ID
 

@@ -17,8 +17,8 @@ import pytest
 from brick_kit import ME, Context
 
 from gd2raft.commands.step_kinds import DropDevice, MakeStorage, MeasureDevice, SetUpDevice
-from gd2raft.core.devices import Device
 from gd2raft.core.model import BrickClaim
+from gd2raft.core.storage.devices import Device
 from gd2raft.devices import command_lines
 from gd2raft.devices.loop_device import MARK, Loop, Mark, check_mark, make_sparse, write_mark
 from gd2raft.devices.lvm import Lvm, check_disk, facts_of

@@ -24,7 +24,6 @@ from typing import Any
 from gd2raft.commands.registry import commands
 from gd2raft.core import model
 from gd2raft.core.kv import Commit, Put
-from gd2raft.core.phases import Phase, Remembered, StepOutcome, StepProblem, Transaction
 from gd2raft.core.plan import (
     Arguments,
     Change,
@@ -37,6 +36,13 @@ from gd2raft.core.plan import (
     Route,
     StepKind,
     View,
+)
+from gd2raft.core.transactions.phases import (
+    Phase,
+    Remembered,
+    StepOutcome,
+    StepProblem,
+    Transaction,
 )
 from gd2raft.store.interface import StoreError
 from gd2raft.store.raft.raft_store import RaftStore

@@ -15,7 +15,7 @@ from bench import namespaces, takeover, theirs
 from bench.namespaces import Host
 from bench.takeover_cluster import PROGRAMS, READY_S, Cluster, config
 from bench.takeover_kills import at_point
-from gd2raft.core import pasted
+from gd2raft.core.security import pasted
 from gd2raft.peers import identity, takeover_arrival
 
 pytestmark = [

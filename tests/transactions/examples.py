@@ -15,11 +15,14 @@ import msgspec
 
 from gd2raft.commands.hooked import hooked
 from gd2raft.commands.registry import commands
-from gd2raft.core import devices, hooks, model, takeover, volume_authority
-from gd2raft.core.features import FEATURE_LEVEL
+from gd2raft.core import hooks, model
+from gd2raft.core.glusterd import takeover
 from gd2raft.core.kv import ABSENT, Commit, Expect, KeyValueState, Operation, Put
-from gd2raft.core.phases import Leftover, Phase, Transaction, Undo
 from gd2raft.core.plan import Change, Ids, Plan, View, make_commit, put
+from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
+from gd2raft.core.security import volume_authority
+from gd2raft.core.storage import devices
+from gd2raft.core.transactions.phases import Leftover, Phase, Transaction, Undo
 from gd2volgen.tables import option_table
 
 PEERS = tuple(f"{i}{i}{i}{i}{i}{i}{i}{i}-1111-4111-8111-111111111111" for i in (1, 2, 3))

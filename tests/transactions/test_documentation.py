@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from gd2raft.core.liveness import LEASE_S
-from gd2raft.core.phases import MOVES, POSSIBLE, Phase
 from gd2raft.core.plan import LOCK_WAIT_S
+from gd2raft.core.pool.liveness import LEASE_S
+from gd2raft.core.transactions.phases import MOVES, POSSIBLE, Phase
 from gd2raft.rpc.limits import RpcLimits
 from gd2raft.transaction import driver, undo_worker
 

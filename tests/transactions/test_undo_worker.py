@@ -16,8 +16,8 @@ from waiting import until
 
 from gd2raft.core import model
 from gd2raft.core.kv import Commit, Event, Put
-from gd2raft.core.phases import Leftover, Phase, Transaction, Undo, touched
 from gd2raft.core.plan import Arguments, Change, Plan, StepKind
+from gd2raft.core.transactions.phases import Leftover, Phase, Transaction, Undo, touched
 from gd2raft.steps.notes import FOLDER, NotesOnDisk
 from gd2raft.store.interface import NoQuorum
 from gd2raft.store.memory import MemoryStore

@@ -18,7 +18,8 @@ from examples import INITIATOR, PEERS, apply, planned
 
 from gd2raft.core import model
 from gd2raft.core.kv import Commit, Expect, KeyValueState, Operation
-from gd2raft.core.phases import (
+from gd2raft.core.plan import Change, Plan, Step, make_commit
+from gd2raft.core.transactions.phases import (
     Leftover,
     Phase,
     Remembered,
@@ -28,8 +29,7 @@ from gd2raft.core.phases import (
     details_of,
     fence,
 )
-from gd2raft.core.plan import Change, Plan, Step, make_commit
-from gd2raft.core.transaction import Finish, Instruction, Life, Propose, Run, steps_of
+from gd2raft.core.transactions.transaction import Finish, Instruction, Life, Propose, Run, steps_of
 from gd2raft.steps.registry import steps
 
 KINDS = {name: code.kind for name, code in steps().items()}

@@ -13,7 +13,7 @@ import pytest
 from searches import LONG
 from volfiles import Parsed, check_graph, differences, parsed, volume
 
-from gd2raft.core.options import defaults_on_create
+from gd2raft.core.volumes.options import defaults_on_create
 from gd2volgen import Description, all_volfiles, decode
 
 pytestmark = pytest.mark.fast

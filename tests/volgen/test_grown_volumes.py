@@ -21,7 +21,9 @@ from memberships import KnownPool
 from volfiles import differences, parsed
 
 from gd2raft.certificates.volume_tls import VolumeTls
-from gd2raft.core import devices, jobs, model
+from gd2raft.core import model
+from gd2raft.core.storage import devices
+from gd2raft.core.volumes import jobs
 from gd2raft.gluster.reconciler import Reconciler
 from gd2raft.gluster.server_quorum import ServerQuorum
 from gd2raft.process import ProcessStatus

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from gd2raft.core.options import OptionRefused, default_of, resolve
+from gd2raft.core.volumes.options import OptionRefused, default_of, resolve
 from gd2volgen.tables import option_table
 
 pytestmark = pytest.mark.fast

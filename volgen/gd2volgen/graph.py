@@ -11,10 +11,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from gd2raft.core.client_addresses import as_glusterfs_reads
-from gd2raft.core.gluster_versions import GLUSTERFS_11
-from gd2raft.core.option_values import ValueRefused, size_bytes
-from gd2raft.core.options import is_on, user_xlators
+from gd2raft.core.volumes.client_addresses import as_glusterfs_reads
+from gd2raft.core.volumes.gluster_versions import GLUSTERFS_11
+from gd2raft.core.volumes.option_values import ValueRefused, size_bytes
+from gd2raft.core.volumes.options import is_on, user_xlators
 from gd2volgen.description import BrickDescription, Description, Subvol
 from gd2volgen.tables import Layer, graph_table, option_table, targets
 

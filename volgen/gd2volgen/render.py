@@ -12,7 +12,7 @@ from functools import cache
 from importlib import resources
 from typing import TYPE_CHECKING
 
-from gd2raft.core.options import is_on
+from gd2raft.core.volumes.options import is_on
 from gd2volgen import graph
 from gd2volgen.description import BrickDescription, Description
 from gd2volgen.tables import option_table

@@ -17,8 +17,8 @@ import msgspec
 
 from gd2raft.commands.quota import ROOT_GFID
 from gd2raft.core import model
-from gd2raft.core.brick_layout import INDEX, handle_of, is_entry
-from gd2raft.core.heal_sources import Marks, Version
+from gd2raft.core.volumes.brick_layout import INDEX, handle_of, is_entry
+from gd2raft.core.volumes.heal_sources import Marks, Version
 from gd2raft.gluster.diagnostics.query import Answer, Here
 
 SEARCH_S, DISK_S = 4.0, 8.0

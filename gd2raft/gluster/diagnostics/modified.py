@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from gd2raft.core import model
-from gd2raft.core.brick_layout import handle_of
+from gd2raft.core.volumes.brick_layout import handle_of
 from gd2raft.gluster.diagnostics.query import Answer, Here
 
 TIMES = "trusted.glusterfs.mdata"

@@ -10,7 +10,7 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
-from gd2raft.core.fops import FOPS
+from gd2raft.core.volumes.fops import FOPS
 
 CUMULATIVE = "-1"
 _KEY = re.compile(r"(-1|[0-9]+)-(.+)")

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from gd2raft.core import model
-from gd2raft.core.brick_layout import INDEX, is_entry
+from gd2raft.core.volumes.brick_layout import INDEX, is_entry
 from gd2raft.gluster.diagnostics.query import Answer, AskFailed, Here
 from gd2raft.sunrpc.brickop import HealOp
 from gd2raft.sunrpc.messages import BrickOpReply

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from gd2raft.core import model
-from gd2raft.core.volume_services import VOLUME_SERVICES
+from gd2raft.core.volumes.volume_services import VOLUME_SERVICES
 from gd2raft.gluster.diagnostics.query import Answer, Here
 from gd2raft.gluster.node_services import BITD, SCRUB
 

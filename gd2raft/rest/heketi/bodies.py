@@ -12,7 +12,7 @@ from typing import Annotated, Any, ClassVar, TypeVar
 
 import msgspec
 
-from gd2raft.core import heketi
+from gd2raft.core.storage import heketi
 from gd2raft.rest.heketi.replies import Unparsable
 
 Q = TypeVar("Q")

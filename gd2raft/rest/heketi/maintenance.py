@@ -10,16 +10,17 @@ from typing import Any
 
 import msgspec
 
-from gd2raft.core import devices, heketi, model
-from gd2raft.core.devices import hex_of
+from gd2raft.core import model
+from gd2raft.core.storage import devices, heketi
+from gd2raft.core.storage.devices import hex_of
 from gd2raft.rest.call import Call
 from gd2raft.rest.command_routes import modified
-from gd2raft.rest.exports import FILE_TYPE, Exports
 from gd2raft.rest.heketi import schemas
 from gd2raft.rest.heketi.bodies import ModeRequest, parse
 from gd2raft.rest.heketi.replies import Invalid, NotOffered, json_reply
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import Routes
+from gd2raft.rest.v1.exports import FILE_TYPE, Exports
 
 NO_BLOCK = "block volumes are not offered: gluster-block is no part of this daemon"
 KINDS = ("clusters", "nodes", "devices", "volumes", "bricks", "blockvolumes", "pendingoperations")

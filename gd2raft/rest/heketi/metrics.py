@@ -10,9 +10,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from gd2raft.core import devices, model
-from gd2raft.core.devices import hex_of
-from gd2raft.core.exposition import gauge, head, sample
+from gd2raft.core import model
+from gd2raft.core.monitoring.exposition import gauge, head, sample
+from gd2raft.core.storage import devices
+from gd2raft.core.storage.devices import hex_of
 from gd2raft.rest.backend import Api
 from gd2raft.rest.heketi import schemas
 

@@ -27,11 +27,12 @@ from gd2raft.commands.volume_expand import VolumeExpand
 from gd2raft.commands.volume_replace_brick import VolumeReplaceBrick
 from gd2raft.commands.volume_start import VolumeStart
 from gd2raft.commands.volume_stop import VolumeStop
-from gd2raft.core import devices, model
+from gd2raft.core import model
 from gd2raft.core.addresses import canonical, ip_address, told_host
-from gd2raft.core.devices import State, hex_of
-from gd2raft.core.heketi import STORAGE
 from gd2raft.core.plan import CommandError, Failed, NotFound, Refused, Request
+from gd2raft.core.storage import devices
+from gd2raft.core.storage.devices import State, hex_of
+from gd2raft.core.storage.heketi import STORAGE
 from gd2raft.core.wording import counted
 from gd2raft.rest.heketi.schemas import MANAGE
 from gd2raft.rest.heketi.work import Operate, Work

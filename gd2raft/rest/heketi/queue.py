@@ -17,11 +17,11 @@ from typing import Any
 import msgspec
 from structlog.typing import FilteringBoundLogger as Log
 
-from gd2raft.core import heketi
-from gd2raft.core.devices import hex_of
-from gd2raft.core.heketi import Operation, Outcome
 from gd2raft.core.kv import Event
 from gd2raft.core.plan import CommandError, Conflict, Moved, OutcomeUnknown, Refused, Unavailable
+from gd2raft.core.storage import heketi
+from gd2raft.core.storage.devices import hex_of
+from gd2raft.core.storage.heketi import Operation, Outcome
 from gd2raft.rest.backend import Api
 from gd2raft.rest.call import Call
 from gd2raft.rest.heketi.replies import id_not_found, text_reply, told

@@ -10,9 +10,10 @@ from typing import TypeVar
 
 import msgspec
 
-from gd2raft.core import devices, heketi, model
-from gd2raft.core.devices import hex_of
-from gd2raft.core.heketi import Outcome
+from gd2raft.core import model
+from gd2raft.core.storage import devices, heketi
+from gd2raft.core.storage.devices import hex_of
+from gd2raft.core.storage.heketi import Outcome
 from gd2raft.rest.call import Call
 from gd2raft.rest.heketi import schemas
 from gd2raft.rest.heketi.replies import TEXT_TYPE, id_not_found, json_reply

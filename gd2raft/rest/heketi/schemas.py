@@ -9,8 +9,9 @@ from collections.abc import Iterable, Mapping
 
 import msgspec
 
-from gd2raft.core import devices, heketi, model
-from gd2raft.core.devices import hex_of
+from gd2raft.core import model
+from gd2raft.core.storage import devices, heketi
+from gd2raft.core.storage.devices import hex_of
 
 KIB, GIB = 1 << 10, 1 << 30
 MANAGE = "heketi.manage"

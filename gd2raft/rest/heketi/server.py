@@ -14,12 +14,11 @@ from typing import Any
 import msgspec
 from structlog.typing import FilteringBoundLogger as Log
 
-from gd2raft.core import heketi
 from gd2raft.core.plan import CommandError, NotFound
+from gd2raft.core.storage import heketi
 from gd2raft.rest.auth import ANYBODY
 from gd2raft.rest.backend import Api
 from gd2raft.rest.call import Call
-from gd2raft.rest.exports import Exports
 from gd2raft.rest.heketi import clusters, maintenance, read_routes, replies, tokens, write_routes
 from gd2raft.rest.heketi.openapi import document
 from gd2raft.rest.heketi.operations import KINDS
@@ -27,6 +26,7 @@ from gd2raft.rest.heketi.queue import Queue
 from gd2raft.rest.heketi.tokens import Keys
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import Endpoint, Router
+from gd2raft.rest.v1.exports import Exports
 
 ROOTS = frozenset(
     (

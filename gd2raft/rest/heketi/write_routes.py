@@ -15,12 +15,13 @@ from gd2raft.commands.peer_add import PeerAdd
 from gd2raft.commands.peer_edit import PeerEdit
 from gd2raft.commands.volume_expand import VolumeExpand
 from gd2raft.commands.volume_replace_brick import VolumeReplaceBrick
-from gd2raft.core import devices, heketi, model
+from gd2raft.core import model
 from gd2raft.core.addresses import canonical, host_of, identifies
-from gd2raft.core.devices import State, hex_of
-from gd2raft.core.heketi import STORAGE
 from gd2raft.core.kv import Expect
 from gd2raft.core.plan import Conflict, NotFound, Refused, Request
+from gd2raft.core.storage import devices, heketi
+from gd2raft.core.storage.devices import State, hex_of
+from gd2raft.core.storage.heketi import STORAGE
 from gd2raft.core.wording import counted
 from gd2raft.rest.backend import RequestContext
 from gd2raft.rest.call import Call

@@ -8,8 +8,9 @@ from __future__ import annotations
 from collections import defaultdict
 
 from gd2raft.commands import lookup
-from gd2raft.core import model, throughput
-from gd2raft.core.throughput import SLOT_S, SLOTS_KEPT, Load
+from gd2raft.core import model
+from gd2raft.core.monitoring import throughput
+from gd2raft.core.monitoring.throughput import SLOT_S, SLOTS_KEPT, Load
 from gd2raft.rest.asks import ask, of_brick
 from gd2raft.rest.call import Call
 from gd2raft.rest.reply import Reply

@@ -20,11 +20,12 @@ import jwt
 import msgspec
 
 from gd2raft.core.users import NOTHING
-from gd2raft.rest import accounts, auth
+from gd2raft.rest import auth
 from gd2raft.rest.call import Call
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import Routes
 from gd2raft.rest.schemas import Shape
+from gd2raft.rest.v1 import accounts
 
 COOKIE = "gd2raft"
 AUDIENCE = "dashboard"

@@ -15,7 +15,7 @@ import msgspec
 import structlog
 
 from gd2raft.core.kv import Commit, Result, Versioned
-from gd2raft.core.lost_state import CREATE_AGAIN
+from gd2raft.core.pool.lost_state import CREATE_AGAIN
 from gd2raft.store.etcd.commits import Commits
 from gd2raft.store.etcd.election import Election
 from gd2raft.store.etcd.errors import EtcdError, Rejected

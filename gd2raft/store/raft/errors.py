@@ -7,7 +7,7 @@ BadMessage: what a peer sent is not a message of ours; it is dropped.
 
 from __future__ import annotations
 
-from gd2raft.core.lost_state import BEGIN_ANEW
+from gd2raft.core.pool.lost_state import BEGIN_ANEW
 
 WAY_OUT = f"The other peers hold the same data: stop the daemon, {BEGIN_ANEW}."
 NEWER = "a newer gd2raft wrote it"

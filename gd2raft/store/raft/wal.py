@@ -23,7 +23,7 @@ from typing import NamedTuple
 import cbor2
 import msgspec
 
-from gd2raft.core.features import FEATURE_LEVEL
+from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.store.raft.errors import WalCorrupt, newer_format
 from gd2raft.store.raft.log import (
     CONFIG_KIND,

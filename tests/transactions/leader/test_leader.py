@@ -13,7 +13,6 @@ from waiting import until
 
 from gd2raft.core import model
 from gd2raft.core.kv import Commit, Put
-from gd2raft.core.phases import Remembered
 from gd2raft.core.plan import (
     Change,
     Conflict,
@@ -26,6 +25,7 @@ from gd2raft.core.plan import (
     Unavailable,
     View,
 )
+from gd2raft.core.transactions.phases import Remembered
 from gd2raft.store.interface import StoreError
 from gd2raft.transaction import driver, initiator, leader
 from gd2raft.transaction.messages import StepCall

@@ -234,7 +234,7 @@ async def test_a_transaction_of_a_newer_daemon_is_resumed_although_its_step_is_u
     )
     import msgspec
 
-    from gd2raft.core.phases import Phase, Transaction
+    from gd2raft.core.transactions.phases import Phase, Transaction
 
     record = Transaction(
         id="f",

@@ -1,0 +1,1 @@
+"""glusterd's files and versions, and the state of a takeover."""

@@ -1,0 +1,126 @@
+"""A cluster on its way from glusterd to gd2raft, or back, peer by peer: which peers are glusterd's.
+PURE.
+
+While some are, nothing that changes the configuration is begun: their glusterds would not hear of
+it. I/O, healing and mounting go on. The record is there from the first peer's takeover until
+`gd2 takeover finish`.
+
+Keys:
+    takeover    Takeover
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Iterator
+
+import msgspec
+
+from gd2raft.core import model
+from gd2raft.core.plan import Refused, Unavailable, View
+from gd2raft.core.pool import server_quorum
+from gd2raft.core.volumes import jobs, own_bricks
+from gd2raft.core.volumes.client_addresses import as_glusterfs_reads
+from gd2raft.core.wording import counted
+
+KEY = "takeover"
+ALLOWED = frozenset({"takeover-back", "takeover-finish", "peer-edit", "cluster-voters"})
+NAMED_MAX = 5
+LINE_BYTES_MAX = 8190
+"""Of NAME=VALUE in glusterd's files."""
+
+
+class Takeover(model.Record, frozen=True, kw_only=True, omit_defaults=True):
+    """`glusterds`: ids of the peers that glusterd runs, still or again.
+
+    `back`: the cluster goes back; the state is what all glusterds will have, and stays as it is.
+    `unchanged`: the peers have never all been over, so glusterd's folders are up to date.
+    """
+
+    glusterds: tuple[str, ...] = ()
+    back: bool = False
+    unchanged: bool = False
+
+    @property
+    def under_way(self) -> bool:
+        return self.back or bool(self.glusterds)
+
+
+def of(reader: model.Reader) -> Takeover | None:
+    return model.read(reader, KEY, Takeover)
+
+
+def check(view: View, command: str) -> None:
+    """Raises Refused while peers are glusterd's."""
+    found = of(view.reader)
+    if found is None or not found.under_way or command in ALLOWED:
+        return
+    if command.startswith("transaction-"):
+        return
+    raise Refused(
+        f"the cluster goes {'back to glusterd' if found.back else 'from glusterd to gd2raft'}: nothing is changed meanwhile"
+        f" ({counted(len(found.glusterds), 'peer')} of glusterd{named(view, found)})",
+        hint=way_on(found),
+        code="takeover",
+    )
+
+
+def way_on(found: Takeover) -> str:
+    if found.back:
+        return "go on with `gd2 takeover undo` on each peer that is gd2raft's (gd2 takeover status)"
+    return "take them over too (gd2 takeover run there), or go back with gd2 takeover undo"
+
+
+def explain(reader: model.Reader, error: Unavailable) -> None:
+    """Raises Unavailable with the reason, if the quorum is lost while voters go back to glusterd."""
+    if error.code == "no-quorum" and (found := of(reader)) is not None and found.back:
+        raise Unavailable(
+            "no quorum: the cluster goes back to glusterd, and nothing is changed meanwhile",
+            hint=way_on(found),
+            fields={"takeover": "back"},
+        ) from error
+
+
+def named(view: model.View, found: Takeover) -> str:
+    names = sorted(map(view.host, found.glusterds))[:NAMED_MAX]
+    return f": {', '.join(names)}" if names else ""
+
+
+def digest(view: model.View) -> str:
+    """Of what all peers of a cluster have alike, whichever daemon runs them. Only they can tell
+    it, since the passwords of the volumes are in it. Server quorums differ on the way.
+    """
+    volumes = {
+        v.name: (
+            (v.id, v.password, v.state.value),
+            [(brick.peer_id, brick.path) for brick in v.bricks()],
+            {name: value for name, value in v.options.items() if name != server_quorum.TYPE},
+        )
+        for v in view.volumes()
+    }
+    alike = (sorted(peer.id for peer in view.peers()), dict(view.global_options()), volumes)
+    return hashlib.sha256(msgspec.json.encode(alike, order="sorted")).hexdigest()
+
+
+def options_for_glusterd(view: model.View, volume: model.Volume) -> dict[str, str]:
+    """As the bricks have them now: glusterd copies values into volfiles without translating."""
+    return dict(as_glusterfs_reads({**volume.options, **own_bricks.allowing(view, volume)}))
+
+
+def against_going_back(view: model.View) -> Iterator[str]:
+    """What glusterd could not go on with, each with the way out."""
+    for volume in view.volumes():
+        name = volume.name
+        if any(brick.decommissioned for brick in volume.bricks()):
+            yield f"bricks are leaving volume {name} (gd2 volume remove-brick {name} ... commit, or stop)"
+        elif jobs.under_way(view, volume):
+            yield f"volume {name} is being rebalanced (wait, or gd2 volume rebalance {name} stop)"
+        if any(brick.reset for brick in volume.bricks()):
+            yield f"a brick of volume {name} is being reset (gd2 volume reset-brick {name} ... commit)"
+        for option, value in options_for_glusterd(view, volume).items():
+            if len(f"{option}={value}".encode()) > LINE_BYTES_MAX:
+                yield f"{option} of volume {name}, written out, is too long for glusterd (shorten it; networks of /8, /16 and /24 are shortest)"
+        if volume.running_tls:
+            yield f"TLS options of volume {name} are not in effect yet (set them back, or stop it)"
+        if volume.tls:
+            yield f"volume {name} has certificates of the pool (gd2 volume tls {name} off)"

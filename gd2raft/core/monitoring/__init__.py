@@ -1,0 +1,1 @@
+"""Health checks, events from GlusterFS, webhooks and metrics."""

@@ -1,0 +1,316 @@
+"""Finds what is wrong with the pool and its volumes, from its state and from what is seen of its
+peers. PURE. The codes and their advice are in core/findings.py.
+"""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Set as AbstractSet
+from typing import NamedTuple
+
+import msgspec
+
+from gd2raft.core import model
+from gd2raft.core.findings import BY_NAME, CODES, About, Finding, brick_name
+from gd2raft.core.glusterd import takeover
+from gd2raft.core.monitoring import webhooks
+from gd2raft.core.monitoring.conditions import MACHINE, POOL, Condition, of_peers
+from gd2raft.core.monitoring.reachability import find_brick
+from gd2raft.core.pool import feature_levels
+from gd2raft.core.security import exposure, volume_authority, volume_tls
+from gd2raft.core.security.rest_options import plain_http
+from gd2raft.core.storage import devices
+from gd2raft.core.storage.placement import shown
+from gd2raft.core.transactions.phases import Leftover, Phase, Transaction
+from gd2raft.core.volumes import jobs
+from gd2raft.core.volumes.availability import usable
+from gd2raft.core.wording import counted
+
+_RANK = {code.name: rank for rank, code in enumerate(CODES)}
+_OF_BRICKS = {"BRICK_FULL": "", "BRICK_HANGS": " hangs", "HEAL_PENDING": " lists files to heal"}
+"""Conditions of one brick, and the words that follow its name."""
+
+
+class Notice(NamedTuple):
+    """What a peer says of its machine, or the leader of another peer. `code`: of CODES, or of a newer daemon's."""
+
+    code: str
+    peer_id: str
+    what: str
+
+
+class FailingPart(NamedTuple):
+    """Of a job: a peer's process ended without a word of its end, and is tried again and again."""
+
+    job: jobs.Job
+    peer_id: str
+    note: str
+
+
+class Seen(msgspec.Struct, frozen=True, kw_only=True):
+    """What a peer knows of the pool beside its state. `disks_full`: ids of the peers with a full
+    disk. `bricks_down`: id -> why, of started volumes' bricks whose peer says that they don't run;
+    of a peer that is away nobody knows. `asked`: the peers whose `notices` these are; of the others
+    counts what they have written down. `quorum_lost_at`: epoch seconds, 0 when that isn't known.
+    """
+
+    quorum: bool
+    leader: str
+    voters: int
+    online: AbstractSet[str]
+    disks_full: AbstractSet[str] = frozenset()
+    notices: Sequence[Notice] = ()
+    bricks_down: Mapping[str, str] = {}
+    failing: Sequence[FailingPart] = ()
+    asked: AbstractSet[str] = frozenset()
+    quorum_lost_at: float = 0.0
+
+
+def findings(view: model.View, seen: Seen, unreachable: Iterable[Finding] = ()) -> list[Finding]:
+    """All that is wrong, the worst first. `unreachable`: of core/monitoring/reachability.py."""
+    said = {
+        (condition.code, whose, condition.name): condition
+        for whose, conditions in of_peers(view).items()
+        if whose == POOL or whose in seen.online  # of a peer that is away nobody knows
+        for condition in conditions.found
+    }
+    down = dict(seen.bricks_down)
+    down |= {c.brick: c.why for c in said.values() if c.code == "BRICK_OFFLINE"}
+    found = [
+        *_of_pool(view, seen),
+        *_of_peers(view, seen),
+        *unreachable,
+        *_of_devices(view),
+        *_of_jobs(view, seen.failing),
+        *_of_transactions(view),
+        *of_webhooks(view),
+        *_of_conditions(view, said, seen),
+        *_of_split_brains(said),
+        *_of_security(view),
+    ]
+    for volume in view.volumes():
+        if volume.state is model.VolumeState.STARTED:
+            found += _of_volume(view, volume, down)
+            found += _of_volume_tls(volume)
+            found += _of_unknown_bricks(volume, down, seen, said)
+    found = [finding if finding.since else _dated(finding, said) for finding in found]
+    return sorted(found, key=lambda finding: _RANK[finding.code])
+
+
+def reset_bricks(view: model.View) -> list[str]:
+    """Ids of the bricks that are offline by a command: their peers write it down seconds later."""
+    return [brick.id for volume in view.volumes() for brick in volume.bricks() if brick.reset]
+
+
+Said = Mapping[tuple[str, str, str], Condition]
+"""What peers, and the leader for the pool, have written down: (code, whose, name) -> it."""
+
+
+def _dated(finding: Finding, said: Said) -> Finding:
+    """With the time since when it is so, where somebody has written that down."""
+    path = finding.name.partition(":/")[2]
+    known = said.get((finding.code, POOL, finding.peer_id)) or said.get(
+        (finding.code, finding.peer_id, f"/{path}")
+    )
+    known = known or said.get((finding.code, finding.peer_id, MACHINE))
+    if finding.code == "VOLUME_OFFLINE":  # since the last of its bricks went
+        lost = [c for c in said.values() if (c.code, c.volume) == ("BRICK_OFFLINE", finding.volume)]
+        known = max(lost, key=lambda condition: condition.since, default=None)
+    return finding if known is None else finding._replace(since=known.since)
+
+
+def _of_conditions(view: model.View, said: Said, seen: Seen) -> Iterator[Finding]:
+    """What only the peer itself can know."""
+    told = {(notice.code, notice.peer_id) for notice in seen.notices}
+    for (code, peer_id, name), condition in said.items():
+        host, volume = view.host(peer_id), condition.volume
+        why = f": {condition.why}" if condition.why else ""
+        if name == MACHINE:
+            if code in BY_NAME and peer_id not in seen.asked and (code, peer_id) not in told:
+                yield Finding(code, condition.why, About.PEER, _name(view, peer_id), peer_id)
+        elif code == "SERVICE_OFFLINE":
+            what = f"{name} on peer {host}{why}"
+            yield Finding(code, what, About.SERVICE, name, peer_id, since=condition.since)
+        elif code == "CERTIFICATE_ENDS":
+            what = f"the certificate of volume {volume} on peer {host}: {condition.why}"
+            yield Finding(code, what, About.VOLUME, volume, peer_id, volume, condition.since)
+        elif code in _OF_BRICKS:
+            found = find_brick(view, volume, condition.brick)
+            brick = brick_name(view, found) if found else f"{host}:{name}"
+            what = f"volume {volume}: brick {brick}{_OF_BRICKS[code]}{why}"
+            yield Finding(code, what, About.BRICK, brick, peer_id, volume, condition.since)
+
+
+def _of_split_brains(said: Said) -> Iterator[Finding]:
+    """One for a volume: each copy's brick tells of the same files."""
+    since: dict[str, float] = {}
+    for found in said.values():
+        if found.code == "SPLIT_BRAIN":
+            since[found.volume] = min(found.since, since.get(found.volume, found.since))
+    for volume, at in sorted(since.items()):
+        what = f"volume {volume}: files whose copies contradict each other can't be read"
+        yield Finding("SPLIT_BRAIN", what, About.VOLUME, volume, volume=volume, since=at)
+
+
+def _of_pool(view: model.View, seen: Seen) -> Iterator[Finding]:
+    for peer_id in sorted(seen.disks_full):
+        name = _name(view, peer_id)
+        what = f"the disk that holds the pool's state is read-only or full on peer {name}"
+        yield Finding("DISK_FULL", what, About.PEER, name, peer_id)
+    for notice in seen.notices:
+        if notice.code not in BY_NAME:
+            continue  # of a newer daemon
+        if not notice.peer_id:
+            yield Finding(notice.code, notice.what, About.POOL)
+        else:
+            name = _name(view, notice.peer_id)
+            yield Finding(notice.code, notice.what, About.PEER, name, notice.peer_id)
+    if not seen.quorum:
+        what = (
+            f"most of the {seen.voters} voters can't be reached"
+            if seen.voters
+            else "the pool's store can't be reached, or has no quorum"
+        )
+        yield Finding("NO_QUORUM", what, About.POOL, since=seen.quorum_lost_at)
+    elif not seen.leader:
+        yield Finding("NO_LEADER", "no leader is known", About.POOL)
+
+
+def _of_peers(view: model.View, seen: Seen) -> Iterator[Finding]:
+    perhaps = (
+        "" if seen.quorum else " is not seen; without a quorum that doesn't prove that it is down"
+    )
+    going = takeover.of(view.reader) or takeover.Takeover()
+    for peer in view.peers():
+        if peer.id in seen.online:
+            continue
+        if peer.id in going.glusterds:
+            what = f"peer {peer.name} runs glusterd: a takeover is under way"
+            do = (
+                "gd2 takeover undo on the remaining peers"
+                if going.back
+                else "gd2 takeover run on this peer prints the line to type there"
+            )
+            yield Finding("PEER_OFFLINE", what, About.PEER, peer.name, peer.id, do=do)
+        else:
+            what = f"peer {peer.name} ({peer.id}){perhaps}"
+            yield Finding("PEER_OFFLINE", what, About.PEER, peer.name, peer.id)
+
+
+def _of_devices(view: model.View) -> Iterator[Finding]:
+    """Those that should not have bricks, and have some; those that have less space than its record
+    says.
+    """
+    for device in devices.all_devices(view):
+        name = f"{view.host(device.peer_id)}:{device.path}"
+        if device.short:
+            less = f"{shown(device.short)} of its {shown(device.size)} are not there"
+            what = f"device {name}: {less}: its bricks fill up before they should"
+            yield Finding("DEVICE_SHORT", what, About.DEVICE, name, device.peer_id)
+        if device.state is devices.State.ONLINE:
+            continue
+        staying = [space for space in devices.spaces(view, device.id) if not space.leaving]
+        if staying:
+            volumes = ", ".join(sorted({space.volume for space in staying}))
+            what = f"device {name} still has {counted(len(staying), 'brick')}, of {volumes}"
+            code = f"DEVICE_{device.state.value.upper()}"
+            note = f": {device.note}" if device.note else ""
+            yield Finding(code, what + note, About.DEVICE, name, device.peer_id)
+
+
+def _of_jobs(view: model.View, failing: Iterable[FailingPart]) -> Iterator[Finding]:
+    for job, peer_id, note in failing:
+        name = view.host(peer_id)
+        what = f"the {job.kind.value} of volume {job.volume} on peer {name}: {note}"
+        yield Finding("JOB_FAILING", what, About.VOLUME, job.volume, peer_id, job.volume)
+
+
+def of_webhooks(view: model.View) -> Iterator[Finding]:
+    """Numbered as they are listed: the paths that tell them apart may be secrets."""
+    for number, (webhook, reached) in enumerate(webhooks.hooks(view), 1):
+        if reached.error:
+            name = f"webhook {number} ({webhooks.without_secrets(webhook.url)})"
+            what = f"{name} takes no events: {reached.error}"
+            yield Finding("WEBHOOK_FAILING", what, About.POOL, name, since=reached.failing_since)
+
+
+def _of_transactions(view: model.View) -> Iterator[Finding]:
+    for record in model.read_all(view.reader, model.TRANSACTIONS, Transaction):
+        if record.phase is Phase.STUCK:
+            what = f"{record.command} ({record.id})"
+            yield Finding(
+                "TRANSACTION_STUCK", what, About.TRANSACTION, record.id, since=record.started
+            )
+    left: dict[tuple[str, str], float] = {}  # (peer, command) -> since when
+    for key, item in view.reader.list(model.LEFTOVERS):
+        if key.count("/") == 2:  # else the guard key of a peer's leftovers
+            leftover = model.load(key, item.value, Leftover)
+            where = key.split("/")[1], leftover.command
+            left[where] = min(left.get(where, leftover.since), leftover.since)
+    for (peer_id, command), since in sorted(left.items()):
+        name = view.host(peer_id)
+        what = f"{command} on peer {name}"
+        yield Finding("UNDO_LEFT", what, About.PEER, name, peer_id, since=since)
+
+
+def _of_security(view: model.View) -> Iterator[Finding]:
+    for name in exposure.known_passwords(view):
+        what = f"a former peer knows the password of volume {name}"
+        yield Finding("VOLUME_KEYS_KNOWN", what, About.VOLUME, name, volume=name)
+    if what := exposure.known_authority(view):
+        renewing = (authority := volume_authority.find(view)) is not None and authority.renewing
+        do = "give each machine new files of `gd2 client certificate NAME`, then: gd2 client rekey commit"
+        yield Finding("CLIENT_KEYS_OLD", what, About.POOL, do=do if renewing else "")
+    if what := exposure.restored(view):
+        yield Finding("KEYS_RESTORED", what, About.POOL)
+    if plain_http(view) == "on" and feature_levels.enabled(view, "peer-tls"):  # 0.1.0 has no HTTPS
+        yield Finding("PLAIN_HTTP", "REST is open without TLS to the whole network", About.POOL)
+
+
+def _of_volume_tls(volume: model.Volume) -> Iterator[Finding]:
+    if what := exposure.overheard(volume):
+        yield Finding("PASSWORD_IN_CLEAR", what, About.VOLUME, volume.name, volume=volume.name)
+    if what := volume_tls.pending(volume):
+        yield Finding("TLS_PENDING", what, About.VOLUME, volume.name, volume=volume.name)
+
+
+def _of_volume(
+    view: model.View, volume: model.Volume, down: Mapping[str, str]
+) -> Iterator[Finding]:
+    if not down:
+        return
+    for brick in volume.bricks():
+        if brick.id in down:
+            name = brick_name(view, brick)
+            why = (
+                "it is reset, and volume reset-brick ... commit brings it back"
+                if brick.reset
+                else down[brick.id]
+            )
+            cause = f": {why}" if why else ""
+            what = f"volume {volume.name}: brick {name}{cause}"
+            commit = shlex.join(("gd2", "volume", "reset-brick", volume.name, name, "commit"))
+            do = f"when its disk is ready: {commit}" if brick.reset else ""
+            yield Finding(
+                "BRICK_OFFLINE", what, About.BRICK, name, brick.peer_id, volume.name, do=do
+            )
+    if not usable(volume, down.keys()):
+        what = f"volume {volume.name}: a part of its files can't be reached"
+        yield Finding("VOLUME_OFFLINE", what, About.VOLUME, volume.name, volume=volume.name)
+
+
+def _of_unknown_bricks(
+    volume: model.Volume, down: Mapping[str, str], seen: Seen, said: Said
+) -> Iterator[Finding]:
+    away = {b.id: b.peer_id for b in volume.bricks() if b.peer_id not in seen.online}
+    if away and usable(volume, down.keys()) and not usable(volume, down.keys() | away.keys()):
+        went = [said.get(("PEER_OFFLINE", POOL, peer_id)) for peer_id in away.values()]
+        since = max(condition.since if condition else seen.quorum_lost_at for condition in went)
+        what = f"volume {volume.name} has {counted(len(away), 'brick')} on offline peers"
+        yield Finding("VOLUME_UNKNOWN", what, About.VOLUME, volume.name, "", volume.name, since)
+
+
+def _name(view: model.View, peer_id: str) -> str:
+    peer = view.peer(peer_id)
+    return peer.name if peer is not None else peer_id

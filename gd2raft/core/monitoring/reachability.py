@@ -1,0 +1,326 @@
+"""Which peer should try to reach what, and what the results mean. PURE.
+
+A small pool is checked completely. A large one is sampled, so that the cost has a limit whatever
+its size: the voters always, other peers and volumes in the order that the caller has shuffled.
+"""
+
+from __future__ import annotations
+
+import itertools
+import shlex
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Literal, NamedTuple
+
+import msgspec
+
+from gd2raft.core import model
+from gd2raft.core.addresses import ip_address, is_loopback
+from gd2raft.core.findings import About, Finding, brick_name
+from gd2raft.core.security import former_peers
+from gd2raft.core.volumes.options import ADDRESS_FAMILY
+from gd2raft.core.wording import listed
+
+GROUP_MAX = 12
+"""So many peers of the pool, or of a volume, all try each other."""
+NEWCOMERS_MAX, MEMBERS_MAX = 4, 6
+"""Of a probe: so many newcomers and members try each other."""
+VOLUMES_MAX, VOLUME_PEERS_MAX, BRICK_CHECKS_MAX = 32, 32, 256
+NAMED_MAX = 5
+BY_ADDRESS = (
+    "let the client reach port 24007 of these addresses. Behind NAT, give the bricks names that "
+    "peers and clients each resolve in their own way: gd2 peer edit ADDRESS address NAME"
+)
+
+
+class Check(NamedTuple):
+    """The peer `by` connects to the daemon of a peer, looks up the name of a peer, or connects to a
+    brick of `volume` as a client would, or to its thin arbiter. `by` and `target` are ids.
+    """
+
+    by: str
+    kind: Literal["peer", "name", "brick", "thin-arbiter"]
+    target: str
+    volume: str = ""
+
+
+NEW_FILES = (
+    "give it the three files of `gd2 client certificate NAME` (or of your own authority) where its "
+    "GlusterFS looks for them; mount again if that has failed"
+)
+TLS_REFUSALS = {
+    "no-files": ("it showed no certificate", NEW_FILES),
+    "distrusts": ("its glusterfs.ca is not of the bricks' authority", NEW_FILES),
+    "distrusted": (
+        "its certificate is of another authority, revoked, or by the peer's clock expired or not valid yet",
+        NEW_FILES,
+    ),
+    "clock": (
+        "by its clock the bricks' certificates or its glusterfs.ca are expired or not valid yet",
+        "set its clock; if that is right, renew what has expired. Then mount again",
+    ),
+    "not-allowed": (
+        "auth.ssl-allow lacks the name in its certificate, or auth.allow its address",
+        "add it with gd2 volume set, and mount again",
+    ),
+}
+"""Why a brick turns a client away, and the way out."""
+
+
+class BrickClients(msgspec.Struct, frozen=True):
+    """Addresses of the clients that are `connected` to a brick, and of those that have lately
+    `asked` for its port. `mounts`: the connected ones that are FUSE mounts. `refused`: for those
+    whose last TLS handshake failed, a key of TLS_REFUSALS.
+    """
+
+    port: int
+    connected: frozenset[str]
+    asked: frozenset[str]
+    mounts: frozenset[str] = frozenset()
+    refused: dict[str, str] = {}
+
+
+class VolumeClients(msgspec.Struct, frozen=True):
+    """What one peer knows of a volume's clients. `bricks`: its running ones, by id. `mounted`: who
+    has the volfile from it. `gave_up`: who fetched the volfile, and left without asking for a brick.
+    `served`: `mounted`, and those that have just come; None when the daemon can't say.
+    `too_old`: who was refused the volfile for its version of GlusterFS.
+    """
+
+    bricks: dict[str, BrickClients] = {}
+    mounted: frozenset[str] = frozenset()
+    gave_up: frozenset[str] = frozenset()
+    served: frozenset[str] | None = None
+    too_old: frozenset[str] = frozenset()
+
+
+def peer_checks(peers: Iterable[str]) -> list[Check]:
+    """Among the first of these peers, in both directions."""
+    group = list(dict.fromkeys(peers))[:GROUP_MAX]
+    return [Check(by, "peer", target) for by, target in itertools.permutations(group, 2)]
+
+
+def probe_checks(view: model.View, newcomers: Sequence[str], members: Iterable[str]) -> list[Check]:
+    """Between the first newcomers and the first members, in both directions."""
+    new = newcomers[:NEWCOMERS_MAX]
+    old = [peer for peer in dict.fromkeys(members) if peer not in newcomers][:MEMBERS_MAX]
+    pairs = [(a, b) for a, b in itertools.permutations((*new, *old), 2) if a in new or b in new]
+    return [
+        *(Check(a, "peer", b) for a, b in pairs),
+        *(Check(a, "name", b) for a, b in pairs if ip_address(view.host(b)) is None),
+    ]
+
+
+def sample_volumes(volumes: Iterable[model.Volume], online: Sequence[str]) -> dict[str, list[str]]:
+    """The first started volumes, each with those of its peers that come first in `online`."""
+    rank = {peer: number for number, peer in enumerate(online)}
+    started = (volume for volume in volumes if volume.state is model.VolumeState.STARTED)
+    sample: dict[str, list[str]] = {}
+    involved: set[str] = set()
+    for volume in itertools.islice(started, VOLUMES_MAX):
+        peers = sorted(rank.keys() & volume.peer_ids(), key=rank.__getitem__)[:GROUP_MAX]
+        if len(involved.union(peers)) <= VOLUME_PEERS_MAX:
+            involved.update(peers)
+            sample[volume.name] = peers
+    return sample
+
+
+def brick_checks(view: model.View, sample: Mapping[str, Sequence[str]]) -> list[Check]:
+    """Each host name is tried by every peer of a volume, and each further brick by one other peer."""
+    checks = []
+    tried: set[tuple[str, str]] = set()
+    for volume in filter(None, map(view.volume, sorted(sample))):
+        peers = sample[volume.name]
+        checks += thin_arbiter_checks(volume, peers[:1])
+        for brick in (b for b in volume.bricks() if b.peer_id in peers):
+            host = view.brick_host(brick)
+            neighbour = peers[peers.index(brick.peer_id) - 1]
+            for by in peers:
+                if by == neighbour or (by, host) not in tried:
+                    tried.add((by, host))
+                    checks.append(Check(by, "brick", brick.id, volume.name))
+    return checks[:BRICK_CHECKS_MAX]
+
+
+def thin_arbiter_of(volume: model.Volume | None) -> model.ThinArbiter | None:
+    return volume.subvols[0].thin_arbiter if volume else None
+
+
+def thin_arbiter_checks(volume: model.Volume, peers: Iterable[str]) -> list[Check]:
+    """Its machine is no peer: the target is who asks."""
+    return [Check(by, "thin-arbiter", by, volume.name) for by in peers if thin_arbiter_of(volume)]
+
+
+def find_brick(view: model.View, volume: str, brick_id: str) -> model.Brick | None:
+    found = view.volume(volume)
+    return next((b for b in found.bricks() if b.id == brick_id), None) if found else None
+
+
+def of_checks(view: model.View, failed: Mapping[Check, str]) -> Iterator[Finding]:
+    """One finding for each peer or brick: who doesn't reach it, and why."""
+    causes: dict[Check, dict[str, list[str]]] = {}
+    for check, why in sorted(failed.items()):
+        causes.setdefault(check._replace(by=""), {}).setdefault(why, []).append(view.host(check.by))
+    for (_, kind, target, volume), by_cause in causes.items():
+        who = "; ".join(f"from {_listed(peers)}: {why}" for why, peers in by_cause.items())
+        if kind == "thin-arbiter":
+            if thin := thin_arbiter_of(view.volume(volume)):
+                name = f"{thin.host}:{thin.path}"
+                what = f"volume {volume}: writes fail once a brick is down, since thin arbiter {name} can't be reached {who}"
+                do = "start it on that machine (setup-thin-arbiter.sh), make its name resolve, and open its port"
+                yield Finding("BRICK_UNREACHABLE", what, About.BRICK, name, volume=volume, do=do)
+        elif kind != "brick":
+            name = view.host(target)
+            thing = f"peer {name}" if kind == "peer" else f"bricks named {name}:/PATH"
+            what = f"{thing} can't be reached {who}"
+            yield Finding("PEER_UNREACHABLE", what, About.PEER, name, target)
+        elif (brick := find_brick(view, volume, target)) is not None:
+            name = brick_name(view, brick)
+            what = f"volume {volume}: brick {name} can't be reached {who}"
+            reset = shlex.join(("gd2", "volume", "reset-brick", volume, name))
+            rename = (
+                "give its host an address of that family, or call the brick by a HOST that has one: "
+                f"{reset} start; {reset} HOST:{shlex.quote(brick.path)} commit force"
+            )
+            do = rename if ADDRESS_FAMILY in who else ""
+            yield Finding(
+                "BRICK_UNREACHABLE", what, About.BRICK, name, brick.peer_id, volume, do=do
+            )
+
+
+def is_outside(view: model.View, host: str) -> bool:
+    """Whether it is the address of a machine that is no peer."""
+    return not is_loopback(host) and not view.find_peers(host)
+
+
+def unreached_bricks(
+    view: model.View, hosts: Iterable[str], reports: Sequence[VolumeClients]
+) -> dict[str, set[str]]:
+    """For each of these client machines, the ids of the running bricks that it is not connected to.
+
+    A brick may know it by another address. So it must have asked for the brick's port by this one,
+    or the brick must have fewer clients than are seen elsewhere.
+    """
+    bricks = {brick: seen for report in reports for brick, seen in report.bricks.items()}
+    lists = [*(seen.connected for seen in bricks.values()), *(each.mounted for each in reports)]
+    outside = {host for host in frozenset().union(*lists) if is_outside(view, host)}
+    most = max(len(each & outside) for each in lists)
+    fewer = {brick for brick, seen in bricks.items() if len(seen.connected & outside) < most}
+    return {
+        host: {
+            brick
+            for brick, seen in bricks.items()
+            if host not in seen.connected and (host in seen.asked or brick in fewer)
+        }
+        for host in hosts
+    }
+
+
+def of_clients(
+    view: model.View, volume: model.Volume, reports: Sequence[VolumeClients]
+) -> Iterator[Finding]:
+    """Clients that lack a running brick, and mounts that failed.
+
+    A client may come from another address to each peer (NAT, several interfaces). So a brick lacks
+    somebody only if it has fewer clients than are seen elsewhere. A former peer that no brick lets
+    in is no fault: that is what a detach is for.
+    """
+
+    def outside(hosts: Iterable[str]) -> set[str]:
+        return {host for host in hosts if is_outside(view, host)}
+
+    bricks = {brick: seen for report in reports for brick, seen in report.bricks.items()}
+    connected = {brick: outside(seen.connected) for brick, seen in bricks.items()}
+    former = former_peers.addresses(view).difference(*connected.values())
+    mounted = [outside(report.mounted) for report in reports]
+    gave_up = outside(host for report in reports for host in report.gave_up)
+    most = max([set(), *connected.values(), *(hosts - former for hosts in mounted)], key=len)
+    for brick in volume.bricks():
+        if brick.id in bricks and len(connected[brick.id]) < len(most):
+            name = brick_name(view, brick)
+            why = _why_missing(view.brick_host(brick), bricks[brick.id], most - connected[brick.id])
+            what = f"volume {volume.name}: brick {name} runs, but {why}"
+            yield Finding("CLIENT_CUT_OFF", what, About.BRICK, name, brick.peer_id, volume.name)
+    yield from _refused_by_tls(view, volume, bricks.values(), but=most | former)
+    if old := {host for report in reports for host in report.too_old}:
+        what = f"volume {volume.name}: client {_listed(old)} was refused: its GlusterFS is too old for options of the volume"
+        do = f"upgrade it and mount again; or gd2 volume reset {volume.name} OPTION, for those that the daemon's log names (`a client is too old`)"
+        yield Finding("MOUNT_FAILED", what, About.VOLUME, volume.name, volume=volume.name, do=do)
+    elif failed := gave_up - former - most:
+        hosts = {view.brick_host(brick) for brick in volume.bricks()}
+        what = (
+            f"volume {volume.name}: client {_listed(failed)} fetched the volfile and left without "
+            f"finding the bricks: it has to reach {_listed(hosts)}"
+        )
+        do = BY_ADDRESS if all(map(ip_address, hosts)) else ""
+        yield Finding("MOUNT_FAILED", what, About.VOLUME, volume.name, volume=volume.name, do=do)
+    elif bricks and (refused := former & gave_up.union(*mounted)):
+        what = (
+            f"volume {volume.name}: the former peer {_listed(refused)} fetched the volfile and is "
+            "connected to no brick: a peer's password and certificate end with its detach"
+        )
+        do = (
+            "unmount it there. Only if that machine is to be a client: see that auth.allow and TLS "
+            "let it in and that it reaches the bricks, and mount anew"
+        )
+        yield Finding("MOUNT_FAILED", what, About.VOLUME, volume.name, volume=volume.name, do=do)
+
+
+def _refused_by_tls(
+    view: model.View, volume: model.Volume, bricks: Iterable[BrickClients], but: set[str]
+) -> Iterator[Finding]:
+    refused = {host: cause for seen in bricks for host, cause in seen.refused.items()}
+    for cause, (why, do) in TLS_REFUSALS.items():
+        if who := {h for h in refused if refused[h] == cause and is_outside(view, h)} - but:
+            what = (
+                f"volume {volume.name} talks TLS, and client {_listed(who)} did not get in: {why}"
+            )
+            yield Finding(
+                "MOUNT_FAILED", what, About.VOLUME, volume.name, volume=volume.name, do=do
+            )
+
+
+def without_daemon(
+    view: model.View, volume: model.Volume, reports: Mapping[str, VolumeClients]
+) -> list[Finding]:
+    """Mounts that bricks see and the daemons of these peers (ids) don't. By number, as above."""
+
+    def machine(host: str, seen_by: str) -> str:
+        if not host or is_loopback(host):
+            return view.host(seen_by)
+        return next((peer.hostname for peer in view.find_peers(host)), host)
+
+    if any(report.served is None for report in reports.values()):
+        return []
+    served = {machine(host, by) for by, report in reports.items() for host in report.served or ()}
+    at_bricks = (
+        {machine(host, by) for host in seen.mounts if not is_loopback(host)}
+        for by, report in reports.items()
+        for seen in report.bricks.values()
+    )
+    most = max([set(), *at_bricks], key=len)
+    if len(most) <= len(served):
+        return []
+    what = (
+        f"volume {volume.name}: the mount on {_listed(most - served)} is connected to no daemon "
+        "of this pool, and hears of no change"
+    )
+    return [Finding("CLIENT_NO_DAEMON", what, About.VOLUME, volume.name, volume=volume.name)]
+
+
+def _why_missing(host: str, seen: BrickClients, missing: set[str]) -> str:
+    unknown = "" if ip_address(host) else f"can't look up {host}, or "
+    refused = {key: {h for h in missing if seen.refused.get(h) == key} for key in TLS_REFUSALS}
+    missing = missing.difference(*refused.values())
+    causes = (
+        *((who, ", so ".join(TLS_REFUSALS[key])) for key, who in refused.items()),
+        (missing - seen.asked, f"it {unknown}doesn't reach port 24007 of {host}"),
+        (
+            missing & seen.asked,
+            f"it found {host} lately, but doesn't get in at port {seen.port}, or no longer reaches port 24007 there",
+        ),
+    )
+    return "; ".join(f"client {_listed(who)} is not connected: {why}" for who, why in causes if who)
+
+
+def _listed(names: Iterable[str]) -> str:
+    return listed(sorted(names), NAMED_MAX)

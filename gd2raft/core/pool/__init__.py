@@ -1,0 +1,1 @@
+"""The pool: who votes, who is online, server quorum, feature levels."""

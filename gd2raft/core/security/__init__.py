@@ -1,0 +1,1 @@
+"""Secrets, join tokens, certificate authorities, and who may reach a brick."""

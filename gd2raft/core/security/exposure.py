@@ -1,0 +1,135 @@
+"""What others may know of the pool's keys: a former peer, or who reads the network. PURE."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from gd2raft.core import model, users
+from gd2raft.core.pool.feature_levels import enabled
+from gd2raft.core.security import restored_access, secret_rotation, volume_authority, volume_tls
+from gd2raft.core.security.peer_access import is_squashed
+from gd2raft.core.volumes import client_addresses, own_bricks
+from gd2raft.core.volumes.option_values import truth
+from gd2raft.core.wording import some
+
+
+def is_guarded(volume: model.Volume) -> bool:
+    """Whether its password allows more than every machine may do anyway."""
+    return is_squashed(volume) or volume.options.get("auth.allow", "*") != "*"
+
+
+def is_clear(volume: model.Volume) -> bool:
+    """Whether a brick of it talks without TLS."""
+    return any(volume_tls.spoken(volume, brick) == "off" for brick in volume.bricks())
+
+
+def needs_password(view: model.View, volume: model.Volume, peer_id: str, address: str) -> bool:
+    """Whether a mount from there may need it at this peer's bricks. With TLS it lets nobody in."""
+    tls = truth(volume_tls.running(volume).get("server.ssl", ""))
+    by_name = tls and not any(brick.tls for brick in volume.bricks())
+    by_address = client_addresses.allowed(own_bricks.allowing(view, volume, peer_id), address)
+    return is_squashed(volume) or not (by_name or by_address)
+
+
+def known_passwords(view: model.View, among: Sequence[str] | None = None) -> list[str]:
+    """Names of the guarded volumes whose passwords are older than the pool's secret."""
+    if not view.reader.list(secret_rotation.CHANGES, limit=1):
+        return []
+    volumes = view.volumes() if among is None else filter(None, map(view.volume, among))
+    guarded = list(filter(is_guarded, volumes))
+    changed_at = secret_rotation.changed_at(view) if guarded else 0
+    return [
+        volume.name
+        for volume in guarded
+        if (item := view.reader.get(model.volume_key(volume.name))) is not None
+        and max(item.created, volume.rekeyed) < changed_at
+    ]
+
+
+def overheard(volume: model.Volume) -> str:
+    """What the password of a started volume is worth to who reads the network; "" for nothing."""
+    if is_guarded(volume) and is_clear(volume):
+        use = "it exempts from squashing" if is_squashed(volume) else "it lets past auth.allow"
+        return f"GlusterFS sends the password of volume {volume.name} in clear, and {use}"
+    return ""
+
+
+def restored(view: model.View) -> str:
+    """Whom a restore may have let in again; "" for nobody."""
+    named = zip(("users", "client machines"), restored_access.unconfirmed(view), strict=True)
+    who = "; ".join(f"{kind} {some(names)}" for kind, names in named if names)
+    return who and f"the keys of the restored export count, even if revoked since, for {who}"
+
+
+def is_signer_known(view: model.View) -> bool:
+    """Whether a former peer can make certificates that bricks accept."""
+    item, authority = view.reader.get(volume_authority.KEY), volume_authority.find(view)
+    if item is None or authority is None:
+        return False
+    of_before = not authority.root and item.created < secret_rotation.changed_at(view)
+    return of_before or authority.signer_known
+
+
+def known_authority(view: model.View) -> str:
+    """What is open about the certificates of client machines; "" for nothing."""
+    if (authority := volume_authority.find(view)) is None:
+        return ""
+    found = []
+    if is_signer_known(view):
+        found.append("a former peer can make certificates that bricks accept")
+    waiting = some(volume_authority.not_renewed(view, authority))
+    if authority.renewing:
+        more = f", and these machines have no new files: {waiting}" if waiting else ""
+        found.append(f"`gd2 client rekey` is not committed{more}")
+    elif waiting and authority.signer != authority.root:
+        found.append(f"client machines would take a former peer for a brick: {waiting}")
+    return "; ".join(found)
+
+
+def warnings(view: model.View, *, kept: bool) -> Iterator[str]:
+    """For who has let a peer go. `kept`: the pool's secret was not to change."""
+    if kept or not enabled(view, "secret-changes"):
+        when = "" if enabled(view, "secret-changes") else ", once all peers are upgraded"
+        yield (
+            "the pool's secret stays: whoever has a copy from that peer can still command this pool and use its volumes. "
+            f"`gd2 cluster rekey` changes it{when}"
+        )
+        return
+    yield (
+        "the pool's secret changes within seconds, and with it tls/services/ca.pem: peers follow by themselves; "
+        "renew copies that are elsewhere, such as GD2_AUTH_SECRET, from the file `auth` of a peer. "
+        "An old copy of ca.pem goes on working, but trusts former peers too"
+    )
+    if old := [user.name for user in users.all_users(view) if not user.public_key]:
+        yield f"secrets that 0.2.0 made end with it: `gd2 user renew` for {some(old)}"
+    if guarded := [volume.name for volume in view.volumes() if is_guarded(volume)]:
+        when = "" if enabled(view, "live-keys") else " once all peers are upgraded"
+        yield f"these volumes get new passwords by themselves{when}, and `gd2 health` names those that wait: {some(guarded)}"
+    if clear := [v.name for v in view.volumes() if is_guarded(v) and is_clear(v)]:
+        limit = (
+            " from an address that the pool never knew, or if auth.allow admits it or has host names"
+            if enabled(view, "live-keys")
+            else ""
+        )
+        yield f"until then a former peer can still read and write {some(clear)}{limit}"
+    if (authority := volume_authority.find(view)) is not None:
+        by_itself = authority.root and not authority.renewing
+        yield (
+            f"{'client machines' if by_itself else 'bricks and client machines'} trust certificates of former peers "
+            "until `gd2 client rekey start` and `commit`, which need no unmount"
+        )
+    started = [volume for volume in view.volumes() if volume.state is model.VolumeState.STARTED]
+    if lasting := [volume.name for volume in started if _keeps_connections(volume)]:
+        yield f"with server.dynamic-auth off, former peers stay connected until these volumes are stopped: {some(lasting)}"
+    if own := [v.name for v in started if not v.tls and truth(v.options.get("server.ssl", ""))]:
+        yield f"a former peer's certificate of your own CA counts until auth.ssl-allow leaves it out: {some(own)}"
+    if started:
+        yield (
+            "running mounts keep former peers among their volfile servers: "
+            "if you don't trust those machines, mount anew on the clients"
+        )
+
+
+def _keeps_connections(volume: model.Volume) -> bool:
+    checks_again = truth(volume.options.get("server.dynamic-auth", "on"))
+    return not checks_again and (bool(volume.tls) or is_guarded(volume))

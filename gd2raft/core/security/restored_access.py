@@ -1,0 +1,51 @@
+"""Who has access to a pool that is restored from an export. PURE.
+
+An export can't know who was shut out after it was made. So the keys of volumes count as known, as
+after a detach. Users and client machines are revoked, or are reported until they have new keys.
+"""
+
+from __future__ import annotations
+
+from gd2raft.core import model, users
+from gd2raft.core.kv import Commit, Put
+from gd2raft.core.pool.feature_levels import enabled
+from gd2raft.core.security import secret_rotation, volume_authority
+
+MARK = secret_rotation.CHANGES + "restored-"
+"""With a random name. No secret has this digest: the restore itself draws a new one."""
+
+
+def changes(view: model.View, name: str, secret: str, *, revoke: bool) -> Commit:
+    """`name`, `secret`: random hexadecimal digits."""
+    put = []
+    if enabled(view, "secret-changes"):
+        put.append(Put(MARK + name, model.dump(secret_rotation.Change(salt=""))))
+    if (item := view.reader.get(key := volume_authority.KEY)) is not None:
+        old = model.load(key, item.value, volume_authority.Authority)
+        new = (
+            old.revoked(secret)
+            if revoke and enabled(view, "live-keys")
+            else old.after_detach(secret)
+        )
+        put.append(Put(key, model.dump(new, item.value)))
+    gone = view.reader.list(users.USERS) if revoke else ()
+    return Commit(put=tuple(put), delete=tuple(key for key, _ in gone))
+
+
+def unconfirmed(view: model.View) -> tuple[list[str], list[str]]:
+    """Names of the users and of the client machines whose keys came out of an export."""
+    restored = max((item.created for _, item in view.reader.list(MARK)), default=0)
+    if not restored:
+        return [], []
+
+    def older(prefix: str) -> list[str]:
+        return [key for key, item in view.reader.list(prefix) if item.modified < restored]
+
+    valid: dict[str, volume_authority.Client] = {}
+    if (authority := volume_authority.find(view)) is not None:
+        for generation in {authority.generation, authority.for_clients[1]}:
+            valid |= volume_authority.clients(view, authority, generation)
+    return (
+        [key.removeprefix(users.USERS) for key in older(users.USERS)],
+        sorted({valid[key].name for key in older(volume_authority.CLIENTS) if key in valid}),
+    )

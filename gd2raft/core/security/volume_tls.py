@@ -1,0 +1,84 @@
+"""The TLS options of a volume. PURE.
+
+Running bricks and clients don't follow client.ssl and server.ssl, while new ones would, and could not
+talk to the others. So a started volume keeps the values that it runs with until it is stopped.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Literal
+
+import msgspec
+
+from gd2raft.core import model
+from gd2raft.core.plan import Refused
+from gd2raft.core.pool.feature_levels import enabled
+from gd2raft.core.volumes.client_addresses import SSL_ALLOW
+from gd2raft.core.volumes.option_values import truth
+
+Spoken = Literal["on", "off"]
+OPTIONS = ("client.ssl", "server.ssl")
+PEER_NAMES = "????????-????-????-????-????????????"
+"""Matches the names in the certificates of peers, their ids. No client machine gets such a one."""
+
+
+def fixed_options(volume: model.Volume) -> tuple[str, ...]:
+    """Those that only `volume tls` changes."""
+    return OPTIONS if volume.tls or any(brick.tls for brick in volume.bricks()) else ()
+
+
+def running(volume: model.Volume) -> Mapping[str, str]:
+    """Its options as its processes have them."""
+    return volume.options | volume.running_tls if volume.running_tls else volume.options
+
+
+def spoken(volume: model.Volume, brick: model.Brick) -> Spoken:
+    """What the brick speaks now."""
+    return brick.tls or ("on" if truth(running(volume).get("server.ssl", "")) else "off")
+
+
+def with_options(view: model.View, volume: model.Volume, wanted: dict[str, str]) -> model.Volume:
+    """`wanted`: all options that the volume is to have. Raises Refused."""
+    started = volume.state is model.VolumeState.STARTED
+    for name in OPTIONS:
+        if _said(wanted, name) == _said(volume.options, name):
+            continue
+        way = f"gd2 volume tls {volume.name} {_said(wanted, name)}"
+        if fixed_options(volume):
+            why = "has its TLS from the pool" if volume.tls else "is changing over"
+        elif started and not enabled(view, "live-keys"):
+            why = "is started, and until all peers are upgraded its clients would lose it"
+            way = "stop the volume first"
+        else:
+            continue
+        raise Refused(
+            f"option {name} can't change: volume {volume.name} {why}", hint=way, code="bad-option"
+        )
+    now = {name: _said(running(volume), name) for name in OPTIONS} if started else {}
+    kept = {name: value for name, value in now.items() if value != _said(wanted, name)}
+    return msgspec.structs.replace(volume, options=wanted, running_tls=kept)
+
+
+def pending(volume: model.Volume) -> str:
+    """What is set and not in effect yet; "" for nothing."""
+    if not volume.running_tls:
+        return ""
+    values = " and ".join(f"{name} {value}" for name, value in volume.running_tls.items())
+    text = f"volume {volume.name} runs with {values} until it is stopped and started"
+    if volume.kind != "distribute" and len({_said(volume.options, name) for name in OPTIONS}) == 1:
+        wanted = _said(volume.options, "server.ssl")
+        text += f"; `gd2 volume tls {volume.name} {wanted}` changes over while clients write"
+    return text
+
+
+def for_volfiles(volume: model.Volume) -> Mapping[str, str]:
+    """Its options: a list of client machines must not shut out self-heal."""
+    options = running(volume)
+    if not volume.tls or (allowed := options.get(SSL_ALLOW, "*")) == "*":
+        return options
+    return {**options, SSL_ALLOW: f"{allowed},{PEER_NAMES}"}
+
+
+def _said(options: Mapping[str, str], name: str) -> str:
+    return "on" if truth(options.get(name, "")) else "off"

@@ -1,0 +1,1 @@
+"""Devices, and the placement of bricks on them."""

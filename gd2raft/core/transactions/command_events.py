@@ -1,0 +1,209 @@
+"""What a command changed, as the event that is kept of it. PURE."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from gd2raft.core import model
+from gd2raft.core.events import VALUE_CHARS_MAX, Event, Severity
+from gd2raft.core.monitoring.mutes import MUTES
+from gd2raft.core.monitoring.webhooks import WEBHOOKS, without_secrets
+from gd2raft.core.plan import Change, Plan
+from gd2raft.core.quotas import SOFT_DEFAULT
+from gd2raft.core.transactions.phases import Remembered, Transaction
+from gd2raft.core.users import USERS
+from gd2raft.core.wording import listed
+
+NAMES: Mapping[str, str] = {
+    "peer-add": "PEER_ATTACH",
+    "peers-add": "PEER_ATTACH",
+    "peer-remove": "PEER_DETACH",
+    "volume-expand": "VOLUME_ADD_BRICK",
+    "volume-replace-brick": "BRICK_REPLACE",
+    "volume-reset-brick-start": "BRICK_RESET_START",
+    "volume-reset-brick-commit": "BRICK_RESET_COMMIT",
+    "remove-brick-start": "VOLUME_REMOVE_BRICK_START",
+    "remove-brick-commit": "VOLUME_REMOVE_BRICK_COMMIT",
+    "remove-brick-stop": "VOLUME_REMOVE_BRICK_STOP",
+    "rebalance-start": "VOLUME_REBALANCE_START",
+    "rebalance-stop": "VOLUME_REBALANCE_STOP",
+    "quota-limit": "QUOTA_SET_USAGE_LIMIT",
+    "quota-remove": "QUOTA_REMOVE_USAGE_LIMIT",
+}
+"""glustereventsd's names, where a command's own in capitals isn't one."""
+BRICKS_NAMED = 20
+ARGUMENTS: Mapping[str, str] = {
+    "bitrot-edit": "signing_time signer_threads scrub_throttle scrub_frequency scrub",
+    "cluster-voters": "voters replace_after_s",
+    "device-add": "peer device size tags",
+    "device-edit": "peer device state",
+    "device-remove": "peer device force",
+    "device-resync": "peer device",
+    "device-tags": "peer device change_type tags",
+    "health-mute": "seconds",
+    "option-group-create": "name",
+    "option-group-delete": "group",
+    "client-rekey": "action force",
+    "peer-edit": "zone address state tags",
+    "peer-remove": "force keep_secret",
+    "peer-replace": "addresses force",
+    "quota-edit": "default_soft_limit soft_timeout hard_timeout alert_time",
+    "quota-limit": "path size objects soft_percent",
+    "quota-remove": "path objects",
+    "rebalance-start": "option",
+    "remove-brick-commit": "replica force",
+    "remove-brick-start": "bricks replica",
+    "remove-brick-stop": "bricks",
+    "takeover-back": "peer",
+    "transaction-abort": "transaction",
+    "transaction-forget": "transaction",
+    "transaction-resume": "transaction",
+    "user-add": "volume",
+    "volume-clone": "volume",
+    "volume-edit": "metadata delete_metadata",
+    "volume-expand": "replica arbiter size",
+    "volume-reset-brick-commit": "peerid path",
+    "volume-reset-brick-start": "peerid path",
+    "volume-start": "force_start_bricks",
+    "volume-tls": "tls",
+}
+"""Fields of requests that events show. They are listed because other fields hold secrets."""
+LABELS: Mapping[str, str] = {"volume": "of-volume", "peerid": "peer"}
+"""`volume` in an event's data is the one that was changed, whose users see the event."""
+
+
+def name_of(command: str) -> str:
+    """
+    >>> name_of("peer-add"), name_of("volume-start")
+    ('PEER_ATTACH', 'VOLUME_START')
+    """
+    return NAMES.get(command) or command.upper().replace("-", "_")
+
+
+def about(
+    view: model.View, plan: Plan, command: str = "", request: object = None
+) -> dict[str, str]:
+    """What the plan changes, before it does: texts for the event's data. Never a secret."""
+    found: dict[str, str] = {}
+    for change in (*plan.changes, *plan.last):
+        if change.key.startswith(model.VOLUMES):
+            found |= _of_volume(view, change)
+        elif change.key.startswith(model.PEERS) and "host" not in found:
+            found |= _of_peer(view, change)
+        elif change.key.startswith(WEBHOOKS):
+            found["url"] = without_secrets(change.key.removeprefix(WEBHOOKS))
+        elif change.key.startswith(MUTES):
+            found["code"] = change.key.removeprefix(MUTES)
+        elif change.key.startswith(USERS):
+            found["account"] = change.key.removeprefix(USERS)
+            found["role"] = str((change.record or {}).get("role", ""))
+        elif change.key == model.GLOBAL_OPTIONS:
+            found["options"] = _options(view.global_options(), _dict(change.record, "options"))
+    found |= _of_newcomers(view, plan)
+    found |= _arguments(view, command, request)
+    for lock in plan.locks:
+        if lock.startswith("volume/"):
+            found.setdefault("volume", lock.removeprefix("volume/"))
+    return {key: value for key, value in found.items() if value}
+
+
+def event_of(record: Transaction, ended: Remembered, *, undone: bool, now: float) -> Event:
+    """Of a command that has ended. `undone`: nothing is left of what it did."""
+    error = str((ended.error or {}).get("message", ""))
+    return Event(
+        name=name_of(record.command) + ("_FAILED" if undone else ""),
+        at=now,
+        peer_id=record.initiator,
+        data=record.about | ({"error": error} if error else {}),
+        volume=record.about.get("volume", ""),
+        user=record.user,
+        request_id=record.request_id,
+        severity=Severity.WARNING if error else Severity.INFO,
+    )
+
+
+def _arguments(view: model.View, command: str, request: object) -> dict[str, str]:
+    found = {}
+    for field in ARGUMENTS.get(command, "").split():
+        label, value = LABELS.get(field, field.replace("_", "-")), getattr(request, field, None)
+        if not value or (field == "soft_percent" and value == SOFT_DEFAULT):
+            continue
+        if label == "peer" and view.peer(value) is not None:
+            value = view.host(value)
+        elif isinstance(value, list | tuple | dict):  # of tags and metadata, only the keys
+            value = _listed([str(each) for each in value])
+        found[label] = "yes" if value is True else str(getattr(value, "value", value))
+    return found
+
+
+def _of_volume(view: model.View, change: Change) -> dict[str, str]:
+    name = change.key.removeprefix(model.VOLUMES)
+    old, new = view.volume(name), change.record
+    found = {"volume": name}
+    if new is None:
+        return found
+    if old is not None:
+        found["options"] = _options(old.options, _dict(new, "options"))
+        found["step"] = _tls_step(view, old, new)
+    before = {b.id: (b.peer_id, b.path) for b in old.bricks()} if old is not None else {}
+    after = dict(_bricks(new))
+    added = [place for brick, place in after.items() if brick not in before]
+    removed = [place for brick, place in before.items() if brick not in after]
+    return found | {"bricks": _places(view, added), "removed-bricks": _places(view, removed)}
+
+
+def _tls_step(view: model.View, old: model.Volume, new: Mapping[str, Any]) -> str:
+    """A started volume changes to TLS, or back, with one command for each brick of a set."""
+    after = {b["id"]: b.get("tls") for subvol in new.get("subvols", ()) for b in subvol["bricks"]}
+    changed = [(b.peer_id, b.path) for b in old.bricks() if (after.get(b.id) or b.tls) != b.tls]
+    return f"for {_places(view, changed)}" if changed else ""
+
+
+def _bricks(volume: Mapping[str, Any]) -> Iterator[tuple[str, tuple[str, str]]]:
+    for subvol in volume.get("subvols", ()):
+        for brick in subvol["bricks"]:
+            yield brick["id"], (brick["peer_id"], brick["path"])
+
+
+def _places(view: model.View, bricks: list[tuple[str, str]]) -> str:
+    """In gluster's words, the first ones by name."""
+    return listed([f"{view.host(peer)}:{path}" for peer, path in bricks], BRICKS_NAMED, " ")
+
+
+def _of_peer(view: model.View, change: Change) -> dict[str, str]:
+    peer_id = change.key.removeprefix(model.PEERS)
+    host = str(change.record["hostname"]) if change.record is not None else view.host(peer_id)
+    return {"host": host, "uuid": peer_id}
+
+
+def _of_newcomers(view: model.View, plan: Plan) -> dict[str, str]:
+    """Where several peers join at once."""
+    peers = [c for c in plan.changes if c.key.startswith(model.PEERS) and c.record is not None]
+    new = [_of_peer(view, change) for change in peers if view.reader.get(change.key) is None]
+    if len(new) < 2:
+        return {}
+    named = {key: _listed([peer[key] for peer in new]) for key in ("host", "uuid")}
+    return named | {"count": str(len(new))}
+
+
+def _listed(names: list[str]) -> str:
+    """As many as an event holds, and how many more there are."""
+    if len(text := ", ".join(names)) <= VALUE_CHARS_MAX:
+        return text
+    fitting = text[: VALUE_CHARS_MAX - 20].split(", ")[:-1]
+    return f"{', '.join(fitting)} and {len(names) - len(fitting)} more"
+
+
+def _dict(record: Mapping[str, Any] | None, name: str) -> dict[str, str]:
+    return dict((record or {}).get(name) or {})
+
+
+def _options(old: Mapping[str, str], new: Mapping[str, str]) -> str:
+    """What was set, and what was reset.
+
+    >>> _options({"a": "1", "b": "1"}, {"a": "2", "c": "3"})
+    'a=2 c=3 b reset'
+    """
+    given = [f"{name}={value}" for name, value in new.items() if old.get(name) != value]
+    return " ".join([*given, *(f"{name} reset" for name in old if name not in new)])

@@ -1,0 +1,103 @@
+"""What is left of a transaction that has ended: the answer for its caller, and the undos that peers
+still have to do. PURE; core/transactions/transaction.py says when.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+import msgspec
+
+from gd2raft.core import model
+from gd2raft.core.plan import Change, Plan, Step
+from gd2raft.core.transactions.phases import (
+    Leftover,
+    StepProblem,
+    Transaction,
+    Undo,
+    details_of,
+    held_on,
+    touched,
+)
+
+ABANDONED = StepProblem(
+    peer_id="",
+    step="",
+    error="it was interrupted before its changes, and undone",
+    hint="try again, over REST with another Idempotency-Key",  # the same one gets this again
+)
+
+
+def error_of(
+    record: Transaction, problems: Sequence[StepProblem], *, undone: bool
+) -> dict[str, Any] | None:
+    """What its caller is told: why it was undone, or what of its effect is missing.
+
+    None: it did what it should.
+    """
+    if undone:
+        cause = record.cause or details_of(problems[0] if problems else ABANDONED)
+        message = cause["error"]
+    elif grave := [p for p in problems if not p.unreachable]:
+        cause = details_of(grave[0])
+        message = (
+            f"{record.command} is committed, but its effect isn't complete yet: {cause['error']}"
+        )
+    else:
+        return None
+    return {
+        "message": message,
+        "peer-id": cause["peer"],
+        **({"peer": cause["host"]} if cause.get("host") else {}),
+        **{name: cause[name] for name in ("step", "error", "hint")},
+    }
+
+
+def leftovers(
+    record: Transaction, plan: Plan, left: Sequence[tuple[Step, StepProblem]], reader: model.Reader
+) -> Iterator[Change]:
+    """What each peer has to undo by itself, of the undos that were given up. A peer that has left
+    the pool meanwhile, or does so with this abort, is not waited for."""
+    claimed = {claim.key for claim in plan.claims}
+    by_peer: dict[str, list[tuple[Step, StepProblem]]] = {}
+    for step, problem in left:
+        by_peer.setdefault(step.peer_id, []).append((step, problem))
+    for peer, own in by_peer.items():
+        if (key := model.peer_key(peer)) in claimed or reader.get(key) is None:
+            continue
+        undo = tuple(
+            Undo(kind=step.kind, arguments=step.arguments, error=why.error, meaning=why.meaning)
+            for step, why in own
+        )
+        leftover = Leftover(
+            transaction=record.id,
+            command=record.command,
+            since=record.started,
+            undo=undo,
+            held=touched((u.kind, u.arguments) for u in undo)
+            if all(why.away for _, why in own)
+            else held_on(plan, peer),
+        )
+        yield Change(model.leftovers_prefix(peer) + record.id, msgspec.to_builtins(leftover))
+
+
+def left_behind(problem: StepProblem) -> StepProblem:
+    meaning = f"{problem.meaning}; the peer undoes that by itself when it can"
+    return msgspec.structs.replace(problem, meaning=meaning, unreachable=True)
+
+
+def describe(problem: StepProblem) -> str:
+    """For the user: where, what is so there now, and why."""
+    where = f"peer {problem.host or problem.peer_id}: " if problem.peer_id else ""
+    return where + (f"{problem.meaning} ({problem.error})" if problem.meaning else problem.error)
+
+
+def filled_in(text: str, step: Step) -> str:
+    """A text of a StepKind with the step's arguments in it; "" when it has no such argument (a
+    daemon of another version planned it).
+    """
+    try:
+        return text.format_map(step.arguments)
+    except (KeyError, ValueError, IndexError, AttributeError):
+        return ""

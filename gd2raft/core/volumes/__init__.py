@@ -1,0 +1,1 @@
+"""Rules about volumes: options, availability, healing, jobs."""

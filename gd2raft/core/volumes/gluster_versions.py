@@ -1,0 +1,35 @@
+"""Op-versions: which GlusterFS they stand for, and which one options need of clients. PURE."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from gd2raft.core.volumes.option_values import truth
+from gd2raft.core.volumes.options import OptionTable
+
+GLUSTERFS_11 = 110000
+NEWEST = GLUSTERFS_11
+"""The newest that this daemon makes volfiles for."""
+
+
+def release(op_version: int) -> str:
+    """
+    >>> release(110000), release(70200), release(31200)
+    ('GlusterFS 11', 'GlusterFS 7.2', 'GlusterFS 3.12')
+    """
+    major, minor = op_version // 10000, op_version // 100 % 100
+    return f"GlusterFS {major}.{minor}" if minor else f"GlusterFS {major or 3}"
+
+
+def needed_of_clients(table: OptionTable, options: Mapping[str, str]) -> dict[str, int]:
+    """The op-version that each of a volume's options needs of a client that mounts it.
+
+    As with glusterd, a boolean that is off needs nothing.
+    """
+    return {
+        name: option.op_version
+        for name, value in options.items()
+        if (option := table.options.get(name))
+        and option.client
+        and not (option.type == "bool" and truth(value) is False)
+    }

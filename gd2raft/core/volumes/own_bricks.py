@@ -1,0 +1,53 @@
+"""What auth.allow and auth.reject mean for the peers of the volume itself. PURE.
+
+Where /etc/hosts gives a machine's name to 127.0.1.1, as Debian's does, its bricks see its mounts
+come from 127.0.0.1, and not from the address that was allowed. And a brick refuses a rejected
+address whatever password it is shown, so also the services of a peer.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+
+from gd2raft.core import model
+from gd2raft.core.addresses import canonical, host_of, hosts_of, identifies, ip_address, short
+from gd2raft.core.volumes.client_addresses import ALLOW, REJECT, rejected, with_loopback
+from gd2raft.core.wording import listed
+
+
+def allowing(view: model.View, volume: model.Volume, peer_id: str = "") -> Mapping[str, str]:
+    """auth.allow for the bricks of one peer, or one value for all; empty when it isn't set."""
+    if ALLOW not in volume.options:
+        return {}
+    options = dict(volume.options)
+    for brick in volume.bricks():
+        peer = view.peer(brick.peer_id) if peer_id in ("", brick.peer_id) else None
+        if peer is not None and is_host_name(peer, view.brick_host(brick)):
+            hosts = {canonical(host) for host in hosts_of(peer) if identifies(host)}
+            options[ALLOW] = with_loopback(options, hosts)
+    return {ALLOW: options[ALLOW]}
+
+
+def rejected_peers(volume: model.Volume, peers: Iterable[model.Peer]) -> str:
+    """Says which of them auth.reject shuts out, and the way out; "" if none.
+
+    Only addresses that peers use count: one may have another in a network of rejected clients.
+    """
+    if REJECT not in volume.options:
+        return ""
+    names = [
+        peer.name
+        for peer in peers
+        if rejected(volume.options, {canonical(host_of(at)) for at in peer.addresses})
+    ]
+    if not names:
+        return ""
+    return (
+        f"{REJECT} shuts out self-heal, quota and rebalance of peer {listed(names, 1)}: take peers "
+        f"out of it, or name the clients in {ALLOW} instead, which never hinders these"
+    )
+
+
+def is_host_name(peer: model.Peer, host: str) -> bool:
+    own = {short(name) or canonical(name) for name in peer.own_names}
+    return ip_address(host) is None and (short(host) or canonical(host)) in own

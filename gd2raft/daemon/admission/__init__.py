@@ -1,0 +1,1 @@
+"""What the initiator checks or looks up before a command is planned, and warns of afterwards."""

@@ -1,0 +1,103 @@
+"""Changes that would break a client that has the volume mounted are refused.
+
+The bricks know every client, whichever peer gave it its volfile, so only the volume's own peers are
+asked.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from gd2raft.commands import lookup
+from gd2raft.commands.volume_expand import VolumeExpand
+from gd2raft.core import model
+from gd2raft.core.plan import Refused, View
+from gd2raft.core.volumes import options
+from gd2raft.core.volumes.gluster_versions import needed_of_clients, release
+from gd2raft.daemon.volume_queries import VolumeQueries
+
+ASK_S = 10.0
+NAMES_SHOWN = 5
+EVERY_CLIENT = 40100
+"""No brick is asked for options up to GlusterFS 4.1, which are nearly all."""
+SERVICES = frozenset({"glustershd", "rebalance", "quotad", "bitd", "scrub"})
+"""Clients of bricks that have volfiles of their own."""
+
+
+async def check_options(
+    view: View, queries: VolumeQueries, volume_name: str, names: Iterable[str]
+) -> None:
+    """Raises Refused with the clients that can't read one of these options: they would be refused
+    their next volfile, and exit.
+
+    All else that is wrong with the request is left for its plan to say.
+    """
+    newest = _newest(view, names)
+    if newest is None or not EVERY_CLIENT < newest.op_version <= lookup.op_version(view):
+        return
+    volume = view.volume(volume_name)
+    if volume is None or volume.state is not model.VolumeState.STARTED:
+        return
+    if newest.op_version <= max(
+        needed_of_clients(view.options, volume.options).values(), default=0
+    ):
+        return
+    old = [
+        f"client {host} has {release(version)}"
+        for host, version in sorted(await _clients(queries, volume))
+        if 0 < version < newest.op_version
+    ]
+    if old:
+        more = f", and {len(old) - NAMES_SHOWN} more are too old" if old[NAMES_SHOWN:] else ""
+        raise Refused(
+            f"option {newest.name} needs {release(newest.op_version)} on all clients of volume {volume.name}: {', '.join(old[:NAMES_SHOWN])}{more}",
+            hint=f"unmount the volume there, or upgrade GlusterFS and mount it again; `gd2 volume status {volume.name} clients` lists all",
+            code="old-client",
+        )
+
+
+async def check_copies(view: View, queries: VolumeQueries, request: VolumeExpand) -> None:
+    """Raises Refused if a mounted volume is to go from one copy to three or more, without force.
+
+    A client takes its open files to the new graph by their gfid, which needs a quorum of copies that
+    have them. A lookup by name makes the missing ones first.
+    """
+    volume = view.volume(request.volume)
+    if request.force or request.replica < 3 or volume is None or volume.kind != "distribute":
+        return
+    if volume.state is not model.VolumeState.STARTED:
+        return
+    if hosts := sorted({host for host, _ in await _clients(queries, volume)}):
+        more = f" and {len(hosts) - NAMES_SHOWN} more" if hosts[NAMES_SHOWN:] else ""
+        raise Refused(
+            f"volume {volume.name} is mounted on {', '.join(hosts[:NAMES_SHOWN])}{more}: from one copy to "
+            f"{request.replica} in one step, files that are open there fail until they are opened again",
+            hint="unmount it, or add force; or keep them open: replica 2, wait until `heal info` is empty, then raise it again",
+            code="copies-first",
+        )
+
+
+def _newest(view: View, names: Iterable[str]) -> options.Option | None:
+    found = []
+    for name in names:
+        if not options.is_user_option(name):
+            try:
+                found.append(options.find(view.options, name))
+            except options.OptionRefused:
+                return None
+    return max((o for o in found if o.client), key=lambda o: o.op_version, default=None)
+
+
+async def _clients(queries: VolumeQueries, volume: model.Volume) -> set[tuple[str, int]]:
+    """Address and op-version, from the bricks that answer."""
+    answers = await queries.ask(
+        volume, "brick-status", {"of": "clients"}, peers=list(volume.peer_ids()), timeout_s=ASK_S
+    )
+    return {
+        (str(client.get("hostname", "")).rpartition(":")[0], int(client.get("opversion", 0)))
+        for answered in answers.values()
+        if not answered.error
+        for brick in answered.value.values()
+        for client in brick.get("client", ())
+        if client.get("name") not in SERVICES
+    }

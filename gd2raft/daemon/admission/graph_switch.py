@@ -1,0 +1,103 @@
+"""A command that gives clients a new graph waits for a daemon that is being restarted.
+
+The new graph connects anew, and asks the daemon of each brick for its port. Until that answers the
+client lacks the brick, though it runs; where the volume can't spare it, I/O fails or copies diverge.
+A daemon that stays away doesn't stop the command: its user is warned.
+"""
+
+from __future__ import annotations
+
+import asyncio
+
+from gd2raft.commands import brick_change, shrink
+from gd2raft.commands.remove_brick_commit import RemoveBrickCommit
+from gd2raft.commands.volume_expand import VolumeExpand
+from gd2raft.commands.volume_replace_brick import VolumeReplaceBrick
+from gd2raft.commands.volume_reset import VolumeReset
+from gd2raft.commands.volume_set import VolumeSet
+from gd2raft.core import model
+from gd2raft.core.findings import ASKED_MAX
+from gd2raft.core.plan import Refused, Request
+from gd2raft.core.volumes.availability import can_spare, usable
+from gd2raft.core.wording import listed
+from gd2raft.daemon.admission.command_warnings import has_option
+from gd2raft.gluster.brick_readiness import AGAIN_S
+from gd2raft.gluster.mount_readiness import without_port
+from gd2raft.membership import Membership
+from gd2raft.peers.peer_client import PeerClient
+from gd2raft.tasks import loop_time
+from gd2volgen.graph import options_of_client_xlators
+
+WAIT_S = 10.0
+"""Enough for an upgrade, and for systemd's restart after a crash."""
+ELECTION_S = 2.0
+"""A pool that is without a quorum for longer refuses the command: that is not put off."""
+ERRORS = "calls on their files may fail"
+SPLIT_BRAIN = "let self-heal finish before another daemon or brick stops, or the copies diverge"
+
+
+async def await_daemons(
+    membership: Membership, peers: PeerClient, request: Request, timeout_s: float
+) -> list[str]:
+    """Before the command, within half of its time. The warning, if they have not come."""
+    view, began = membership.view(), loop_time()
+    volume = view.volume(_with_new_graph(request))
+    if volume is None or volume.state is not model.VolumeState.STARTED:
+        return []
+    try:
+        leaving = _leaving(view, volume, request)
+    except Refused:
+        return []  # the leader will say why
+    lost = await _lost(membership, peers, volume, leaving)
+    while not can_spare(volume, ids := {brick.id for brick in lost}, leaving):
+        limit_s = WAIT_S if membership.store.status().quorum else ELECTION_S
+        if loop_time() - began >= min(limit_s, timeout_s / 2):
+            hosts = listed(sorted({view.host(brick.peer_id) for brick in lost}), 5)
+            cost = SPLIT_BRAIN if usable(volume, ids) and not leaving else ERRORS
+            return [
+                f"clients of volume {volume.name} can't reach the bricks of {hosts} until the daemon there is back: {cost}"
+            ]
+        await asyncio.sleep(AGAIN_S)
+        lost = await without_port(view, lost)
+    return []
+
+
+def _with_new_graph(request: Request) -> str:
+    """The name of the volume whose clients may get one; "" for none."""
+    if isinstance(request, VolumeSet | VolumeReset):
+        many = request.group if isinstance(request, VolumeSet) else request.all
+        named = any(has_option(request, option) for option in options_of_client_xlators())
+        return request.volume if many or named else ""
+    if isinstance(request, VolumeExpand | VolumeReplaceBrick | RemoveBrickCommit):
+        return request.volume
+    return ""
+
+
+def _leaving(view: model.View, volume: model.Volume, request: Request) -> set[str]:
+    """Ids of the bricks that the command takes away. Raises Refused."""
+    if isinstance(request, VolumeReplaceBrick):
+        return {brick_change.find(view, volume, request.src_peerid, request.src_brickpath).brick.id}
+    if isinstance(request, RemoveBrickCommit):
+        return {brick.id for brick in shrink.chosen(view, volume, request.bricks)}
+    return set()
+
+
+async def _lost(
+    membership: Membership, peers: PeerClient, volume: model.Volume, leaving: set[str]
+) -> list[model.Brick]:
+    """The bricks that stay and whose daemon is down. One that has just stopped is still seen
+    online, so those are asked that the volume can't spare.
+    """
+    staying = [brick for brick in volume.bricks() if brick.id not in leaving]
+    others = {brick.peer_id for brick in staying} - {membership.peer_id}
+    down = others - membership.online()
+
+    def is_needed(peer_id: str) -> bool:
+        lost = {b.id for b in staying if b.peer_id == peer_id or b.peer_id in down}
+        return not can_spare(volume, lost, leaving)
+
+    needed = filter(is_needed, sorted(others - down)[:ASKED_MAX])
+    asked = list(filter(None, map(membership.view().peer, needed)))
+    alive = await asyncio.gather(*map(peers.is_alive, asked))
+    down |= {peer.id for peer, it in zip(asked, alive, strict=True) if not it}
+    return [brick for brick in staying if brick.peer_id in down]

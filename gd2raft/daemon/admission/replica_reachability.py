@@ -1,0 +1,109 @@
+"""A new copy that self-heal could not fill is refused before anything is changed.
+
+Its brick doesn't run yet. So its peer listens on a port of the bricks' range for a moment, and asks
+the peers of the good copies to connect by the name that clients would be told. Peers that can't be
+asked don't count, and a silent DNS is no reason to refuse.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import AsyncIterator, Mapping, Sequence
+from typing import Any
+
+from gd2raft.commands import layout, lookup, new_bricks
+from gd2raft.commands.volume_expand import VolumeExpand, as_it_is
+from gd2raft.commands.volume_replace_brick import VolumeReplaceBrick
+from gd2raft.config import Config
+from gd2raft.core import model
+from gd2raft.core.monitoring.reachability import MEMBERS_MAX, NEWCOMERS_MAX
+from gd2raft.core.plan import CommandError, Refused, View
+from gd2raft.core.volumes.options import ADDRESS_FAMILY
+from gd2raft.daemon.volume_queries import VolumeQueries
+from gd2raft.gluster.diagnostics.query import Answer, Here
+from gd2raft.peers.names import Names
+from gd2raft.peers.reach import CHECK_S, why_no_brick
+from gd2raft.process.ports import PortRange
+from gd2raft.process.specs import Refusal
+
+
+class NewCopies:
+    """Asks with `check`, and answers for this peer."""
+
+    def __init__(self, config: Config, queries: VolumeQueries, names: Names) -> None:
+        self._config = config
+        self._queries = queries
+        self._names = names
+        queries.asks |= {"be-reached": self._be_reached, "reach": self._reach}
+
+    async def check(self, view: View, request: VolumeExpand | VolumeReplaceBrick) -> None:
+        """Raises Refused. All else that is wrong with the request is left for its plan to say."""
+        try:
+            volume = lookup.started_volume(view, request.volume)
+            placed = [new_bricks.resolve(view, place) for place in _places(volume, request)]
+        except CommandError:
+            return
+        hosts = {view.told_host(new.peer.id, new.host): new.peer.id for new in placed}
+        tried = list(hosts.items())[:NEWCOMERS_MAX]
+        await asyncio.gather(*(self._check(view, volume, *each) for each in tried))
+
+    async def _check(self, view: View, volume: model.Volume, host: str, peer_id: str) -> None:
+        arguments = {"host": host, "by": list(volume.peer_ids())[:MEMBERS_MAX]}
+        answers = await self._queries.ask(
+            volume, "be-reached", arguments, peers=[peer_id], timeout_s=2 * CHECK_S
+        )
+        problems = answers[peer_id].value.get("problems", {})
+        if problems and all(problems.values()):
+            who = "; ".join(f"from {view.host(by)}: {why}" for by, why in problems.items())
+            raise Refused(
+                f"self-heal could not fill a new brick on {host}, which can't be reached {who}",
+                hint="name it as all peers and clients reach it, and open port 24007 and the ports of bricks (baseport to maxport) there",
+                code="unreachable",
+            )
+
+    async def _be_reached(
+        self, here: Here, volume: model.Volume, arguments: Mapping[str, Any]
+    ) -> Answer:
+        """Why each of the peers `by` doesn't reach this one as `host`; "" for one that does."""
+        by = [peer for peer in arguments["by"] if peer != here.peer_id] or [here.peer_id]
+        async with self._brick_port() as ports:
+            asked = {"host": arguments["host"], "ports": [self._config.client_port, *ports]}
+            answers = await self._queries.ask(volume, "reach", asked, peers=by, timeout_s=CHECK_S)
+        told = {peer: one.value["problem"] for peer, one in answers.items() if not one.error}
+        return {"problems": told}
+
+    async def _reach(self, _: Here, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
+        family = volume.options.get(ADDRESS_FAMILY, "inet")
+        host, ports = arguments["host"], arguments["ports"]
+        return {"problem": await why_no_brick(self._names, host, family, ports)}
+
+    @contextlib.asynccontextmanager
+    async def _brick_port(self) -> AsyncIterator[Sequence[int]]:
+        """One that takes connections meanwhile; none if none is free."""
+        config = self._config
+        try:
+            port = PortRange(config.baseport, config.maxport).choose(config.client_host, 0, ())
+            server = await asyncio.start_server(
+                lambda _, writer: writer.close(), config.client_host or None, port
+            )
+        except (Refusal, OSError):
+            yield ()
+        else:
+            with contextlib.closing(server):
+                yield (port,)
+
+
+def _places(
+    volume: model.Volume, request: VolumeExpand | VolumeReplaceBrick
+) -> list[layout.BrickPlace]:
+    """The named bricks that are to be filled from others."""
+    if isinstance(request, VolumeReplaceBrick):
+        named = request.dst_peerid and volume.kind != "distribute"
+        return [layout.BrickPlace(request.dst_peerid, request.dst_brickpath)] if named else []
+    if not (request.arbiter or request.replica > 1) or as_it_is(volume, request):
+        return []
+    return [
+        layout.parse_brick(b) if isinstance(b, str) else layout.BrickPlace(b.peerid, b.path)
+        for b in request.bricks
+    ]

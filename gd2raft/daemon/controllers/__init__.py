@@ -1,0 +1,1 @@
+"""Background loops that bring the pool to the state it should have."""

@@ -1,0 +1,1 @@
+"""The resources of /v1, one module each. The server itself is one level up."""

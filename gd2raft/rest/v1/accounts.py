@@ -1,0 +1,235 @@
+"""Who a request is from, and whether it may do what it asks for.
+
+The pool's secret makes an admin (`gd2`, `glustercli`). Other users have a secret of their own,
+of which the pool keeps the public key (rest/user_keys.py). That of a user of 0.2.0 follows from the
+pool's secret, and ends with it.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import hashlib
+import hmac
+from typing import NamedTuple
+
+from gd2raft.core import model, users
+from gd2raft.core.plan import CommandError, NotFound
+from gd2raft.core.pool.feature_levels import enabled
+from gd2raft.core.users import EVERYTHING, NOTHING, Access, Role, User
+from gd2raft.rest import auth
+from gd2raft.rest.backend import Api, Done
+from gd2raft.rest.call import Call
+from gd2raft.rest.pages import paged
+from gd2raft.rest.plain_http import may_be_overheard
+from gd2raft.rest.reply import Reply
+from gd2raft.rest.routes import PAGED, VOLUME, Endpoint, Routes
+from gd2raft.rest.schemas import Shape
+
+ROUTES = Routes()
+
+
+class Forbidden(CommandError):
+    """`fields` has `role`: what it takes."""
+
+    http = 403
+    code = "role-needed"
+
+
+class Account(NamedTuple):
+    """`secret`: signs the user's sessions, and the tokens of one without a public key."""
+
+    secret: bytes
+    access: Access
+    public_key: str = ""
+    wrapped: str = ""
+
+    def has_secret(self, secret: str) -> bool:
+        if not self.public_key:
+            return hmac.compare_digest(secret.encode(), self.secret.strip())
+        from gd2raft.rest import user_keys
+
+        return user_keys.public_key(secret) == self.public_key
+
+    def token_key(self, header: str | None, pool_secret: bytes) -> auth.Key:
+        """What checks the token in this header. Raises Unauthorized."""
+        if not self.public_key:
+            return self.secret
+        if auth.claims_eddsa(header):
+            return auth.PublicKey(self.public_key)
+        from gd2raft.rest import user_keys
+
+        if (key := user_keys.unwrap(pool_secret, self.wrapped)) is None:
+            raise auth.refusal(
+                "HS256 has ended for this user: the pool's secret has changed, as it does when a peer is detached",
+                "sign with EdDSA and the same secret, as gd2 does; or get a new one: gd2 user renew",
+            )
+        return key
+
+
+def account_of(api: Api, name: str, pool_secret: bytes = b"") -> Account | None:
+    """None for a name that nobody has. `pool_secret`: another one than that of now."""
+    pool_secret = pool_secret or api.secret()
+    if name in auth.USERS:
+        return Account(pool_secret, EVERYTHING)
+    user = users.find(api.view(), name) if name else None
+    if user is None:
+        return None
+    return Account(
+        secret_of(pool_secret, user), Access(user.role, user.volume), user.public_key, user.wrapped
+    )
+
+
+def secret_of(pool_secret: bytes, user: User) -> bytes:
+    """64 hexadecimal digits."""
+    what = f"gd2raft user {user.name} {user.salt}".encode()
+    return hmac.new(pool_secret, what, hashlib.sha256).hexdigest().encode()
+
+
+def authenticate(call: Call) -> None:
+    """By the request's token. Raises Unauthorized."""
+    for secret in call.api.other_secrets():
+        with contextlib.suppress(auth.Unauthorized):
+            _authenticate(call, secret)
+            return
+    _authenticate(call, call.api.secret())
+
+
+def _authenticate(call: Call, pool_secret: bytes) -> None:
+    header = call.headers.get("Authorization")
+    name = auth.claimed_user(header)
+    account = account_of(call.api, name, pool_secret)
+    known = auth.USERS if account is None else (name,)
+    secret = pool_secret if account is None else account.token_key(header, pool_secret)
+    call.claims = auth.authenticate(header, secret, call.method, call.raw_path, known)
+    call.user, call.token_key = str(call.claims["iss"]), secret
+    call.access = NOTHING if account is None else account.access
+
+
+def check_not_revoked(call: Call) -> None:
+    """A stream may outlast its token's `exp`, but not its user or secret. Raises Unauthorized."""
+    header = call.headers.get("Authorization")
+    for secret in (call.api.secret(), *call.api.other_secrets()):
+        account = account_of(call.api, call.user, secret)
+        with contextlib.suppress(auth.Unauthorized):
+            if account is not None and account.token_key(header, secret) == call.token_key:
+                return
+    raise auth.refusal(
+        f"user {call.user} was removed, or the secret has changed",
+        "open the stream again with the current secret; Last-Event-ID resumes it",
+    )
+
+
+async def check_unchanged(call: Call) -> None:
+    """A token that is bound to its request is good for no other. Raises Unauthorized."""
+    if (bound := call.claims.get("rsh")) is None:
+        return
+    body = await call.body(any_type=True)
+    if bound != auth.request_hash(call.raw_query, call.idempotency_key(), body):
+        raise auth.refusal(
+            "the token was made for another body, query or Idempotency-Key",
+            "make a token for each request; does something on the way change requests?",
+        )
+
+
+def authorize(call: Call, endpoint: Endpoint) -> None:
+    """Raises Forbidden. A user of one volume gets what is of it from routes that can tell."""
+    if endpoint.public or call.access == EVERYTHING:
+        return
+    if not call.access.includes(endpoint.least_role):
+        raise _forbidden(call, endpoint.least_role, f"it takes the role {endpoint.least_role}")
+    if not call.access.volume:
+        return
+    volume = users.volume_of(call.api.view(), call.access.volume)
+    name = volume.name if volume is not None else ""
+    why = f"may use volume {name} only" if name else "was for a volume that is gone"
+    if VOLUME in endpoint.parameters and name:
+        allowed = call.query.setdefault("volume", name) == name
+    elif endpoint.scope == "any":
+        allowed = True
+    else:
+        asked = "" if endpoint.scope == "pool" else call.fields.get("volume", "")
+        allowed = bool(asked) and asked in (name, call.access.volume)
+    if not allowed:
+        raise _forbidden(call, endpoint.least_role, f"this user {why}")
+
+
+def _forbidden(call: Call, role: Role, why: str) -> Forbidden:
+    return Forbidden(
+        f"user {call.user} may not do this: {why}",
+        hint="an admin changes roles: gd2 user remove, then gd2 user add",
+        fields={"role": role, "user": call.user},
+    )
+
+
+def check_private(call: Call) -> None:
+    """Before a secret is made that the answer would show to others on the network. Who has read a
+    token there can't fetch the secret with it over TLS either.
+    """
+    if may_be_overheard(call):
+        raise Forbidden(
+            "a new secret is not sent over plain HTTP",
+            hint="use an endpoint that begins with https://, or type it on a peer",
+            code="needs-https",
+        )
+
+
+# what REST shows of users
+
+
+class UserInfo(Shape, frozen=True, kw_only=True, omit_defaults=True):
+    """`volume`: the only one that the user may see, "" for all. `secret`: shown when it is made."""
+
+    name: str
+    role: Role
+    volume: str = ""
+    secret: str = ""
+
+
+def user_info(view: model.View, user: User, secret: str = "") -> UserInfo:
+    name = volume_name(view, user.volume)
+    return UserInfo(name=user.name, role=user.role, volume=name, secret=secret)
+
+
+def volume_name(view: model.View, volume_id: str) -> str:
+    """Of the only volume that a user may see; its id when it is gone, "" for all."""
+    volume = users.volume_of(view, volume_id) if volume_id else None
+    return volume.name if volume is not None else volume_id
+
+
+def make_secret(call: Call) -> dict[str, str]:
+    """What the command is told of a user's new secret, which itself stays with this request."""
+    check_private(call)
+    if not enabled(call.api.view(), "user-keys"):
+        return {}
+    from gd2raft.rest import user_keys
+
+    call.new_secret = user_keys.new_secret()
+    return {
+        "public-key": user_keys.public_key(call.new_secret),
+        "wrapped": user_keys.wrap(call.api.secret(), call.new_secret),
+    }
+
+
+def with_secret(call: Call, view: model.View, done: Done) -> tuple[UserInfo, str, int]:
+    """Body of the answer to the command that made the secret."""
+    name = str(done.result.get("user", ""))
+    if (user := users.find(view, name)) is None:
+        raise NotFound(f"user {name} is gone since", code="gone-since", http=410)
+    secret = call.new_secret if user.public_key else secret_of(call.api.secret(), user).decode()
+    account = account_of(call.api, name)
+    if account is None or not account.has_secret(secret):
+        raise NotFound(
+            f"it was done, but the secret of {name} was in an earlier answer, and is stored nowhere",
+            hint=f"gd2 user renew {name}",
+            code="gone-since",
+            http=410,
+        )
+    return user_info(view, user, secret), name, 0
+
+
+@ROUTES.add("GET /v1/users", "user-list", list[UserInfo], role="admin", parameters=PAGED)
+async def list_users(call: Call) -> Reply:
+    """Users beside the pool's own, and their roles."""
+    view = call.view()
+    page, headers = paged(call, users.all_users(view), lambda user: user.name)
+    return Reply(body=[user_info(view, user) for user in page], headers=headers)

@@ -1,0 +1,63 @@
+"""GET /v1/cluster/export: the pool's whole state as a log snapshot file, at one revision, for `gd2
+cluster verify` and `restore`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+
+from gd2raft.core.plan import Refused
+from gd2raft.core.security.export_secrets import WARNING
+from gd2raft.rest.call import Call
+from gd2raft.rest.plain_http import may_be_overheard
+from gd2raft.rest.reply import Reply, Sink
+from gd2raft.rest.routes import READ, Routes
+
+FILE_TYPE = "application/octet-stream"
+AT_ONCE_MAX = 2
+ROUTES = Routes()
+
+
+class Exports:
+    """An export holds a copy of the state's index until its client has all of it, so there are few
+    at a time.
+    """
+
+    def __init__(self) -> None:
+        self.open = 0
+
+    @ROUTES.add(
+        "GET /v1/cluster/export",
+        "cluster-export",
+        role="admin",
+        media=FILE_TYPE,
+        parameters=READ,
+        errors=(400, 429),
+    )
+    async def export(self, call: Call) -> Reply:
+        """The pool's whole state as a log snapshot file. It holds secrets, but not over plain HTTP
+        to another machine.
+        """
+        if call.method == "HEAD":
+            return Reply(body=b"", content_type=FILE_TYPE)
+        if self.open >= AT_ONCE_MAX:
+            raise Refused(
+                f"{self.open} exports are under way here, no more are possible",
+                hint="ask another peer, or try again",
+                code="too-many-exports",
+                http=429,
+            )
+        call.view()
+        overheard = may_be_overheard(call)
+        pieces = call.api.export(with_secrets=not overheard)
+        self.open += 1
+
+        async def stream(sink: Sink) -> None:
+            try:
+                for piece in await asyncio.to_thread(list, pieces) if overheard else pieces:
+                    await sink.write(piece)
+            finally:
+                self.open -= 1
+
+        headers = {"X-Gluster-Warning": WARNING} if overheard else {}
+        return Reply(content_type=FILE_TYPE, stream=stream, close=True, headers=headers)

@@ -1,0 +1,228 @@
+"""GET /v1/health: what is wrong with the pool, since when, and what to do about it."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+import time
+from collections.abc import Callable, Mapping, Set
+from datetime import UTC, datetime
+from typing import Any
+
+from gd2raft.core import findings, model
+from gd2raft.core.findings import BY_NAME, Finding
+from gd2raft.core.monitoring import health_checks, mutes
+from gd2raft.core.monitoring.health_checks import FailingPart, Notice, Seen
+from gd2raft.core.pool import feature_levels
+from gd2raft.core.volumes import jobs
+from gd2raft.rest.call import Call
+from gd2raft.rest.pages import paged_in_groups
+from gd2raft.rest.reply import Reply
+from gd2raft.rest.routes import PAGED, Routes
+from gd2raft.rest.schemas import Shape
+from gd2raft.rest.v1.jobs import all_jobs
+
+SAY_THEMSELVES = 2
+"""Feature level from which on daemons keep core.conditions."""
+ROUTES = Routes()
+
+
+class AboutInfo(Shape, frozen=True, kw_only=True):
+    """What a finding concerns. `name`: of a peer or volume, PEER:/path of a brick or device.
+
+    `peer_id`, `volume`: where that is, "" for none.
+    """
+
+    kind: findings.About
+    name: str = ""
+    peer_id: str = ""
+    volume: str = ""
+
+
+class FindingInfo(Shape, frozen=True, kw_only=True):
+    """`code`: one of the manual's page. `do`: what an administrator can do; `command`: the first
+    one to type for it, "" where that depends. `since`: when it began; or,
+    unless `since_exact`, when this peer was first asked and found it.
+    """
+
+    code: str
+    severity: findings.Severity
+    what: str
+    do: str
+    about: AboutInfo
+    since: datetime | None = None
+    since_exact: bool = True
+    command: str = ""
+
+
+class CodeInfo(Shape, frozen=True, kw_only=True):
+    """`always_counts`: a pool with such a finding isn't healthy, muted or not."""
+
+    code: str
+    severity: findings.Severity
+    means: str
+    do: str
+    always_counts: bool
+
+
+class MuteInfo(Shape, frozen=True, kw_only=True):
+    """`until`: none when it holds until it is unmuted."""
+
+    code: str
+    until: datetime | None = None
+
+
+class Health(Shape, frozen=True, kw_only=True):
+    """`healthy`: nothing was found that isn't muted, and clients can use every started volume.
+
+    `findings`: the worst first; `muted`: those of muted codes. `peers`, `volumes`, `started`: how
+    many there are. `upgrade`: how far that of the pool is; `versions`: of the daemons, by peer.
+    """
+
+    healthy: bool
+    peers: int
+    volumes: int
+    started: int
+    findings: list[FindingInfo]
+    muted: list[FindingInfo]
+    mutes: list[MuteInfo]
+    upgrade: dict[str, Any]
+    versions: dict[str, str]
+
+
+class HealthRoutes:
+    """`quorum_lost_at`: epoch seconds, 0 when that isn't known."""
+
+    def __init__(self, quorum_lost_at: Callable[[], float]) -> None:
+        self._quorum_lost_at = quorum_lost_at
+        self._first_seen: dict[str, float] = {}
+
+    @ROUTES.add("GET /v1/health", "health", Health, parameters=PAGED, scope="any")
+    async def get(self, call: Call) -> Reply:
+        """What is wrong with the pool, since when, and what to do about it."""
+        status = call.api.cluster_status()
+        looking = look(call, status, self._quorum_lost_at())
+        seen, unreachable = await asyncio.gather(looking, call.api.unreachable())
+        view, now = call.view(), time.time()
+        volumes = [volume for volume in view.volumes() if call.access.sees(volume.id)]
+        found = health_checks.findings(view, seen, unreachable)
+        self._first_seen = {f.key: self._first_seen.get(f.key, now) for f in found}
+        if call.access.volume:
+            found = [f for f in found if f.volume in {volume.name for volume in volumes}]
+        page, headers = paged_in_groups(call, found, place_of)
+        told = [finding_info(f, self._first_seen[f.key]) for f in page]
+        muted = mutes.holding(view, now)
+        quiet = {mute.code for mute in muted}
+        return Reply(
+            headers=headers,
+            body=Health(
+                healthy=not any(counts(f.code, quiet) for f in found),
+                peers=len(status["peers"]),
+                volumes=len(volumes),
+                started=sum(v.state is model.VolumeState.STARTED for v in volumes),
+                findings=[f for f in told if f.code not in quiet],
+                muted=[f for f in told if f.code in quiet],
+                mutes=[MuteInfo(code=m.code, until=moment(m.until)) for m in muted],
+                upgrade=status.get("upgrade", {}),
+                versions={p["name"]: p.get("version", "") for p in status["peers"]},
+            ),
+        )
+
+    @ROUTES.add("GET /v1/health/codes", "health-codes", list[CodeInfo], scope="any")
+    async def list_codes(self, call: Call) -> Reply:
+        """Every code of a finding: what it means, and what to do."""
+        return Reply(
+            body=[
+                CodeInfo(
+                    code=code.name,
+                    severity=code.severity,
+                    means=re.sub(r"\[(.+?)\]\(.+?\)", r"\1", code.means),  # links within the manual
+                    do=code.do,
+                    always_counts=code.name in findings.ALWAYS_TOLD,
+                )
+                for code in findings.CODES
+            ]
+        )
+
+
+def place_of(finding: Finding) -> tuple[int, str]:
+    return list(findings.Severity).index(BY_NAME[finding.code].severity), finding.key
+
+
+def counts(code: str, muted: Set[str]) -> bool:
+    """Whether a pool with this finding is not healthy."""
+    if code in findings.ALWAYS_TOLD:
+        return True
+    return code not in muted and BY_NAME[code].severity is not findings.Severity.INFO
+
+
+async def look(call: Call, status: Mapping[str, Any], quorum_lost_at: float) -> Seen:
+    """What this peer sees of the pool, and what others tell it."""
+    api, view = call.api, call.view()
+    asked = volumes_to_ask_for(view)
+    disks_full, notices, failing, facts = await asyncio.gather(
+        api.full_disks(),
+        api.notices(),
+        failing_parts(call),
+        asyncio.gather(*(api.brick_facts(volume) for volume in asked)),
+    )
+    down = {
+        brick: fact.error for found in facts for brick, fact in found.items() if not fact.online
+    }
+    online = api.online().keys()
+    return Seen(
+        quorum=status["quorum"],
+        leader=status["leader"],
+        voters=len(status["voters"]),
+        online=online | disks_full,  # these have just answered
+        asked=online if len(online) <= findings.ASKED_MAX else {api.peer_id},
+        quorum_lost_at=quorum_lost_at,
+        disks_full=disks_full,
+        notices=[Notice(n["code"], n["peer"], n["what"]) for n in notices],
+        bricks_down=dict.fromkeys(health_checks.reset_bricks(view), "") | down,
+        failing=failing,
+    )
+
+
+def volumes_to_ask_for(view: model.View) -> list[model.Volume]:
+    """Those with bricks of peers whose daemons don't write down themselves which are offline."""
+    old = {peer.id for peer in view.peers() if feature_levels.level_of(peer.steps) < SAY_THEMSELVES}
+    return [
+        volume
+        for volume in (view.volumes() if old else ())
+        if volume.state is model.VolumeState.STARTED and old & set(volume.peer_ids())
+    ]
+
+
+async def failing_parts(call: Call) -> list[FailingPart]:
+    view = call.view()
+    going = [
+        j for j in all_jobs(view) if jobs.overall(j, jobs.results(view, j)) is jobs.Status.RUNNING
+    ]
+    progress = await asyncio.gather(*(call.api.job_progress(job) for job in going))
+    return [
+        FailingPart(job, peer_id, part.note)
+        for job, parts in zip(going, progress, strict=True)
+        for peer_id, part in parts.items()
+        if part.status is jobs.Status.WAITING and part.last_error
+    ]
+
+
+def finding_info(finding: Finding, first_seen: float) -> FindingInfo:
+    code = BY_NAME[finding.code]
+    return FindingInfo(
+        code=code.name,
+        severity=code.severity,
+        what=finding.what,
+        do=finding.do or code.do,
+        command=finding.command,
+        about=AboutInfo(
+            kind=finding.about, name=finding.name, peer_id=finding.peer_id, volume=finding.volume
+        ),
+        since=moment(finding.since or first_seen),
+        since_exact=bool(finding.since),
+    )
+
+
+def moment(seconds: float) -> datetime | None:
+    return datetime.fromtimestamp(seconds, UTC) if seconds else None

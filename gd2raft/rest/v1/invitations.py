@@ -1,0 +1,139 @@
+"""Tokens for new machines: made on a peer of the pool, used on the machine that joins."""
+
+from __future__ import annotations
+
+import itertools
+import secrets
+import time
+
+from gd2raft.commands import lookup
+from gd2raft.commands.layout import check_host
+from gd2raft.core import model
+from gd2raft.core.addresses import host_of, ip_address, join_address, port_of
+from gd2raft.core.plan import Refused, Request
+from gd2raft.core.pool.feature_levels import enabled
+from gd2raft.core.security import invitations
+from gd2raft.core.security.invitations import Invitation, Token
+from gd2raft.core.security.peer_access import ip_addresses
+from gd2raft.rest import schemas
+from gd2raft.rest.call import Call
+from gd2raft.rest.reply import Reply
+from gd2raft.rest.routes import Routes
+from gd2raft.rest.v1 import accounts
+from gd2raft.rest.v1.events import record_event
+
+ROUTES = Routes()
+
+
+class Invite(Request, frozen=True, kw_only=True):
+    """`host`: HOST or HOST:PORT by which the pool and its clients will know the machine; without
+    one, the address that it comes from. `replace`: a lost peer whose place and bricks it takes;
+    `force`: bricks that are gone are made anew.
+    """
+
+    host: str = ""
+    replace: str = ""
+    force: bool = False
+
+
+class Join(Request, frozen=True, kw_only=True):
+    token: str
+
+
+class TokenInfo(schemas.Shape, frozen=True, kw_only=True):
+    """`token`: secret until it was used. `until`: epoch seconds. `addresses`: of peers that it names.
+
+    `authority`: fingerprint (SHA-256) of the public key of the pool's certificate authority.
+    """
+
+    token: str
+    until: float
+    addresses: list[str]
+    authority: str
+
+
+@ROUTES.add(
+    "POST /v1/cluster/invitations",
+    "cluster-invite",
+    TokenInfo,
+    status=201,
+    request=Invite,
+    errors=(400, 403, 404, 409, 503),
+    role="admin",
+)
+async def invite(call: Call) -> Reply:
+    """A token with which one new machine can join the pool within an hour.
+
+    Written as a record: a command's request may be kept and shown.
+    """
+    accounts.check_private(call)
+    request = await call.parsed(Invite)
+    if request.host:
+        check_host(request.host)
+    view, now = call.view(), time.time()
+    if not enabled(view, "replace-tokens" if request.replace else "join-tokens"):
+        raise Refused(
+            "a peer of this pool has a daemon that knows no such tokens",
+            hint="gd2 cluster upgrade shows what is waited for; gd2 peer probe and replace go on working",
+            code="old-peer",
+        )
+    lost = lookup.peer(view, request.replace).id if request.replace else ""
+    for key, revision in invitations.over(view, now):
+        await call.api.keep(key, None, revision)
+    addresses = _addresses(view, call)
+    token = Token(
+        secrets.token_bytes(invitations.SECRET_BYTES),
+        bytes.fromhex(call.api.authority()),
+        addresses,
+    )
+    until = now + invitations.VALID_S
+    invitation = Invitation(
+        secret=token.secret.hex(),
+        until=until,
+        host=request.host,
+        replaces=lost,
+        force=request.force,
+        user=call.user,
+    )
+    name = invitations.id_of(token.secret).hex()
+    await call.api.keep(invitations.key_of(name), invitation, revision=0)
+    await record_event(call, "PEER_INVITE", {"host": request.host, "replaces": request.replace})
+    info = TokenInfo(
+        token=token.word(),
+        until=until,
+        addresses=list(addresses),
+        authority=call.api.authority(),
+    )
+    return Reply(status=201, body=info, headers={"Location": f"{call.raw_path}/{name}"})
+
+
+def _addresses(view: model.View, call: Call) -> tuple[str, ...]:
+    """Of this peer first, since it is there, and of others that are online. If this one goes by a
+    name, its IP addresses come last: the new machine may not know the name.
+    """
+    online = call.api.online().keys() - {call.api.peer_id}
+    asked = (call.api.peer_id, *itertools.islice(sorted(online), invitations.ADDRESSES_MAX - 1))
+    found = [peer.addresses[0] for peer in map(view.peer, asked) if peer is not None]
+    own = view.peer(call.api.peer_id)
+    if own is not None and ip_address(host_of(own.addresses[0])) is None:
+        ips = sorted(ip_addresses(own), key=lambda ip: ":" in ip)[: invitations.ADDRESSES_MAX]
+        found += [join_address(ip, port_of(own.addresses[0])) for ip in ips]
+    return tuple(found)
+
+
+@ROUTES.add(
+    "POST /v1/cluster/join",
+    "cluster-join",
+    schemas.PeerInfo,
+    request=Join,
+    errors=(400, 409, 500, 504),
+    command="cluster-join",
+    role="admin",
+)
+async def join(call: Call) -> Reply:
+    """Asked of a new machine: join the pool that made the token."""
+    request = await call.parsed(Join)
+    await call.api.join(request.token)
+    joined = call.view().peer(call.api.peer_id)
+    assert joined is not None, "it has seen itself in the pool"
+    return Reply(body=schemas.peer_info(joined, call.api.online()))

@@ -1,0 +1,221 @@
+"""What can be read: peers, volumes, bricks, options, the state of the cluster.
+
+From this peer's own state; nothing is changed.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from typing import Any
+
+from gd2raft.commands import lookup
+from gd2raft.core import model
+from gd2raft.rest import schemas
+from gd2raft.rest.call import Call
+from gd2raft.rest.command_routes import modified
+from gd2raft.rest.pages import from_cursor, paged, wants_page
+from gd2raft.rest.reply import Reply
+from gd2raft.rest.routes import KEY, ONLINE, PAGED, READ, VALUE, Routes
+from gd2raft.rest.v1 import options, transactions
+
+ROUTES = Routes(parameters=READ)
+
+
+@ROUTES.add(
+    "GET /v1/peers", "peer-list", list[schemas.PeerInfo], parameters=(*PAGED, KEY, VALUE, ONLINE)
+)
+async def list_peers(call: Call) -> Reply:
+    """The peers of the pool."""
+    view, online = call.view(), call.api.online()
+    online_only = call.truth("online")
+    peers = (
+        p
+        for p in from_cursor(call, model.PEERS, view.peer)
+        if online_only in (None, p.id in online) and wanted(call, schemas.peer_metadata(p))
+    )
+    page, headers = paged(call, peers, lambda p: p.id)
+    return Reply(body=[schemas.peer_info(p, online) for p in page], headers=headers)
+
+
+@ROUTES.add("GET /v1/peers/{peer}", "peer-get", schemas.PeerInfo, etag=True, errors=(404,))
+async def get_peer(call: Call) -> Reply:
+    """A peer, by id, name or address."""
+    view = call.view()
+    peer = lookup.peer(view, call.fields["peer"])
+    return Reply(
+        body=schemas.peer_info(peer, call.api.online()), headers=etag(view, model.peer_key(peer.id))
+    )
+
+
+@ROUTES.add(
+    "GET /v1/volumes",
+    "volume-list",
+    list[schemas.VolumeInfo],
+    parameters=(*PAGED, KEY, VALUE),
+    scope="any",
+)
+async def list_volumes(call: Call) -> Reply:
+    """All volumes."""
+    view = call.view()
+    own = (v for v in from_cursor(call, model.VOLUMES, view.volume) if call.access.sees(v.id))
+    volumes = (v for v in own if wanted(call, v.metadata))
+    page, headers = paged(call, volumes, lambda v: v.name)
+    infos = [schemas.volume_info(view, v) for v in page]
+    return Reply(body=infos, headers=headers)
+
+
+@ROUTES.add("GET /v1/volumes/{volume}", "volume-get", schemas.VolumeInfo, etag=True, errors=(404,))
+async def get_volume(call: Call) -> Reply:
+    """A volume, by name or id."""
+    view = call.view()
+    volume = lookup.volume(view, call.fields["volume"])
+    return Reply(
+        body=schemas.volume_info(view, volume),
+        headers=etag(view, model.volume_key(volume.name)),
+    )
+
+
+@ROUTES.add(
+    "GET /v1/volumes/{volume}/bricks", "volume-bricks", list[schemas.BrickStatus], errors=(404,)
+)
+async def get_bricks(call: Call) -> Reply:
+    """State of a volume's bricks, asked of their peers."""
+    view = call.view()
+    volume = lookup.volume(view, call.fields["volume"])
+    hosts = schemas.hosts_of_volume(view, volume)
+    facts = await call.api.brick_facts(volume)
+    return Reply(
+        body=[schemas.brick_status(volume, b, hosts, facts.get(b.id)) for b in volume.bricks()]
+    )
+
+
+@ROUTES.add(
+    "GET /v1/volumes/{volume}/status", "volume-status", schemas.VolumeStatus, errors=(400, 404)
+)
+async def get_status(call: Call) -> Reply:
+    """Whether a volume serves, and its size."""
+    view = call.view()
+    volume = lookup.started_volume(view, call.fields["volume"])
+    info = schemas.volume_info(view, volume)
+    facts = await call.api.brick_facts(volume)
+    size = call.api.volume_size(volume, facts)
+    return Reply(
+        body=schemas.VolumeStatus(info=info, online=schemas.serves(volume, facts), size=size)
+    )
+
+
+@ROUTES.add(
+    "GET /v1/volumes/{volume}/description", "volume-description", dict[str, Any], errors=(404,)
+)
+async def get_description(call: Call) -> Reply:
+    """VOLUME.json for `gd2volgen render`: what this peer's volfiles are made from (credentials are
+    hidden).
+    """
+    volume = lookup.volume(call.view(), call.fields["volume"])
+    return Reply(body=dict(call.api.describe(volume)))
+
+
+@ROUTES.add(
+    "GET /v1/volumes/{volume}/options", "volume-options", list[schemas.OptionInfo], errors=(404,)
+)
+async def get_options(call: Call) -> Reply:
+    """Options of a volume, with defaults."""
+    volume = lookup.volume(call.view(), call.fields["volume"])
+    version = lookup.op_version(call.view())
+    return Reply(body=options.volume_options(call.api.option_table, volume, version))
+
+
+@ROUTES.add(
+    "GET /v1/volumes/{volume}/options/{option}", "volume-option", schemas.OptionInfo, errors=(404,)
+)
+async def get_option(call: Call) -> Reply:
+    """One option of a volume."""
+    volume = lookup.volume(call.view(), call.fields["volume"])
+    version, name = lookup.op_version(call.view()), call.fields["option"]
+    return Reply(body=options.volume_option(call.api.option_table, volume, version, name))
+
+
+@ROUTES.add("GET /v1/options", "option-help", list[schemas.OptionHelp], scope="any")
+async def get_option_help(call: Call) -> Reply:
+    """All options that can be set, with what they do."""
+    return Reply(body=options.option_help(call.api.option_table))
+
+
+@ROUTES.add("GET /v1/volumes/options-group", "option-groups", list[schemas.OptionGroupInfo])
+async def list_option_groups(call: Call) -> Reply:
+    """Groups of options that a volume can be given at once.
+
+    What a volume gets by a name: a file of the machine before what GlusterFS brings.
+    """
+    groups = {**call.api.option_table.groups, **await call.api.option_group_files()}
+    builtin = [schemas.option_group(name, found, builtin=True) for name, found in groups.items()]
+    stored = [
+        (key.removeprefix(model.OPTION_GROUPS), model.load(key, item.value, model.OptionGroup))
+        for key, item in call.view().reader.list(model.OPTION_GROUPS)
+    ]
+    return Reply(
+        body=[
+            *builtin,
+            *(
+                schemas.option_group(name, g.options, g.description)
+                for name, g in stored
+                if name not in groups
+            ),
+        ]
+    )
+
+
+@ROUTES.add("GET /v1/cluster/options", "cluster-options", list[schemas.GlobalOptionInfo])
+async def get_global_options(call: Call) -> Reply:
+    """Options of the whole pool."""
+    return Reply(body=options.global_options(call.api.option_table, call.view()))
+
+
+@ROUTES.add("GET /v1/cluster/status", "cluster-status", schemas.ClusterStatus, parameters=PAGED)
+async def get_cluster_status(call: Call) -> Reply:
+    """Voters, leader, quorum: as this peer sees it."""
+    full, notices = await asyncio.gather(call.api.full_disks(), call.api.notices())
+    status = {**call.api.cluster_status(), "notices": notices}
+    page, headers = paged(call, status.get("peers", []), lambda peer: peer["id"])
+    status["peers"] = [{**peer, "disk-full": peer["id"] in full} for peer in page]
+    if wants_page(call):
+        status["learners"] = sorted({peer["id"] for peer in page} & {*status["learners"]})
+    return Reply(body=status, headers=headers)
+
+
+@ROUTES.add("GET /v1/cluster/voters", "cluster-voters-get", schemas.VotersInfo)
+async def get_voters(call: Call) -> Reply:
+    """How many peers shall vote, and who does."""
+    return Reply(body=schemas.voters_info(call.view(), call.api.cluster_status()))
+
+
+@ROUTES.add(
+    "GET /v1/transactions", "transaction-list", list[transactions.TransactionInfo], parameters=PAGED
+)
+async def list_transactions(call: Call) -> Reply:
+    """Commands that haven't ended, or whose undo some peer still has to do."""
+    page, headers = paged(call, transactions.all_transactions(call.view()), lambda t: t.id)
+    return Reply(body=page, headers=headers)
+
+
+@ROUTES.add(
+    "GET /v1/transactions/{transaction}",
+    "transaction-get",
+    transactions.TransactionInfo,
+    errors=(404,),
+)
+async def get_transaction(call: Call) -> Reply:
+    """A command: whether and how it ended."""
+    return Reply(body=transactions.one_transaction(call.view(), call.fields["transaction"]))
+
+
+def wanted(call: Call, metadata: dict[str, str]) -> bool:
+    """Filters of GlusterD2: ?key=, ?value=, or both of one entry."""
+    key, value = call.query.get("key"), call.query.get("value")
+    if key is not None:
+        return key in metadata and value in (None, metadata[key])
+    return value is None or value in metadata.values()
+
+
+def etag(view: model.View, key: str) -> dict[str, str]:
+    return {"ETag": f'"{modified(view, key)}"'}

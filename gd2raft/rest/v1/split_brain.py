@@ -1,0 +1,117 @@
+"""Settling a split-brain over REST: which copy of a file is right. Nothing here changes the state."""
+
+from __future__ import annotations
+
+import msgspec
+
+from gd2raft.core import model
+from gd2raft.core.plan import Failed, Refused, Request
+from gd2raft.rest import schemas
+from gd2raft.rest.asks import ask
+from gd2raft.rest.call import Call
+from gd2raft.rest.reply import Reply
+from gd2raft.rest.routes import TIMEOUT, Routes
+from gd2raft.rest.v1.diagnostics import one_of
+from gd2raft.rest.v1.self_heal import COUNT_S, glfsheal, healable
+
+SETTLES = ("bigger-file", "latest-mtime", "source-brick")
+ROUTES = Routes()
+
+
+class SplitBrainRequest(Request, frozen=True, kw_only=True):
+    """`filename`: path in the volume, or `gfid:...`.
+
+    `hostname`, `brickname`: of the brick to take it from (source-brick).
+    """
+
+    volume: str
+    operation: str
+    filename: str = ""
+    hostname: str = ""
+    brickname: str = ""
+
+
+class Settled(schemas.Shape, frozen=True, kw_only=True):
+    message: str
+
+
+@ROUTES.add(
+    "POST /v1/volumes/{volume}/split-brain/{operation}",
+    "split-brain",
+    Settled,
+    role="operator",
+    request=SplitBrainRequest,
+    parameters=(TIMEOUT,),
+    not_in_body=("volume", "operation"),
+    path_values={"operation": SETTLES},
+    errors=(400, 404, 500),
+)
+async def settle(call: Call) -> Reply:
+    """Settle a split-brain: bigger-file, latest-mtime or source-brick."""
+    request = await call.parsed(SplitBrainRequest)
+    volume = healable(call)
+    if volume.kind != "replicate":
+        raise Refused("only replicate volumes have split-brain", code="not-replicate")
+    await call.look_up(request.hostname)
+    words = words_of(call, volume, request)
+    newest = await newest_copy(call, volume, request) if words[0] == "latest-mtime" else None
+    found = await glfsheal(call, volume, "heal-settle", {"words": words})
+    if newest is not None and not found["done"] and "No difference in mtime" in found["message"]:
+        found = await glfsheal(
+            call, volume, "heal-settle", {"words": words_of(call, volume, newest)}
+        )
+    if not found["done"]:
+        raise Failed(
+            f"not healed: {found['message'][:1000]}",
+            hint=f"gd2 volume heal {volume.name} info split-brain lists the files; split-brain source-brick PEER:/path FILE says which copy is right",
+            code="not-healed",
+        )
+    return Reply(body=Settled(message=found["message"]))
+
+
+async def newest_copy(
+    call: Call, volume: model.Volume, request: SplitBrainRequest
+) -> SplitBrainRequest | None:
+    """The request with the brick that was written last as its source; None where that isn't sure.
+
+    To be asked before glfsheal runs: its lookup heals the attribute in which features.ctime keeps
+    the times, and then it finds them equal.
+    """
+    answers = await ask(call, volume, "modified", {"file": request.filename}, COUNT_S)
+    times = {i: t for a in answers.values() if not a.error for i, t in a.value.items()}
+    sets = [s for s in volume.subvols if any(b.id in times for b in s.bricks)]
+    copies = [b for s in sets for b in s.bricks if b.type is not model.BrickType.ARBITER]
+    if len(sets) != 1 or any(b.id not in times for b in copies):
+        return None
+    *_, second, last = sorted(copies, key=lambda brick: times[brick.id])
+    if times[second.id] == times[last.id]:
+        return None
+    return msgspec.structs.replace(
+        request, operation="source-brick", hostname=last.peer_id, brickname=last.path
+    )
+
+
+def words_of(call: Call, volume: model.Volume, request: SplitBrainRequest) -> list[str]:
+    """glfsheal's words. Raises Refused."""
+    if request.operation in SETTLES[:2]:
+        if not request.filename:
+            raise Refused(
+                f"{request.operation} needs a file name",
+                hint="its path in the volume, or gfid:...",
+                code="bad-request",
+            )
+        return [request.operation, request.filename]
+    one_of("split-brain", request.operation, SETTLES)
+    peer = call.view().find_owner(request.hostname)
+    for brick in volume.bricks():
+        if peer is not None and (brick.peer_id, brick.path) == (peer.id, request.brickname):
+            return [
+                "source-brick",
+                f"{call.view().brick_host(brick)}:{brick.path}",
+                *([request.filename] if request.filename else []),
+            ]
+    raise Refused(
+        f"{request.hostname}:{request.brickname} is not a brick of volume {volume.name}",
+        hint=f"gd2 volume info {volume.name}",
+        code="no-such-brick",
+    )

@@ -1,0 +1,121 @@
+"""What the server says of itself: version, ping, list of routes, state dump, metrics, OpenAPI."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable
+from typing import Any
+
+import msgspec
+
+from gd2raft.core import model
+from gd2raft.core.monitoring.exposition import TEXT_TYPE
+from gd2raft.rest import schemas
+from gd2raft.rest.call import Call
+from gd2raft.rest.metrics import Metrics
+from gd2raft.rest.openapi import openapi
+from gd2raft.rest.reply import Reply
+from gd2raft.rest.routes import Endpoint, Routes
+from gd2raft.rest.v1.watch import Watches
+from gd2raft.tasks import loop_time
+
+KINDS = (
+    model.CLUSTER,
+    model.PEERS,
+    model.VOLUMES,
+    model.BRICKS,
+    "options/",
+    model.LOCKS,
+    model.TRANSACTIONS,
+    model.RESULTS,
+)
+ROUTES = Routes()
+
+
+class System:
+    """`endpoints`: all of the server's, asked when they are needed."""
+
+    def __init__(
+        self,
+        endpoints: Callable[[], tuple[Endpoint, ...]],
+        metrics: Metrics,
+        watches: Watches,
+    ) -> None:
+        self._endpoints = endpoints
+        self._metrics = metrics
+        self._watches = watches
+        self._openapi: bytes = b""
+        self._started = loop_time()
+
+    @ROUTES.add("GET /version", "version", schemas.VersionInfo, scope="any")
+    async def version(self, call: Call) -> Reply:
+        """Versions of daemon and API."""
+        return Reply(body=schemas.VersionInfo(glusterd_version=call.api.version))
+
+    @ROUTES.add("GET /ping", "ping", schemas.Pong, public=True)
+    async def ping(self, call: Call) -> Reply:
+        """Whether the daemon answers."""
+        return Reply(body=schemas.Pong())
+
+    @ROUTES.add("GET /endpoints", "endpoints", list[schemas.EndpointInfo], public=True)
+    async def list_endpoints(self, call: Call) -> Reply:
+        """All routes."""
+        return Reply(
+            body=[
+                schemas.EndpointInfo(
+                    name=e.name,
+                    methods=[e.method],
+                    path=e.path,
+                    request_type=type_name(e.request),
+                    response_type=type_name(e.reply),
+                )
+                for e in self._endpoints()
+            ]
+        )
+
+    @ROUTES.add("GET /statedump", "statedump", schemas.Statedump)
+    async def statedump(self, call: Call) -> Reply:
+        """What this daemon holds, in numbers."""
+        reader = call.view().reader
+        counts = Counter({prefix.rstrip("/"): len(reader.list(prefix)) for prefix in KINDS})
+        return Reply(
+            body=schemas.Statedump(
+                peer_id=call.api.peer_id,
+                cluster_id=call.api.cluster_id(),
+                version=call.api.version,
+                revision=call.revision,
+                uptime_s=int(loop_time() - self._started),
+                connections=self._metrics.connections(),
+                watches=self._watches.open,
+                keys=dict(counts),
+                cluster=dict(call.api.cluster_status()),
+            )
+        )
+
+    @ROUTES.add("GET /metrics", "metrics", public=True, media=TEXT_TYPE)
+    async def metrics(self, call: Call) -> Reply:
+        """Counters for Prometheus."""
+        return Reply(
+            body=self._metrics.steady() + self._metrics.counters(),
+            content_type=TEXT_TYPE,
+        )
+
+    @ROUTES.add("GET /openapi.json", "openapi", dict[str, Any], scope="any")
+    async def openapi(self, call: Call) -> Reply:
+        """This description."""
+        self._openapi = self._openapi or msgspec.json.encode(
+            openapi(self._endpoints(), call.api.version)
+        )
+        return Reply(body=self._openapi)
+
+
+def type_name(type_: Any) -> str:
+    """
+    >>> type_name(list[schemas.PeerInfo]), type_name(None)
+    ('[PeerInfo]', '')
+    """
+    if type_ is None:
+        return ""
+    if getattr(type_, "__origin__", None) is list:
+        return f"[{type_name(type_.__args__[0])}]"
+    return str(getattr(type_, "__name__", type_))

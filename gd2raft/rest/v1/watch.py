@@ -1,0 +1,219 @@
+"""GET /v1/watch: changes as server-sent events.
+
+Every change is `event: put` or `event: delete` with JSON: {"revision", "kind", "name", "value"};
+`value` has the shape that a GET gives. `id:` stands at the last change of a revision, so that a
+client that comes back with Last-Event-ID misses nothing. Only what has a shape here is shown: kinds
+of keys that this file doesn't know (transactions carry secrets) never get out.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Sequence
+from typing import Any
+
+import msgspec
+
+from gd2raft.core import model
+from gd2raft.core.kv import Event
+from gd2raft.core.plan import CommandError, Refused
+from gd2raft.rest import auth, schemas
+from gd2raft.rest.backend import Watch
+from gd2raft.rest.call import Call
+from gd2raft.rest.reply import Internal, Reply, Sink, error_body
+from gd2raft.rest.routes import READ, REVISION_MAX, Parameter, Routes
+from gd2raft.rest.ui import sessions
+from gd2raft.rest.v1 import accounts
+from gd2raft.tasks import cancel_tasks, loop_time
+
+STREAM_TYPE = "text/event-stream; charset=utf-8"
+Show = Callable[[Sequence[Event]], bytes]
+"""Changes as server-sent events; nothing for those that the client doesn't see."""
+PREFIXES = (model.CLUSTER, model.PEERS, model.VOLUMES, model.BRICKS, "options/", model.LOCKS)
+PREFIX = Parameter(
+    "prefix",
+    "Only what is stored under this: volumes/, peers/, bricks/, options/, locks/, cluster.",
+)
+FROM_REVISION = Parameter(
+    "from-revision",
+    "Changes after this revision; a Last-Event-ID header goes before it. Default: from now on.",
+    "integer",
+)
+ROUTES = Routes()
+
+
+class WatchReply(schemas.Shape, frozen=True, kw_only=True):
+    """Data of an event.
+
+    `kind`: volume, peer, brick, options, lock, cluster. `value`: None when it was deleted.
+    """
+
+    revision: int
+    kind: str
+    name: str
+    value: Any = None
+
+
+class Watches:
+    """The watches that are open, and the way to end them all."""
+
+    def __init__(self) -> None:
+        self.open = 0
+        self._ended = asyncio.Event()
+
+    def end(self) -> None:
+        self._ended.set()
+
+    @ROUTES.add(
+        "GET /v1/watch",
+        "watch",
+        media=STREAM_TYPE,
+        errors=(400, 410, 429),
+        parameters=(*READ, PREFIX, FROM_REVISION),
+    )
+    async def watch(self, call: Call) -> Reply:
+        """Changes as server-sent events."""
+        prefix = call.query.get("prefix", "")
+        if not any(known.startswith(prefix) or prefix.startswith(known) for known in PREFIXES):
+            raise Refused(
+                f"there is nothing to watch under {prefix[:100]!r}",
+                hint="possible: " + ", ".join(PREFIXES),
+                code="bad-parameter",
+            )
+        start = await _start(call)
+        # so that a client that saw nothing yet can come back too
+        begin = f"id: {start}\n\n".encode()
+        return self.stream(call, prefix, start, begin, lambda batch: encode_batch(call, batch))
+
+    def stream(self, call: Call, prefix: str, start: int, begin: bytes, show: Show) -> Reply:
+        """First `begin`, then what `show` makes of the changes under the prefix after the revision
+        `start`.
+        """
+        if call.method == "HEAD":
+            return Reply(body=b"", content_type=STREAM_TYPE)
+        if self.open >= call.limits.watches_max:
+            raise Refused(
+                f"{self.open} watches are open here, no more are possible",
+                hint="ask another peer",
+                code="too-many-watches",
+                http=429,
+            )
+        watch = call.api.watch(prefix, start)
+        self.open += 1
+
+        async def stream(sink: Sink) -> None:
+            try:
+                await sink.write(begin)
+                await self._stream(call, watch, sink, show)
+            finally:
+                self.open -= 1
+                watch.close()
+
+        return Reply(content_type=STREAM_TYPE, stream=stream, close=True)
+
+    async def _stream(self, call: Call, watch: Watch, sink: Sink, show: Show) -> None:
+        ended = asyncio.ensure_future(self._ended.wait())
+        gone = asyncio.ensure_future(sink.gone.wait())
+        following = asyncio.ensure_future(watch.__anext__())
+        end_at = call.received + call.limits.watch_s_max
+        try:
+            while loop_time() < end_at and not (ended.done() or gone.done()):
+                await asyncio.wait(
+                    {following, ended, gone},
+                    timeout=call.limits.heartbeat_s,
+                    return_when=asyncio.FIRST_COMPLETED,
+                )
+                if call.token_key is not None:
+                    accounts.check_not_revoked(call)
+                elif call.user != auth.ANYBODY:
+                    sessions.authenticate(call)  # a dashboard's stream ends with its session
+                if not following.done():
+                    if not (ended.done() or gone.done()):
+                        await sink.write(b": still here\n\n")
+                    continue
+                batch = following.result()
+                if text := show(batch):
+                    await sink.write(text)
+                following = asyncio.ensure_future(watch.__anext__())
+        except StopAsyncIteration:
+            pass
+        except (CommandError, model.BadRecord) as error:
+            told = error if isinstance(error, CommandError) else Internal(str(error))
+            await sink.write(
+                _event("error", msgspec.json.encode(error_body(told, call.request_id)))
+            )
+        finally:
+            await cancel_tasks(ended, gone, following)
+
+
+async def _start(call: Call) -> int:
+    """The revision after which the watch begins."""
+    text = call.headers.get("Last-Event-ID") or call.query.get("from-revision")
+    if text is None:
+        return call.api.revision()
+    revision = call.number("from-revision", text, 0, REVISION_MAX)
+    await call.reach(revision)
+    return revision
+
+
+def encode_batch(call: Call, batch: Sequence[Event]) -> bytes:
+    parts = []
+    for index, event in enumerate(batch):
+        shown = show(call, event)
+        last = index + 1 == len(batch) or batch[index + 1].revision != event.revision
+        if shown is not None:
+            parts.append(
+                _event(
+                    "delete" if event.value is None else "put",
+                    msgspec.json.encode(shown),
+                    event.revision if last else None,
+                )
+            )
+        elif last and parts:
+            parts.append(f"id: {event.revision}\n\n".encode())
+    return b"".join(parts)
+
+
+def _event(kind: str, data: bytes, identity: int | None = None) -> bytes:
+    head = "" if identity is None else f"id: {identity}\n"
+    return f"{head}event: {kind}\ndata: ".encode() + data + b"\n\n"
+
+
+def show(call: Call, event: Event) -> WatchReply | None:
+    """The event as clients may see it, None when it isn't for them."""
+    for prefix, (kind, type_, shape) in _KINDS.items():
+        if event.key.startswith(prefix) and (prefix.endswith("/") or event.key == prefix):
+            name = event.key[len(prefix) :]
+            if kind == "brick" and "/" not in name:
+                return None  # the guard key of a peer's bricks
+            return WatchReply(
+                revision=event.revision,
+                kind=kind,
+                name=name,
+                value=None
+                if event.value is None
+                else shape(call, model.load(event.key, event.value, type_)),
+            )
+    return None
+
+
+def _volume(call: Call, volume: model.Volume) -> Any:
+    return schemas.volume_info(call.api.view(), volume)
+
+
+def _peer(call: Call, peer: model.Peer) -> Any:
+    return schemas.peer_info(peer, call.api.online())
+
+
+def _plain(call: Call, record: model.Record) -> Any:
+    return {name.replace("_", "-"): value for name, value in msgspec.to_builtins(record).items()}
+
+
+_KINDS: dict[str, tuple[str, type[model.Record], Callable[[Call, Any], Any]]] = {
+    model.VOLUMES: ("volume", model.Volume, _volume),
+    model.PEERS: ("peer", model.Peer, _peer),
+    model.BRICKS: ("brick", model.BrickClaim, _plain),
+    model.GLOBAL_OPTIONS: ("options", model.GlobalOptions, _plain),
+    model.LOCKS: ("lock", model.Lock, _plain),
+    model.CLUSTER: ("cluster", model.Cluster, _plain),
+}

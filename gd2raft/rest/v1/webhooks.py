@@ -1,0 +1,129 @@
+"""Webhooks over REST, and how an event is sent to one. (They are added and removed by commands.)"""
+
+from __future__ import annotations
+
+import time
+import uuid
+from datetime import UTC, datetime
+from typing import Any
+
+import aiohttp
+import jwt
+import msgspec
+
+from gd2raft.commands.webhook_add import WebhookAdd
+from gd2raft.core.events import Event, Listed, Place
+from gd2raft.core.monitoring import health_checks, webhooks
+from gd2raft.core.monitoring.webhooks import Webhook, body_of
+from gd2raft.core.plan import Failed
+from gd2raft.rest.call import Call
+from gd2raft.rest.reply import Reply
+from gd2raft.rest.routes import READ, Routes
+
+SEND_S = 10.0
+TOKEN_S = 60
+TEST = "TEST"
+"""Name of the event that a test sends, as gluster-eventsapi has it."""
+ROUTES = Routes()
+
+
+class NotTaken(Exception):
+    """A receiver didn't take an event; the text says why."""
+
+
+def load_client() -> type[aiohttp.ClientSession]:
+    """Takes 0.1 s the first time: a daemon starts without it (daemon/lean_imports.py)."""
+    return aiohttp.ClientSession
+
+
+class Sender:
+    """To one receiver: `async with Sender(webhook) as sender`."""
+
+    def __init__(self, webhook: Webhook) -> None:
+        self._webhook = webhook
+
+    async def __aenter__(self) -> Sender:
+        self._session = load_client()(timeout=aiohttp.ClientTimeout(total=SEND_S))
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self._session.close()
+
+    async def send(self, message: dict[str, Any]) -> None:
+        """Raises NotTaken."""
+        headers = {"Content-Type": "application/json", "X-Gluster-Event-Id": str(message["id"])}
+        if token := token_for(self._webhook, message):
+            headers["Authorization"] = f"Bearer {token}"
+        data, url = msgspec.json.encode(for_glusterd2(message), order="sorted"), self._webhook.url
+        try:
+            async with self._session.post(
+                url, data=data, headers=headers, allow_redirects=False
+            ) as response:
+                if not 200 <= response.status < 300:
+                    raise NotTaken(f"it answered HTTP {response.status}")
+        except TimeoutError:
+            raise NotTaken(f"no answer within {SEND_S:g} s") from None
+        except (aiohttp.ClientError, OSError, ValueError) as error:
+            raise NotTaken(str(error) or type(error).__name__) from None
+
+
+def for_glusterd2(message: dict[str, Any]) -> dict[str, Any]:
+    """With the same under the names that receivers written for GlusterD2 read."""
+    return message | {
+        "name": message["event"],
+        "data": message["message"],
+        "origin": message["nodeid"],
+        "timestamp": datetime.fromtimestamp(message["ts"], UTC),
+    }
+
+
+def token_for(webhook: Webhook, message: dict[str, Any]) -> str:
+    """As glustereventsd signs it."""
+    if not webhook.secret:
+        return webhook.token
+    claims = {
+        "iss": "gluster",
+        "sub": message["event"],
+        "iat": message["ts"],
+        "exp": int(time.time()) + TOKEN_S,
+    }
+    return jwt.encode(claims, webhook.secret, algorithm="HS256")
+
+
+@ROUTES.add("GET /v1/events/webhook", "webhook-list", list[str], role="admin", parameters=READ)
+async def list_webhooks(call: Call) -> Reply:
+    """URLs that events are sent to."""
+    return Reply(
+        body=[hook.webhook.url for hook in webhooks.hooks(call.view())],
+        warnings=[found.what for found in health_checks.of_webhooks(call.view())],
+    )
+
+
+@ROUTES.add(
+    "POST /v1/events/webhook/test",
+    "webhook-test",
+    role="admin",
+    request=WebhookAdd,
+    errors=(400, 500),
+)
+async def test_webhook(call: Call) -> Reply:
+    """Send a test event to a URL, from this peer.
+
+    Sent by this peer; the leader sends the others.
+    """
+    request = await call.parsed(WebhookAdd)
+    request.check_body()
+    webhook = Webhook(url=request.url, token=request.token, secret=request.secret)
+    event = Event(name=TEST, at=time.time(), peer_id=call.api.peer_id)
+    # Not with the pool's id: a receiver would drop this revision's real event as a duplicate.
+    message = body_of(uuid.uuid4().hex, Listed(Place(call.api.revision()), event))
+    async with Sender(webhook) as sender:
+        try:
+            await sender.send(message)
+        except NotTaken as error:
+            raise Failed(
+                f"{request.url} did not take an event: {error}",
+                hint="can this peer reach it, and does it answer a POST with 200?",
+                code="not-taken",
+            ) from None
+    return Reply()
