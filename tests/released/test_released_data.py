@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import hashlib
 import json
 import sys
@@ -14,15 +15,18 @@ from releases import HERE, RELEASES, Release
 
 from gd2raft.core import events, kv, model, quotas, users
 from gd2raft.core.monitoring import conditions, mutes
+from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.core.security import invitations, secret_rotation, volume_authority
 from gd2raft.core.storage import devices
 from gd2raft.core.transactions import transaction
 from gd2raft.core.volumes import jobs
 from gd2raft.peers import identity
 from gd2raft.store.raft import wal
+from gd2raft.store.raft.disk import RealDisk
 from gd2raft.store.raft.errors import StorageError
 from gd2raft.store.raft.log import Config, HardState, Log
 from gd2raft.store.raft.offline_log import Salvaged, read_file, read_folder
+from gd2raft.store.raft.raft_store import Links, RaftStore
 from gd2raft.store.raft.storage import WAL
 
 sys.path.insert(0, str(HERE.parent / "rest"))
@@ -85,6 +89,31 @@ def test_every_record_of_a_release_is_read_and_written_again_as_it_was(
             assert type_ is not None, f"nothing reads {key} any more"
             record = model.load(key, item.value, type_)
             assert json.loads(model.dump(record, item.value)) == json.loads(item.value), key
+
+
+@pytest.mark.parametrize("release", RELEASES, ids=str)
+def test_the_log_of_a_release_holds_the_same_state_after_its_format_is_raised(
+    release: Release, tmp_path: Path
+) -> None:
+    async def raise_format(folder: Path, peer_id: str) -> None:
+        async def unreachable(peer: str, request: bytes, timeout_s: float) -> bytes:
+            raise ConnectionRefusedError(peer)
+
+        links = Links(lambda peer, message: None, unreachable, unreachable)
+        store = await RaftStore.open(peer_id, RealDisk(folder), links, expect=True)
+        store.raise_format(FEATURE_LEVEL)
+        await store.close()
+
+    for who, before in opened(release, tmp_path):
+        (folder,) = (
+            path.parent
+            for path in tmp_path.glob(f"*/state/raft/{who.pool_id}/{WAL}")
+            if (found := identity.load(path.parents[2])) and found.peer_id == who.peer_id
+        )
+        asyncio.run(raise_format(folder, who.peer_id))
+        header = wal.recover(WAL, (folder / WAL).read_bytes(), who.peer_id)[1]
+        assert header.format == FEATURE_LEVEL
+        assert read_folder(folder, who.peer_id) == before
 
 
 @pytest.mark.parametrize("release", RELEASES, ids=str)

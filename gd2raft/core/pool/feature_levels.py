@@ -33,7 +33,7 @@ from gd2raft.core import model
 from gd2raft.core.plan import Refused
 from gd2raft.core.wording import counted
 
-LEVELS: Mapping[int, str] = {1: "0.1.0", 2: "0.2.0", 3: "0.3.0"}
+LEVELS: Mapping[int, str] = {1: "0.1.0", 2: "0.2.0", 3: "0.3.0", 4: "0.6.0"}
 """The first release of each level."""
 
 FEATURE_LEVEL = max(LEVELS)
@@ -101,8 +101,8 @@ def require(view: model.View, feature: Feature, refusal: str) -> None:
 def marks(version: str) -> tuple[str, str]:
     """What this daemon adds to the names of its steps.
 
-    >>> marks("0.3.0")
-    ('feature-level=3', 'version=0.3.0')
+    >>> marks("0.6.0")
+    ('feature-level=4', 'version=0.6.0')
     """
     return f"{_LEVEL}{FEATURE_LEVEL}", f"{_VERSION}{version}"
 
