@@ -12,11 +12,11 @@ from types import FrameType
 
 BENCHMARKS = {
     "commands": (
-        "bench.commands",
+        "bench.commands.run",
         "the commands that both have, against the real glusterd: where do we lose?",
     ),
     "volfiles": (
-        "bench.volfiles",
+        "bench.volfiles.run",
         "random volumes, options and commands: volume info and volfiles equal to the real glusterd's",
     ),
     "options": (
@@ -24,38 +24,47 @@ BENCHMARKS = {
         "values of every option: does the real glusterd take the same, and can a volume be used with them?",
     ),
     "sim": (
-        "bench.sim",
+        "bench.simulation.sim",
         "the store on a simulated clock, network and disk: thousands of lives, and bugs planted to be found",
     ),
     "peers": (
-        "bench.peers",
+        "bench.peers.run",
         "a pool of many real daemons: forming, cost of commands, spread, deaths (--glusterd: of the real glusterd)",
     ),
     "observe": (
-        "bench.observe",
+        "bench.observe.run",
         "what an open dashboard and a scrape of every peer every 15 s cost a pool at rest",
     ),
     "tree": (
-        "bench.tree",
+        "bench.simulation.tree",
         "10,000 peers, simulated: how a change and the news of a lost peer go through the tree",
     ),
     "multiplex": (
-        "bench.multiplex",
+        "bench.resources.multiplex",
         "many bricks: a process for each, or one for all of them (the real glusterd can do both)",
     ),
     "takeover": (
-        "bench.takeover",
+        "bench.takeover.run",
         "a cluster of real glusterds goes over to gd2raft and back under clients that write: what differs?",
     ),
     "gluster": (
         "bench.gluster.run",
         "the stock command `gluster` on the real glusterd and on gd2raft: which answers differ?",
     ),
-    "commit": ("bench.commit", "commits of three daemons with fsync, against etcd"),
-    "commit-path": ("bench.commit_path", "where the time of one commit goes"),
-    "growth": ("bench.growth", "real daemons among 10 to 10,000 simulated peers: what grows?"),
-    "volumes": ("bench.many_volumes", "a pool with 5,000 volumes beside one with a single volume"),
-    "footprint": ("bench.footprint", "memory, start and installed size, beside glusterd and etcd"),
+    "commit": ("bench.commit.run", "commits of three daemons with fsync, against etcd"),
+    "commit-path": ("bench.commit.commit_path", "where the time of one commit goes"),
+    "growth": (
+        "bench.peers.growth",
+        "real daemons among 10 to 10,000 simulated peers: what grows?",
+    ),
+    "volumes": (
+        "bench.resources.many_volumes",
+        "a pool with 5,000 volumes beside one with a single volume",
+    ),
+    "footprint": (
+        "bench.resources.footprint",
+        "memory, start and installed size, beside glusterd and etcd",
+    ),
     "life": (
         "bench.life.run",
         "a volume with files is grown, balanced, shrunk and repaired under a writer and kill -9 of daemons",
@@ -87,7 +96,7 @@ def main(arguments: list[str]) -> int:
             file=sys.stderr,
         )
         return 2
-    from bench.sides import NotDone  # here: the list above needs no .venv
+    from bench.rig.sides import NotDone  # here: the list above needs no .venv
 
     signal.signal(signal.SIGTERM, _end)  # so that what a benchmark set up is taken down
     try:

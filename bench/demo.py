@@ -180,7 +180,7 @@ def owner_alive(folder: Path) -> int:
 
 
 def undo_killed() -> list[Path]:
-    """What killed benchmarks had noted to be undone (traces.py); their folders that still exist.
+    """What killed benchmarks had noted to be undone (crowd/traces.py); their folders that still exist.
 
     Another user's are his.
     """

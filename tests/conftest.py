@@ -62,7 +62,7 @@ def pytest_configure(config: pytest.Config) -> None:
     if hasattr(config, "workerinput"):
         os.setsid()
         config.pluginmanager.import_plugin("admission")
-    # The real glusterd runs this Python program dozens of times at each start: bench/namespaces.py.
+    # The real glusterd runs this Python program dozens of times at each start: bench/rig/namespaces.py.
     os.environ.setdefault("GD2_WITHOUT_GSYNCD", "1")
     hypothesis.settings.register_profile(
         "shared cores", deadline=None, suppress_health_check=[hypothesis.HealthCheck.too_slow]

@@ -20,7 +20,7 @@ from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple
 
 from bench.chaos.pool import Daemon, Pool
-from bench.rest_client import Answer, RestClient
+from bench.rig.rest_client import Answer, RestClient
 from tests.store.linearizability import Operation, Recorder
 
 GENERATION_S = 60.0

@@ -15,7 +15,7 @@ from typing import Literal
 
 from bench.chaos.clients import Results, insist
 from bench.chaos.pool import Daemon, Pool
-from bench.rest_client import RestClient
+from bench.rig.rest_client import RestClient
 from gd2raft.core import model
 
 Fate = Literal["there", "absent", "unknown"]

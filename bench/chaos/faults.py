@@ -17,7 +17,7 @@ from typing import NamedTuple
 
 from bench.chaos.network import Link
 from bench.chaos.pool import Daemon, Pool
-from bench.sides import wait_for
+from bench.rig.sides import wait_for
 
 SLOW_S = ((0.0, 0.02), (0.0, 0.1), (0.05, 0.3))
 LOSS_PERCENT = (5, 20, 50)

@@ -24,7 +24,7 @@ import time
 from collections import Counter
 from collections.abc import Sequence
 
-from bench.namespaces import Host, RigError
+from bench.rig.namespaces import Host, RigError
 
 TABLE = "chaos"
 TUNSETIFF, IFF_TUN, IFF_NO_PI = 0x400454CA, 0x0001, 0x1000

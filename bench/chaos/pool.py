@@ -19,11 +19,11 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from bench import ours
 from bench.chaos.network import Network
-from bench.namespaces import Host, Rig, RigError
-from bench.ours import RestFailed
-from bench.sides import NotDone, wait_for
+from bench.rig import ours
+from bench.rig.namespaces import Host, Rig, RigError
+from bench.rig.ours import RestFailed
+from bench.rig.sides import NotDone, wait_for
 
 STATE_MIB = 192
 READY_S = 120.0

@@ -15,8 +15,8 @@ from typing import NamedTuple
 
 from bench.chaos.clients import register_name
 from bench.chaos.pool import Daemon, Pool
-from bench.rest_client import Answer, RestClient
-from bench.sides import NotDone
+from bench.rig.rest_client import Answer, RestClient
+from bench.rig.sides import NotDone
 
 BACK_S = 60.0
 POLL_S = 0.02

@@ -22,7 +22,6 @@ from pathlib import Path
 
 import msgspec
 
-from bench import arguments, report
 from bench.chaos import appends, clients, commands, faults, restarts, tables, verdict
 from bench.chaos.appends import Appender
 from bench.chaos.clients import Client, Results
@@ -30,10 +29,11 @@ from bench.chaos.commands import Commander
 from bench.chaos.pool import Pool, why_not
 from bench.chaos.restarts import Restart
 from bench.chaos.tables import Outcome
-from bench.namespaces import RigError
-from bench.namespaces import why_not as no_rig
-from bench.rest_client import ANSWER_S
-from bench.sides import NotDone
+from bench.common import arguments, report
+from bench.rig.namespaces import RigError
+from bench.rig.namespaces import why_not as no_rig
+from bench.rig.rest_client import ANSWER_S
+from bench.rig.sides import NotDone
 from gd2raft.core.model import prepare_decoding
 
 REST_S = (0.5, 5.0)

@@ -10,8 +10,8 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from bench import report
 from bench.chaos.restarts import Restart
+from bench.common import report
 
 SHOWN_MAX = 10
 ACKNOWLEDGED = ("write done", "cas done", "append done")

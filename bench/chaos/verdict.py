@@ -18,7 +18,7 @@ import msgspec
 
 from bench.chaos.clients import LocalRead, Results, _value_of
 from bench.chaos.pool import Daemon, Pool
-from bench.rest_client import RestClient
+from bench.rig.rest_client import RestClient
 from gd2raft.store.raft.disk import RealDisk
 from gd2raft.store.raft.settings import Settings
 from gd2raft.store.raft.state_machine import StateMachine

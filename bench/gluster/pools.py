@@ -7,10 +7,10 @@ import functools
 from collections.abc import Iterator
 from pathlib import Path
 
-from bench import ours
 from bench.gluster.output import Output
-from bench.namespaces import Host, Process, Rig
-from bench.sides import as_installed, wait_for
+from bench.rig import ours
+from bench.rig.namespaces import Host, Process, Rig
+from bench.rig.sides import as_installed, wait_for
 
 GLUSTERD, GD2RAFT = "glusterd", "gd2raft"
 MACHINES, MEMBERS = 4, 3

@@ -16,11 +16,11 @@ from pathlib import Path
 
 import msgspec
 
-from bench import ours, theirs
 from bench.gluster.output import differences
 from bench.gluster.pools import GD2RAFT, GLUSTERD, machines
 from bench.gluster.scene import SCENES, Played, Step, play, steps
-from bench.namespaces import why_not as no_rig
+from bench.rig import ours, theirs
+from bench.rig.namespaces import why_not as no_rig
 
 RECORDINGS = Path(__file__).parents[2] / ".dev" / "gluster"
 SHOWN_MAX = 12

@@ -24,7 +24,7 @@ import msgspec
 
 from bench.gluster.output import Output
 from bench.gluster.pools import MEMBERS, Machines
-from bench.sides import NotDone
+from bench.rig.sides import NotDone
 
 SCENES = Path(__file__).with_name("scenes")
 WORK_S = 60.0

@@ -12,8 +12,8 @@ import random
 import threading
 from collections.abc import Callable, Sequence
 
-from bench.ours import Peer
-from bench.sides import NotDone, wait_for
+from bench.rig.ours import Peer
+from bench.rig.sides import NotDone, wait_for
 
 AWAY_S = (0.1, 2.0)
 BACK_S = 90.0

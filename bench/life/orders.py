@@ -16,9 +16,9 @@ from collections import Counter
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from bench.ours import Peer
-from bench.rest_client import Answer, RestClient
-from bench.sides import NotDone
+from bench.rig.ours import Peer
+from bench.rig.rest_client import Answer, RestClient
+from bench.rig.sides import NotDone
 
 ANSWER_S = 30.0
 COMMAND_S = 20

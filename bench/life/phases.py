@@ -14,9 +14,9 @@ from typing import Any
 
 from bench.life import files
 from bench.life.orders import Answered, Orders
-from bench.namespaces import Host
-from bench.ours import Peer
-from bench.sides import NotDone, wait_for
+from bench.rig.namespaces import Host
+from bench.rig.ours import Peer
+from bench.rig.sides import NotDone, wait_for
 
 VOLUME = "life"
 PEERS_MIN = 5

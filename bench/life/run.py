@@ -17,16 +17,17 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
-from bench import arguments, ours
+from bench.common import arguments
+from bench.common.proof import proved
 from bench.life import files, phases, tables
 from bench.life.files import Ledger, Writer
 from bench.life.killer import Killer
 from bench.life.orders import Orders
 from bench.life.phases import Volume
 from bench.life.tables import Outcome, Phase
-from bench.namespaces import why_not as no_rig
-from bench.proof import proved
-from bench.sides import NotDone, wait_for
+from bench.rig import ours
+from bench.rig.namespaces import why_not as no_rig
+from bench.rig.sides import NotDone, wait_for
 
 DISK = Path("/var/tmp")  # a real disk, unlike /tmp on many machines
 FILLERS = 4

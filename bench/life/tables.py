@@ -10,9 +10,9 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from bench import report
+from bench.common import report
+from bench.common.proof import show_troubles
 from bench.life.files import Found
-from bench.proof import show_troubles
 
 
 class Phase(NamedTuple):

@@ -20,10 +20,11 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from bench import arguments, ours, report
-from bench.namespaces import Rig, RigError, why_not
-from bench.ours import Inside, Peer, RestFailed
-from bench.sides import NotDone, wait_for
+from bench.common import arguments, report
+from bench.rig import ours
+from bench.rig.namespaces import Rig, RigError, why_not
+from bench.rig.ours import Inside, Peer, RestFailed
+from bench.rig.sides import NotDone, wait_for
 
 HERE = Path(__file__).parent
 DOCUMENTS = {"v1": ("/openapi.json", "gd2"), "heketi": ("/openapi-heketi.json", "admin")}

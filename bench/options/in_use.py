@@ -8,8 +8,8 @@ import contextlib
 import itertools
 from collections.abc import Iterator
 
-from bench.namespaces import Host, RigError
-from bench.ours import Gd2raft, RestFailed
+from bench.rig.namespaces import Host, RigError
+from bench.rig.ours import Gd2raft, RestFailed
 from gd2raft.core.volumes.options import Option
 
 USE_S = 25.0

@@ -8,10 +8,10 @@ import argparse
 import re
 import sys
 
-from bench import ours, theirs
-from bench.glusterd_rpc import GlusterdBroken, GlusterdRefused
-from bench.namespaces import why_not
 from bench.options import in_use, values
+from bench.rig import ours, theirs
+from bench.rig.glusterd_rpc import GlusterdBroken, GlusterdRefused
+from bench.rig.namespaces import why_not
 from gd2raft.core.volumes.options import Option
 from gd2volgen.tables import option_table
 

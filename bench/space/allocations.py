@@ -15,7 +15,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from bench.namespaces import Host
+from bench.rig.namespaces import Host
 
 LOOPS = Path("/sys/block")
 

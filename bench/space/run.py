@@ -19,12 +19,13 @@ from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path
 
-from bench import arguments, ours
+from bench.common import arguments
+from bench.common.proof import proved
 from bench.life.killer import Killer
 from bench.life.orders import Orders
-from bench.namespaces import why_not as no_rig
-from bench.proof import proved
-from bench.sides import BRICK, NotDone, count, wait_for
+from bench.rig import ours
+from bench.rig.namespaces import why_not as no_rig
+from bench.rig.sides import BRICK, NotDone, count, wait_for
 from bench.space import allocations, tables, volumes
 from bench.space.tables import Outcome
 from bench.space.volumes import Client, Ledger

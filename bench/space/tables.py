@@ -10,8 +10,8 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
-from bench import report
-from bench.proof import show_troubles
+from bench.common import report
+from bench.common.proof import show_troubles
 
 COLUMNS = ("created", "expanded", "deleted", "no space", "failed")
 

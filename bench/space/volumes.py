@@ -16,9 +16,9 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from bench.life.orders import Answered, Orders, code_of
-from bench.ours import Peer
-from bench.rest_client import Answer
-from bench.sides import NotDone
+from bench.rig.ours import Peer
+from bench.rig.rest_client import Answer
+from bench.rig.sides import NotDone
 
 GIB = 1 << 30
 HELD_MAX = 3

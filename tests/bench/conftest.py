@@ -3,12 +3,12 @@
 import pytest
 from kit.forked import BY_DEFAULT, Command, Forked
 
-from bench import ours
+from bench.rig import ours
 
 
 @pytest.fixture
 def forked_daemons(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The daemons of bench/ours.py start without their imports: kit/forked.py."""
+    """The daemons of bench/rig/ours.py start without their imports: kit/forked.py."""
 
     def launch(peer: ours.Peer, command: Command) -> None:
         with (peer.host.folder / ours.LOG).open("ab") as log:

@@ -14,13 +14,13 @@ from pathlib import Path
 import pytest
 from searches import LONG
 
-from bench import report
 from bench.chaos import appends, commands, run, tables, verdict
 from bench.chaos.clients import LocalRead, Results
 from bench.chaos.restarts import Restart
 from bench.chaos.tables import Outcome
 from bench.chaos.verdict import State
-from bench.rest_client import Answer
+from bench.common import report
+from bench.rig.rest_client import Answer
 from gd2raft.core import model
 
 RUN_S = 300.0

@@ -18,7 +18,7 @@ import pytest
 from bench.chaos import faults
 from bench.chaos.network import Network
 from bench.chaos.pool import build_shim
-from bench.namespaces import Host, Rig
+from bench.rig.namespaces import Host, Rig
 
 PORT, PATIENCE_S = 9000, 0.5
 

@@ -6,10 +6,10 @@ from __future__ import annotations
 
 import pytest
 
-from bench import commands
-from bench.namespaces import Host
-from bench.report import Samples
-from bench.sides import Brick, NotDone
+from bench.commands import run
+from bench.common.report import Samples
+from bench.rig.namespaces import Host
+from bench.rig.sides import Brick, NotDone
 
 pytestmark = pytest.mark.fast
 
@@ -39,7 +39,7 @@ class PretendSide:
         self.journal.append(f"{self.label} create {volume}")
 
     def start(self, volume: str) -> None:
-        self.counted.running = 0 if self.lie == "start" else commands.PEERS
+        self.counted.running = 0 if self.lie == "start" else run.PEERS
 
     def set(self, volume: str, key: str, value: str) -> None:
         self.journal.append(f"{self.label} set")
@@ -59,14 +59,14 @@ class PretendSide:
 
 @pytest.fixture(autouse=True)
 def quick(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(commands, "PAUSE_S", 0.0)
-    monkeypatch.setattr(commands, "CHECK_DEADLINE_S", 0.05)
-    monkeypatch.setattr(commands, "count", lambda hosts, program: hosts.running)
+    monkeypatch.setattr(run, "PAUSE_S", 0.0)
+    monkeypatch.setattr(run, "CHECK_DEADLINE_S", 0.05)
+    monkeypatch.setattr(run, "count", lambda hosts, program: hosts.running)
 
 
 def test_sides_take_turns_in_going_first_and_the_first_round_does_not_count() -> None:
     journal: list[str] = []
-    samples = commands.measure(
+    samples = run.measure(
         [PretendSide("a", journal), PretendSide("b", journal)], 2, lambda line: None
     )
     creates = [line for line in journal if "create" in line]
@@ -76,8 +76,8 @@ def test_sides_take_turns_in_going_first_and_the_first_round_does_not_count() ->
         for side in order
     ]
     assert {label: len(samples.of(label, "create")) for label in "ab"} == {"a": 2, "b": 2}
-    assert len(samples.of("a", "set")) == 2 * commands.SETS
-    assert len(samples.of("a", "info")) == 2 * commands.INFOS
+    assert len(samples.of("a", "set")) == 2 * run.SETS
+    assert len(samples.of("a", "info")) == 2 * run.INFOS
 
 
 @pytest.mark.parametrize(
@@ -89,4 +89,4 @@ def test_sides_take_turns_in_going_first_and_the_first_round_does_not_count() ->
 )
 def test_a_side_that_only_says_so_fails_the_benchmark(lie: str, complaint: str) -> None:
     with pytest.raises(NotDone, match=complaint):
-        commands.Round(PretendSide("a", [], lie), Samples(), 0, []).run()
+        run.Round(PretendSide("a", [], lie), Samples(), 0, []).run()

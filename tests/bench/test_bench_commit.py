@@ -11,9 +11,9 @@ from typing import Any
 
 import pytest
 
-from bench import commit, etcd_wire
-from bench.etcd_wire import EtcdConnection, EtcdError
-from bench.sides import NotDone
+from bench.commit import etcd_wire, run
+from bench.commit.etcd_wire import EtcdConnection, EtcdError
+from bench.rig.sides import NotDone
 
 pytestmark = pytest.mark.fast
 T = 20.0
@@ -139,20 +139,20 @@ class Child:
 def test_a_side_whose_revision_grew_less_than_it_acknowledged_fails_the_benchmark(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(commit, "_child", lambda *_: Child())
-    numbers: commit.Numbers = defaultdict(list)
-    commit._load(Pretender(True), 16, 1.0, numbers)  # type: ignore[arg-type]
+    monkeypatch.setattr(run, "_child", lambda *_: Child())
+    numbers: run.Numbers = defaultdict(list)
+    run._load(Pretender(True), 16, 1.0, numbers)  # type: ignore[arg-type]
     assert numbers["ours", "throughput_c16"] == [50.0]
     with pytest.raises(NotDone, match="acknowledged 100 commits, its revision grew by 99"):
-        commit._load(Pretender(False), 16, 1.0, numbers)  # type: ignore[arg-type]
+        run._load(Pretender(False), 16, 1.0, numbers)  # type: ignore[arg-type]
 
 
 def test_ratios_are_medians_over_medians_and_goals_are_judged_by_their_direction() -> None:
-    numbers: commit.Numbers = defaultdict(list)
-    for what in commit.GOALS:
+    numbers: run.Numbers = defaultdict(list)
+    for what in run.GOALS:
         numbers["ours", what], numbers["etcd", what] = [1.0, 2.0, 9.0], [4.0, 4.0, 4.0]
-    ratios = commit._ratios(numbers)
-    assert set(ratios) == set(commit.GOALS) and set(ratios.values()) == {0.5}
-    assert commit._verdict("throughput_c1", 0.5).endswith("MISSED") and commit._verdict(
+    ratios = run._ratios(numbers)
+    assert set(ratios) == set(run.GOALS) and set(ratios.values()) == {0.5}
+    assert run._verdict("throughput_c1", 0.5).endswith("MISSED") and run._verdict(
         "p99_c1", 0.5
     ).endswith("met")

@@ -7,7 +7,7 @@ import sys
 import pytest
 from searches import long_only
 
-from bench import report
+from bench.common import report
 
 pytestmark = [
     pytest.mark.real,

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from searches import long_only
 
-from bench import report
+from bench.common import report
 from bench.life import files, run, tables
 from bench.life.files import Found, Ledger, Writer
 from bench.life.tables import Outcome, Phase

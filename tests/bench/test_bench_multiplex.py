@@ -7,8 +7,8 @@ from __future__ import annotations
 import pytest
 from searches import long_only
 
-from bench.multiplex import Multiplexed, Ours, measure, table
-from bench.namespaces import Rig, why_not
+from bench.resources.multiplex import Multiplexed, Ours, measure, table
+from bench.rig.namespaces import Rig, why_not
 
 
 @pytest.mark.fast

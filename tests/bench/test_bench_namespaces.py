@@ -14,8 +14,8 @@ from pathlib import Path
 
 import pytest
 
-from bench.namespaces import Process, Rig, RigError, address_of
-from bench.sides import wait_for
+from bench.rig.namespaces import Process, Rig, RigError, address_of
+from bench.rig.sides import wait_for
 
 pytestmark = pytest.mark.real
 DEADLINE_S = 30.0
@@ -170,7 +170,7 @@ def test_everything_inside_ends_with_the_rig(tmp_path: Path) -> None:
 
 def test_everything_inside_ends_even_when_the_owner_is_killed(tmp_path: Path) -> None:
     script = (
-        "import sys, time\nfrom bench.namespaces import Rig\n"
+        "import sys, time\nfrom bench.rig.namespaces import Rig\n"
         f"with Rig(1, folder={str(tmp_path)!r}) as rig:\n"
         "    rig.hosts[0].popen(['sleep', '1000'])\n"
         "    print(rig.hosts[0].pid, flush=True)\n"

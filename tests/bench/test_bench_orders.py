@@ -10,12 +10,13 @@ from pathlib import Path
 import pytest
 from searches import long_only
 
-from bench import commands, every_command, ours, theirs
-from bench.every_command import completed
-from bench.namespaces import why_not
-from bench.orders import Order, Orders
-from bench.report import Samples
-from bench.sides import NotDone
+from bench.commands import every_command, run
+from bench.commands.every_command import completed
+from bench.commands.orders import Order, Orders
+from bench.common.report import Samples
+from bench.rig import ours, theirs
+from bench.rig.namespaces import why_not
+from bench.rig.sides import NotDone
 
 ORDERS = Orders("v")
 BRICKS = ["10.77.0.1:/b/x", "10.77.0.2:/b/x"]
@@ -99,14 +100,12 @@ def test_a_job_is_over_when_every_part_is_and_a_failed_one_fails_the_benchmark()
 @long_only
 def test_a_round_of_every_command_is_done_by_ours(tmp_path: Path) -> None:
     samples = Samples()
-    with ours.Gd2raft(commands.PEERS, tmp_path) as side:
+    with ours.Gd2raft(run.PEERS, tmp_path) as side:
         resting = [set(host.processes()) for host in side.hosts]
         one = every_command.EveryCommand(side, samples, 0, resting)
         one.run()
         one.change_pool()
-    assert all(
-        samples.of(side.label, name) for name in (*commands.OPERATIONS, *every_command.NAMES)
-    )
+    assert all(samples.of(side.label, name) for name in (*run.OPERATIONS, *every_command.NAMES))
 
 
 @pytest.mark.real

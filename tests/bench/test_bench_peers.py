@@ -19,21 +19,13 @@ from pathlib import Path
 import pytest
 from searches import LONG, long_only
 
-from bench import (
-    arguments,
-    crowd,
-    kernel,
-    namespaces,
-    peers,
-    peers_report,
-    report,
-    rivals,
-    theirs,
-    traces,
-)
-from bench.board import REMEMBERED, Board
-from bench.curve import fit
-from bench.sides import NotDone, wait_for
+from bench.common import arguments, kernel, report
+from bench.common.curve import fit
+from bench.crowd import crowd, traces
+from bench.crowd.board import REMEMBERED, Board
+from bench.peers import peers_report, rivals, run
+from bench.rig import namespaces, theirs
+from bench.rig.sides import NotDone, wait_for
 
 ROOT = Path(__file__).resolve().parents[2]
 
@@ -90,7 +82,7 @@ def test_only_and_skip_are_both_heeded() -> None:
 
 @pytest.mark.fast
 def test_how_far_it_is_is_a_bar_on_a_terminal_and_lines_elsewhere() -> None:
-    program = "from bench.findings import Findings\nfor name in Findings().one_by_one(['form', 'fast']): pass"
+    program = "from bench.common.findings import Findings\nfor name in Findings().one_by_one(['form', 'fast']): pass"
     lines = subprocess.run(
         [sys.executable, "-c", program], cwd=ROOT, stderr=subprocess.PIPE, text=True, timeout=60
     ).stderr
@@ -129,7 +121,7 @@ def test_more_peers_than_the_machine_can_hold_are_refused_before_anything_is_sta
 @long_only
 def test_no_small_hole_is_left_in_the_memory_of_a_process_that_settles() -> None:
     program = """
-from bench import holes
+from bench.crowd import holes
 kept = [bytes(100) for _ in range(20000)]
 del kept[::2]
 before = sum(size * free for size, free in holes.free_blocks().items())
@@ -158,7 +150,7 @@ def test_references_to_what_was_there_before_a_fork_are_not_counted() -> None:
             pytest.skip(str(error))
     program = """
 import json, sys
-from bench import immortal
+from bench.crowd import immortal
 
 class Thing:
     def double(self):
@@ -213,7 +205,7 @@ def test_words_that_would_measure_nothing_or_lose_results_are_refused(
     words: list[str], why: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     with pytest.raises(SystemExit):
-        peers.main(words)
+        run.main(words)
     assert why in capsys.readouterr().err
 
 
@@ -356,7 +348,7 @@ def test_names_of_experiments_that_there_are_not_are_refused(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     with pytest.raises(SystemExit):
-        peers.main(["--skip", "rest,strom"])
+        run.main(["--skip", "rest,strom"])
     assert "'strom' is none of start, form, memory" in capsys.readouterr().err
 
 
@@ -375,7 +367,7 @@ def test_a_small_pool_goes_through_the_experiments_and_nothing_is_left_behind(
         size, experiments = 7, f"{experiments},leader,tenth,storm"
         figures += ["leader_kill_s", "restart_all_s"]
     command = [
-        *bench_with("peers_experiments", None if LONG else scripts, COMMANDS=3 if LONG else 1),
+        *bench_with("peers.experiments", None if LONG else scripts, COMMANDS=3 if LONG else 1),
         "peers",
         "--peers",
         str(size),
@@ -426,7 +418,7 @@ def test_three_real_glusterds_are_measured_by_the_same_bench_and_nothing_is_left
         str(tmp_path),
     ]
     done = subprocess.run(
-        [*bench_with("rivals", COMMANDS=1, REST_S=2.0, AFTER_S=0.5), *words],
+        [*bench_with("peers.rivals", COMMANDS=1, REST_S=2.0, AFTER_S=0.5), *words],
         cwd=ROOT,
         capture_output=True,
         text=True,
@@ -473,7 +465,7 @@ def measured(*command: str) -> dict:
 @pytest.mark.timeout(300)
 @long_only
 def test_the_pages_of_many_volumes_are_checked_and_timed(tmp_path: Path) -> None:
-    short = bench_with("many_volumes", ROUNDS=1, ASKED=2, PAGE=2, SETTLED_S=0)
+    short = bench_with("resources.many_volumes", ROUNDS=1, ASKED=2, PAGE=2, SETTLED_S=0)
     found = measured(*short, "volumes", "--volumes", "5", "--folder", str(tmp_path))
     assert min(found["volume info V, ms"]) > 0 and max(found["memory after it (RSS), MB"]) < 150
 
@@ -485,7 +477,7 @@ def bench_with(module: str, scripts: Path | None = None, **constants: float) -> 
     """
     altered = f"import runpy, bench.{module} as m; vars(m).update({constants})"
     if scripts:
-        altered += f"; from bench import crowd; crowd.SCRIPTS = crowd.Path({str(scripts)!r})"
+        altered += f"; from bench.crowd import crowd; crowd.SCRIPTS = crowd.Path({str(scripts)!r})"
     return [sys.executable, "-c", f"{altered}; runpy.run_module('bench', run_name='__main__')"]
 
 

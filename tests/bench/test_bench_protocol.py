@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from bench.glusterd_rpc import (
+from bench.rig.glusterd_rpc import (
     Glusterd,
     GlusterdBroken,
     GlusterdRefused,

@@ -8,8 +8,8 @@ import pytest
 from searches import long_only
 
 from bench import __main__ as entry
-from bench.commands import OPERATIONS, main, result
-from bench.report import (
+from bench.commands.run import OPERATIONS, main, result
+from bench.common.report import (
     Comparison,
     Samples,
     file_system,
@@ -78,7 +78,7 @@ def test_a_section_is_replaced_and_the_rest_of_the_page_is_kept(tmp_path: Path) 
 
 @long_only
 def test_the_same_numbers_draw_the_same_plot(tmp_path: Path, monkeypatch) -> None:
-    monkeypatch.setattr("bench.report.DOCS", tmp_path)
+    monkeypatch.setattr("bench.common.report.DOCS", tmp_path)
     for name in "ab":
         plot(name, "Title", measured())
     assert (tmp_path / "plots/a.svg").read_bytes() == (tmp_path / "plots/b.svg").read_bytes()

@@ -9,11 +9,11 @@ from pathlib import Path
 
 import pytest
 
-from bench.glusterd_rpc import GlusterdRefused
-from bench.namespaces import Rig
-from bench.ours import Peer, RestFailed
-from bench.sides import fresh_bricks, wait_for
-from bench.theirs import RealGlusterd
+from bench.rig.glusterd_rpc import GlusterdRefused
+from bench.rig.namespaces import Rig
+from bench.rig.ours import Peer, RestFailed
+from bench.rig.sides import fresh_bricks, wait_for
+from bench.rig.theirs import RealGlusterd
 
 pytestmark = pytest.mark.real
 SECRET = "11223344" * 8

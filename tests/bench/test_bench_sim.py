@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
-from bench import report
-from bench import sim as bench_sim
+from bench.common import report
+from bench.simulation import sim as bench_sim
 from tests.store import planted, sim
 from tests.store.test_sim import FOUND
 

@@ -8,7 +8,7 @@ import json
 
 import pytest
 
-from bench import tree
+from bench.simulation import tree
 from gd2raft.replication.follower import RETRY_S
 
 pytestmark = pytest.mark.fast

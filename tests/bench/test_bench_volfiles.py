@@ -9,10 +9,11 @@ from pathlib import Path
 import pytest
 from searches import LONG
 
-from bench import ours, theirs, volfiles
-from bench.namespaces import why_not
-from bench.volfile_cases import BRICKS, HOSTS, VOLUME, Case, Seen
-from bench.volfile_compare import (
+from bench.rig import ours, theirs
+from bench.rig.namespaces import why_not
+from bench.volfiles import run
+from bench.volfiles.cases import BRICKS, HOSTS, VOLUME, Case, Seen
+from bench.volfiles.compare import (
     Before,
     asked_xlators,
     file_differences,
@@ -21,7 +22,7 @@ from bench.volfile_compare import (
     volfile_differences,
     volfiles_meant_to_differ,
 )
-from bench.volfile_sides import Ours, Outcome, Theirs
+from bench.volfiles.volfile_sides import Ours, Outcome, Theirs
 from gd2volgen.tables import option_table
 
 VOLFILE = "volume a\n    type storage/posix\n    option x 1\nend-volume\nvolume b\n    type debug/io-stats\n    subvolumes a\nend-volume\n"
@@ -190,16 +191,16 @@ def test_volfiles_may_differ_only_with_two_debug_xlators_or_after_glusterd_faile
 )
 @pytest.mark.usefixtures("forked_daemons")
 def test_some_random_volumes_are_equal_on_both_sides(tmp_path: Path) -> None:
-    tally, cases = volfiles.Tally(), range(110, 114 if LONG else 111)
+    tally, cases = run.Tally(), range(110, 114 if LONG else 111)
     with ours.Gd2raft(3, tmp_path) as our, theirs.RealGlusterd(3, tmp_path, hooks=False) as their:
-        pair = volfiles.Pair(Theirs(their), Ours(our), tally)
+        pair = run.Pair(Theirs(their), Ours(our), tally)
         only_glusterd_takes = [
             ("create", VOLUME, f"{HOSTS[0]}:{BRICKS}/{VOLUME}_0", "force"),
             ("set", VOLUME, "disperse.eager-lock", "maybe"),
             ("set", VOLUME, "performance.io-cache", "on"),
         ]
-        assert pair.live(only_glusterd_takes) == volfiles.Life(only_glusterd_takes, [])
+        assert pair.live(only_glusterd_takes) == run.Life(only_glusterd_takes, [])
         (why,) = tally.deviations
         assert why.startswith("a value of the wrong type")
-        volfiles.run_cases(pair, cases, shrink=False)
+        run.run_cases(pair, cases, shrink=False)
     assert (tally.cases, tally.different) == (len(cases), []) and tally.parted <= 1

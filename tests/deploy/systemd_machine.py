@@ -19,7 +19,7 @@ from typing import NamedTuple
 from deploy_machines import PREPARE_S, make_root
 from kit.waiting import until
 
-from bench.namespaces import Host, Process, Rig
+from bench.rig.namespaces import Host, Process, Rig
 
 INIT = "/lib/systemd/systemd"
 BOOT_S = 60.0

@@ -23,7 +23,7 @@ from deploy_machines import DEPLOY, ROOT, Machines, machines
 from kit.waiting import until
 from searches import when_changed
 
-from bench.namespaces import Host
+from bench.rig.namespaces import Host
 from gd2raft import __version__
 
 SLOW_S = 2400  # some fourteen plays, beside three other tests of the longest

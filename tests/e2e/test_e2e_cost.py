@@ -15,7 +15,7 @@ from kit.pool import MakePool, Pool
 from kit.waiting import until
 from searches import LONG
 
-from bench.peers_pool import OWN_RHYTHM
+from bench.peers.pool import OWN_RHYTHM
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 

@@ -13,7 +13,7 @@ import pytest
 from kit.pool import MakePool, Pool
 from kit.waiting import until
 
-from bench.browser import PHONE, WIDE, Page, open_page
+from bench.common.browser import PHONE, WIDE, Page, open_page
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
 

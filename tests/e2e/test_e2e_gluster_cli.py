@@ -13,7 +13,7 @@ from kit.peer import Peer, Ran
 from kit.pool import MakePool, Pool
 from kit.waiting import until
 
-from bench.glusterd_rpc import Glusterd
+from bench.rig.glusterd_rpc import Glusterd
 
 pytestmark = pytest.mark.real
 

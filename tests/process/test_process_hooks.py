@@ -15,7 +15,7 @@ from typing import Any
 import pytest
 from waiting import until
 
-from bench.sides import wait_for
+from bench.rig.sides import wait_for
 from gd2raft.daemon import event_loop
 from gd2raft.gluster.hooks import troubles
 from gd2raft.process.file_watch import FolderWatch

@@ -10,7 +10,7 @@ import msgspec
 import pytest
 from rest_kit import OTHER, SECRET, Answer, Rest
 
-from bench import report
+from bench.common import report
 from gd2raft.core import model
 from gd2raft.core.plan import Command, Ids, Plan, Request, Route, View
 from gd2raft.core.plan import Failed as FailedError

@@ -11,10 +11,11 @@ import pytest
 from kit.machine import Namespaced, Running
 from searches import draws
 
-from bench import namespaces, takeover, theirs
-from bench.namespaces import Host
-from bench.takeover_cluster import PROGRAMS, READY_S, Cluster, config
-from bench.takeover_kills import at_point
+from bench.rig import namespaces, theirs
+from bench.rig.namespaces import Host
+from bench.takeover import run
+from bench.takeover.cluster import PROGRAMS, READY_S, Cluster, config
+from bench.takeover.kills import at_point
 from gd2raft.core.security import pasted
 from gd2raft.peers import identity, takeover_arrival
 
@@ -61,8 +62,8 @@ def test_three_peers_go_over_and_back_while_clients_write(tmp_path: Path) -> Non
         cluster.volume("rep", ["replica", "3"], 3)
         cluster.volume("idle", [], 1, start=False)
         cluster.gluster("volume", "set", "rep", QUORUM, "server")
-        takeover.elsewhere(cluster)
-        assert list(takeover.journey(cluster, ["rep", "far"])) == []
+        run.elsewhere(cluster)
+        assert list(run.journey(cluster, ["rep", "far"])) == []
 
 
 def test_half_way_only_a_peer_with_the_token_and_the_same_volumes_gets_in(tmp_path: Path) -> None:

@@ -16,8 +16,8 @@ import pytest
 from volfiles import differences, parsed
 
 import gd2volgen
-from bench.namespaces import Host
-from bench.theirs import RealGlusterd
+from bench.rig.namespaces import Host
+from bench.rig.theirs import RealGlusterd
 from gd2raft.core import model
 from gd2raft.core.plan import Refused
 from gd2raft.gluster.volgen_input import Describer

@@ -18,7 +18,7 @@ from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import IO, Any, Protocol
 
-from bench.namespaces import Host, Process, Rig, RigError
+from bench.rig.namespaces import Host, Process, Rig, RigError
 
 from .forked import BY_DEFAULT, Command, Forked, can_fork
 

@@ -1,0 +1,1 @@
+"""`bench commands`: the time of each command, compared with glusterd."""

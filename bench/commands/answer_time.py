@@ -1,0 +1,62 @@
+"""How long the stock `gluster` waits for a daemon, taken by a relay in front of its socket.
+
+The command's own start and end take a hundred times as long as most answers, and vary by half.
+"""
+
+from __future__ import annotations
+
+import select
+import socket
+import time
+from collections.abc import Sequence
+from concurrent.futures import Future, ThreadPoolExecutor
+
+from bench.rig.namespaces import Host
+from bench.rig.theirs import SOCKET
+
+RELAY = "/run/relay.socket"
+LOOK_S = 0.05
+
+
+def answer_time(host: Host, words: Sequence[str]) -> float:
+    """Seconds from each call of this command to its answer, added up; the command's whole time if
+    it makes none. Raises what Host.run does.
+    """
+    path = host.path(RELAY)
+    path.unlink(missing_ok=True)
+    with socket.socket(socket.AF_UNIX) as listener, ThreadPoolExecutor(1) as thread:
+        listener.bind(str(path))
+        listener.listen()
+
+        def run() -> float:
+            began = time.perf_counter()
+            host.run([words[0], f"--glusterd-sock={RELAY}", *words[1:]])
+            return time.perf_counter() - began
+
+        running, waited_s = thread.submit(run), 0.0
+        while not running.done():
+            if select.select([listener], [], [], LOOK_S)[0]:
+                with listener.accept()[0] as command, socket.socket(socket.AF_UNIX) as daemon:
+                    daemon.connect(str(host.path(SOCKET)))
+                    waited_s += _relay(command, daemon, running)
+        whole_s = running.result()
+    return waited_s or whole_s
+
+
+def _relay(command: socket.socket, daemon: socket.socket, running: Future[float]) -> float:
+    """Until either hangs up."""
+    waited_s = since = 0.0
+    while not running.done():
+        for source in select.select([command, daemon], [], [], LOOK_S)[0]:
+            try:
+                data = source.recv(1 << 20)
+                now = time.perf_counter()
+                (daemon if source is command else command).sendall(data)
+            except ConnectionError:
+                return waited_s
+            if not data:
+                return waited_s
+            if source is daemon:
+                waited_s += now - since
+            since = now
+    return waited_s

@@ -1,0 +1,1 @@
+"""What all benchmarks share: arguments, statistics, reports and clean-up."""

@@ -1,0 +1,109 @@
+"""The dashboard in a real Chromium, for tests, benchmarks and pictures."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from selenium.common.exceptions import WebDriverException
+
+from bench.rig.ours import CLIENT_PORT
+from bench.rig.sides import wait_for
+
+if TYPE_CHECKING:
+    from selenium.webdriver.chrome.webdriver import WebDriver
+    from selenium.webdriver.remote.webelement import WebElement
+
+DRIVER = Path("/usr/bin/chromedriver")
+FLAGS = (
+    *("headless", "window-size=1280,900", "hide-scrollbars", "disable-gpu", "disable-quic"),
+    *("no-first-run", "disable-background-networking", "disable-component-update", "disable-sync"),
+    *("disable-extensions", "disable-smooth-scrolling", "force-prefers-reduced-motion"),
+    "disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup,InitialWebUI,WebUIReloadButton",
+    *("no-proxy-server", "host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.*, EXCLUDE 10.*"),
+)
+WIDE, PHONE = 1280, 390
+HEIGHT_MIN, HEIGHT_MAX = 600, 2000
+SHOWN_S = 60.0
+FIND = """const [css, text] = arguments;
+  return [...document.querySelectorAll(css)].find((each) => each.innerText.includes(text))"""
+
+
+@contextlib.contextmanager
+def open_page() -> Iterator[Page]:
+    # here: every worker of the tests imports this file, and these take half a second
+    from selenium.webdriver.chrome.options import Options
+    from selenium.webdriver.chrome.service import Service
+    from selenium.webdriver.chrome.webdriver import WebDriver
+
+    options = Options()
+    for flag in (*FLAGS, *(["no-sandbox"] if os.geteuid() == 0 else [])):
+        options.add_argument(f"--{flag}")
+    options.accept_insecure_certs = True  # of the pool's own authority
+    options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
+    with WebDriver(options, Service(str(DRIVER))) as browser:
+        yield Page(browser)
+
+
+class Page:
+    """What it waits for in vain raises NotDone."""
+
+    def __init__(self, browser: WebDriver) -> None:
+        self.browser = browser
+
+    def open(self, host: str, page: str = "") -> None:
+        self.browser.get(f"http://{host}:{CLIENT_PORT}/ui#/{page}")
+        self.find("h1")
+        if not self.run("return isSecureContext"):
+            self.click("a", "HTTPS")
+            self.find("h1")
+
+    def log_in(self, host: str, secret: str, user: str = "gd2") -> None:
+        self.open(host)
+        self.type("user", user)
+        self.type("secret", secret)
+        self.click("button", "Log in")
+        self.find(".verdict")
+
+    def run(self, script: str, *arguments: object) -> Any:
+        return self.browser.execute_script(script, *arguments)
+
+    def find(
+        self, css: str, text: str = "", then: Callable[[WebElement], None] = lambda _: None
+    ) -> WebElement:
+        found: list[WebElement] = []
+
+        def shown() -> bool:
+            with contextlib.suppress(WebDriverException):  # it was drawn anew meanwhile
+                if element := self.run(FIND, css, text):
+                    then(element)
+                    found.append(element)
+            return bool(found)
+
+        wait_for(f"{css} with {text!r} is shown", shown, SHOWN_S, 0.2)
+        return found[0]
+
+    def click(self, css: str, text: str = "") -> None:
+        self.find(css, text, lambda element: element.click())
+
+    def type(self, name: str, text: str) -> None:
+        """All but the last key is pasted: the page is drawn anew for each."""
+        field = self.find(f"[name={name}]", then=lambda element: element.clear())
+        self.run("arguments[0].focus()", field)
+        self.browser.execute_cdp_cmd("Input.insertText", {"text": text[:-1]})
+        field.send_keys(text[-1:])
+
+    def resize(self, width: int, height: int = HEIGHT_MIN) -> None:
+        size = {"width": width, "height": height, "deviceScaleFactor": 1, "mobile": False}
+        self.browser.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", size)
+
+    def picture(self, file: Path, width: int = WIDE, scheme: str = "light") -> None:
+        """Of the whole page, or its top if it is very long."""
+        features = [{"name": "prefers-color-scheme", "value": scheme}]
+        self.browser.execute_cdp_cmd("Emulation.setEmulatedMedia", {"features": features})
+        self.resize(width)
+        self.resize(width, min(HEIGHT_MAX, self.run("return document.body.scrollHeight")))
+        file.write_bytes(self.browser.get_screenshot_as_png())

@@ -1,0 +1,1 @@
+"""Hundreds of real daemons on one machine, forked from one process."""

@@ -1,0 +1,409 @@
+"""Hundreds of real daemons on one machine, forked from one zygote, each with an address
+(127.27.x.y, or 28 to 30) and folders of its own.
+
+Starts and kills them by pid, asks them over REST, and reads what the kernel says of them. It must
+not know what is measured.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import http.client
+import itertools
+import json
+import os
+import resource
+import shutil
+import signal
+import socket
+import subprocess
+import sys
+import threading
+import time
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from pathlib import Path
+from typing import Any
+
+from bench.common import kernel
+from bench.crowd import immortal, traces
+from bench.crowd.board import Board
+from bench.rig.ours import CLIENT_PORT, RestFailed, decoded, request, settings
+from bench.rig.sides import NotDone, wait_for
+from gd2raft.config import Config
+from gd2raft.process.manager import short_rundir
+
+NETWORKS = ("127.27", "127.28", "127.29", "127.30")
+"""A crowd has one of them to itself."""
+CLAIM_HOST, CLAIM_PORT = "255.254", 24009
+"""NETWORK.255.254:24009 is bound as long as a crowd uses the network."""
+PEER_MIB, PEER_MIB_SHARED = 16.0, 9.0
+"""What a daemon may need, for the check before; the second where it shares the objects that it was
+forked with (immortal.py).
+"""
+EACH_OTHER_MIB = 0.0035
+"""And for each peer that it knows."""
+NEIGHBOUR_MIB = 1.5
+"""What one more daemon in a process needs."""
+ALONE = 60
+"""The first to join: the voters and the hosts of bricks are among them."""
+PIDS_EACH = 8
+CALL_S = 120.0
+END_S = 20.0
+LOAD_S = 60.0
+FDS = 65536
+SCRIPTS = Path(Config().hooksdir)
+INOTIFY = Path("/proc/sys/fs/inotify/max_user_instances")
+"""Each daemon has one to be told of new hook scripts; without it, it looks every few seconds.
+
+By default 128 are all that a user gets.
+"""
+
+Json = Any
+
+
+def needed_mib(size: int, *, shared: bool, per_process: int = 1) -> float:
+    """What so many daemons may need in all."""
+    processes = min(size, ALONE + (size - ALONE) / per_process)
+    own = processes * (PEER_MIB_SHARED if shared else PEER_MIB) + (size - processes) * NEIGHBOUR_MIB
+    return own + EACH_OTHER_MIB * size**2
+
+
+def why_not(size: int, per_process: int = 1) -> str | None:
+    """Why so many daemons must not be started here, in one line for a person."""
+    if os.geteuid() != 0:
+        return "needs root, for real bricks (trusted extended attributes) and real-time priorities"
+    try:
+        os.sched_setscheduler(0, os.SCHED_RR, os.sched_param(1))
+        os.sched_setscheduler(0, os.SCHED_OTHER, os.sched_param(0))
+    except PermissionError:
+        return "needs real-time priorities, which root doesn't have here (in a container: --cap-add SYS_NICE)"
+    shared = immortal.possible()
+    hint = (
+        ""
+        if shared
+        else f" (Python {'.'.join(map(str, immortal.SINCE))} or later needs less: daemons share more of their memory)"
+    )
+    return kernel.why_no_room(
+        f"{size} peers",
+        needed_mib(size, shared=shared, per_process=per_process),
+        size * PIDS_EACH,
+        hint,
+    )
+
+
+def limits(size: int) -> dict[Path, int]:
+    """What the kernel has to allow for so many."""
+    return {INOTIFY: 2 * size + 128}
+
+
+@contextlib.contextmanager
+def claimed_network() -> Iterator[str]:
+    """One of NETWORKS that is ours as long as the context lives, also beside other runs.
+
+    Raises NotDone.
+    """
+    for network in NETWORKS:
+        with socket.socket() as claim:
+            try:
+                claim.bind((f"{network}.{CLAIM_HOST}", CLAIM_PORT))
+            except OSError:
+                continue
+            yield network
+            return
+    raise NotDone(
+        f"{len(NETWORKS)} crowds of daemons run on this machine already: wait until one has ended"
+    )
+
+
+class Crowd:
+    """`size` daemons; a context manager that ends all of them, by pid.
+
+    Nobody is started before start(). Beyond the first ALONE, `per_process` share a process.
+    """
+
+    def __init__(self, size: int, folder: Path, per_process: int = 1) -> None:
+        self.size = size
+        self.per_process = per_process
+        self.folder = folder
+        self.pids: dict[int, int] = {}
+        self.ended: list[int] = []  # in order
+        self._told = threading.Condition()
+        self._secret: str | None = None
+        self._network = ""
+        self._zygote: subprocess.Popen[bytes] | None = None
+        self._ready = threading.Event()
+        self._until_exit = contextlib.ExitStack()
+
+    def __enter__(self) -> Crowd:
+        self._board_file = traces.board_file()
+        with contextlib.ExitStack() as unless_begun:
+            unless_begun.push(self)
+            self._begin()
+            unless_begun.pop_all()
+        return self
+
+    def _begin(self) -> None:
+        self._network = self._until_exit.enter_context(claimed_network())
+        self.folder.mkdir(parents=True)
+        hard = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+        resource.setrlimit(
+            resource.RLIMIT_NOFILE,
+            (min(FDS, hard) if hard != resource.RLIM_INFINITY else FDS, hard),
+        )
+        for number in range(self.size):
+            self._configure(number)
+        self.board = Board.make(self._board_file, self.size)
+        self._zygote = subprocess.Popen(
+            [sys.executable, "-m", "bench.crowd.zygote", str(self._board_file), self._network, str(self.folder / "warm")],
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=(self.folder / "zygote.log").open("ab"), start_new_session=True,
+        )  # fmt: skip
+        threading.Thread(target=self._listen, name="zygote", daemon=True).start()
+        if not self._ready.wait(LOAD_S):
+            raise NotDone(
+                "the zygote does not load: " + (self.folder / "zygote.log").read_text()[-500:]
+            )
+
+    def __exit__(self, *_: object) -> None:
+        if self._zygote is not None:
+            self._end_zygote(self._zygote)
+        self._end_gluster()
+        self._board_file.unlink(missing_ok=True)
+        for number in range(self.size):  # beside the folder where that has a long name
+            shutil.rmtree(
+                short_rundir(os.path.realpath(self.place(number) / "run")), ignore_errors=True
+            )
+        shutil.rmtree(self.folder, ignore_errors=True)
+        self._until_exit.close()
+
+    def _end_zygote(self, zygote: subprocess.Popen[bytes]) -> None:
+        if not self._ready.is_set():  # it doesn't listen yet
+            zygote.kill()
+        with contextlib.suppress(OSError):
+            assert zygote.stdin
+            zygote.stdin.close()
+        for pid in list(self.pids.values()):
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, signal.SIGKILL)
+        try:
+            zygote.wait(END_S)
+        except subprocess.TimeoutExpired:
+            zygote.kill()
+
+    def _end_gluster(self) -> None:
+        """Bricks and services outlive their daemons; these are known by our folder in their command
+        line.
+        """
+        for entry in Path("/proc").iterdir():
+            if entry.name.isdigit():
+                with contextlib.suppress(OSError):
+                    if (
+                        f"{self.folder}/".encode() in (entry / "cmdline").read_bytes()
+                        and int(entry.name) != os.getpid()
+                    ):
+                        os.kill(int(entry.name), signal.SIGKILL)
+
+    # daemons
+
+    def address(self, number: int) -> str:
+        return f"{self._network}.{number // 250}.{number % 250 + 1}"
+
+    def place(self, number: int) -> Path:
+        return self.folder / str(number)
+
+    def _configure(self, number: int) -> None:
+        place, address = self.place(number), self.address(number)
+        place.mkdir()
+        (place / "gd2raft.toml").write_text(
+            settings(place, address, "WARNING")
+            + f'hooksdir = "{place}/hooks"\nglusterdsocket = ""\n'
+        )
+        if SCRIPTS.is_dir():  # links to the machine's: if all watched the same folders, each open and close there would look through a thousand watches
+            shutil.copytree(SCRIPTS, place / "hooks", copy_function=os.symlink)
+
+    def _listen(self) -> None:
+        assert self._zygote and self._zygote.stdout
+        for line in self._zygote.stdout:
+            word, *rest = line.decode().split()
+            with self._told:
+                if word == "ready":
+                    self._ready.set()
+                elif word == "started":
+                    self.pids[int(rest[0])] = int(rest[1])
+                else:
+                    gone = int(rest[0])
+                    self.ended += [number for number, pid in self.pids.items() if pid == gone]
+                    self.pids = {number: pid for number, pid in self.pids.items() if pid != gone}
+                self._told.notify_all()
+
+    def start(self, numbers: Iterable[int]) -> None:
+        """Fork them; they are not asked yet."""
+        assert self._zygote and self._zygote.stdin
+        wanted = list(numbers)
+        self.ended.clear()
+        for _, together in itertools.groupby(wanted, self._process_of):
+            self._zygote.stdin.write(f"{' '.join(map(str, together))}\n".encode())
+        self._zygote.stdin.flush()
+        with self._told:
+            if not self._told.wait_for(
+                lambda: self.ended or all(number in self.pids for number in wanted),
+                CALL_S + len(wanted) / 2,
+            ):
+                raise NotDone("the zygote does not fork")
+        if self.ended:
+            raise NotDone(
+                f"daemon {self.ended[0]} ended at once: {(self.place(self.ended[0]) / 'daemon.log').read_text()[-500:]}"
+            )
+
+    def _process_of(self, number: int) -> int:
+        return number if number < ALONE else number - (number - ALONE) % self.per_process
+
+    def kill(self, numbers: Iterable[int], how: signal.Signals = signal.SIGKILL) -> None:
+        """Kill them and wait for their ends."""
+        doomed = [number for number in numbers if number in self.pids]
+        for number in doomed:
+            self.board.forget(number)
+            os.kill(self.pids[number], how)
+        with self._told:
+            if not self._told.wait_for(
+                lambda: not any(number in self.pids for number in doomed), END_S
+            ):
+                raise NotDone("killed daemons don't end")
+        for number in doomed:
+            self.board.forget(number)
+
+    def go_first(self, numbers: Iterable[int]) -> None:
+        """These, and whoever asks them from here, get a processor as soon as they want one, as if
+        their machines were their own. (Not by a nice value: that is a share, and of a thousand who
+        want to run at once even the largest share is small.)"""
+        os.sched_setscheduler(0, os.SCHED_RR, os.sched_param(2))
+        self._schedule(numbers, os.SCHED_RR, 2)
+
+    @contextlib.contextmanager
+    def one_after_the_other(self, numbers: Iterable[int]) -> Iterator[None]:
+        """Each of these runs to the end of what it has to do, unless one of those who go first
+        wants to; then the next, in the order in which they came. (Of a thousand who want to run at
+        once Linux lets each do a little at a time: all end last, and each piece begins with empty
+        caches.)"""
+        wanted = set(numbers)
+        others = set(self._alive(self.pids.keys() - wanted))
+        chosen = [number for number in wanted if self.pids.get(number) not in others]
+        self._schedule(chosen, os.SCHED_FIFO, 1)
+        try:
+            yield
+        finally:
+            self._schedule(chosen, os.SCHED_OTHER, 0)
+
+    def _schedule(self, numbers: Iterable[int], policy: int, priority: int) -> None:
+        for number in numbers:
+            with contextlib.suppress(OSError, KeyError):  # it has ended
+                for task in Path(f"/proc/{self.pids[number]}/task").iterdir():
+                    os.sched_setscheduler(int(task.name), policy, os.sched_param(priority))
+
+    def last_words(self, count: int = 40) -> list[str]:
+        """The newest lines of all daemons' logs, by time: why something went wrong."""
+        lines = []
+        for number in range(self.size):
+            with contextlib.suppress(OSError):
+                text = (self.place(number) / "daemon.log").read_text(errors="replace")
+                lines += [f"{line}  [peer {number}]" for line in text.splitlines()[-count:]]
+        return sorted(lines)[-count:]
+
+    # asking
+
+    def ask(
+        self,
+        number: int,
+        method: str,
+        path: str,
+        body: Mapping[str, Json] | None = None,
+        timeout_s: float = CALL_S,
+    ) -> Json:
+        """The decoded answer. Raises NotDone with the daemon's words, OSError, HTTPException."""
+        connection = http.client.HTTPConnection(
+            self.address(number), CLIENT_PORT, timeout=timeout_s
+        )
+        try:
+            return self.ask_on(connection, number, method, path, body)
+        finally:
+            connection.close()
+
+    def ask_on(
+        self,
+        connection: http.client.HTTPConnection,
+        number: int,
+        method: str,
+        path: str,
+        body: Mapping[str, Json] | None = None,
+    ) -> Json:
+        try:
+            return decoded(request(connection, self.secret(), method, path, body, f"peer {number}"))
+        except RestFailed as error:
+            raise NotDone(str(error)) from error
+
+    def secret(self) -> str:
+        """Of the first peer's pool."""
+        if self._secret is None:
+            self._secret = (self.place(0) / "state" / "auth").read_text().strip()
+        return self._secret
+
+    def forget_secret(self) -> None:
+        """It has changed."""
+        self._secret = None
+
+    def answers(self, number: int) -> bool:
+        connection = http.client.HTTPConnection(self.address(number), CLIENT_PORT, timeout=5.0)
+        try:
+            connection.request("GET", "/ping")
+            return connection.getresponse().status == 200
+        except (OSError, http.client.HTTPException):
+            return False
+        finally:
+            connection.close()
+
+    def until(
+        self,
+        what: str,
+        condition: Callable[[], object],
+        seconds: float = CALL_S,
+        every: float = 0.05,
+    ) -> float:
+        return wait_for(what, condition, seconds, every)
+
+    # what the kernel and the daemons count
+
+    def cpu_s(self, numbers: Iterable[int] | None = None) -> float:
+        """Of these daemons (default: all) so far."""
+        return kernel.cpu_s(set(self._alive(self.pids if numbers is None else numbers)))
+
+    def pss_mib(self, numbers: Iterable[int]) -> list[float]:
+        """Of each daemon: its part of its process."""
+        sharing = Counter(self.pids.values())
+        return [mib / sharing[pid] for pid in self._alive(numbers) for mib in kernel.pss_mib([pid])]
+
+    def _alive(self, numbers: Iterable[int]) -> list[int]:
+        """Process ids."""
+        return [pid for number in list(numbers) if (pid := self.pids.get(number)) is not None]
+
+    def traffic(self, numbers: Iterable[int]) -> dict[int, dict[str, dict[str, int]]]:
+        """Number -> method -> frames and bytes in and out, since that daemon started."""
+        wanted = [number for number in numbers if number in self.pids]
+        began = time.time()
+        for pid in set(self._alive(wanted)):
+            os.kill(pid, signal.SIGUSR2)
+        found = {}
+        for number in wanted:
+            path = self.place(number) / "traffic.json"
+            self.until(
+                f"peer {number} tells its counters",
+                functools.partial(_written_since, path, began),
+                30,
+                0.01,
+            )
+            found[number] = json.loads(path.read_text())
+        return found
+
+
+def _written_since(path: Path, began: float) -> bool:
+    return path.exists() and path.stat().st_mtime >= began - 0.01

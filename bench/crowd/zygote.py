@@ -1,0 +1,202 @@
+"""A process that has the daemon loaded and forks a real, whole one for each line it reads: a
+thousand then share one copy of the code.
+
+    python -m bench.crowd.zygote BOARD NETWORK FOLDER < commands
+
+Commands, one a line: the numbers of the daemons for one process, each of which has its
+configuration in the folder of that name beside FOLDER. Prints `started NUMBER PID`, `ended PID STATUS`.
+Ends (and with it every daemon) when stdin closes, or its parent ends. FOLDER is used for a moment,
+and must not be there. What is added to a daemon here is a probe that measures and changes nothing:
+it notes in a shared file when this peer's state reached which revision (board.py), and writes its
+message counters to a file at SIGUSR2.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import ctypes
+import json
+import os
+import select
+import shutil
+import signal
+import sys
+import time
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from bench.crowd import holes, immortal, warm
+from bench.crowd.board import Board
+
+if TYPE_CHECKING:
+    from gd2raft.daemon.parts import Parts
+    from gd2raft.store.interface import Store
+
+PR_SET_PDEATHSIG = 1
+WARM_HOSTS = ("255.1", "255.2")
+"""In NETWORK, for the short life before the first fork."""
+
+
+def main(arguments: list[str]) -> None:
+    ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
+    _load()
+    Probe(Board(Path(arguments[0]))).attach()
+    folder = Path(arguments[2])
+    first, last = (f"{arguments[1]}.{host}" for host in WARM_HOSTS)
+    warm.live_once(folder, (first, last))
+    shutil.rmtree(folder)
+    immortal.make_all_immortal()
+    holes.settle()
+    print("ready", flush=True)
+    waiting = b""
+    while True:
+        readable, _, _ = select.select([0], [], [], 0.05)
+        if readable:
+            data = os.read(0, 65536)
+            if not data:
+                return
+            *lines, waiting = (waiting + data).split(b"\n")
+            for line in lines:
+                places = [folder.with_name(number) for number in line.decode().split()]
+                pid = _start(places)
+                print(*(f"started {place.name} {pid}" for place in places), sep="\n", flush=True)
+        _reap()
+
+
+def _load() -> None:
+    """Everything that a daemon imports, also late.
+
+    Nothing may be logged, no thread started: both would be shared by all.
+    """
+    import jinja2  # noqa: F401
+    import psutil  # noqa: F401
+    import structlog  # noqa: F401
+
+    import gd2raft.daemon.lean_imports  # noqa: F401
+    from gd2raft.certificates import authority  # noqa: F401  # else each daemon starts a child
+    from gd2raft.commands.registry import commands
+    from gd2raft.daemon import daemon, logs  # noqa: F401
+    from gd2raft.steps.registry import steps
+    from gd2raft.takeover import first_start  # noqa: F401
+    from gd2volgen.tables import option_table
+
+    commands()
+    steps()
+    option_table()
+
+
+def _start(places: list[Path]) -> int:
+    from gd2raft.main import main as run
+
+    if pid := os.fork():
+        return pid
+    try:
+        ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
+        os.setsid()
+        null = os.open(os.devnull, os.O_RDWR)
+        log = os.open(places[0] / "daemon.log", os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
+        for descriptor, to in ((null, 0), (log, 1), (log, 2)):
+            os.dup2(descriptor, to)
+        os._exit(_run_together(places) if places[1:] else run(_arguments(places[0])))
+    except BaseException:  # whatever it is: a fork must not go on as a second zygote
+        import traceback
+
+        traceback.print_exc()
+        os._exit(70)
+
+
+def _arguments(place: Path) -> list[str]:
+    return ["--config", str(place / "gd2raft.toml")]
+
+
+def _run_together(places: list[Path]) -> int:
+    """Each with its own store, keys, sockets and folders; they share interpreter, loop and log."""
+    from gd2raft.config import load
+    from gd2raft.daemon import daemon, event_loop
+
+    async def live(place: Path) -> None:
+        await daemon.Daemon(load(_arguments(place))[0]).run()
+
+    async def lives() -> None:
+        await asyncio.gather(*map(live, places))
+
+    event_loop.run(lives())
+    return 0
+
+
+class Probe:
+    """What is added to each daemon."""
+
+    def __init__(self, board: Board) -> None:
+        self._board = board
+        self._zygote = os.getpid()
+        self._daemons: dict[int, Parts] = {}
+
+    def attach(self) -> None:
+        """To the classes, before they are used: a child then has nothing to change."""
+        from gd2raft.daemon.parts import Parts
+        from gd2raft.peers import following, pool_switch
+
+        noted, changed, make_parts = (
+            pool_switch.PoolSwitch._committed,
+            pool_switch.PoolSwitch._store_changed,
+            Parts.__init__,
+        )
+        fetched = following.Following._fetch_snapshot
+
+        def committed(switch: pool_switch.PoolSwitch, entries: Any, hint: Any, opened: Any) -> None:
+            noted(switch, entries, hint, opened)
+            for store in opened:
+                self._reached(store)
+
+        def store_changed(switch: pool_switch.PoolSwitch) -> None:
+            """A leader is known: a peer that had everything on its disk is told so and nothing
+            else.
+            """
+            changed(switch)
+            if switch.pool.is_open:
+                self._reached(switch.pool.store)
+
+        async def fetch_snapshot(follows: following.Following, connection: Any) -> None:
+            """A log snapshot takes the place of the state, without a change that would be told."""
+            await fetched(follows, connection)
+            self._reached(follows._store)
+
+        def make_parts_and_listen(parts: Parts, *given: Any) -> None:
+            make_parts(parts, *given)
+            if os.getpid() != self._zygote:
+                self._daemons[int(parts.config.state.parent.name)] = parts
+            asyncio.get_running_loop().add_signal_handler(signal.SIGUSR2, self._tell)
+
+        pool_switch.PoolSwitch._committed = committed  # type: ignore[method-assign,assignment]
+        pool_switch.PoolSwitch._store_changed = store_changed  # type: ignore[method-assign,assignment]
+        following.Following._fetch_snapshot = fetch_snapshot  # type: ignore[method-assign,assignment]
+        Parts.__init__ = make_parts_and_listen  # type: ignore[method-assign,assignment]
+
+    def _reached(self, store: Store) -> None:
+        for number, parts in self._daemons.items():
+            pool = parts.pool
+            if pool.is_open and pool.member.store is store:
+                self._board.reached(number, store.revision, time.monotonic())
+
+    def _tell(self) -> None:
+        for parts in self._daemons.values():
+            place = parts.config.state.parent
+            said = {method: tally.as_dict() for method, tally in parts.traffic.by_method.items()}
+            new = place / "traffic.new"
+            new.write_text(json.dumps(said))
+            new.replace(place / "traffic.json")
+
+
+def _reap() -> None:
+    with contextlib.suppress(ChildProcessError):
+        while True:
+            pid, status = os.waitpid(-1, os.WNOHANG)
+            if not pid:
+                return
+            print(f"ended {pid} {status}", flush=True)
+
+
+if __name__ == "__main__":
+    main(sys.argv[1:])

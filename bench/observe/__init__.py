@@ -1,0 +1,1 @@
+"""`bench observe`: what dashboards and Prometheus scrapes cost an idle pool."""

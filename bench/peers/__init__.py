@@ -1,0 +1,1 @@
+"""`bench peers` and `bench growth`: what a large pool costs."""

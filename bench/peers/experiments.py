@@ -1,0 +1,469 @@
+"""What `bench peers` tries on a pool of many real daemons.
+
+Each experiment notes what it found, and leaves a pool that the next one can go on with.
+"""
+
+from __future__ import annotations
+
+import argparse
+import contextlib
+import functools
+import http.client
+import statistics
+import time
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+
+from bench.common import arguments
+from bench.common.kernel import available_mib
+from bench.common.report import percentile
+from bench.crowd import immortal
+from bench.crowd.crowd import Crowd
+from bench.peers import detach as peers_detach
+from bench.peers.pool import CURRENT_S, FAST_RATE, Pool
+from gd2raft.replication import fan_out
+
+JOIN = (
+    "join.ask",
+    "join.invite",
+    "step.run",
+    "follow.open",
+    "follow.snapshot",
+    "command.run",
+    "store.forward",
+    "store.read",
+)
+"""What a join says besides; and `FEED` carries the change to everybody.
+
+(What others do at the same time is counted with it.)
+"""
+FEED = ("follow.frames", "follow.run")
+ALWAYS = ("start", "form")
+EXPERIMENTS = {name: name for name in (*ALWAYS, "memory", "rest", "commands", "spread", "fast", "commits", "lists")} | {
+    "leader": "kill_leader", "relay": "kill_relay", "tenth": "kill_tenth", "behind": "behind", "storm": "storm", "detach": "detach", "thirty": "thirty",
+}  # fmt: skip
+"""In their order, and the methods that make them."""
+KILLING = ("leader", "relay", "tenth", "behind", "storm", "detach")
+BRICKS = 30
+JOINED_AT_ONCE = 50
+STARTED_AT_ONCE = 50
+COMMANDS = 5
+CHANGES_MIN, CHANGES_MAX = 20, 100
+"""A p99 is asked of a thousand peers, and needs a hundred changes; smaller pools are there for the
+curve.
+"""
+FAST_S, HALF_RATE = 15.0, 25
+AT_REST_S = 5.0
+WAVES = ("spread", "fast", "commits")
+"""In these everybody has something to do again and again, and how soon the last one has done it is
+what is measured.
+"""
+SETTLED_S = 1.0
+"""After a join: the newcomer asks the leader whether it has everything, after all others know it;
+and after the joins before it.
+"""
+AFTER_FORMING_S = 95.0
+"""Connections that peers joined by are closed after 60 to 90 s, and pinged until then."""
+IDLE_S = 20.0
+BEHIND, MISSED_AT_ONCE = 10_000, 100
+
+
+class Experiments(Pool):
+    """One pool from its forming to its end."""
+
+    def run(self) -> None:
+        possible = [n for n in EXPERIMENTS if self.crowd.per_process == 1 or n not in KILLING]
+        self.found["per_process"] = self.crowd.per_process
+        for name in self.one_by_one(
+            arguments.chosen(possible, self.options.only, self.options.skip, ALWAYS)
+        ):
+            if name not in ALWAYS:
+                self.feeders_first()
+            waves = name in WAVES
+            with (
+                self.crowd.one_after_the_other(set(self.alive()) - self.feeders())
+                if waves
+                else contextlib.nullcontext()
+            ):
+                getattr(self, EXPERIMENTS[name])()
+
+    # forming
+
+    def start(self) -> None:
+        self.free_before_mib = available_mib()
+        began = time.monotonic()
+        # all at once, they would keep the zygote from the processor
+        for first in range(0, self.size, STARTED_AT_ONCE):
+            batch = range(first, min(first + STARTED_AT_ONCE, self.size))
+            self.crowd.start(batch)
+            for number in batch:
+                self.crowd.until(
+                    f"peer {number} answers", functools.partial(self.crowd.answers, number)
+                )
+            if first and first % 250 == 0:
+                self.say(f"started {first}")
+        self.note(start_all_s=time.monotonic() - began)
+
+    def form(self) -> None:
+        """All but the last join, JOINED_AT_ONCE by each request to the first peer, one request
+        after the other.
+        """
+        before = self.crowd.cpu_s()
+        began = time.monotonic()
+        for first in range(1, self.size - 1, JOINED_AT_ONCE):
+            batch = range(first, min(first + JOINED_AT_ONCE, self.size - 1))
+            newcomers = [{"addresses": [self.crowd.address(number)]} for number in batch]
+            self.crowd.ask(0, "POST", "/v1/cluster/peers?timeout=120", {"peers": newcomers}, 125.0)
+            self.feeders_first()
+            if first > 1 and (self.size <= 300 or not first // JOINED_AT_ONCE % 2):
+                self.say(f"joined {batch[-1]}")
+        probed = time.monotonic() - began
+        self.everybody_current(240)
+        self.crowd.until("everybody is online and enough vote", self.is_whole, 240)
+        self.note(
+            form_s=time.monotonic() - began, probed_s=probed, form_cpu_s=self.crowd.cpu_s() - before
+        )
+        self.join_last()
+
+    def join_last(self) -> None:
+        """The last peer joins alone, and every message of all peers is counted."""
+        everybody = self.alive()
+
+        def quiet() -> bool:
+            said = self.said(everybody, JOIN)
+            sheds = self.size > fan_out.FOLLOWERS_MAX  # which begins after a pause
+            time.sleep(SETTLED_S + sheds * fan_out.SETTLED_S)
+            return self.said(everybody, JOIN) == said
+
+        self.crowd.until("every peer has found its upstream", quiet, 240)
+        before, fed_before = self.said_each(everybody, JOIN), self.said(everybody, FEED)
+        began = time.monotonic()
+        self.crowd.ask(0, "POST", "/v1/peers", {"addresses": [self.crowd.address(self.size - 1)]})
+        took = time.monotonic() - began
+        self.joined = self.size
+        self.crowd.until("the last one is online, too", self.is_whole, 120)
+        time.sleep(SETTLED_S)
+        spoke = sorted(
+            (each for each in grown_by(before, self.said_each(everybody, JOIN)) if each[0]),
+            reverse=True,
+        )
+        fed, fed_bytes = (
+            new - old for old, new in zip(fed_before, self.said(self.alive(), FEED), strict=True)
+        )
+        self.note(
+            join_ms=1000 * took, messages_per_join=sum(count for count, _ in spoke), bytes_per_join=sum(size for _, size in spoke),
+            messages_per_join_by_peer=[count for count, _ in spoke], bytes_per_join_by_peer=[size for _, size in spoke],
+            feed_messages_per_join=fed, feed_bytes_per_join=fed_bytes,
+        )  # fmt: skip
+
+    # at rest
+
+    def rest(self) -> None:
+        time.sleep(AFTER_FORMING_S)
+        before, counted = self.crowd.cpu_s(), self.total(self.crowd.traffic(self.alive()))
+        began = time.monotonic()
+        time.sleep(IDLE_S)
+        took = time.monotonic() - began
+        cores = (self.crowd.cpu_s() - before) / took
+        after = self.total(self.crowd.traffic(self.alive()))
+        self.note(idle_cores=cores, idle_messages_per_s=sum((after - counted).values()) / took)
+
+    def memory(self) -> None:
+        """PSS: a page that several processes share counts in parts.
+
+        And what the machine has less than before they were started.
+        """
+        each = self.crowd.pss_mib(self.alive())
+        self.note(
+            memory_gib=sum(each) / 1024, memory_mib_median=statistics.median(each), memory_mib_leader=self.crowd.pss_mib([self.leader()])[0],
+            memory_of_machine_gib=(self.free_before_mib - available_mib()) / 1024, shared_objects=immortal.possible(),
+        )  # fmt: skip
+
+    # commands
+
+    def commands(self) -> None:
+        """A replica 3 volume on three peers that don't vote (where there are so many), asked of one
+        that is none of them. These three go first, too. Each command is asked when everybody has
+        the one before."""
+        status = self.status()
+        voters = {self.number_of(peer) for peer in status["voters"]}
+        others = [n for n in self.alive() if n not in voters] or self.alive()
+        hosts = others[:3] if len(others) >= 3 else self.alive()[:3]
+        self.crowd.go_first(hosts)
+        leader = self.leader()
+        unconcerned = [n for n in self.alive() if n not in hosts and n not in voters][:10]
+        concerned = [leader, *(n for n in hosts if n != leader)]
+        times: dict[str, list[float]] = defaultdict(list)
+        # messages and bytes of each of those concerned
+        said: dict[str, list[list[tuple[int, int]]]] = defaultdict(list)
+        cpu: list[float] = []
+        bystanders = self.said(unconcerned)
+        for number in range(COMMANDS):
+            for what, method, path, body in self.life_of(f"bench{number}", hosts, 3):
+                # what the last one left to do is not this one's
+                self.everybody_current(30, every=0.1)
+                before, used = self.said_each(concerned), self.crowd.cpu_s([leader])
+                began = time.monotonic()
+                self.crowd.ask(leader, method, path, body)
+                times[what].append(time.monotonic() - began)
+                if what == "create":
+                    cpu.append(self.crowd.cpu_s([leader]) - used)
+                said[what].append(grown_by(before, self.said_each(concerned)))
+        self.note(
+            **{f"{what}_ms": 1000 * statistics.median(found) for what, found in times.items()},
+            **per_command(said, "messages", 0),
+            **per_command(said, "bytes", 1),
+            messages_of_bystanders=self.said(unconcerned)[0] - bystanders[0],
+            leader_cpu_ms_per_create=1000 * statistics.median(cpu),
+        )
+        self.commands_on_the_leader(leader, [n for n in hosts if n != leader][:2])
+
+    def commands_on_the_leader(self, leader: int, others: list[int]) -> None:
+        """Messages where the leader has one of the bricks, as it must among three peers: what a
+        larger pool is to be compared with.
+        """
+        hosts = [leader, *others]
+        frames: dict[str, list[int]] = defaultdict(list)
+        for number in range(3):  # the least: what else is said meanwhile, such as events, only adds
+            for what, method, path, body in self.life_of(f"benchled{number}", hosts, 3):
+                self.everybody_current(30, every=0.1)
+                before, _ = self.said(hosts)
+                self.crowd.ask(leader, method, path, body)
+                frames[f"messages_per_{what}_on_leader"].append(self.said(hosts)[0] - before)
+        self.note(**{name: min(counts) for name, counts in frames.items()})
+
+    def thirty(self) -> None:
+        """Volumes of thirty bricks, on as many peers as there are for them."""
+        leader, hosts = self.leader(), self.alive()[-BRICKS:]
+        times: dict[str, list[float]] = defaultdict(list)
+        for number in range(3):
+            for what, method, path, body in self.life_of(f"thirty{number}", hosts, BRICKS):
+                began = time.monotonic()
+                self.crowd.ask(leader, method, path, body)
+                times[what].append(time.monotonic() - began)
+        self.note(
+            **{
+                f"{what}_thirty_ms": 1000 * statistics.median(found)
+                for what, found in times.items()
+            }
+        )
+
+    # changes reach everybody
+
+    def spread(self) -> None:
+        """One change a second: from the leader's apply to the last peer's.
+
+        The leader's CPU is without what it needs at rest in that time.
+        """
+        leader = self.leader()
+        self.make_quiet_volume(leader)
+        self.everybody_current(30)
+        connection = http.client.HTTPConnection(self.crowd.address(leader), 24007, timeout=60)
+        lasts, cpu = [], []
+        time.sleep(2.0)  # making the volume were more than one change a second
+        at_rest = self.cpu_at_rest(leader)
+        for number in range(min(max(CHANGES_MIN, self.options.peers // 10), CHANGES_MAX)):
+            used, began = self.crowd.cpu_s([leader]), time.monotonic()
+            revision = self.change(connection, leader, str(number))
+            self.everybody_current(30, every=0.1)
+            cpu.append(self.crowd.cpu_s([leader]) - used - at_rest * (time.monotonic() - began))
+            lasts.append(self.late(revision, leader))
+            time.sleep(1.0)
+        lasts.sort()
+        self.note(
+            spread_p50_ms=1000 * percentile(lasts, 50),
+            spread_p99_ms=1000 * percentile(lasts, 99),
+            leader_cpu_ms_per_change=1000 * statistics.median(cpu),
+            leader_cpu_ms_per_s_at_rest=1000 * at_rest,
+        )
+
+    def cpu_at_rest(self, number: int) -> float:
+        """What a peer needs while nothing happens: seconds of CPU a second."""
+        used = self.crowd.cpu_s([number])
+        time.sleep(AT_REST_S)
+        return (self.crowd.cpu_s([number]) - used) / AT_REST_S
+
+    def fast(self) -> None:
+        """HALF_RATE, then FAST_RATE changes a second: how far behind anybody ever is. The first are
+        asked of another peer, as nearly all are in a large pool: the leader has the plan and the
+        commit to do then, not HTTP, JSON and tokens."""
+        leader = self.leader()
+        self.make_quiet_volume(leader)
+        self.everybody_current(30)
+        at_rest = self.cpu_at_rest(leader)
+        other = next(n for n in self.alive() if n != leader)
+        self.crowd.go_first([other])
+        rate, behind, cpu_ms = self.drive(leader, HALF_RATE, at_rest, through=other)
+        self.note(
+            half_rate=rate,
+            half_behind_max_s=behind,
+            leader_cpu_ms_per_change_asked_elsewhere=cpu_ms,
+        )
+        rate, behind, cpu_ms = self.drive(leader, FAST_RATE, at_rest, through=leader)
+        self.note(fast_rate=rate, fast_behind_max_s=behind, leader_cpu_ms_per_fast_change=cpu_ms)
+
+    def commits(self) -> None:
+        """FAST_RATE a second of what a command needs one of: a commit alone, asked of the leader as
+        every peer does it, without a plan, HTTP or JSON.
+        """
+        leader = self.leader()
+        self.everybody_current(30)
+        at_rest = self.cpu_at_rest(leader)
+        rate, cpu_ms = self.paced_commits(leader, FAST_S, at_rest)
+        self.everybody_current(CURRENT_S)
+        self.note(commit_rate=rate, leader_cpu_ms_per_commit=cpu_ms)
+
+    def drive(
+        self, leader: int, wanted: float, at_rest: float, *, through: int, seconds: float = FAST_S
+    ) -> tuple[float, float, float]:
+        """That many changes a second, or as many as there can be, for so long, asked of the peer
+        `through`: how many there were, how far behind anybody ever was (s), and the leader's CPU
+        for each (ms, without what it needs at rest)."""
+        connection = http.client.HTTPConnection(self.crowd.address(through), 24007, timeout=60)
+        revisions, used = [], self.crowd.cpu_s([leader])
+        began = time.monotonic()
+        for number in range(int(seconds * wanted)):
+            time.sleep(max(0.0, began + number / wanted - time.monotonic()))
+            revisions.append(self.change(connection, through, str(number)))
+        took = time.monotonic() - began
+        used = self.crowd.cpu_s([leader]) - used - at_rest * took
+        self.everybody_current(CURRENT_S)
+        behind = max(self.late(revision, leader) for revision in revisions[::5])
+        return len(revisions) / took, behind, 1000 * used / len(revisions)
+
+    def lists(self) -> None:
+        for name, path in (
+            ("peer_list_ms", "/v1/peers?limit=1000"),
+            ("cluster_status_ms", "/v1/cluster/status"),
+        ):
+            began = time.monotonic()
+            self.crowd.ask(self.alive()[-1], "GET", path)
+            self.note(**{name: 1000 * (time.monotonic() - began)})
+
+    # deaths
+
+    def kill_leader(self) -> None:
+        leader = self.leader()
+        self.make_quiet_volume(leader)
+        self.everybody_current(30)
+        others = [n for n in self.alive() if n != leader]
+        self.crowd.kill([leader])
+        took = self.writes_again(self.rng.sample(others, min(5, len(others))))
+        current = took + self.everybody_current(60)
+        self.crowd.start([leader])
+        self.crowd.until("the old leader answers", lambda: self.crowd.answers(leader), 60)
+        self.everybody_current(60)
+        self.note(leader_kill_s=took, leader_kill_all_current_s=current)
+
+    def kill_relay(self) -> None:
+        """A peer that others follow and that doesn't vote; where there is none, a voter that
+        doesn't lead.
+        """
+        status = self.status(self.alive()[0])
+        voters = {self.number_of(peer) for peer in status["voters"]}
+        relays = sorted(self.feeders() - voters)
+        relay = relays[0] if relays else next(n for n in sorted(voters) if n != self.leader())
+        self.crowd.kill([relay])
+        through = self.alive()[:3]
+        self.writes_again(through)
+        current = self.everybody_current(60)
+        self.crowd.start([relay])
+        self.crowd.until("the relay answers", lambda: self.crowd.answers(relay), 60)
+        self.note(relay_kill_all_current_s=current, relay_was_voter=not relays)
+
+    def kill_tenth(self) -> None:
+        leader = self.leader()
+        doomed = self.rng.sample([n for n in self.alive() if n != leader], max(1, self.size // 10))
+        self.crowd.kill(doomed)
+        self.writes_again([leader], 60)
+        current = self.everybody_current(60)
+        began = time.monotonic()
+        self.crowd.start(doomed)
+        for number in doomed:
+            self.crowd.until(
+                f"peer {number} answers", functools.partial(self.crowd.answers, number), 120
+            )
+        self.everybody_current(120)
+        self.note(tenth_kill_rest_current_s=current, tenth_back_s=time.monotonic() - began)
+
+    def behind(self) -> None:
+        """One peer away for many changes, made as fast as these processors apply them everywhere: a
+        writer that goes before all others (crowd/crowd.py) would starve those who don't, and be given up.
+        """
+        leader = self.leader()
+        status = self.status()
+        voters = {self.number_of(peer) for peer in status["voters"]}
+        away = next((n for n in reversed(self.alive()) if n not in voters), None)
+        if away is None:
+            away = next(n for n in reversed(self.alive()) if n != leader)
+        self.make_quiet_volume(leader)
+        self.crowd.kill([away])
+        count = self.options.behind
+        connection = http.client.HTTPConnection(self.crowd.address(leader), 24007, timeout=60)
+        for number in range(count):
+            self.change(connection, leader, str(number))
+            if number % MISSED_AT_ONCE == 0:
+                self.everybody_current(60, every=0.1)
+        self.everybody_current(60)
+        began = time.monotonic()
+        self.crowd.start([away])
+        self.everybody_current(60, [away])
+        self.note(catch_up_s=time.monotonic() - began, catch_up_changes=count)
+
+    def detach(self) -> None:
+        peers_detach.detach(self)
+
+    def storm(self) -> None:
+        """Everybody is killed at once, and started again at once."""
+        self.make_quiet_volume(self.leader())
+        self.everybody_current(60)
+        before = self.revision()
+        everybody = self.alive()
+        self.crowd.kill(everybody)
+        began = time.monotonic()
+        self.crowd.start(everybody)
+        board = self.crowd.board
+        self.crowd.until(
+            "everybody has its state again",
+            lambda: all(board.revision(n) >= before for n in everybody),
+            300,
+            0.1,
+        )
+        states = time.monotonic() - began
+        self.feeders_first()
+        self.writes_again(everybody[:3], 120)
+        self.everybody_current(120)
+        self.crowd.until("everybody is online", self.is_whole, 180)
+        self.note(restart_all_s=time.monotonic() - began, restart_states_s=states)
+
+
+def grown_by(
+    before: Sequence[tuple[int, int]], after: Sequence[tuple[int, int]]
+) -> list[tuple[int, int]]:
+    """Messages and bytes that each peer has sent meanwhile."""
+    return [(new[0] - old[0], new[1] - old[1]) for old, new in zip(before, after, strict=True)]
+
+
+def per_command(
+    said: Mapping[str, list[list[tuple[int, int]]]], unit: str, field: int
+) -> dict[str, object]:
+    """Of what each peer said for each run of a command: medians, in total and by peer.
+
+    >>> per_command({"set": [[(2, 70), (1, 30)], [(2, 72), (1, 30)]]}, "bytes", 1)
+    {'bytes_per_set': 101.0, 'bytes_per_set_by_peer': [71.0, 30.0]}
+    """
+    found: dict[str, object] = {}
+    for what, runs in said.items():
+        counts = [[each[field] for each in run] for run in runs]
+        found[f"{unit}_per_{what}"] = statistics.median(map(sum, counts))
+        found[f"{unit}_per_{what}_by_peer"] = [
+            statistics.median(of_peer) for of_peer in zip(*counts, strict=True)
+        ]
+    return found
+
+
+def ours(stack: contextlib.ExitStack, options: argparse.Namespace, folder: Path) -> Experiments:
+    return Experiments(
+        stack.enter_context(Crowd(options.peers, folder / "p", options.per_process)), options
+    )

@@ -1,0 +1,171 @@
+"""`bench peers --peers N`: a pool of N real daemons on this machine, and what it costs to be so
+many.
+
+The daemons are whole ones, forked from a zygote (crowd/crowd.py), joined over the peer RPC, many by one
+request. Each experiment prints what it found at once; raw results go to docs/plots/peers-N.json
+with --write-docs. Bricks are real ones. With --glusterd it is the opponent's pool instead
+(rivals.py).
+"""
+
+from __future__ import annotations
+
+import argparse
+import contextlib
+import datetime
+import http.client
+import json
+import sys
+import tempfile
+from pathlib import Path
+from typing import Any
+
+from bench.common import arguments, report
+from bench.common.ending import ended_by_signals
+from bench.crowd import crowd, traces
+from bench.peers import rivals
+from bench.peers.experiments import BEHIND, EXPERIMENTS, Experiments, ours
+from bench.peers.peers_report import write_docs
+from bench.peers.rivals import Rivals
+from bench.rig.sides import NotDone
+
+CELL_CHARS = 80
+
+
+def refusal(options: argparse.Namespace) -> str | None:
+    """Why this can't be measured here."""
+    if options.glusterd:
+        return rivals.why_not(options.peers)
+    return crowd.why_not(options.peers, options.per_process)
+
+
+def measured(options: argparse.Namespace) -> dict[str, Any] | None:
+    """What was found, also when it ended early ("failed" says why); None when nothing was begun."""
+    experiments: Experiments | Rivals | None = None
+    failed = {}
+    try:
+        with contextlib.ExitStack() as stack:
+            folder = stack.enter_context(
+                tempfile.TemporaryDirectory(prefix="gd2-peers-", dir=options.folder)
+            )
+            limits = rivals.limits if options.glusterd else crowd.limits
+            stack.enter_context(traces.noted(Path(folder), limits(options.peers)))
+            experiments = (
+                Rivals(options, Path(folder))
+                if options.glusterd
+                else ours(stack, options, Path(folder))
+            )
+            try:
+                experiments.run()
+            except NotDone:
+                if isinstance(experiments, Experiments) and (
+                    words := experiments.crowd.last_words()
+                ):
+                    print("\n".join(("the daemons' last warnings:", *words)), file=sys.stderr)
+                raise
+    except (NotDone, OSError, http.client.HTTPException) as error:
+        print(f"bench peers: {error}", file=sys.stderr)
+        failed = {"failed": str(error) or type(error).__name__}
+    if experiments is None:
+        return None
+    date = f"{datetime.datetime.now(datetime.UTC).date()}"
+    return (
+        experiments.found
+        | failed
+        | {"commit": report.commit(), "date": date, "machine": report.machine()}
+    )
+
+
+def in_a_cell(text: str) -> str:
+    """What failed was told whole already."""
+    line = " ".join(text.split())
+    return line if len(line) <= CELL_CHARS else f"{line[:CELL_CHARS]} ..."
+
+
+def main(words: list[str]) -> int:
+    parser = argparse.ArgumentParser(
+        prog="bench peers", description="A pool of many real daemons on this machine."
+    )
+    parser.add_argument("--peers", type=int, default=30, help="how many (default: %(default)s)")
+    parser.add_argument(
+        "--glusterd",
+        action="store_true",
+        help="the opponent: real glusterds, each in its own network namespace (needs root)",
+    )
+    parser.add_argument(
+        "--per-process",
+        type=arguments.count,
+        default=1,
+        help="daemons that share a process, where memory is short; then nobody is killed",
+    )
+    some = arguments.some_of(EXPERIMENTS)
+    parser.add_argument(
+        "--only",
+        type=some,
+        help=f"these, with commas between: {', '.join(EXPERIMENTS)} (start and form always run)",
+    )
+    parser.add_argument("--skip", type=some, help="experiments to leave out")
+    parser.add_argument(
+        "--behind",
+        type=arguments.count,
+        default=BEHIND,
+        help="changes that a peer misses (default: %(default)s)",
+    )
+    parser.add_argument(
+        "--seed", type=int, default=1, help="decides who is killed (default: %(default)s)"
+    )
+    parser.add_argument(
+        "--folder",
+        type=Path,
+        default=None,
+        help="where the daemons' folders go (default: the system's for temporary files)",
+    )
+    arguments.output(
+        parser, "write docs/plots/peers-N.json (glusterd-N.json), and the table and plots"
+    )
+    parser.add_argument(
+        "--report",
+        action="store_true",
+        help="measure nothing: write table and plots of docs/ anew from the kept results",
+    )
+    options = parser.parse_args(words)
+    if options.report:
+        write_docs()
+        return 0
+    if options.peers < 3:
+        parser.error("--peers: 3 or more")
+    only, skip = ({*(words or "").split(",")} - {""} for words in (options.only, options.skip))
+    if only and only <= skip:
+        parser.error("--skip leaves nothing of --only")
+    kept = report.DOCS / "plots" / f"peers-{options.peers}.json"
+    if options.write_docs and (options.only is not None or skip) and kept.exists():
+        parser.error(
+            f"--write-docs would put a part of a run in the place of {kept.name}: delete that first, or make whole runs"
+        )
+    if reason := refusal(options):
+        print(f"bench peers: {reason}", file=sys.stderr)
+        return 2
+    with ended_by_signals():
+        found = measured(options)
+    if found is None:
+        return 1
+    rows = [
+        ["what", str(options.peers)],
+        *(
+            [name, f"{value:.4g}" if isinstance(value, float) else in_a_cell(str(value))]
+            for name, value in found.items()
+        ),
+    ]
+    report.show(rows)
+    if options.write_docs and "failed" in found:
+        print(
+            "bench peers: nothing is written into docs/, since it did not come to its end",
+            file=sys.stderr,
+        )
+    elif options.write_docs:
+        (report.DOCS / "plots" / f"{found['name']}-{options.peers}.json").write_text(
+            json.dumps(found, indent=1) + "\n"
+        )
+        write_docs()
+    if options.json:
+        print(json.dumps(found))
+    return 1 if "failed" in found else 0

@@ -1,0 +1,1 @@
+"""`bench footprint`, `volumes` and `multiplex`: memory, disk space and start time."""

@@ -1,0 +1,94 @@
+"""`bench footprint`: what there is to carry, beside glusterd and etcd: memory of a daemon at rest,
+its start until it answers, the size of what is installed. Three of each form an empty pool.
+"""
+
+from __future__ import annotations
+
+import argparse
+import contextlib
+import functools
+import json
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+from pathlib import Path
+
+import psutil
+
+from bench.commit import etcd_build
+from bench.commit.commit_sides import SIZE, Etcd, Ours
+from bench.common import arguments, report
+from bench.rig import theirs
+from bench.rig.sides import wait_for
+
+ROUNDS, REST_S, POLL_S = 3, 10.0, 0.01
+MIB = 1 << 20
+
+
+def _start_s(side: Ours | Etcd | theirs.RealGlusterd) -> float:
+    """From the start of one that was killed, and didn't lead, to its first answer."""
+    if isinstance(side, theirs.RealGlusterd):
+        return side.restart_s(SIZE - 1)
+    side.wait_ready()
+    number = (side.targets()["leader"] + 1) % SIZE
+    side.kill(number)
+    side.start(number)
+    return wait_for(f"{side.label} answers", functools.partial(side.answers, number), every=POLL_S)
+
+
+def _said(*words: str | Path) -> str:
+    return subprocess.run(words, capture_output=True, text=True, check=True, timeout=900).stdout
+
+
+def _installed_mib(package: Path, etcd: Path) -> list[float]:
+    """glusterd is its package and the xlator that holds its code; etcd its server alone."""
+    ours = int(_said("dpkg-deb", "--field", package, "Installed-Size")) / 1024
+    server = int(_said("dpkg-query", "-Wf", "${Installed-Size}", "glusterfs-server")) / 1024
+    (xlator,) = Path("/usr/lib").glob("*/glusterfs/*/xlator/mgmt/glusterd.so")
+    return [ours, server + xlator.stat().st_size / MIB, etcd.stat().st_size / MIB]
+
+
+def main(words: list[str]) -> int:
+    parser = argparse.ArgumentParser(prog="bench footprint", description=__doc__)
+    parser.add_argument("--package", type=Path, help="our .deb (default: built now)")
+    arguments.output(parser)
+    options = parser.parse_args(words)
+    etcd = etcd_build.newest()
+    with contextlib.ExitStack() as stack:
+        folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="bench-footprint-")))
+        package = options.package or folder / "gd2raft.deb"
+        if not options.package:
+            _said(sys.executable, report.DOCS / "deploy/package/debian.py", package)
+        sides = (
+            stack.enter_context(Ours(folder / "ours")),
+            stack.enter_context(theirs.RealGlusterd(SIZE)),
+            stack.enter_context(Etcd(folder / "etcd", etcd)),
+        )
+        time.sleep(REST_S)
+        memory = [
+            statistics.median(psutil.Process(pid).memory_info().rss / MIB for pid in side.pids)
+            for side in sides
+        ]
+        rounds = [[_start_s(side) for side in sides] for _ in range(ROUNDS)]
+        found = {
+            "memory at rest (RSS), MiB": memory,
+            "start until it answers, s": [statistics.median(s) for s in zip(*rounds, strict=True)],
+            "installed, MiB": _installed_mib(package, etcd),
+        }
+    rows = [
+        ["", "gd2raft", sides[1].label, f"etcd {etcd_build.VERSION}", "ours/glusterd", "ours/etcd"]
+    ]
+    for name, (ours, *others) in found.items():
+        rows.append([name, *(f"{x:.3g}" for x in (ours, *others, *(ours / o for o in others)))])
+    report.show(rows)
+    if options.write_docs:
+        facts = [
+            f"Three of each in an empty pool. Memory: the median of the three. Start: of one that was killed, median of {ROUNDS} alternating rounds.",
+            "Installed: our .deb with its libraries for three versions of Python, without Python itself; glusterfs-server and glusterd.so, without GlusterFS's libraries; etcd's server, stripped.",
+        ]
+        report.write_section("footprint", "What there is to carry", facts, report.markdown(rows))
+    if options.json:
+        print(json.dumps({"name": "footprint", "sides": rows[0][1:4], **found}))
+    return 0

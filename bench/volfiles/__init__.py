@@ -1,0 +1,1 @@
+"""`bench volfiles`: volfiles of random volumes, compared with glusterd's."""
