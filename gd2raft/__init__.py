@@ -2,4 +2,8 @@
 store.
 """
 
+from gd2raft import moved_modules
+
 __version__ = "0.5.0"
+
+moved_modules.install()

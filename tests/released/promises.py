@@ -22,6 +22,7 @@ from gd2cli import problems
 from gd2raft import config
 
 ROOT = Path(__file__).parents[2]
+OPEN_PACKAGES = ("core", "commands")
 Json = dict[str, Any]
 
 
@@ -167,6 +168,13 @@ def imports(guide: str) -> Iterator[str]:
     """What other packages import of ours, as the porting guide shows it."""
     for module, names in re.findall(r"^from (gd2(?:raft|cli|volgen)\S*) import (.+)$", guide, re.M):
         yield from (f"from {module} import {name.strip()}" for name in names.split(","))
+
+
+def modules() -> list[str]:
+    """Return the modules of the packages that the porting guide opens to extensions."""
+    files = (f for name in OPEN_PACKAGES for f in (ROOT / "gd2raft" / name).rglob("*.py"))
+    paths = (".".join(file.relative_to(ROOT).with_suffix("").parts) for file in files)
+    return sorted(path.removesuffix(".__init__") for path in paths)
 
 
 # between peers
