@@ -1,1 +1,1 @@
-"""How state reaches the peers: the voters' messages, the feed to learners, log snapshots."""
+"""Replicates the state to the peers: Raft messages, the feed to learners, and log snapshots."""

@@ -1,7 +1,7 @@
-"""Entries of the log that somebody here waits for, taken from the leader itself.
+"""Fetches log entries directly from the leader when a local caller is waiting for them.
 
-The feed brings them too, but it has time: under load it gathers, and it comes through others, who
-may be busy.
+The feed also delivers these entries, but it can be slow. It batches entries under load, and it
+passes through other peers, which may be busy.
 """
 
 from __future__ import annotations
@@ -32,16 +32,20 @@ class Missed(Worker):
         self._again = False
 
     def fetch(self) -> None:
-        """Now, or once more when that is under way: what was asked for before may lack what is
-        wanted now.
+        """Start fetching the missing entries.
+
+        If a fetch is already running, another one follows it, because the earlier reply may not
+        include the entries that are needed now.
         """
         self._again = True
         self.start()
 
     def offer(self, entries: Sequence[methods.FrameMessage]) -> None:
-        """Entries that came with a step. What can't be taken at once (one before them is missing,
-        or the disk is full) is left to `fetch` and the feed: the step has a deadline of its own for
-        it."""
+        """Apply the entries that arrived with a step, if that is possible immediately.
+
+        Otherwise (an earlier entry is missing, or the disk is full), `fetch` or the feed delivers
+        them later. The step waits for them with its own deadline.
+        """
         if entries:
             with contextlib.suppress(ValueError):
                 self._sink.take_entries(entries_of(entries))
@@ -60,5 +64,5 @@ class Missed(Worker):
                 entries = entries_of(reply.frames)
                 if entries and not self._sink.take_entries(entries):
                     await self._sink.accept_entries(entries)
-        except (RpcError, OSError, TimeoutError, ValueError) as error:  # the feed will bring it
+        except (RpcError, OSError, TimeoutError, ValueError) as error:  # The feed is the fallback.
             log.debug("can't fetch missing log entries from the leader", error=str(error))

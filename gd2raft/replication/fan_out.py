@@ -1,8 +1,9 @@
 """Keeps the number of a peer's followers near FAN_OUT, however large the pool is.
 
-A newcomer knows only the voters, and so does everybody whose upstream is away. Left alone they
-would stay there, and each voter would feed a fifth of the pool. So a peer with too many sends those
-away that have a place elsewhere; they look for it by themselves, as after any lost connection.
+A new peer follows a voter because it knows no other peers. So does any peer whose upstream is
+offline. If they all stayed there, each voter would feed a fifth of the pool. A peer with too many
+followers therefore disconnects those that belong elsewhere in the tree. They then look for their
+own upstream, as they do after any lost connection.
 """
 
 from __future__ import annotations
@@ -16,11 +17,11 @@ from gd2raft.replication.feed import Feed
 
 FOLLOWERS_MAX = FAN_OUT + FAN_OUT // 4
 SETTLED_S = 10.0
-"""After the last follower has come: while peers join, places in the tree change."""
+"""Delay after the last new follower, because positions in the tree change while peers join."""
 EVERY_S, AT_ONCE = 1.0, 8
-"""Each costs two peers a TLS handshake."""
+"""Rate limit for disconnecting followers. Each move costs two peers a TLS handshake."""
 AGAIN_S = 3600.0
-"""One that comes back can't reach its place, and may stay for so long."""
+"""How long a follower may stay if it returns because it cannot reach its own upstream."""
 
 
 class Pool(Protocol):

@@ -1,9 +1,8 @@
-"""The feed: what this peer has applied, sent on to the peers that follow it, with the pool's soft
-state beside it.
+"""The feed sends the entries that this peer has applied, and the pool's soft state, to followers.
 
-Entries are encoded once for all subscribers. A subscriber resumes from its index; one that is too
-far behind is told to fetch a snapshot; one that is too slow is dropped and comes back. Voters
-subscribe without entries, for the soft state and the lease.
+Entries are encoded once for all subscribers. A subscriber resumes from its own index. If it is too
+far behind, it must fetch a log snapshot. If it is too slow, it is disconnected and reconnects.
+Voters subscribe only for the soft state and the lease, and receive no entries.
 """
 
 from __future__ import annotations
@@ -30,49 +29,51 @@ from gd2raft.tasks import Tasks, Worker, cancel_tasks, loop_time
 BATCH_BYTES = 512 * 1024
 STATE_EVERY_S, STATE_LATE_S = 1.0, 0.05
 STATE_AT_REST_S = 2.0
-"""So often a follower is told that nothing changed: it gives a silent upstream up after
-SILENCE_MAX_S (follower.py).
+"""Interval between idle heartbeats.
+
+A follower abandons a silent upstream after SILENCE_MAX_S (see follower.py).
 """
 LARGE_POOL = 250
-"""With more online, who came and went is told no more often than that, or with entries: while a
-thousand start, somebody comes all the time.
+"""Number of online peers above which changes to the online set are rate limited.
+
+They are then sent only with entries or at the idle heartbeat interval. While a thousand peers
+start, the set changes constantly.
 """
 RATE_FREE, RATE_OF_POOL = 10, 2500.0
-"""Up to so many publications in a second each goes out at once, but no more than make so many
-wake-ups in the whole pool.
+"""Limits for publishing immediately: publications per second, and the wake-ups per second that
+they cause in the whole pool.
 """
 PAUSE_EACH_S, PAUSE_OF_POOL_S, PAUSE_MAX_S = 0.01, 0.0012, 1.2
-"""Above that the entries of so much time for each follower, or for each peer online, go out
-together: a thousand peers then wake up every
-1.2 s, whoever feeds them, and are not far behind."""
-PARTS = 20
-"""Not to all followers at the same moment: they have their turn in at most so many parts, one after
-the other within that time.
+"""The batching interval above those limits: time per follower, time per online peer, and maximum.
+
+In a pool of a thousand, each peer wakes up every 1.2 s, whichever peer feeds it, and stays nearly
+up to date.
 """
+PARTS = 20
+"""Maximum number of groups of followers, which are served in turn during the batching interval."""
 HOLD_S, HELD_BYTES = 1.0, 64 * 1024
-"""So long entries are held back for the end of a transaction; a step takes so much of them along."""
+"""How long entries wait for the end of a transaction, and how many bytes of them a step carries."""
 CATCH_UP_PAUSE_S = 0.02
 RUN_LEAST = 8
-"""So many entries are sent as a run: packed once for all, for whoever gets them and for their log
-files.
+"""Minimum number of entries that are sent as a run.
+
+A run is packed once, and its receivers can write it to their log files in the same form.
 """
 
 State = tuple[str, int, bool, Sequence[str], int]
-"""Leader, term, quorum, voters, depth: see services.PoolState."""
+"""Leader, term, quorum, voters and depth. See methods.PoolState."""
 
 log = structlog.get_logger("feed")
 
 
 class Source(Protocol):
-    """Where entries come from."""
+    """The log from which the feed reads entries."""
 
     def entries_after(self, index: int, bytes_max: int, /) -> Sequence[Entry] | None: ...
 
 
 class News(msgspec.Struct, frozen=True):
-    """The pool's soft state at a moment, `messages`: as it is said to each follower who has to be
-    told.
-    """
+    """The pool's soft state at one moment, with a message for each follower that needs one."""
 
     now: float
     told: tuple[object, ...]
@@ -85,15 +86,17 @@ class Subscriber(msgspec.Struct, kw_only=True, eq=False):
     peer_id: str
     entries: bool
     runs: bool = False
-    """Whether it knows follow.run: older daemons don't."""
+    """Whether the follower supports follow.run. Older daemons do not."""
     number: int = 0
-    """How many came before it: says when its turn is, see PARTS."""
+    """Position in the order of subscription, which determines the follower's group (see PARTS)."""
     index: int = 0
     live: bool = False
     told_online: frozenset[str] | None = None
     told: tuple[object, ...] = ()
     heard_at: float = 0.0
-    """When something was sent to it last: entries without news say, too, that all else is as it was.
+    """Time of the last message to the follower.
+
+    Entries that are sent without a state message also confirm that the soft state is unchanged.
     """
 
     def was_told(self, news: News) -> None:
@@ -104,12 +107,12 @@ class Subscriber(msgspec.Struct, kw_only=True, eq=False):
 
 class Member(Membership, Protocol):
     def soft_state(self) -> State:
-        """What followers are told of the pool beside its log."""
+        """Return the pool's soft state, which followers receive in addition to the log."""
         ...
 
 
 class Feed(Worker):
-    """One per pool that the peer is in."""
+    """Sends entries and soft state to followers. A new feed is created for each pool joined."""
 
     def __init__(self, member: Member, source: Source, liveness: Liveness) -> None:
         self._member = member
@@ -122,8 +125,8 @@ class Feed(Worker):
         self._rate = Rate()
         self._gathered: list[Entry] = []
         self._timer: asyncio.TimerHandle | None = None
-        self._held = False  # the timer runs only because of an unfinished transaction
-        # whose turn it was last, and of how many
+        self._held = False  # True if the timer runs only because of an unfinished transaction.
+        # The group of followers that was served last, and the number of groups.
         self._part = 0
         self._parts = 1
         self._came = 0
@@ -147,7 +150,10 @@ class Feed(Worker):
     def subscribe(
         self, connection: Connection, peer_id: str, index: int, *, entries: bool, runs: bool = True
     ) -> None:
-        """Take a follower on; entries after `index` follow, many at once as `runs` if it knows them."""
+        """Register a follower and, if it wants entries, send it those after `index`.
+
+        `runs` is true if the follower accepts many entries packed into a run.
+        """
         subscriber = Subscriber(
             connection=connection,
             peer_id=peer_id,
@@ -178,32 +184,36 @@ class Feed(Worker):
             )
 
     def drop(self, peer_id: str) -> None:
-        """The peer is no member any more."""
+        """Disconnect a peer that is no longer a member of the pool."""
         for connection, subscriber in list(self._subscribers.items()):
             if subscriber.peer_id == peer_id:
                 self.unsubscribe(connection)
                 self._tasks.spawn(connection.close("not a member of the pool any more"))
 
     def send_away(self, peer_id: str) -> None:
-        """It shall follow somebody else, and counts as online for a whole lease on its way there."""
+        """Disconnect a follower so that it moves to another upstream.
+
+        The follower is considered online for one full lease while it moves.
+        """
         for connection, subscriber in list(self._subscribers.items()):
             if subscriber.peer_id == peer_id:
                 del self._subscribers[connection]
                 self._liveness.lease(peer_id, None, self._now())
                 self._tasks.spawn(connection.close("too many followers: follow your own upstream"))
 
-    # entries
+    # Entries
 
     def publish(self, entries: Sequence[Entry], *, unfinished: bool = False) -> None:
-        """New entries were applied here: on to everyone who is up to date. (Others get them when
-        they catch up.)
+        """Send newly applied entries to the followers that are up to date.
 
-        `unfinished`: they are of a transaction that goes on, and of little use before its end, when
-        all of it goes out together: one wake-up for each peer, not one for each commit. Nobody is
-        kept waiting for long, nor for anybody else's end.
+        The other followers receive them when they catch up.
+
+        `unfinished` means that the entries belong to a running transaction and are of little use
+        before it ends. They are held back so that each peer wakes up once per transaction instead
+        of once per commit. They are held for at most HOLD_S and never delay a finished transaction.
         """
-        # Not a count of them: the leader does this for every commit, and mostly the first one is up
-        # to date.
+        # `any` is cheaper than counting. The leader runs this for every commit, and the first
+        # follower is usually up to date.
         if not entries or not any(s.live for s in self._subscribers.values()):
             return
         self._gathered += entries
@@ -212,9 +222,10 @@ class Feed(Worker):
                 self._held = True
                 self._timer = asyncio.get_running_loop().call_later(HOLD_S, self._publish_gathered)
             return
-        # by whoever feeds this peer: once is enough
+        # If the upstream has already batched these entries, do not delay them again.
         gathered_before = len(entries) > 1 and self._member.soft_state()[4] > 0
-        # The rate is also of what is gathered: else ten would go out at once after each pause.
+        # The rate includes batched publications. Otherwise ten would be sent immediately after
+        # each pause.
         if gathered_before or self._few(self._rate.note(self._now())):
             self._publish_gathered()
         elif self._timer is None or self._held:
@@ -222,9 +233,9 @@ class Feed(Worker):
             self._next_part()
 
     def held_back(self) -> list[methods.FrameMessage]:
-        """The log entries that are held back, for a peer that needs them before the command ends.
+        """Return the held-back log entries, for a peer that needs them before the command ends.
 
-        Not when it is much: whoever lacks it can ask for it.
+        Return nothing if they are too many or too large. A peer that lacks them can fetch them.
         """
         held = (
             self._gathered if self._held and len(self._gathered) <= methods.STEP_ENTRIES_MAX else []
@@ -236,11 +247,11 @@ class Feed(Worker):
         )
 
     def _few(self, rate: int) -> bool:
-        """Whether so many publications in a second may each wake everybody up."""
+        """Return whether `rate` per second is low enough to send each publication immediately."""
         return rate <= RATE_FREE and rate <= max(1.0, RATE_OF_POOL / len(self._member.online()))
 
     def _next_part(self) -> None:
-        """When the next ones have their turn: each has one within the pause."""
+        """Schedule the next group of followers, so that every group is served once per interval."""
         live = len(self._live())
         self._parts = max(1, min(PARTS, live))
         pause_s = min(
@@ -251,7 +262,7 @@ class Feed(Worker):
         )
 
     def _publish_to_part(self) -> None:
-        """To those whose turn it is, and so on until everybody has all."""
+        """Send the batch to the next group, and repeat until every follower is up to date."""
         self._part = (self._part + 1) % self._parts
         self._timer = None
         self._send_gathered([s for s in self._live() if s.number % self._parts == self._part])
@@ -275,14 +286,14 @@ class Feed(Worker):
         return [s for s in self._subscribers.values() if s.live]
 
     def _send_gathered(self, to: Iterable[Subscriber]) -> None:
-        alike: dict[int, list[Subscriber]] = {}  # by what they have: mostly all the same
+        alike: dict[int, list[Subscriber]] = {}  # By index, which is usually the same for all.
         for subscriber in to:
             alike.setdefault(subscriber.index, []).append(subscriber)
         for index, subscribers in alike.items():
             self._send_after(index, subscribers)
 
     def _send_after(self, index: int, to: Sequence[Subscriber]) -> None:
-        """What is gathered after an entry, in messages of a size that their readers take."""
+        """Send the batched entries after `index`, split into messages of an acceptable size."""
         gathered = [entry for entry in self._gathered if entry.index > index]
         while gathered:
             size = count = 0
@@ -292,10 +303,11 @@ class Feed(Worker):
                 size += len(gathered[count].command)
                 count += 1
             entries, gathered = gathered[:count], gathered[count:]
-            # some may have been too slow
+            # Some followers may have been dropped for being too slow.
             left = {s.connection: s for s in to if s.connection in self._subscribers}
             encoded = Encoded(entries)
-            news = self._news({} if gathered else left, math.inf, 0.0)  # with the last of them
+            # The soft state accompanies only the last message.
+            news = self._news({} if gathered else left, math.inf, 0.0)
             for connection, subscriber in left.items():
                 message = news.messages.get(connection)
                 if self._send(
@@ -309,7 +321,7 @@ class Feed(Worker):
                         subscriber.was_told(news)
 
     def _send(self, subscriber: Subscriber, index: int, *encoded: Notice) -> bool:
-        """Entries up to `index`, and what is to go with them: in one piece, for one wake-up."""
+        """Send the entries up to `index` and any state message in one write, for one wake-up."""
         if subscriber.connection.notify_encoded(*encoded):
             subscriber.index = index
             return True
@@ -328,21 +340,21 @@ class Feed(Worker):
                 await asyncio.sleep(CATCH_UP_PAUSE_S)
                 continue
             entries = self._source.entries_after(subscriber.index, BATCH_BYTES)
-            if entries is None:  # compacted while it was catching up
+            if entries is None:  # The log was compacted while the follower was catching up.
                 self.unsubscribe(subscriber.connection)
                 await subscriber.connection.close("too far behind: fetch a snapshot")
                 return
             if not entries:
-                # no await since entries_after: nothing was applied in between
+                # There was no await since entries_after, so nothing was applied in between.
                 subscriber.live = True
                 return
             self._send(subscriber, entries[-1].index, Encoded(entries).for_one(subscriber))
             await asyncio.sleep(0)
 
-    # soft state
+    # Soft state
 
     async def _run(self) -> None:
-        """The heartbeat. Stands still while nobody follows."""
+        """Send heartbeats for as long as this peer has followers."""
         while True:
             await self._followed.wait()
             await asyncio.sleep(STATE_EVERY_S)
@@ -352,8 +364,10 @@ class Feed(Worker):
                 self._followed.clear()
 
     def _resume_left_behind(self) -> None:
-        """A snapshot that this peer installs passes no entries on. In a pool at rest its followers
-        would not notice the gap, and serve the old state until the next change.
+        """Restart the catch-up of followers that were left behind by a log snapshot.
+
+        Installing a log snapshot publishes no entries. In an idle pool, the followers would not
+        notice the gap and would serve the old state until the next change.
         """
         if not self._gathered:
             for subscriber in self._live():
@@ -362,7 +376,7 @@ class Feed(Worker):
                     self._tasks.spawn(self._catch_up(subscriber))
 
     def tell_all(self) -> None:
-        """What is news to a follower, and to whom nothing was said for so long that nothing is new."""
+        """Send the soft state to each follower whose copy is outdated or whose heartbeat is due."""
         if self._subscribers:
             at_rest_s = STATE_AT_REST_S - STATE_LATE_S
             news = self._news(
@@ -377,19 +391,21 @@ class Feed(Worker):
     def _news(
         self, followers: Mapping[Connection, Subscriber], older_s: float, moved_s: float
     ) -> News:
-        """What is to be said to whom of them: if there is news, or when nothing was said to it for
-        `older_s`; `moved_s` if the news are only who came and went, or that an election has begun:
-        its result follows in a moment.
+        """Build a state message for each follower that needs one.
+
+        A follower needs one if the state has changed or nothing was sent to it for `older_s`.
+        Two kinds of change wait until nothing was sent for `moved_s`: a change to the online set,
+        and the start of an election, whose result follows shortly.
         """
         now, online, state = self._now(), self._member.online(), self._member.soft_state()
         news = News(now, state, online)
         leader, _, quorum, _, _ = state
         changed_s = moved_s if quorum and not leader else 0.0
-        # by what was told before: mostly one for all
+        # Keyed by the online set that the follower last received. Usually one message serves all.
         encoded: dict[frozenset[str] | None, Notice] = {}
         for connection, subscriber in followers.items():
             silent_s = now - subscriber.heard_at
-            # a thousand ids: compared once, not for ever
+            # Share equal sets, so that a thousand ids are compared only once.
             if subscriber.told_online is not online and subscriber.told_online == online:
                 subscriber.told_online = online
             if (
@@ -407,13 +423,13 @@ class Feed(Worker):
 
 
 class Rate:
-    """How many times something happened in the last second."""
+    """Counts the events of the last second."""
 
     def __init__(self) -> None:
         self._times: deque[float] = deque(maxlen=RATE_FREE + 1)
 
     def note(self, now: float) -> int:
-        """It happens now: how often in the last second, this time included (at most RATE_FREE + 1)."""
+        """Record an event and return the count for the last second (at most RATE_FREE + 1)."""
         self._times.append(now)
         while self._times[0] < now - 1.0:
             self._times.popleft()
@@ -423,7 +439,7 @@ class Rate:
 def state_message(
     state: State, told: frozenset[str] | None, online: frozenset[str]
 ) -> methods.PoolState:
-    """The whole for one who was told nothing yet, else what changed."""
+    """Build a state message with the full online set the first time, and its changes afterwards."""
     leader, term, quorum, voters, depth = state
     if told is None:
         return methods.PoolState(leader, term, quorum, list(voters), sorted(online), depth=depth)
@@ -440,7 +456,7 @@ def state_message(
 
 
 class Encoded:
-    """Entries for any number of followers, each form made at most once."""
+    """Encodes entries for any number of followers, building each format at most once."""
 
     def __init__(self, entries: Sequence[Entry]) -> None:
         self._entries = entries
@@ -463,5 +479,5 @@ class Encoded:
 
 
 def message_of(entries: Sequence[Entry]) -> methods.Frames:
-    """Log entries as a message, in which they are called `frames`."""
+    """Wrap log entries in a message. The wire protocol calls them `frames`."""
     return methods.Frames([methods.FrameMessage(e.command, e.index, e.term) for e in entries])

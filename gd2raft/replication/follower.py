@@ -1,9 +1,11 @@
-"""Following: a learner takes entries from its upstream, a voter that doesn't lead takes the soft
-state from the leader.
+"""Follows an upstream peer's feed.
 
-One connection at a time. It holds a lease while it is open; when it breaks, the next candidate is
-tried, with jitter. The upstream's verdict "removed" means that this peer was detached while it was
-away.
+A learner receives entries and soft state from its upstream. A voter that is not the leader receives
+only the soft state, from the leader.
+
+The follower uses one connection at a time and holds a lease while it is open. When the connection
+breaks, the follower tries the next candidate after a random delay. The verdict "removed" from an
+upstream means that this peer was detached while it was offline.
 """
 
 from __future__ import annotations
@@ -25,54 +27,60 @@ from gd2raft.tasks import Worker, loop_time, wait_event
 
 LEASE_EVERY_S = 2.0
 LEASE_LATE_S = 0.25
-"""It goes as the answer to the upstream's news, which come at rest as often as leases: one wake-up
-for both. News that are so late are not waited for.
+"""How early or late a state message may arrive and still trigger the lease renewal.
+
+An idle upstream sends state messages as often as leases are due. Renewing the lease in reply
+handles both in one wake-up.
 """
 LEASE_SPREAD_S = 0.75
-"""Up to so much later it goes where no news come, since entries come: not all peers at the same
-moment, who were all told of the last news at one.
+"""Maximum random delay of a renewal when entries arrive instead of state messages.
+
+All peers received the last state message at the same time, so they would otherwise renew together.
 """
 CAME_LATE_S = 0.25
-"""So soon the upstream is told of who has begun to follow this peer: once for all who come at the
-same time.
-"""
+"""Delay before new followers are reported upstream, so that one report covers several of them."""
 SILENCE_MAX_S = 5.0
 OPEN_TIMEOUT_S = 3.0
 UNKNOWN_WAIT_S = 2.0
-"""Who has been invited asks to follow before the pool has taken it in: so long it waits for the
-answer, and needs not ask again.
+"""How long an upstream holds a request from an unknown peer before it answers.
+
+An invited peer asks to follow before the pool has admitted it. The wait saves it a retry.
 """
 RETRY_S = (0.1, 0.5)
 RETRY_GROWS, RETRY_TIMES_MAX = 1.5, 6.0
-"""Each round in which nobody could be followed makes the next pause longer, up to so many times: a
-pool that is switched on as a whole has other things to do.
+"""Growth factor and maximum multiplier of the pause after a round that found no upstream.
+
+The backoff reduces the load when a whole pool is powered on at once.
 """
 UNKNOWN_MAX_S = 60.0
-"""An invited peer that no member knows for so long gives the invitation up."""
+"""An invited peer abandons the invitation if no member recognizes it within this time."""
 
 IGNORED_MAX_S = 1.0
-"""A store that is about to vote, or has just ceased to, takes no entries; the upstream thinks that
-it has them, and sends them once.
+"""How long the store may ignore delivered entries before the follower requests them again.
+
+A store accepts no entries just before it becomes a voter or just after it stops being one. The
+upstream does not know this and sends each entry only once.
 """
 
 QUEUE_MESSAGES_MAX = 64
 DEPTH_MAX = 16
-"""A tree of a thousand peers is three deep; what has come through so many learners goes round in a
-circle, and nothing new comes in.
+"""Depth above which the chain of upstreams is assumed to be a cycle that receives no new entries.
+
+The tree of a thousand peers is only three levels deep.
 """
 
 log = structlog.get_logger("follow")
 
 
 class Upstream(msgspec.Struct, frozen=True):
-    """A candidate to follow. `peer_id` "" when only the address is known."""
+    """A candidate to follow. `peer_id` is empty if only the address is known."""
 
     peer_id: str
     address: str
 
 
 class Sink(Protocol):
-    """What entries go into: this peer's store."""
+    """The receiver of the entries, which is this peer's store."""
 
     @property
     def last_applied(self) -> tuple[int, int]: ...
@@ -83,7 +91,7 @@ class Sink(Protocol):
 
 
 class Guide(Protocol):
-    """What the follower asks the rest of the peer."""
+    """The follower's interface to the rest of the daemon."""
 
     def leads(self) -> bool: ...
 
@@ -124,14 +132,14 @@ class Follower(Worker):
         self._leader_hint: Upstream | None = None
         self._wake = asyncio.Event()
         self._held = False
-        self._given = 0  # index of the last entry that the sink was given
+        self._given = 0  # The index of the last entry that was passed to the sink.
         self._ignored_since: float | None = None
-        self._lost = ""  # the upstream that was followed last
-        # below this peer, as the upstream was told; None: nothing yet
+        self._lost = ""  # The upstream that was followed last.
+        # The downstream peers as last reported to the upstream, or None before the first report.
         self._told: frozenset[str] | None = None
         self._leased_at = self._lease_due = 0.0
         self._telling: asyncio.TimerHandle | None = None
-        # until something has to be looked at, while nothing comes
+        # The timeout of the task's wait for entries. It is None while the task is not waiting.
         self._patience: asyncio.Timeout | None = None
         self.upstream = ""
 
@@ -142,18 +150,20 @@ class Follower(Worker):
 
     @property
     def connection(self) -> Connection | None:
-        """To the upstream, from when it is asked: its first news come before its answer."""
+        """Return the connection to the upstream.
+
+        It is set before the follow request is sent, because the first state message arrives
+        before the reply.
+        """
         return self._connection
 
     def wake(self) -> None:
-        """Something changed (role, leader, membership, a connection that broke): look again."""
+        """Re-evaluate the upstream after a change of role, leader, membership or connection."""
         self._wake.set()
         self._look_again()
 
     def came(self) -> None:
-        """Somebody has begun to follow this peer: the pool shall see it soon, not when the next
-        lease is due.
-        """
+        """Report a new follower of this peer soon, without waiting for the next lease renewal."""
         if self._telling is None:
             self._telling = asyncio.get_running_loop().call_later(CAME_LATE_S, self._tell_who_came)
 
@@ -161,7 +171,7 @@ class Follower(Worker):
         self._telling = None
         self._look_again()
 
-    # handlers of what the upstream sends
+    # Handlers for messages from the upstream
 
     def on_entries(self, connection: Connection, entries: Sequence[Entry]) -> None:
         if connection is not self._connection:
@@ -170,7 +180,7 @@ class Follower(Worker):
         self._guide.heard_again(now)
         if self._take_at_once(entries):
             if len(entries) > 1 and now - self._leased_at >= LEASE_EVERY_S - LEASE_LATE_S:
-                # after a lone change the lease has time: others still wait for that
+                # Do not renew after a single entry, because other peers are still waiting for it.
                 self._answer(connection)
         else:
             self._queue.put_nowait(entries)
@@ -182,15 +192,16 @@ class Follower(Worker):
                 self._spawn_close(connection, "slow follower")
 
     def _take_at_once(self, entries: Sequence[Entry]) -> bool:
-        """Where they came in, without the task, if it waits for nothing else: of a change that
-        reaches a thousand idle peers, each turn of a loop is a part.
+        """Apply the entries directly in the handler if the task is idle, and return whether it did.
+
+        This saves an event loop iteration, which adds up when a change reaches a thousand peers.
         """
         if self._patience is None or self._patience.expired() or not self._queue.empty():
             return False
         try:
             taken = self._sink.take_entries(entries)
         except Exception:
-            return False  # the task meets the same, and knows what to do then
+            return False  # The task will hit the same error and handle it.
         if taken and entries:
             self._given = max(self._given, entries[-1].index)
         return taken
@@ -208,8 +219,9 @@ class Follower(Worker):
                 self._spawn_close(connection, "followed in a circle")
 
     def _answer(self, connection: Connection) -> None:
-        """Renew the lease where the news came in, without the task: a thousand peers at rest do
-        nothing else.
+        """Renew the lease directly in the handler if the task is idle, or else wake the task.
+
+        In an idle pool, renewals are the only work that a thousand peers do.
         """
         if (
             self._patience is None
@@ -225,7 +237,7 @@ class Follower(Worker):
         if self._queue.empty():
             self._queue.put_nowait([])
 
-    # the life of a follower
+    # The main loop
 
     async def _run(self) -> None:
         times = 1.0
@@ -240,13 +252,14 @@ class Follower(Worker):
                     times = 1.0
                     break
             self._guide.heard(None)
-            # A voter goes to a new leader at once; the many learners of a lost upstream don't.
+            # A voter moves to a new leader immediately. Learners pause, because many of them lose
+            # their upstream at the same time.
             if self._place() == place or (held and not self._guide.votes()):
                 await self._pause(times * self._chance.uniform(*RETRY_S))
                 times = min(RETRY_GROWS * times, RETRY_TIMES_MAX)
 
     def _place(self) -> tuple[bool, bool, list[Upstream]]:
-        """This peer's role, and a voter's first choice."""
+        """Return whether this peer leads, whether it votes, and a voter's preferred upstream."""
         votes = self._guide.votes()
         return self._guide.leads(), votes, self._guide.candidates()[:1] if votes else []
 
@@ -255,19 +268,19 @@ class Follower(Worker):
         found = self._guide.candidates()
         found = [hint, *found] if hint is not None else found
         below = self._guide.below()
-        # (Stable.) The one that was lost comes last, and behind it those that get their news
-        # through this peer: a voter that votes no more still has followers.
+        # The sort is stable. It moves the upstream that was just lost to the end, followed only by
+        # the peers downstream of this one (a former voter still has followers).
         return sorted(
             found, key=lambda upstream: (upstream.peer_id in below, upstream.peer_id == self._lost)
         )
 
     async def _pause(self, seconds: float | None) -> None:
-        """Until something changes; `seconds` None: only then."""
+        """Wait for `wake()`, for at most `seconds` unless that is None."""
         self._wake.clear()
         await wait_event(self._wake, seconds)
 
     async def _try(self, upstream: Upstream) -> bool:
-        """Whether it was followed for a while."""
+        """Follow `upstream` for as long as possible, and return whether it accepted this peer."""
         try:
             async with asyncio.timeout(OPEN_TIMEOUT_S):
                 connection = await self._dial(upstream.address, upstream.peer_id)
@@ -278,12 +291,12 @@ class Follower(Worker):
             while await self._follow(connection):
                 pass
         except (RpcError, TimeoutError, OSError, ValueError) as error:
-            # also: no space for what it sent, or no sense in it
+            # This also covers a full disk and malformed data from the upstream.
             log.info(
                 "connection to the upstream peer lost", upstream=upstream.address, error=str(error)
             )
         except StorageError as error:
-            # what it sent contradicts this peer's log: perhaps another one knows better
+            # The upstream's entries contradict the local log. Another upstream may be consistent.
             log.error("can't follow the upstream peer", upstream=upstream.address, error=str(error))
         finally:
             held, self._held = self._held, False
@@ -294,8 +307,10 @@ class Follower(Worker):
         return held
 
     async def _follow(self, connection: Connection) -> bool:
-        """Whether to ask again on this connection: after a snapshot, and in another role. Its
-        upstream would begin to miss this peer while it dials anew.
+        """Open the feed, follow it, and return whether to reopen it on the same connection.
+
+        The feed is reopened after a log snapshot and after a change of role. If this peer
+        reconnected instead, its upstream would start to treat it as offline.
         """
         self._queue = asyncio.Queue()
         self._connection = connection
@@ -316,7 +331,7 @@ class Follower(Worker):
             return False
         self._unknown_since = None
         self._held = True
-        votes = not request.frames  # a voter asks for no log entries
+        votes = not request.frames  # A voter requests no log entries.
         log.info(
             "following an upstream peer", upstream=self.upstream, entries=not votes, index=index
         )
@@ -338,15 +353,13 @@ class Follower(Worker):
             self._leader_hint = Upstream(reply.leader, reply.leader_address)
 
     async def _hold(self, connection: Connection, *, votes: bool) -> None:
-        """Apply what comes and renew the lease, until the connection breaks or another upstream is
-        right.
-        """
+        """Apply entries and renew the lease until the connection breaks or the upstream changes."""
         self._told = None
         while not connection.closed:
             now = loop_time()
             if now - self._heard_at > SILENCE_MAX_S:
                 log.info("the upstream peer does not answer", upstream=self.upstream)
-                connection.abort("the upstream is silent")  # it would not answer a goodbye
+                connection.abort("the upstream is silent")  # It would not answer a graceful close.
                 return
             if not votes and self._ignored(now):
                 log.info(
@@ -361,7 +374,7 @@ class Follower(Worker):
             await self._apply_next()
 
     def _renew_lease(self, connection: Connection) -> None:
-        """If it is time, or there is something to tell."""
+        """Renew the lease if it is due or the set of downstream peers has changed."""
         now, below = loop_time(), self._guide.below()
         if now - self._leased_at >= LEASE_EVERY_S - LEASE_LATE_S or below != self._told:
             lease = lease_message(self._sink.last_applied[0], self._told, below)
@@ -373,20 +386,20 @@ class Follower(Worker):
             )
 
     def _next_look(self) -> float:
-        """When the lease is due though no news came, or they have been missing for too long."""
+        """Return the time at which the lease is due or the upstream has been silent too long."""
         return min(self._lease_due, self._heard_at + SILENCE_MAX_S + 0.01)
 
     async def _apply_next(self) -> None:
         try:
-            # Not wait_for: in Python 3.11 it swallows a cancellation that comes together with an
-            # entry, and close() waits for ever.
+            # Avoid wait_for. In Python 3.11 it swallows a cancellation that arrives together with
+            # an entry, which makes close() wait forever.
             async with asyncio.timeout_at(self._next_look()) as self._patience:
                 entries = await self._queue.get()
         except TimeoutError:
             return
         finally:
             self._patience = None
-        # who is behind takes all that has come: one wait for the disk, not one for each
+        # Take everything that is queued, so that a lagging peer waits for the disk only once.
         while not self._queue.empty():
             entries = [*entries, *self._queue.get_nowait()]
         if entries:
@@ -394,7 +407,7 @@ class Follower(Worker):
             self._given = max([self._given, *(entry.index for entry in entries)])
 
     def _ignored(self, now: float) -> bool:
-        """Whether the sink still lacks what it was given a while ago."""
+        """Return whether the sink has been missing delivered entries for over IGNORED_MAX_S."""
         if self._sink.last_applied[0] >= self._given:
             self._ignored_since = None
             return False
@@ -402,7 +415,7 @@ class Follower(Worker):
         return now - self._ignored_since > IGNORED_MAX_S
 
     def _misplaced(self, votes: bool) -> bool:
-        """A voter follows the leader and nobody else."""
+        """Return whether this peer is a voter that follows a peer other than the leader."""
         if not votes:
             return False
         candidates = self._guide.candidates()
@@ -414,7 +427,7 @@ class Follower(Worker):
 
 
 def lease_message(index: int, told: frozenset[str] | None, below: frozenset[str]) -> methods.Lease:
-    """The whole for an upstream that was told nothing yet, else what changed."""
+    """Build a lease with all downstream peers the first time, and only the changes afterwards."""
     if told is None:
         return methods.Lease(index, sorted(below))
     return methods.Lease(index, None, sorted(below - told), sorted(told - below))

@@ -1,8 +1,7 @@
-"""What stands for the log where there is none: in a pool whose state is kept in etcd, where every
-peer reads it for itself.
+"""A stand-in for the Raft log in a pool that keeps its state in etcd.
 
-Nothing is forwarded, followed or voted for among such peers. A daemon that tries (it was configured
-otherwise) is told why.
+Every peer of such a pool reads etcd directly, so the peers do not forward, follow or vote. A daemon
+that tries to, because it is configured differently, receives an error that explains the mismatch.
 """
 
 from __future__ import annotations
@@ -15,7 +14,7 @@ WHY = "this peer keeps no log: its pool's state is in etcd. Is `store` the same 
 
 
 class NoLog:
-    """The parts of the Raft store that are about its log."""
+    """Implements the log-related methods of the Raft store by refusing or ignoring each call."""
 
     def entries_after(self, index: int, bytes_max: int) -> None:
         return None
@@ -41,22 +40,22 @@ class NoLog:
         raise StoreError(WHY)
 
     def tell(self, peer: str) -> None:
-        """etcd tells everybody."""
+        """Do nothing, because etcd notifies every peer of commits."""
 
     def receive(self, peer: str, data: bytes) -> None:
-        """A voter's message to nobody."""
+        """Ignore the Raft message."""
 
     def lost(self, peer: str) -> None:
-        """Nobody counts on a connection."""
+        """Do nothing, because the store does not depend on connections between peers."""
 
     def raise_format(self, format: int) -> None:
-        """There is no log."""
+        """Do nothing, because there is no log format."""
 
     def note_leader(self, leader: str, term: int, quorum: bool) -> None:
-        """etcd says who leads."""
+        """Do nothing, because etcd determines the leader."""
 
     async def add_voter(self, peer_id: str, *, timeout_s: float) -> None:
         raise StoreError(WHY)
 
     async def remove_voter(self, peer_id: str, *, timeout_s: float) -> None:
-        """It has no vote to lose."""
+        """Do nothing, because no peer is a voter."""

@@ -1,9 +1,10 @@
-"""Carries the voters' messages: one connection to each of them, dialled when there is something to
-say. Messages may get lost.
+"""Carries Raft messages between voters, over one connection per voter that is opened on demand.
 
-A peer that has just been invited doesn't know yet where the leader is: it answers on the connection
-by which it was asked. So is one answered that isn't (any more) where the pool knows it to be: it
-may have moved, and its vote may be needed to write that down.
+Messages may be lost.
+
+In two cases a message is sent over the other peer's incoming connection instead. A newly invited
+peer does not know the leader's address yet. And a peer that is unreachable at its recorded address
+may have moved, in which case its vote may be needed to commit the new address.
 """
 
 from __future__ import annotations
@@ -27,22 +28,24 @@ log = structlog.get_logger("raft-transport")
 
 
 class _Line:
-    """To one peer: a connection, or messages that wait for one."""
+    """The connection to one peer, and the messages that are waiting for it to open."""
 
     def __init__(self) -> None:
         self.connection: Connection | None = None
-        self.incoming: Connection | None = None  # that peer's, to us
+        self.incoming: Connection | None = None  # The connection that the other peer opened.
         self.waiting: list[bytes] = []
         self.waiting_bytes = 0
         self.dialling: asyncio.Task[None] | None = None
         self.pause_s = DIAL_PAUSE_S[0]
         self.not_before = 0.0
-        self.missed_at = ""  # the address where it was missed last
+        self.missed_at = ""  # The address of the last failed connection attempt.
 
 
 class RaftTransport:
-    """`dial` gives a connection of our own to a peer; `address_of` where it is ("" when not known);
-    `muted`: nothing is said or listened to now.
+    """Sends Raft messages to other voters.
+
+    `dial` opens a dedicated connection to a peer. `address_of` returns a peer's address, or an
+    empty string if it is unknown. While `muted` returns true, no messages are sent or accepted.
     """
 
     def __init__(
@@ -65,8 +68,8 @@ class RaftTransport:
             if not self.muted():
                 connection.notify(methods.RAFT_MESSAGE, methods.RaftMessage(message))
             return
-        # Also while muted: whether the one that is dialled still takes us for a duplicate says how long
-        # that goes on.
+        # Connect even while muted. This peer stays muted for as long as the other peer rejects it
+        # as a duplicate, and only a connection attempt reveals that.
         if (
             not self.muted()
             and len(line.waiting) < WAITING_MAX
@@ -80,21 +83,21 @@ class RaftTransport:
             )
 
     def heard(self, connection: Connection) -> None:
-        """A message came by this connection of that peer's."""
+        """Record that a Raft message arrived on this connection."""
         self._lines[connection.peer.peer_id].incoming = connection
 
     def came_by(self, connection: Connection) -> bool:
-        """Whether this is the connection by which that peer's messages came last."""
+        """Return whether the peer's most recent Raft message arrived on this connection."""
         line = self._lines.get(connection.peer.peer_id)
         return line is not None and line.incoming is connection
 
     def instance_of(self, peer_id: str) -> str:
-        """The process of that peer that was heard last; "" when none was."""
+        """Return the instance id of the peer's process that last sent a message, or "" if none."""
         line = self._lines.get(peer_id)
         return line.incoming.peer.instance if line is not None and line.incoming is not None else ""
 
     def _incoming(self, peer_id: str, line: _Line) -> Connection | None:
-        """That peer's own connection, if it is the only way that is known to it."""
+        """Return the peer's incoming connection if there is no other known way to reach it."""
         if (
             line.incoming is not None
             and not line.incoming.closed

@@ -1,5 +1,6 @@
-"""Log snapshots for learners that are too far behind for entries: pulled in chunks over the
-connection that asked for it.
+"""Transfers log snapshots to learners that are too far behind to catch up from entries.
+
+The learner pulls the snapshot in chunks, over the connection on which it asked to follow.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ class SnapshotSink(Protocol):
 
 
 class SnapshotServer:
-    """Serves at most AT_ONCE_MAX snapshots at a time, one per connection, chunk after chunk."""
+    """Serves log snapshots in chunks: one per connection, and at most AT_ONCE_MAX at a time."""
 
     def __init__(self, source: SnapshotSource) -> None:
         self._source = source
@@ -59,9 +60,9 @@ class SnapshotServer:
 
 
 async def fetch_snapshot(connection: Connection, sink: SnapshotSink) -> None:
-    """Pull a snapshot from the other end and install it.
+    """Fetch a log snapshot over the connection and install it.
 
-    Raises RpcError, or what the store finds wrong with it.
+    Raises RpcError, or the store's error if the store rejects the snapshot.
     """
     first = await connection.call(
         methods.FOLLOW_SNAPSHOT, methods.SnapshotRequest(0), timeout_s=CHUNK_TIMEOUT_S

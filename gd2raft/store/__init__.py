@@ -1,6 +1,6 @@
-"""The store: where the cluster's configuration lives, and the only way to change it.
+"""The store holds the pool's configuration and is the only way to change it.
 
-`Store` (interface.py) is what the rest of the daemon sees: get, list, commit, watch. Behind it:
-Raft on the PySyncObj kernel (raft/), memory (memory.py, for tests and tools). An etcd behind it
-must stay possible.
+The rest of the daemon uses the `Store` interface (interface.py): get, list, commit and watch. It
+has three implementations: Raft on the PySyncObj kernel (raft/), an external etcd (etcd/), and an
+in-memory store for tests and tools (memory.py).
 """

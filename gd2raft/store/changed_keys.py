@@ -1,8 +1,8 @@
-"""Which keys have changed since one asked last: for who keeps something for each of thousands of
-keys and looks only now and then.
+"""Tracks which keys have changed since the last query.
 
-A StateWatch tells of changes a turn of the loop after them. Who decides from the state as it is now
-must not miss the newest: so this is asked.
+This suits a caller that caches data for thousands of keys and reads it only occasionally. A
+StateWatch reports changes one event loop iteration late. A caller that makes decisions from the
+current state must not miss the newest change, so it polls this class instead.
 """
 
 from __future__ import annotations
@@ -13,13 +13,13 @@ from gd2raft.store.interface import BATCH_MAX, Compacted, Watch
 
 
 class Watched(Protocol):
-    """A Store, as far as this needs one."""
+    """The part of a Store that ChangedKeys needs."""
 
     def watch(self, prefix: str = "", from_revision: int | None = None) -> Watch: ...
 
 
 class ChangedKeys:
-    """Keys are named without the `prefix`."""
+    """Collects the changed keys under `prefix` and reports them without the prefix."""
 
     def __init__(self, prefix: str) -> None:
         self._prefix = prefix
@@ -27,8 +27,10 @@ class ChangedKeys:
         self._watch: Watch | None = None
 
     def take(self, store: Watched) -> set[str] | None:
-        """Those that changed since the last call; None: it may be any, as at the first call, with
-        another store than before, or when too much has changed since.
+        """Return the keys that have changed since the last call, or None if any key may have.
+
+        The result is None on the first call, when the store differs from the previous one, and
+        when too much has changed.
         """
         if self._watch is not None and self._asked is store:
             try:

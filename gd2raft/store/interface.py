@@ -1,10 +1,10 @@
-"""What the rest of the daemon knows of the store. It must not know of terms, logs or which
-implementation runs.
+"""The store's interface to the rest of the daemon. It hides terms, logs and the implementation.
 
 Reads are local: `get`, `list` and `revision` see what this peer has applied. `linearizable()` waits
-until this peer has applied everything that was acknowledged anywhere before the call. Commits are
-refused with the errors below; only `OutcomeUnknown` leaves open whether the change happened, and
-repeating the commit with the same sequence settles it.
+until this peer has applied every change that was acknowledged anywhere before the call.
+
+A commit can fail with the errors below. Only `OutcomeUnknown` leaves open whether the change took
+effect. Repeating the commit with the same sequence number settles that.
 """
 
 from __future__ import annotations
@@ -18,9 +18,9 @@ from gd2raft.core.kv import Commit, Event, Result, Versioned
 
 
 class StoreError(Exception):
-    """The store could not do it; the message says why and what to do.
+    """A store operation failed. The message says why and what to do.
 
-    `cause`: without what it means for this very call.
+    `cause` is the reason alone, without the consequence for this particular call.
     """
 
     def __init__(self, cause: str, consequence: str = "") -> None:
@@ -29,29 +29,31 @@ class StoreError(Exception):
 
 
 class NoQuorum(StoreError):
-    """No majority of the voters online: writes are refused at once, nothing was proposed."""
+    """Fewer than a majority of the voters are online. The write was refused and never proposed."""
 
 
 class NoLeader(StoreError):
-    """No leader within the deadline (an election may be going on); nothing was proposed."""
+    """No leader was found in time, possibly because of an election. Nothing was proposed."""
 
 
 class OutcomeUnknown(StoreError):
-    """The commit was proposed and its deadline passed (or leadership was lost): it may or may not
-    happen.
+    """The commit was proposed, but then its deadline passed or leadership was lost.
+
+    The commit may or may not take effect.
     """
 
 
 class Compacted(StoreError):
-    """A watch from a revision whose changes are not remembered any more: list again, then watch
-    from that revision.
+    """The changes that a watch needs are no longer in the history.
+
+    List the keys again, then watch from the revision of that listing.
     """
 
 
 class StoreStatus(msgspec.Struct, frozen=True):
-    """What `gd2 cluster status` shows of the store. Ids are peer ids; "" when unknown."""
+    """The store's part of `gd2 cluster status`. Ids are peer ids, and are empty if unknown."""
 
-    role: str  # leader, follower, candidate, learner
+    role: str  # One of leader, follower, candidate and learner.
     leader: str
     term: int
     quorum: bool
@@ -60,31 +62,36 @@ class StoreStatus(msgspec.Struct, frozen=True):
     commit_index: int
     applied: int
     revision: int
-    # this peer's: it neither leads nor acknowledges before there is space again
+    # While its disk is full, this peer neither leads nor acknowledges entries.
     disk_full: bool = False
 
 
 BATCH_MAX = 1024
-"""Changes that a Watch gives at once, or few more: those of one revision are not torn apart."""
+"""Number of changes that a Watch returns at once. It is exceeded to keep a revision together."""
 
 
 class Watch(Protocol):
-    """Changes in revision order. Bounded: a reader that falls too far behind gets Compacted. It is
-    read by iterating, or by take() when tell() says that something changed."""
+    """A stream of changes in revision order.
+
+    Read it by iterating, or call take() after the callback passed to tell() has been called. The
+    history is bounded, so a reader that falls too far behind gets Compacted.
+    """
 
     def __aiter__(self) -> AsyncIterator[Sequence[Event]]: ...
 
     async def __anext__(self) -> Sequence[Event]: ...
 
     def take(self) -> Sequence[Event]:
-        """Some of those that were not read yet, none when all were; fewer than BATCH_MAX: these
-        were all. Raises Compacted.
+        """Return the next batch of unread changes, which may be empty.
+
+        A batch smaller than BATCH_MAX means that no changes remain. Raises Compacted.
         """
         ...
 
     def tell(self, changed: Callable[[], None]) -> None:
-        """Call `changed` when there may be something to take, until it is closed: in the middle of
-        the store's work, so it must only note it.
+        """Register `changed` to be called whenever there may be changes, until the watch is closed.
+
+        The callback runs in the middle of a store operation, so it must only record the fact.
         """
         ...
 
@@ -92,7 +99,7 @@ class Watch(Protocol):
 
 
 class Store(Protocol):
-    """See the module's docstring."""
+    """A key-value store with revisions. The module docstring describes its guarantees."""
 
     @property
     def revision(self) -> int: ...
@@ -104,25 +111,29 @@ class Store(Protocol):
     ) -> list[tuple[str, Versioned]]: ...
 
     async def commit(self, commit: Commit, *, timeout_s: float) -> Result:
-        """Propose and wait until it is committed and this peer has applied it. "done" or "conflict"
-        (kv.Result).
+        """Propose a commit and wait until it is committed and this peer has applied it.
 
-        Raises TooLarge, NoQuorum, NoLeader, OutcomeUnknown.
+        The result's outcome is "done" or "conflict" (see kv.Result). Raises TooLarge, NoQuorum,
+        NoLeader or OutcomeUnknown.
         """
         ...
 
     async def linearizable(self, *, timeout_s: float) -> int:
-        """Wait until this peer's state is at least as new as every commit acknowledged before the
-        call: its revision.
+        """Wait until this peer has applied every commit that was acknowledged before the call.
+
+        Return this peer's revision.
         """
         ...
 
     async def wait_revision(self, revision: int, *, timeout_s: float) -> None:
-        """Wait until this peer has applied `revision`; raises TimeoutError."""
+        """Wait until this peer has applied `revision`, or raise TimeoutError."""
         ...
 
     def watch(self, prefix: str = "", from_revision: int | None = None) -> Watch:
-        """Changes of keys under `prefix` after `from_revision` (default: now). Raises Compacted."""
+        """Watch the keys under `prefix` for changes after `from_revision` (by default, from now).
+
+        Raises Compacted.
+        """
         ...
 
     def status(self) -> StoreStatus: ...

@@ -1,4 +1,4 @@
-"""`Store` on one state machine in memory: for tests and tools. Nothing survives it."""
+"""An in-memory `Store` for tests and tools. It persists nothing."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from gd2raft.store.watch import History, HistoryWatch, bytes_of
 
 
 class MemoryStore:
-    """See interface.Store.
+    """Implements interface.Store with a single state machine.
 
     >>> store = MemoryStore()
     >>> asyncio.run(store.commit(Commit(), timeout_s=1)).outcome

@@ -1,9 +1,8 @@
-"""What changes in a store, told to one who keeps up with it. It must not know what the changes
-mean.
+"""Delivers a store's changes to a callback, without interpreting them.
 
-Each is told in the event loop's next turn, never in the middle of the store's work; or, where
-whoever feeds the store says so, right after it: of a change that reaches a thousand idle peers,
-each turn of a loop is a part.
+Changes are delivered in the next event loop iteration, never in the middle of a store operation.
+The code that feeds the store can use hold() and release() to deliver them right after the operation
+instead. That saves a loop iteration, which adds up when a change reaches a thousand idle peers.
 """
 
 from __future__ import annotations
@@ -20,7 +19,7 @@ log = structlog.get_logger("member")
 
 
 class StateWatch:
-    """`changed(changes)`: what changed since it was told last; None: anything may have."""
+    """Calls `changed` with the changes since its last call, or None if any key may have changed."""
 
     def __init__(self, store: Store, changed: Callable[[Changes | None], None]) -> None:
         self._store = store
@@ -39,9 +38,7 @@ class StateWatch:
         self._watch = None
 
     def hold(self) -> None:
-        """What changes from now on is told by release(), which must follow before anything is
-        waited for.
-        """
+        """Defer notifications until release(), which must be called before the next await."""
         self._pending = True
 
     def _note(self) -> None:
@@ -50,12 +47,12 @@ class StateWatch:
             asyncio.get_running_loop().call_soon(self.release)
 
     def release(self) -> None:
-        """Tell what has changed."""
+        """Deliver the pending changes."""
         self._pending = False
         while self._watch is not None:
             try:
                 events = self._watch.take()
-            except StoreError:  # compacted: too much at once
+            except StoreError:  # Too much changed at once, and the history was compacted.
                 self.close()
                 self.start()
                 return
@@ -67,5 +64,5 @@ class StateWatch:
                         "handling a change of the state raised an error",
                         keys=[event.key for event in events[:5]],
                     )
-            if len(events) < BATCH_MAX:  # that was all; what comes from now on is noted again
+            if len(events) < BATCH_MAX:  # No changes remain. Later ones trigger _note again.
                 return

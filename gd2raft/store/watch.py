@@ -1,8 +1,8 @@
-"""Changes as streams: a bounded memory of events, and readers of it. Shared by every implementation
-of `Store`.
+"""A bounded history of change events, and the watches that read it. Every `Store` uses both.
 
-The memory is bounded in events and bytes. A reader holds no queue of its own, only the revision
-that it has seen: one that falls out of the memory gets Compacted, and costs nothing until then.
+The history is limited by event count and by size. A watch has no queue of its own and remembers
+only the revision that it has seen, so a slow reader costs nothing. A reader that falls behind the
+start of the history gets Compacted.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ def bytes_of(events: Sequence[Event]) -> int:
 
 
 class History:
-    """The last events, and who waits for the next ones."""
+    """The most recent events, and the readers that are waiting for new ones."""
 
     def __init__(
         self, revision: int, events_max: int = 10_000, bytes_max: int = 16 * 1024 * 1024
@@ -28,19 +28,19 @@ class History:
         self.revision = revision
         self._events_max = events_max
         self._bytes_max = bytes_max
-        self._forgotten = revision  # events up to this revision are not remembered
-        self._groups: deque[tuple[Sequence[Event], int]] = deque()  # (events, their bytes)
-        self._dropped = 0  # groups ever dropped: what positions count from
+        self._forgotten = revision  # Events up to this revision have been discarded.
+        self._groups: deque[tuple[Sequence[Event], int]] = deque()  # (events, size in bytes)
+        self._dropped = 0  # The number of groups dropped so far. Positions include them.
         self._count = self._bytes = 0
         self._waiters: dict[asyncio.Future[None], None] = {}
         self._tells: dict[HistoryWatch, Callable[[], None]] = {}
         self.closed = False
 
     def add(self, revision: int, events: Sequence[Event], size: int) -> None:
-        """The state is at `revision` now.
+        """Record that the state has reached `revision`.
 
-        `events`: of all revisions since the last call, in order; BATCH_MAX or few more. `size`:
-        about so many bytes.
+        `events` holds the events of all revisions since the last call, in order, and should not
+        be much longer than BATCH_MAX. `size` is their approximate size in bytes.
         """
         self.revision = revision
         if events:
@@ -53,7 +53,7 @@ class History:
 
     @property
     def last(self) -> Sequence[Event]:
-        """Of the newest revision."""
+        """Return the events of the newest revision."""
         return (
             [event for event in self._groups[-1][0] if event.revision == self.revision]
             if self._groups
@@ -61,7 +61,7 @@ class History:
         )
 
     def wake(self) -> None:
-        """Let the waiting readers run: once for many add()."""
+        """Wake the waiting readers. One call can follow many calls to add()."""
         waiters, self._waiters = self._waiters, {}
         for waiter in waiters:
             if not waiter.done():
@@ -70,7 +70,7 @@ class History:
             tell()
 
     def restart(self, revision: int) -> None:
-        """The state was replaced as a whole: every reader before `revision` has to list again."""
+        """Clear the history after the state was replaced. Readers behind `revision` must relist."""
         self._dropped += len(self._groups)
         self._groups.clear()
         self._count = self._bytes = 0
@@ -97,14 +97,14 @@ class History:
         return HistoryWatch(self, prefix, start, self._after(start))
 
     def _after(self, revision: int) -> int:
-        """The position of what came after this revision: near the end, nearly always."""
+        """Return the position of the first group after `revision`, which is usually near the end."""
         left = len(self._groups)
         while left and self._groups[left - 1][0][-1].revision > revision:
             left -= 1
         return self._dropped + left
 
     def read(self, prefix: str, position: int, after: int) -> tuple[list[Event], int]:
-        """Events after the revision `after`, and the position to go on from. Raises Compacted."""
+        """Return the events after revision `after` and the next position. Raises Compacted."""
         if after < self._forgotten:
             raise Compacted(
                 f"the reader is at revision {after}, changes up to {self._forgotten} are forgotten: list again"
@@ -122,12 +122,12 @@ class History:
         return found, position
 
     def seen(self, position: int) -> int:
-        """The revision that a reader at `position` has seen."""
+        """Return the revision that a reader at `position` has seen."""
         left = position - self._dropped
         return self.revision if left >= len(self._groups) else self._groups[left][0][0].revision - 1
 
     def tell(self, watch: HistoryWatch, changed: Callable[[], None] | None) -> None:
-        """Call it at each wake(); None: no more."""
+        """Register the callback that wake() calls for `watch`, or remove it if it is None."""
         if changed is None:
             self._tells.pop(watch, None)
         else:
@@ -143,7 +143,7 @@ class History:
 
 
 class HistoryWatch:
-    """See interface.Watch. Ends when it is closed, or the store is."""
+    """Implements interface.Watch. Iteration stops when the watch or the store is closed."""
 
     def __init__(self, history: History, prefix: str, revision: int, position: int) -> None:
         self._history = history
