@@ -136,7 +136,7 @@ class Feed(Worker):
             self._timer.cancel()
         await cancel_tasks(*self._tasks, self._task)
         for subscriber in list(self._subscribers.values()):
-            await subscriber.connection.close("this peer leaves the pool or stops")
+            await subscriber.connection.close("this peer is stopping or leaving the pool")
         self._subscribers.clear()
 
     @property
@@ -188,7 +188,7 @@ class Feed(Worker):
         for connection, subscriber in list(self._subscribers.items()):
             if subscriber.peer_id == peer_id:
                 self.unsubscribe(connection)
-                self._tasks.spawn(connection.close("not a member of the pool any more"))
+                self._tasks.spawn(connection.close("the follower is no longer a pool member"))
 
     def send_away(self, peer_id: str) -> None:
         """Disconnect a follower so that it moves to another upstream.
@@ -326,12 +326,12 @@ class Feed(Worker):
             subscriber.index = index
             return True
         log.warning(
-            "a follower is too slow, dropping it",
+            "disconnecting a follower that reads the feed too slowly",
             peer=subscriber.peer_id,
             pending=subscriber.connection.pending_bytes,
         )
         self.unsubscribe(subscriber.connection)
-        self._tasks.spawn(subscriber.connection.close("too slow for the feed; resume"))
+        self._tasks.spawn(subscriber.connection.close("too slow for the feed: reconnect to resume"))
         return False
 
     async def _catch_up(self, subscriber: Subscriber) -> None:

@@ -186,7 +186,7 @@ class Follower(Worker):
             self._queue.put_nowait(entries)
             if self._queue.qsize() > QUEUE_MESSAGES_MAX:
                 log.warning(
-                    "entries come faster than they can be applied, resuming later",
+                    "log entries arrive faster than they can be applied; reconnecting later",
                     upstream=self.upstream,
                 )
                 self._spawn_close(connection, "slow follower")
@@ -213,10 +213,10 @@ class Follower(Worker):
             self._answer(connection)
             if state.depth > DEPTH_MAX and not connection.closed:
                 log.warning(
-                    "the upstream follows this peer in a circle, looking for another one",
+                    "the chain of upstream peers forms a cycle; looking for another upstream",
                     upstream=self.upstream,
                 )
-                self._spawn_close(connection, "followed in a circle")
+                self._spawn_close(connection, "the chain of upstream peers forms a cycle")
 
     def _answer(self, connection: Connection) -> None:
         """Renew the lease directly in the handler if the task is idle, or else wake the task.
@@ -363,7 +363,7 @@ class Follower(Worker):
                 return
             if not votes and self._ignored(now):
                 log.info(
-                    "log entries from the upstream peer were not taken, asking for them again",
+                    "the store ignored log entries from the upstream peer; requesting them again",
                     upstream=self.upstream,
                     given=self._given,
                 )

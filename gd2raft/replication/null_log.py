@@ -10,7 +10,10 @@ from collections.abc import AsyncIterator, Callable, Sequence
 
 from gd2raft.store.interface import StoreError
 
-WHY = "this peer keeps no log: its pool's state is in etcd. Is `store` the same in the configuration of all peers?"
+WHY = (
+    "this peer keeps no log because its pool's state is in etcd. "
+    "Check that `store` has the same value in the configuration of every peer."
+)
 
 
 class NoLog:

@@ -129,5 +129,5 @@ class RaftTransport:
             if line.dialling is not None:
                 await cancel_tasks(line.dialling)
             if line.connection is not None:
-                await line.connection.close("this peer leaves the pool or stops")
+                await line.connection.close("this peer is stopping or leaving the pool")
         self._lines.clear()

@@ -41,13 +41,13 @@ class SnapshotServer:
         if request.number == 0:
             if len(self._open) >= AT_ONCE_MAX and connection not in self._open:
                 raise RpcRefusal(
-                    "busy", "too many snapshots are being fetched here: try another peer"
+                    "busy", "this peer is already sending too many log snapshots: try another peer"
                 )
             self._open[connection] = (0, *await self._source.snapshot_for_learner())
         number, meta, chunks = self._open.get(connection, (-1, b"", None))
         if chunks is None or number != request.number:
             raise RpcRefusal(
-                "out-of-order", f"chunk {request.number} was asked for, {number} is next"
+                "out-of-order", f"requested chunk {request.number}, but the next chunk is {number}"
             )
         data = await anext(chunks, b"")
         self._open[connection] = (number + 1, b"", chunks)

@@ -61,7 +61,7 @@ class StateWatch:
                     self._changed(Changes(events))
                 except Exception:
                     log.exception(
-                        "handling a change of the state raised an error",
+                        "the handler for a state change raised an exception",
                         keys=[event.key for event in events[:5]],
                     )
             if len(events) < BATCH_MAX:  # No changes remain. Later ones trigger _note again.

@@ -92,7 +92,8 @@ class History:
         start = self.revision if from_revision is None else from_revision
         if start < self._forgotten:
             raise Compacted(
-                f"the changes after revision {start} are forgotten (up to {self._forgotten}): list, then watch from there"
+                f"cannot watch from revision {start}: changes up to revision {self._forgotten} "
+                "were discarded. List the keys again and watch from that revision."
             )
         return HistoryWatch(self, prefix, start, self._after(start))
 
@@ -107,7 +108,8 @@ class History:
         """Return the events after revision `after` and the next position. Raises Compacted."""
         if after < self._forgotten:
             raise Compacted(
-                f"the reader is at revision {after}, changes up to {self._forgotten} are forgotten: list again"
+                f"the reader is at revision {after}, but changes up to revision {self._forgotten} "
+                "were discarded. List the keys again."
             )
         found: list[Event] = []
         position = max(position, self._dropped)
