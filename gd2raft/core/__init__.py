@@ -1,4 +1,4 @@
-"""The pure core: decisions without I/O.
+"""The pure core: it makes decisions and performs no I/O.
 
-Nothing here imports asyncio, sockets, files, clocks, random or logging.
+No module in this package imports asyncio, sockets, files, clocks, random or logging.
 """

@@ -1,8 +1,10 @@
-"""What health can report: the codes, each with its meaning and what to do. PURE. core/monitoring/health_checks.py
-and core/monitoring/reachability.py find them.
+"""The catalog of health codes, with the meaning of each code and the advice for it.
 
-Codes are stable: scripts, alert rules and runbooks rely on them. `CODES` is the only table of them:
-the worst come first, docs/reference/health.md is made of it.
+The checks that produce findings are in core/monitoring/health_checks.py and
+core/monitoring/reachability.py.
+
+Codes are stable because scripts, alert rules and runbooks rely on them. `CODES` is the only list of
+codes. It starts with the most severe ones, and docs/reference/health.md is generated from it.
 """
 
 from __future__ import annotations
@@ -16,8 +18,10 @@ from gd2raft.core import model
 
 
 class Severity(enum.Enum):
-    """error: clients can't use a volume, or nothing can be changed. warning: it can come to that.
-    info: good to know, and no reason to call the pool unhealthy.
+    """How serious a finding is.
+
+    An error means that clients cannot use a volume or that the configuration cannot be changed. A
+    warning may lead to an error. An info finding does not make the pool unhealthy.
     """
 
     ERROR = "error"
@@ -26,8 +30,11 @@ class Severity(enum.Enum):
 
 
 class Code(NamedTuple):
-    """`means`: for docs/reference/health.md. `do`: what an administrator types or looks at.
-    `command`: the first one to type, with {name}, {peer} and {volume} of what it concerns.
+    """One health code.
+
+    `means` explains the code. The dashboard uses its first sentence as a summary. `do` is the advice
+    for the administrator. `command` is the first command to run, in which {name}, {peer} and
+    {volume} are replaced with the finding's values.
     """
 
     name: str
@@ -379,14 +386,14 @@ CODES = (
 )
 BY_NAME: Mapping[str, Code] = {code.name: code for code in CODES}
 ASKED_MAX = 50
-"""In a pool with more peers online, only the voters are asked for their notices."""
+"""If more peers than this are online, only the voters are queried for their notices."""
 ON_REQUEST = frozenset(
     {"DISK_FULL", "ETCD_FULL", "PEER_STRANGER", "LOG_LOST", "CLIENT_NO_DAEMON", "JOB_FAILING"}
     | {"PEER_UNREACHABLE", "BRICK_UNREACHABLE", "CLIENT_CUT_OFF", "MOUNT_FAILED", "CLOCK_SKEW"}
 )
-"""Found by asking other peers, which a scrape never does: metrics leave them out."""
+"""Codes that require querying other peers. A scrape never does that, so metrics omit them."""
 ALWAYS_TOLD = frozenset({"VOLUME_OFFLINE", "VOLUME_UNKNOWN", "TLS_UNUSABLE"})
-"""Muted or not, a pool with one of these isn't healthy: clients can't use a volume, or may not."""
+"""Codes that make the pool unhealthy even when muted, because a volume is or may be unusable."""
 
 
 class About(enum.Enum):
@@ -402,10 +409,12 @@ class About(enum.Enum):
 
 
 class Finding(NamedTuple):
-    """`name`: of the thing that it concerns: a peer's or volume's, PEER:/path of a brick or device.
+    """One problem that a health check found.
 
-    `peer_id`, `volume`: where that is, "" for none. `since`: epoch seconds, 0 when that isn't known.
-    `do`: in place of its code's advice and command.
+    `what` describes the problem. `name` identifies the affected object: the name of a peer or a
+    volume, or PEER:/path for a brick or a device. `peer_id` and `volume` locate the object, and are
+    empty if they do not apply. `since` is in epoch seconds, or 0 if unknown. `do`, if set, replaces
+    the code's advice and command.
     """
 
     code: str
@@ -419,7 +428,7 @@ class Finding(NamedTuple):
 
     @property
     def command(self) -> str:
-        """The first one to type; "" where that depends."""
+        """Return the first command to run, or "" if no single command applies."""
         if self.do:
             return ""
         code, peer = BY_NAME[self.code], self.name.partition(":/")[0].strip("[]")
@@ -428,11 +437,11 @@ class Finding(NamedTuple):
 
     @property
     def key(self) -> str:
-        """The same for the same trouble, whatever words it is told in."""
+        """Return a key that identifies the problem regardless of how it is worded."""
         return f"{self.code} {self.peer_id} {self.name}"
 
 
 def brick_name(view: model.View, brick: model.Brick) -> str:
-    """As gluster writes it: PEER:/path, with the host that `volume info` shows."""
+    """Format a brick as PEER:/path, with the host name that `volume info` shows."""
     host = view.brick_host(brick)
     return f"[{host}]:{brick.path}" if ":" in host else f"{host}:{brick.path}"

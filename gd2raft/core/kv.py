@@ -1,15 +1,17 @@
-"""The replicated state machine: a revisioned, ordered key-value map. Tiny, frozen, boring.
+"""The replicated state machine: an ordered key-value map with revisions.
 
-One operation changes it: `Commit` (expect, put, delete), all or nothing. Every replica that applies
-the same operations in the same order holds the same items, revisions and sessions, whatever the
-version of its daemon: apply() depends on nothing but the state and the operation. It must not know
-what the keys mean, what time it is, or who asks.
+Its behaviour must stay the same in every release. The only way to change the map is an atomic
+`Commit` (expect, put, delete). Replicas that apply the same operations in the same order hold the
+same items, revisions and sessions, whatever their version. `apply` depends only on the state and
+the operation. It knows nothing about the meaning of keys, the time or the caller.
 
-Exactly-once: an operation carries (session, sequence). A session is opened by the operation `Open`;
-a repeated sequence gets the remembered answer and changes nothing. The client says with `acked`
-below which sequence it needs no answer any more, so a session remembers no more than what is in
-flight. When too many sessions exist the one unused for longest is forgotten, and its operations are
-refused: the outcome of its unanswered operations is then unknown, and said so.
+Sessions make each operation apply exactly once. An operation without a commit opens a session, and
+later operations carry the session and a sequence number. A repeated sequence number returns the
+stored answer and changes nothing. With `acked`, the client reports the sequence number up to which
+it needs no more answers, so a session stores answers only for operations in flight.
+
+If there are too many sessions, the least recently used one is dropped and its operations are
+refused. The outcome of its unanswered operations is then reported as unknown.
 """
 
 from __future__ import annotations
@@ -27,11 +29,11 @@ COMMIT_BYTES_MAX = 1024 * 1024
 SESSIONS_MAX = 4096
 ANSWERS_PER_SESSION_MAX = 4096
 
-# gc=False below: these hold only immutable values, so they can't be part of a cycle, and the
-# collector need not walk them.
+# The structs below use gc=False. They hold only immutable values and cannot be part of a cycle, so
+# the garbage collector need not track them.
 
 ABSENT = 0
-"""`Expect.modified` for "there is no such key"."""
+"""The value of `Expect.modified` that requires the key not to exist."""
 
 
 class Versioned(msgspec.Struct, frozen=True, array_like=True, gc=False):
@@ -43,7 +45,7 @@ class Versioned(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
 
 class Expect(msgspec.Struct, frozen=True, array_like=True, gc=False):
-    """The key was last modified at this revision; ABSENT (0) when it must not exist."""
+    """Requires that `key` was last modified at this revision, or does not exist if it is ABSENT."""
 
     key: str
     modified: int
@@ -55,9 +57,9 @@ class Put(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
 
 class Commit(msgspec.Struct, frozen=True, array_like=True, gc=False):
-    """All or nothing: if every expectation holds, delete and put, at one new revision.
+    """An atomic change. If every expectation holds, all deletes and puts happen at one revision.
 
-    Keys are distinct.
+    A commit must not change a key twice.
     """
 
     expect: tuple[Expect, ...] = ()
@@ -66,7 +68,10 @@ class Commit(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
 
 class Operation(msgspec.Struct, frozen=True, array_like=True, gc=False):
-    """What the log carries. `commit` None: open the session. `session` empty: not deduplicated."""
+    """The payload of a log entry.
+
+    An operation without a `commit` opens the session. One without a `session` is not deduplicated.
+    """
 
     session: str = ""
     sequence: int = 0
@@ -78,11 +83,12 @@ Outcome = Literal["done", "conflict", "no-session", "forgotten"]
 
 
 class Result(msgspec.Struct, frozen=True, array_like=True, gc=False):
-    """What became of an operation: the same on every replica.
+    """The result of an operation, which is the same on every replica.
 
-    done: `revision` is that of the change. conflict: `moved` names the keys whose expectation
-    failed, nothing changed. no-session: the session is unknown (never opened, or forgotten).
-    forgotten: the answer to this sequence is gone.
+    done: The change was made at `revision`.
+    conflict: Nothing changed. `moved` lists the keys whose expectation failed.
+    no-session: The session was never opened or has been dropped.
+    forgotten: The answer for this sequence number is no longer stored.
     """
 
     outcome: Outcome
@@ -91,7 +97,7 @@ class Result(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
 
 class Event(msgspec.Struct, frozen=True, array_like=True, gc=False):
-    """A key changed: `value` None when it was deleted."""
+    """A change to one key. `value` is None if the key was deleted."""
 
     revision: int
     key: str
@@ -99,8 +105,9 @@ class Event(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
 
 class Session(msgspec.Struct):
-    """Answers of one session that its client may still ask for; `used` is the apply counter of its
-    last operation.
+    """The answers that a session's client may still request.
+
+    `used` is the value of the apply counter at the session's last operation.
     """
 
     used: int
@@ -109,11 +116,11 @@ class Session(msgspec.Struct):
 
 
 class TooLarge(ValueError):
-    """A commit past the limits; raised before it is proposed, never by apply()."""
+    """A commit exceeds the limits. This is raised before it is proposed, never by `apply`."""
 
 
 def check_limits(commit: Commit) -> None:
-    """Raise TooLarge when a commit is past the limits, ValueError when a key is named twice."""
+    """Raise TooLarge if the commit exceeds a limit, or ValueError if it changes a key twice."""
     items = len(commit.expect) + len(commit.put) + len(commit.delete)
     if items > COMMIT_ITEMS_MAX:
         raise TooLarge(f"a commit of {items} items, at most {COMMIT_ITEMS_MAX} are possible")
@@ -137,7 +144,9 @@ def check_limits(commit: Commit) -> None:
 
 
 def past(prefix: str) -> str:
-    """The least text that is greater than all that begin with `prefix`, which isn't empty and doesn't end with the last of all characters.
+    """Return the smallest string that is greater than every string starting with `prefix`.
+
+    `prefix` must not be empty or end with the highest code point.
 
     >>> past("volumes/")
     'volumes0'
@@ -146,24 +155,23 @@ def past(prefix: str) -> str:
 
 
 FEW_KEYS = 8
-"""So many that came or went are put into order one by one."""
+"""Up to this many added or removed keys are applied one by one, without sorting the whole index."""
 
-_Keys = list[str]  # inside the classes `list` is a method
+_Keys = list[str]  # Inside the classes, `list` is the name of a method.
 _Events = list[Event]
 
 
 class Items:
-    """An ordered map of keys to values with their revisions. Whoever fills it sees to the
-    revisions.
+    """An ordered map from keys to versioned values. The caller assigns the revisions.
 
-    The order is brought up to date when somebody asks for it: most peers apply much and ask little.
+    The sorted index is updated lazily, because most peers apply many changes and rarely list keys.
     """
 
     def __init__(self, items: dict[str, Versioned] | None = None) -> None:
         self.by_key: dict[str, Versioned] = dict(items or {})
         self._keys = sorted(self.by_key)
-        self._came: dict[str, None] = {}  # since then, and not in _keys
-        self._went: set[str] = set()  # since then, but still in _keys
+        self._came: dict[str, None] = {}  # Added keys that are not yet in _keys.
+        self._went: set[str] = set()  # Removed keys that are still in _keys.
 
     def get(self, key: str) -> Versioned | None:
         return self.by_key.get(key)
@@ -171,9 +179,7 @@ class Items:
     def list(
         self, prefix: str, *, after: str = "", limit: int | None = None
     ) -> list[tuple[str, Versioned]]:
-        """Items whose key starts with `prefix`, in key order, those after the key `after` only, at
-        most `limit`.
-        """
+        """Return up to `limit` items under `prefix` in key order, starting after the key `after`."""
         keys, by_key = self._sorted_keys(), self.by_key
         start = bisect_left(keys, after + "\0" if after >= prefix else prefix)
         stop = bisect_left(keys, past(prefix), start) if prefix else len(keys)
@@ -190,7 +196,7 @@ class Items:
         self.by_key[key] = item
 
     def remove(self, key: str) -> bool:
-        """False when there is no such key."""
+        """Remove a key and return whether it existed."""
         if self.by_key.pop(key, None) is None:
             return False
         if key in self._came:
@@ -207,7 +213,7 @@ class Items:
             if went:
                 keys[:] = [key for key in keys if key not in went]
             keys += came
-            keys.sort()  # quick, since nearly all is in order
+            keys.sort()  # This is fast because the list is almost sorted.
         else:
             for key in went:
                 del keys[bisect_left(keys, key)]
@@ -237,7 +243,7 @@ class KeyValueState:
         self.revision = 0
         self._items = Items()
         self._sessions: dict[str, Session] = {}
-        self._applied = 0  # operations applied: the clock of session expiry
+        self._applied = 0  # The number of applied operations, used as the clock for session expiry.
 
     # reading
 
@@ -247,9 +253,7 @@ class KeyValueState:
     def list(
         self, prefix: str, *, after: str = "", limit: int | None = None
     ) -> list[tuple[str, Versioned]]:
-        """Items whose key starts with `prefix`, in key order, those after the key `after` only, at
-        most `limit`.
-        """
+        """Return up to `limit` items under `prefix` in key order, starting after the key `after`."""
         return self._items.list(prefix, after=after, limit=limit)
 
     def __len__(self) -> int:
@@ -263,9 +267,9 @@ class KeyValueState:
         return self.apply_into(events, operation), events
 
     def apply_into(self, events: _Events, operation: Operation) -> Result:
-        """The same; what it changes is added to `events`.
+        """Apply one committed operation and append its changes to `events`.
 
-        (Every peer does this for every change, so there is no call that isn't needed.)
+        Every peer runs this for every change, so it avoids unnecessary function calls.
         """
         self._applied = applied = self._applied + 1
         name, commit = operation.session, operation.commit
@@ -288,16 +292,16 @@ class KeyValueState:
             return remembered
         if sequence <= session.acked:
             return Result("forgotten", self.revision)
-        if len(answers) == 1 and acked in answers:  # a client that asks one after the other
+        if len(answers) == 1 and acked in answers:  # The client sends one operation at a time.
             answers.clear()
             session.acked = acked
         elif acked == session.acked + 1 and len(answers) < ANSWERS_PER_SESSION_MAX:
-            answers.pop(acked, None)  # one that asks again for each answer that it gets
+            answers.pop(acked, None)  # The client sends one new operation for each answer.
             session.acked = acked
         elif acked > session.acked or len(answers) >= ANSWERS_PER_SESSION_MAX:
             self._forget_answers(session, acked)
         result = self._commit(commit, events)
-        if sequence > acked:  # else the client has said that it needs no answer
+        if sequence > acked:  # Otherwise the client has declared that it needs no answer.
             answers[sequence] = result
         return result
 
@@ -309,7 +313,7 @@ class KeyValueState:
     @staticmethod
     def _forget_answers(session: Session, acked: int) -> None:
         if acked > session.acked:
-            # else the answers are fewer than the numbers
+            # Iterate over the acknowledged range or the stored answers, whichever is shorter.
             few = acked - session.acked <= len(session.answers)
             for sequence in (
                 range(session.acked + 1, acked + 1)
@@ -344,7 +348,7 @@ class KeyValueState:
         return Result("done", revision)
 
     def _moved(self, expect: Sequence[Expect]) -> tuple[str, ...]:
-        """The keys whose expectation doesn't hold."""
+        """Return the keys whose expectation fails."""
         known = self.get
         return tuple(
             [
@@ -357,9 +361,9 @@ class KeyValueState:
     # snapshots
 
     def freeze(self) -> Frozen:
-        """A consistent copy that later changes don't touch.
+        """Return a consistent copy of the state that later changes do not affect.
 
-        Cheap (values are immutable): a shallow copy.
+        Values are immutable, so a cheap shallow copy is enough.
         """
         sessions = [
             (name, s.used, s.acked, list(s.answers.items())) for name, s in self._sessions.items()
@@ -379,9 +383,7 @@ class KeyValueState:
         return state
 
     def check(self) -> None:
-        """Assert the invariants: keys sorted and the same as the items', revisions in order,
-        sessions within limits.
-        """
+        """Assert that the index matches the items, revisions are ordered and sessions fit limits."""
         self._items.check()
         for key, item in self._items.by_key.items():
             assert 0 < item.created <= item.modified <= self.revision, (

@@ -1,8 +1,8 @@
-"""The keys that the records (records.py) live under, and the state read as records.
+"""The key layout of the store, and a view that reads the state as typed records (records.py).
 
-Values are JSON. A record is read with `load`, written with `dump(record, old)`, which keeps the
-keys of the old value that this version of the daemon doesn't know (versions live together). It must
-not know who asks or what a command is.
+Values are JSON. `load` decodes a record and `dump(record, old)` encodes one. `dump` preserves the
+fields of the old value that this daemon does not know, because a pool can run several versions at
+once. This module knows nothing about callers or commands.
 
 Keys:
     cluster                     Cluster
@@ -12,19 +12,19 @@ Keys:
     options/global              GlobalOptions
     options/groups/NAME         OptionGroup
     locks/NAME                  Lock
-    jobs/ID                     core.jobs.Job
-    job-results/ID/PEER-ID      core.jobs.Progress
-    txn/ID                      core.phases.Transaction
-    results/KEY                 core.phases.Remembered (Idempotency-Key)
-    leftovers/PEER-ID/TXN-ID    core.phases.Leftover; guard key: leftovers/PEER-ID
-    quota/VOLUME/XX             core.quotas.QuotaLimits; guard key: quota
-    heketi/...                  core.heketi (what only heketi's endpoints need)
-    devices/ID                  core.devices.Device; guard key: devices
-    space/DEVICE-ID/BRICK-ID    core.devices.Space; guard key: space/DEVICE-ID
-    events/KEY                  core.events.Event
+    jobs/ID                     volumes.jobs.Job
+    job-results/ID/PEER-ID      volumes.jobs.Progress
+    txn/ID                      transactions.phases.Transaction
+    results/KEY                 transactions.phases.Remembered (Idempotency-Key)
+    leftovers/PEER-ID/TXN-ID    transactions.phases.Leftover; guard key: leftovers/PEER-ID
+    quota/VOLUME/XX             quotas.QuotaLimits; guard key: quota
+    heketi/...                  storage.heketi (used only by the heketi endpoints)
+    devices/ID                  storage.devices.Device; guard key: devices
+    space/DEVICE-ID/BRICK-ID    storage.devices.Space; guard key: space/DEVICE-ID
+    events/KEY                  events.Event
 
-A guard key is touched by every change under its prefix, so that "nothing under this prefix changed"
-can be expected.
+Every change under a prefix also writes the prefix's guard key. A commit can therefore require that
+nothing under the prefix has changed by checking one key.
 """
 
 from __future__ import annotations
@@ -60,16 +60,16 @@ from gd2raft.core.records import VolumeState as VolumeState
 from gd2raft.core.records import VolumeType as VolumeType
 
 OP_VERSION = 100000
-"""The op-version of GlusterFS 10, what this daemon's volfiles are made for."""
+"""The op-version of GlusterFS 10, which this daemon's volfiles target."""
 
 OP_VERSION_MIN = 100000
-"""The oldest pool that this daemon can join."""
+"""The lowest op-version of a pool that this daemon can join."""
 
 CLUSTER = "cluster"
 PEERS = "peers/"
 VOLUMES = "volumes/"
 VOLUMES_GUARD = "volumes"
-"""Changes with each volume, and is there since the first one: see guard_of."""
+"""Exists once the first volume is created, and is written with every change to a volume."""
 BRICKS = "bricks/"
 GLOBAL_OPTIONS = "options/global"
 OPTION_GROUPS = "options/groups/"
@@ -116,7 +116,7 @@ def leftovers_prefix(peer_id: str) -> str:
 
 
 def guard_of(key: str) -> str | None:
-    """The guard key that a change of `key` touches too; None when its prefix has none."""
+    """Return the guard key to write when `key` changes, or None if its prefix has no guard."""
     if key.startswith(PEERS):
         return "peers"
     if key.startswith(VOLUMES):
@@ -134,14 +134,18 @@ R = TypeVar("R", bound=Record)
 
 
 class BadRecord(ValueError):
-    """A stored value that this daemon can't read: names the key and what is wrong with it."""
+    """A stored value cannot be decoded. The message names the key and the problem."""
 
 
 def prepare_decoding(base: type[msgspec.Struct] = Record) -> None:
-    """Call this before any thread may `load`. msgspec (0.22) analyses a type when it first decodes
-    it, and a second thread that decodes the same type meanwhile crashes the process."""
+    """Build the decoders for all record types. Call this before any thread calls `load`.
+
+    msgspec 0.22 analyses a type when it first decodes it. If a second thread decodes the same type
+    during that analysis, the process crashes.
+    """
     for type_ in base.__subclasses__():
-        with contextlib.suppress(NameError, TypeError):  # another package's; `load` will say so
+        # A type from another package may be invalid. `load` reports that when the type is used.
+        with contextlib.suppress(NameError, TypeError):
             msgspec.json.Decoder(type_)
         prepare_decoding(type_)
 
@@ -156,12 +160,12 @@ def load(key: str, value: bytes, type_: type[R]) -> R:
 
 
 def dump(record: Record, old: bytes | None = None) -> bytes:
-    """The record as JSON; keys of the `old` value that this daemon doesn't know are kept, at every depth.
+    """Encode a record as JSON, preserving unknown fields of the `old` value at every depth.
 
     >>> dump(Cluster(id="c"), b'{"id": "c", "later": 1}')
     b'{"id":"c","later":1}'
     """
-    # nearly always: no daemon in the pool knows more than this one
+    # In the common case the old value has no fields that this daemon does not know.
     if old is None or _encode(known := load("", old, type(record))) == old:
         return _encode(record)
     return _encode(with_unknown_keys(record, old, known))
@@ -171,7 +175,7 @@ _encode = msgspec.json.Encoder(order="sorted").encode
 
 
 class Reader(Protocol):
-    """What plans read the state through."""
+    """Read-only access to the state."""
 
     def get(self, key: str) -> Versioned | None: ...
 
@@ -181,21 +185,21 @@ class Reader(Protocol):
 
 
 def read(reader: Reader, key: str, type_: type[R]) -> R | None:
-    """The record under this key, if there is one. Raises BadRecord."""
+    """Return the record stored under `key`, or None. Raise BadRecord if it is invalid."""
     item = reader.get(key)
     return None if item is None else load(key, item.value, type_)
 
 
 def read_all(reader: Reader, prefix: str, type_: type[R]) -> list[R]:
-    """The records under this prefix, in the order of their keys. Raises BadRecord."""
+    """Return the records under `prefix` in key order. Raise BadRecord if one is invalid."""
     return [load(key, item.value, type_) for key, item in reader.list(prefix)]
 
 
 class PeerBricks(NamedTuple):
-    """`claims`: of every brick on a peer, by path.
+    """The bricks on one peer.
 
-    `volumes`: names of the volumes that they belong to. `leaving`: paths of those that their volume
-    is without already.
+    `claims` maps each brick's path to its claim. `volumes` names the volumes that own the bricks.
+    `leaving` lists the paths of bricks that have already been removed from their volume.
     """
 
     claims: Mapping[str, BrickClaim]
@@ -204,14 +208,14 @@ class PeerBricks(NamedTuple):
 
 
 Cache = dict[str, tuple[int, Any]]
-"""What was made of the state, by key, and the revision of what it was made of."""
+"""Maps a key to the revision at which it was decoded and the decoded value."""
 
 
 class View:
-    """The state as records.
+    """Reads the state as typed records.
 
-    Decoding is remembered by (key, modified) in `cache`, which the owner may share between views;
-    it is emptied when it grows past `CACHE_MAX`.
+    Decoded records are cached by key and revision. Several views may share one cache. The cache is
+    cleared when it reaches `CACHE_MAX` entries.
     """
 
     CACHE_MAX = 20_000
@@ -224,8 +228,10 @@ class View:
         here: str = "",
         resolved: Mapping[str, Sequence[str]] | None = None,
     ) -> None:
-        """`here`: id of the peer whose localhost is meant; `resolved`: addresses of names, as it
-        has looked them up.
+        """Create a view of `reader`.
+
+        `here` is the id of the peer that "localhost" refers to. `resolved` maps host names to the
+        addresses that this peer found for them.
         """
         self.reader = reader
         self._cache = {} if cache is None else cache
@@ -248,12 +254,14 @@ class View:
         return self._records(VOLUMES, Volume)
 
     def brick_claims(self, peer_id: str) -> Mapping[str, BrickClaim]:
-        """path -> claim of every brick on the peer."""
+        """Return the claims of all bricks on the peer, by path."""
         return self.bricks_of(peer_id).claims
 
     def bricks_of(self, peer_id: str) -> PeerBricks:
-        """Remembered while no brick of the peer has come or gone: it may have thousands, and is
-        asked for them at every change.
+        """Return the bricks on a peer.
+
+        The result is cached until one of the peer's claims changes, because a peer may have
+        thousands of bricks and this is called on every change.
         """
         prefix = brick_prefix(peer_id)
         guard = self.reader.get(prefix[:-1])
@@ -278,12 +286,13 @@ class View:
         return found
 
     def bricks_near(self, peer_id: str, path: str) -> list[tuple[str, BrickClaim]]:
-        """Path and claim of the peer's bricks that are this folder, above it or below it, going by
-        their names.
+        """Return the path and claim of each brick on the peer that is at, above or below `path`.
+
+        Paths are compared as strings.
         """
         keys = [brick_key(peer_id, above) for above in upwards(path)]
-        # Not get(): a plan would expect of each folder above that it stays without a brick, where
-        # one guard says it for all.
+        # With get(), a plan would record one expectation for each parent directory. With list(),
+        # a single guard key covers them all.
         near = [
             (key, item)
             for key in keys
@@ -304,52 +313,58 @@ class View:
         return self._record(lock_key(name), Lock)
 
     def host(self, peer_id: str) -> str:
-        """The name by which others know a peer; its id when it isn't in the pool."""
+        """Return the peer's host name, or its id if it is not in the pool."""
         peer = self.peer(peer_id)
         return peer.hostname if peer else peer_id
 
     def brick_host(self, brick: Brick) -> str:
-        """The host of a brick that clients are told."""
+        """Return the host name that clients use to reach the brick."""
         return self.told_host(brick.peer_id, brick.host)
 
     def as_told(self, volume: Volume) -> Volume:
-        """The volume with the host of each brick that clients are told."""
+        """Return the volume with each brick's host set to the name that clients use."""
         return volume.with_bricks(lambda b: msgspec.structs.replace(b, host=self.brick_host(b)))
 
     def told_host(self, peer_id: str, chosen: str) -> str:
-        """The same by its peer's id ("" for none of this pool) and the name that was chosen for it."""
+        """Return the host name that clients use for a brick created with the name `chosen`.
+
+        `peer_id` is empty if the host is not a peer of this pool.
+        """
         peer = self.peer(peer_id) if peer_id else None
         return addresses.told_host(peer, chosen) if peer else chosen or peer_id
 
     def find_peer(self, text: str) -> Peer | None:
-        """The peer that `text` means: an id, or a name or address of the machine in any spelling,
-        with or without a port. None when that isn't exactly one.
+        """Return the peer that `text` identifies, or None unless exactly one peer matches.
+
+        `text` is an id, or any spelling of a host name or address, with or without a port.
         """
         found = self.find_peers(text)
         return found[0] if len(found) == 1 else None
 
     def find_peers(self, text: str) -> list[Peer]:
-        """All peers that `text` may mean."""
+        """Return all peers that `text` could identify."""
         if (peer := self.peer(text)) is not None:
             return [peer]
         index = self._peer_index()
         found = index.find(text)
         if len(found) == 1:
             return found
-        # nobody is called so, or several are: then it counts whose address it stands for
+        # The name matches no peer or several, so use the addresses that it resolves to.
         looked_up = self.resolved.get(addresses.canonical(host_of(text)), ())
         places = {p.id: p for ip in looked_up for p in index.find(ip) or self._local(ip)}
         return list(places.values()) or found or self._local(text)
 
     def _local(self, host: str) -> list[Peer]:
-        """`here`, if this is a loopback address, and none by which peers that share a machine are
-        told apart.
+        """Return the peer `here` if `host` is a loopback address.
+
+        This does not apply if the peer's own name is a loopback address, because peers that share
+        a machine are distinguished by such addresses.
         """
         here = self.peer(self.here) if host and addresses.is_loopback(host) else None
         return [here] if here is not None and not addresses.is_loopback(here.hostname) else []
 
     def _peer_index(self) -> addresses.PeerIndex:
-        """Remembered while no peer's record has changed."""
+        """Return the index of peer names, which is cached until a peer's record changes."""
         key = PEERS.rstrip("/")
         guard = self.reader.get(key)
         cached = self._cache.get(key)
@@ -362,8 +377,10 @@ class View:
         return index
 
     def find_owner(self, text: str) -> Peer | None:
-        """The peer of a brick that is there already: also by a name that it had before it moved,
-        or that only its bricks still bear, when nobody has that now.
+        """Return the peer that `text` identifies as the host of an existing brick.
+
+        If no peer currently has that name, former names also match, as do names that only the
+        peer's bricks still use.
         """
         if found := self.find_peers(text):
             return found[0] if len(found) == 1 else None

@@ -1,5 +1,6 @@
-"""Which folder is in which, by their names alone: whoever has the disk resolves symlinks and mounts
-first. PURE.
+"""Compares directory paths as strings.
+
+The peer that owns the disk must resolve symbolic links and mounts first.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ def within(outer: str, inner: str) -> bool:
 
 
 def overlap(one: str, other: str) -> bool:
-    """They are the same, or one is in the other.
+    """Return whether the paths are equal or one contains the other.
 
     >>> overlap("/b", "/b"), overlap("/b/c", "/b"), overlap("/b", "/bc")
     (True, True, False)
@@ -23,7 +24,7 @@ def overlap(one: str, other: str) -> bool:
 
 
 def upwards(path: str) -> list[str]:
-    """The path and the folders above it, without the root.
+    """Return the path and its parent directories, excluding the root.
 
     >>> upwards("/b/a/c")
     ['/b/a/c', '/b/a', '/b']

@@ -1,12 +1,16 @@
-"""What a command wants, as data: a Plan of steps and changes, or a refusal.
+"""Plans: what a command will do, expressed as steps and changes. Also the errors of commands.
 
-A command file (gd2raft/commands) has a request type, a pure `plan(view, request, ids) -> Plan` and
-a COMMAND. A step is named by a StepKind object, never by a bare string, and is implemented once per
-peer in gd2raft/steps. Nothing here runs anything.
+Each command module in gd2raft/commands defines a request type, a pure function
+`plan(view, request, ids) -> Plan` and a COMMAND. A plan refers to a step by its StepKind object,
+never by a bare string. The steps are implemented in gd2raft/steps. This module executes nothing.
 
-Life of a plan (core/transactions/transaction.py): one commit takes the locks and the claims; steps `before` run
-and can be undone; one commit makes the changes; steps `after` make the world follow; one commit
-frees the locks.
+core/transactions/transaction.py carries out a plan in five stages:
+
+1. One commit takes the locks and the claims.
+2. The `before` steps run. They can be undone.
+3. One commit makes the changes.
+4. The `after` steps bring the peers in line with the new state.
+5. One commit releases the locks.
 """
 
 from __future__ import annotations
@@ -30,9 +34,12 @@ REGAIN_QUORUM = (
 
 
 class CommandError(Exception):
-    """Top of what a command can end with. `http`: status of the REST answer; `code`: stable word
-    for programs. `revision`: the state has its end from there on; 0 when it was not begun, or that
-    isn't known."""
+    """The base class of all errors that a command can end with.
+
+    `http` is the status of the REST response, and `code` is a stable identifier for programs.
+    `revision` is the first revision that contains the command's outcome. It is 0 if the command
+    never began or the revision is unknown.
+    """
 
     http = 500
     code = "failed"
@@ -57,7 +64,7 @@ class CommandError(Exception):
 
 
 class Refused(CommandError):
-    """The state (or the request itself) forbids it; nothing was done."""
+    """The request is invalid or the state forbids it. Nothing was changed."""
 
     http = 400
     code = "refused"
@@ -74,21 +81,24 @@ class Conflict(Refused):
 
 
 class Failed(CommandError):
-    """The world did it: a step failed on a peer. `fields`: peer-id, step, error."""
+    """A step failed on a peer. `fields` contains peer-id, step and error."""
 
     http = 500
     code = "step-failed"
 
 
 class Moved(Refused):
-    """What the client relied on (If-Match) has changed since."""
+    """The object has changed since the revision that the client gave in If-Match."""
 
     http = 412
     code = "changed-since"
 
 
 class Unavailable(CommandError):
-    """Nothing was done and nothing was proposed: try again. `code`: no-quorum or no-leader."""
+    """Nothing was proposed or changed, so the client can retry.
+
+    `code` is no-quorum or no-leader.
+    """
 
     http = 503
     code = "no-quorum"
@@ -96,8 +106,9 @@ class Unavailable(CommandError):
 
 
 class OutcomeUnknown(CommandError):
-    """It was proposed, and may or may not happen; the same request with the same Idempotency-Key
-    gets the answer.
+    """The change was proposed and may or may not be committed.
+
+    To learn the outcome, repeat the request with the same Idempotency-Key.
     """
 
     http = 504
@@ -105,25 +116,29 @@ class OutcomeUnknown(CommandError):
 
 
 class BadExtension(ValueError):
-    """What another package brings can't be used: names the package's entry point and what is wrong
-    with it. Stops the start of the daemon.
+    """An extension from another package is unusable, so the daemon does not start.
+
+    The message names the package's entry point and the problem.
     """
 
 
 class Arguments(msgspec.Struct, frozen=True, kw_only=True):
-    """Base of the arguments of a step: small data, JSON."""
+    """The base class of step arguments, which must be small and serializable as JSON."""
 
 
 A = TypeVar("A", bound=Arguments)
 
 
 class StepKind(msgspec.Struct, Generic[A], frozen=True):
-    """Names a step. `undoable`: it may stand before the changes. `timeout_s`: how long one run may
-    take on the peer.
+    """Describes one kind of step.
 
-    `traceless`: it only looks, so that there is nothing to undo, and a dead peer can't hold the
-    undo up. `missed`, `left`: for the user, what is so on the peer while the step isn't done, or
-    isn't undone; `{name}` is one of its arguments.
+    Only an `undoable` step may run before the changes are committed. `timeout_s` limits one run on
+    the peer. A `traceless` step only reads, so it needs no undo and an offline peer cannot delay
+    the rollback.
+
+    `missed` and `left` are messages for the user. `missed` describes the peer's state while the step
+    has not been done, and `left` while it has not been undone. In both, `{name}` is replaced with
+    the step's argument of that name.
     """
 
     name: str
@@ -141,7 +156,7 @@ class StepKind(msgspec.Struct, Generic[A], frozen=True):
 class Step(msgspec.Struct, frozen=True, array_like=True):
     """A step to run on a peer.
 
-    `must` False: a peer that can't be reached is passed over (it catches up by itself later).
+    If `must` is False, an unreachable peer is skipped and catches up later.
     """
 
     kind: str
@@ -151,14 +166,14 @@ class Step(msgspec.Struct, frozen=True, array_like=True):
 
 
 Barrier = tuple[Step, ...]
-"""Steps that may run at the same time; the next barrier starts when all of them are done."""
+"""Steps that may run concurrently. The next barrier starts when all of them have finished."""
 
 
 class Change(msgspec.Struct, frozen=True, array_like=True):
-    """Put `record` (JSON map) under `key`, or delete the key (None).
+    """Stores `record` (a JSON object) under `key`, or deletes the key if `record` is None.
 
-    `facts_from`: merge into the record what the step with this index (counted over all barriers
-    before) found out.
+    `facts_from` is the index of a `before` step, counted across all barriers. The facts that this
+    step returns are merged into the record.
     """
 
     key: str
@@ -167,11 +182,12 @@ class Change(msgspec.Struct, frozen=True, array_like=True):
 
 
 class Plan(msgspec.Struct, frozen=True, kw_only=True):
-    """See the module's docstring. `result`: names what the command is about, for the answer (e.g.
-    {"volume": "v1"}).
+    """The locks, steps and changes of one command. The module docstring gives their order.
 
-    `last`: changes of the last commit, once the steps after are over (clients see new bricks when
-    these run). `hook`: which scripts of administrators run around it.
+    `result` identifies the command's subject for the response, such as {"volume": "v1"}. `last`
+    holds changes for the final commit, after the `after` steps. For example, clients learn of new
+    bricks only once those bricks are running. `hook` selects the hook scripts that run before and
+    after the command.
     """
 
     locks: tuple[str, ...] = ()
@@ -184,7 +200,7 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
     hook: Hook | None = None
 
     def check(self) -> None:
-        """Assert what every plan must satisfy; called by the engine on every plan and by the tests."""
+        """Assert the invariants of a plan. The engine and the tests call this on every plan."""
         count = sum(len(b) for b in self.before)
         assert all(c.facts_from < count for c in self.changes), (
             "a change waits for facts of a step that isn't there"
@@ -198,9 +214,9 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Ids(msgspec.Struct, frozen=True):
-    """Randomness and time are arguments.
+    """Supplies randomness and time to a plan, so that planning stays pure.
 
-    `uuid()` gives a new id, `now` is the initiator's clock in epoch seconds.
+    `uuid()` returns a new id. `now` is the initiator's clock in epoch seconds.
     """
 
     uuid: Callable[[], str]
@@ -211,13 +227,14 @@ Q = TypeVar("Q")
 
 
 class Route(msgspec.Struct, frozen=True):
-    """Where REST offers a command. `{field}` in the path is a field of the request; the others come
-    from the JSON body.
+    """The REST endpoint of a command.
 
-    `reply`: "volume" (VolumeInfo), "peer" (Peer), "peers" (a list of them), "job" (a job),
-    "options" (global options), "voters" (who votes), "transaction" (a transaction), "device" (a
-    device), "user" (a user with its new secret), "none" (no body). With status 201 a Location header names the new thing. `internal`:
-    fields of the request that no client may give, because the daemon fills them in.
+    Each `{field}` in the path is a field of the request. The other fields come from the JSON body.
+    `internal` lists the request fields that the daemon fills in and clients must not send.
+
+    `reply` selects the response body: "volume" (VolumeInfo), "peer", "peers", "job", "options" (the
+    global options), "voters", "transaction", "device", "user" (a user and its new secret) or "none".
+    With status 201, a Location header points to the new object.
     """
 
     method: str
@@ -228,9 +245,9 @@ class Route(msgspec.Struct, frozen=True):
 
 
 class Command(msgspec.Struct, Generic[Q], frozen=True, kw_only=True):
-    """A command: one file in gd2raft/commands says all of it.
+    """The definition of a command. Each one has its own module in gd2raft/commands.
 
-    `role`: what it takes, None for an admin; `scope`: see core.users.
+    `role` is the role required to run it, where None means admin. For `scope`, see core/users.py.
     """
 
     name: str
@@ -245,18 +262,22 @@ class Command(msgspec.Struct, Generic[Q], frozen=True, kw_only=True):
 class Request(
     msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True, rename="kebab"
 ):
-    """Base of requests: immutable, GlusterD2's kebab-case names, unknown fields refused."""
+    """The base class of requests.
+
+    Requests are immutable, use GlusterD2's kebab-case field names and reject unknown fields.
+    """
 
     def check_body(self) -> None:
-        """What can be said of the request alone, before the world is asked anything for it.
+        """Validate the request on its own, before any lookup is made for it.
 
-        Raises Refused.
+        Raise Refused if the request is invalid.
         """
 
 
 class View(model.View):
-    """The state as a plan reads it: remembers what was read, so that the commit can expect that it
-    didn't move.
+    """The state as a plan reads it.
+
+    The view records every key that is read, so that the commit can require that none has changed.
     """
 
     def __init__(
@@ -272,16 +293,18 @@ class View(model.View):
         self._recorder = _Recorder(reader)
         super().__init__(self._recorder, cache, here=initiator, resolved=resolved)
         self.online = online
-        """Ids of the peers online of the leader (soft state)."""
+        """The ids of the peers that the leader sees online. This is not replicated state."""
         self.initiator = initiator
-        """Id of the peer that took the request."""
+        """The id of the peer that received the request."""
         self.options = options
-        """The option table (core.options.OptionTable)."""
+        """The option table (core.volumes.options.OptionTable)."""
 
     @property
     def glance(self) -> model.View:
-        """The same state, for looking around in much of it: what is read here may move before the
-        commit. Read what the plan rests on again.
+        """Return a view of the same state that does not record reads, for scanning many keys.
+
+        Values read through it may change before the commit. Read anything that the plan depends on
+        again through the recording view.
         """
         return model.View(self._recorder.plain)
 
@@ -312,7 +335,7 @@ class _Recorder:
 def make_commit(
     reader: model.Reader, expect: tuple[Expect, ...], changes: tuple[Change, ...]
 ) -> Commit:
-    """The changes as a commit: unknown keys of old records kept, guard keys touched."""
+    """Build a commit that makes the changes and writes their guard keys."""
     puts: dict[str, bytes] = {}
     deletes: list[str] = []
     for change in changes:
@@ -330,7 +353,7 @@ def make_commit(
 
 
 def put(view: model.View, key: str, record: model.Record, *, facts_from: int = -1) -> Change:
-    """A change that writes a record; keys of the stored one that this version doesn't know survive."""
+    """Return a change that writes `record`, preserving unknown fields of the stored value."""
     old = view.reader.get(key)
     return Change(
         key, msgspec.json.decode(model.dump(record, old.value if old else None)), facts_from

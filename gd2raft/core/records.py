@@ -1,7 +1,7 @@
-"""What the pool stores of itself, its peers and its volumes, as typed records.
+"""The typed records that describe the pool, its peers and its volumes.
 
-It must not know where they are kept or how they are read: that is model.py, by which the rest of
-the daemon names them (`model.Volume`).
+model.py defines where they are stored and how they are read. The rest of the daemon refers to them
+through that module, as in `model.Volume`.
 """
 
 from __future__ import annotations
@@ -15,13 +15,13 @@ import msgspec
 from gd2raft.core.shared import shared
 
 FIRST_OP_VERSION = 100000
-"""What records leave out.
+"""The op-version of a record that does not store one.
 
-It stays for ever, whatever OP_VERSION becomes: on disk, nothing means this.
+Stored data depends on this value, so it must never change, even when OP_VERSION does.
 """
 
 FIRST_FEATURE_LEVEL = 1
-"""Of pools and daemons that don't say one (core.features): those of release 0.1.0."""
+"""The feature level of pools and daemons that do not report one, which is that of release 0.1.0."""
 
 
 class VolumeState(enum.Enum):
@@ -45,14 +45,16 @@ class BrickType(enum.Enum):
 
 
 class Record(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """Base of what is stored. Fields are only ever added, with a default."""
+    """The base class of stored records. Fields may only be added, and must have a default."""
 
 
 class Cluster(Record, frozen=True, kw_only=True, omit_defaults=True):
-    """`voters`: how many peers shall vote, 0: by the size of the pool.
+    """The settings of the pool.
 
-    A voter offline for `replace_after_s` is replaced. `feature_level`: see core.features;
-    `upgrade`: whether it rises by itself, is held, or shall rise as soon as all peers follow.
+    `voters` is the desired number of voters, or 0 to derive it from the pool's size. A voter is
+    replaced after it has been offline for `replace_after_s`. `upgrade` controls `feature_level`
+    (core/pool/feature_levels.py). The level rises automatically after a delay ("auto"), stays as it
+    is ("hold"), or rises as soon as all peers support the next one ("finish").
     """
 
     id: str
@@ -64,16 +66,18 @@ class Cluster(Record, frozen=True, kw_only=True, omit_defaults=True):
 
 
 class Peer(Record, frozen=True, kw_only=True, omit_defaults=True):
-    """A machine running the daemon, known by its UUID; addresses may change.
+    """A machine that runs the daemon. It is identified by its UUID, and its addresses may change.
 
-    `addresses` are HOST:PORT of the peer RPC, the first one in use; `client_addresses` HOST:PORT of
-    REST and GlusterFS's RPC. `hostname` is the name that the peer was probed by, or has moved to:
-    what clients are told as remote-host, where a volume was not made with another of its names
-    (Brick.host). `former`: those that it had before, the latest first: its bricks may still run
-    under them. `other_names`: more that administrators gave it; `own_names`: names and addresses
-    that its machine says it has. `state`, `tags`: of all its devices (core.devices), beside their
-    own. `tls_key`: digest of its public key, which makes it a member (peers/standing.py); "" for a
-    daemon that is older than TLS.
+    addresses: HOST:PORT of the peer RPC. The first address is the one in use.
+    client_addresses: HOST:PORT of REST and the GlusterFS RPC.
+    hostname: The name by which the peer was probed, or to which it has moved. Clients receive it as
+        remote-host, unless a brick was created with another of the peer's names (Brick.host).
+    former: Previous host names, most recent first. Bricks may still be running under them.
+    other_names: Additional names given by administrators.
+    own_names: The names and addresses that the machine reports for itself.
+    state, tags: These apply to all of the peer's devices, in addition to each device's own.
+    tls_key: The digest of the public key that proves its membership (peers/standing.py). It is
+        empty for a daemon that predates TLS.
     """
 
     id: str
@@ -85,8 +89,8 @@ class Peer(Record, frozen=True, kw_only=True, omit_defaults=True):
     metadata: dict[str, str] = {}
     op_version_max: int = FIRST_OP_VERSION
     op_version_min: int = FIRST_OP_VERSION
-    steps: tuple[str, ...] = ()  # that this peer's daemon has, and its version (features.marks)
-    hooks: tuple[str, ...] = ()  # operations that this peer has scripts for: start/pre (core.hooks)
+    steps: tuple[str, ...] = ()  # The daemon's step names and its version (feature_levels.marks).
+    hooks: tuple[str, ...] = ()  # The operations that have hook scripts, such as start/pre.
     former: tuple[str, ...] = ()
     other_names: tuple[str, ...] = ()
     own_names: tuple[str, ...] = ()
@@ -95,22 +99,20 @@ class Peer(Record, frozen=True, kw_only=True, omit_defaults=True):
     tls_key: str = ""
 
     def __post_init__(self) -> None:
-        """A thousand peers mostly have the same steps and hooks, and each decoded record would have
-        copies of its own.
-        """
+        """Share equal tuples between records to save memory, since most peers have the same."""
         for name in ("steps", "hooks"):
             msgspec.structs.force_setattr(self, name, shared(getattr(self, name)))
 
 
 class Brick(Record, frozen=True, kw_only=True, omit_defaults=True):
-    """A directory on a peer. `index` is the number in <volume>-client-<index>: it stays with the
-    brick for life.
+    """A directory on a peer that stores part of a volume.
 
-    `reset`: its process is kept away until reset-brick commit, so that its disk can be worked on.
-    `device`: id of the device that it was placed on, with `size` bytes (core.devices); "" for a
-    folder that somebody named. `host`: the name of its peer that the volume was made with, "" for
-    the peer's own one (told_host). `tls`: while its volume changes over (core.volume_tls), what it
-    speaks whatever the volume's options say.
+    index: The number in <volume>-client-<index>. It never changes.
+    reset: The process stays stopped until reset-brick commit, so that the disk can be serviced.
+    device, size: The id of the device that holds the brick, and the brick's size in bytes. `device`
+        is empty if the user chose the directory.
+    host: The peer name with which the brick was created, or "" for the peer's own host name.
+    tls: Overrides the volume's options while it switches TLS (core/security/volume_tls.py).
     """
 
     id: str
@@ -127,8 +129,9 @@ class Brick(Record, frozen=True, kw_only=True, omit_defaults=True):
 
 
 class Sizing(Record, frozen=True, kw_only=True, omit_defaults=True):
-    """How a volume that was made by size wants its bricks placed, also those that come later
-    (core.placement.Wanted).
+    """The placement rules of a volume that was created by size. Later bricks follow them too.
+
+    See core.storage.placement.Wanted.
     """
 
     snapshot_factor: float = 1.0
@@ -137,7 +140,7 @@ class Sizing(Record, frozen=True, kw_only=True, omit_defaults=True):
     brick_bytes_max: int = 0
     provisioner: str = ""
     device_tags: dict[str, str] = {}
-    gid: int = 0  # of the bricks' folders, whose group may write then; 0: root's
+    gid: int = 0  # The group that owns the brick directories and may write to them. 0 is root.
 
 
 class ThinArbiter(Record, frozen=True, kw_only=True, omit_defaults=True):
@@ -157,21 +160,24 @@ class Subvolume(Record, frozen=True, kw_only=True, omit_defaults=True):
 
     @property
     def data_count(self) -> int:
-        """How many of its bricks it takes to hold a file once: more than 1 only if dispersed."""
+        """Return how many bricks hold one full copy of a file. It exceeds 1 only if dispersed."""
         return max(1, self.disperse_count - self.redundancy_count)
 
 
 class Volume(Record, frozen=True, kw_only=True, omit_defaults=True):
-    """`options`: as the user set them, plus those that create stores. `username`, `password`: of
-    trusted clients.
+    """A volume with its bricks and options.
 
-    `joining`: while bricks are being added, the subvolumes that it is going to have: their bricks
-    run already, clients don't know of them yet. `job`: id of its latest long work (core.jobs).
-    `capacity`: bytes that it was asked to have, 0 when bricks were named; `sizing`: how they were
-    placed then. `origin`: of a clone, the name that its bricks know each other by
-    (Volume.pending_name); "" for its own. `tls`: which of the pool's authorities signs the
-    certificates of its bricks and services; "" for files that the administrator provides.
-    `option_order`: of a volume that was taken over, its options as glusterd listed them.
+    options: The options that the user set, plus those stored when the volume was created.
+    username, password: The credentials of trusted clients.
+    joining: The future subvolumes while bricks are being added. The new bricks are already running,
+        but clients do not know of them yet.
+    job: The id of the volume's latest job (core/volumes/jobs.py).
+    capacity, sizing: The requested size in bytes and the placement rules. `capacity` is 0 if the
+        user chose the bricks.
+    origin: For a clone, the volume name that its bricks use for each other (see `pending_name`).
+    tls: The pool's certificate authority that signs the certificates of the volume's bricks and
+        services. It is empty if the administrator provides the files.
+    option_order: For a volume that was taken over, the order in which glusterd listed its options.
     """
 
     id: str
@@ -184,7 +190,7 @@ class Volume(Record, frozen=True, kw_only=True, omit_defaults=True):
     options: dict[str, str] = {}
     metadata: dict[str, str] = {}
     quota_version: int = 0
-    # how often it was started: `start force` counts too, and makes peers retry failed bricks
+    # The number of starts. `start force` also increments it, which makes peers retry failed bricks.
     starts: int = 0
     joining: tuple[Subvolume, ...] = ()
     job: str = ""
@@ -192,24 +198,26 @@ class Volume(Record, frozen=True, kw_only=True, omit_defaults=True):
     sizing: Sizing | None = None
     origin: str = ""
     tls: str = ""
-    # revision of the last change of the pool's secret that its password is newer than
+    # The revision of the latest rotation of the pool's secret that preceded the current password.
     rekeyed: int = 0
-    # how often its password changed while it was started: its services start anew each time
+    # The number of password changes while the volume was started. Each one restarts its services.
     rekeys: int = 0
-    # client.ssl and server.ssl as it runs, where `options` has other values for its next start
+    # The values of client.ssl and server.ssl in use, if `options` has others for the next start.
     running_tls: dict[str, str] = {}
     option_order: tuple[str, ...] = ()
-    # lists of clients that were taken off it since its start, and that bricks may still have
+    # Client access lists that were removed since the start, but that running bricks may still have.
     lifted: tuple[str, ...] = ()
 
     def pending_name(self, brick: Brick) -> str:
-        """By which the other copies note what this brick lacks (trusted.afr.NAME). A clone's files
-        bear such notes of before it was made, so it goes on with the names of the volume that it
-        was made of."""
+        """Return the NAME in trusted.afr.NAME, where other copies record this brick's pending heals.
+
+        A clone's files carry these attributes from before the cloning, so a clone keeps using the
+        names of its original volume.
+        """
         return f"{self.origin or self.name}-client-{brick.index}"
 
     def with_joining(self) -> Volume:
-        """The volume as its bricks have it: with those that are being added."""
+        """Return the volume as its bricks see it, including the bricks that are being added."""
         return msgspec.structs.replace(self, subvols=self.joining) if self.joining else self
 
     def bricks(self) -> Iterator[Brick]:
@@ -217,7 +225,7 @@ class Volume(Record, frozen=True, kw_only=True, omit_defaults=True):
             yield from subvol.bricks
 
     def with_bricks(self, changed: Callable[[Brick], Brick]) -> Volume:
-        """With what `changed` makes of each brick."""
+        """Return a copy of the volume with `changed` applied to each brick."""
         subvols = tuple(
             msgspec.structs.replace(subvol, bricks=tuple(map(changed, subvol.bricks)))
             for subvol in self.subvols
@@ -226,19 +234,19 @@ class Volume(Record, frozen=True, kw_only=True, omit_defaults=True):
 
     @property
     def set_size(self) -> int:
-        """How many bricks belong together: 1 in a distribute volume."""
+        """Return the number of bricks per replica or disperse set, or 1 for a distribute volume."""
         return 1 if self.kind == "distribute" else len(self.subvols[0].bricks)
 
     @property
     def brick_index_next(self) -> int:
-        """For the next brick that it gets: past the highest in use.
+        """Return the index for the next new brick, which is one above the highest in use.
 
-        That of a removed brick may come again, as glusterd has it (seen).
+        The index of a removed brick can be reused, as has been observed with glusterd.
         """
         return 1 + max(b.index for b in self.with_joining().bricks())
 
     def peer_ids(self) -> tuple[str, ...]:
-        """The peers with bricks of this volume, in order of first brick."""
+        """Return the ids of the peers that have bricks of this volume, in brick order."""
         return tuple(dict.fromkeys(b.peer_id for b in self.bricks()))
 
     @property
@@ -247,22 +255,22 @@ class Volume(Record, frozen=True, kw_only=True, omit_defaults=True):
 
     @property
     def replicas(self) -> int:
-        """Bricks of a replica set, 0 for other types."""
+        """Return the number of bricks in a replica set, or 0 for other volume types."""
         return self.subvols[0].replica_count
 
     @property
     def type_name(self) -> str:
-        """GlusterD2's names: Distribute, Replicate, Disperse, Dist-Replicate, Dist-Disperse."""
+        """Return the GlusterD2 name of the type, such as Distribute or Dist-Replicate."""
         kind = self.subvols[0].type.value.capitalize()
         return kind if kind == "Distribute" or len(self.subvols) == 1 else f"Dist-{kind}"
 
 
 class BrickClaim(Record, frozen=True, kw_only=True, omit_defaults=True):
-    """Who uses a path on a peer. `fsid`: id of its file system (statvfs), for shared-brick-count;
-    `inode`: of its folder; 0 while unknown.
+    """Reserves a path on a peer for one brick.
 
-    `leaving`: the volume is without it already, but its process runs until the clients have left
-    it.
+    `fsid` identifies the file system (from statvfs) and is used for shared-brick-count. `inode` is
+    the inode of the directory. Both are 0 while unknown. `leaving` means that the brick has been
+    removed from its volume, but its process keeps running until the clients have disconnected.
     """
 
     volume: str
@@ -277,16 +285,16 @@ class GlobalOptions(Record, frozen=True, kw_only=True, omit_defaults=True):
 
 
 class OptionGroup(Record, frozen=True, kw_only=True, omit_defaults=True):
-    """Options that a volume can be given at once, as administrators defined them."""
+    """A set of options, defined by an administrator, that can be applied to a volume together."""
 
     options: dict[str, str]
     description: str = ""
 
 
 class Lock(Record, frozen=True, kw_only=True, omit_defaults=True):
-    """Held by a transaction from begin to finish.
+    """A lock that a transaction holds from begin to end.
 
-    `since`: seconds since the epoch by the clock of the peer that took it.
+    `since` is in epoch seconds, by the clock of the peer that took the lock.
     """
 
     transaction: str

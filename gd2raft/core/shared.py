@@ -1,6 +1,6 @@
-"""One object for equal lists of names.
+"""Interns tuples of names, so that equal tuples share one object.
 
-PURE: what is shared never changes, and who asks can't tell.
+Tuples are immutable, so callers cannot observe the cache.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ NAMES_SHARED_MAX = 256
 
 @functools.lru_cache(maxsize=NAMES_SHARED_MAX)
 def shared(names: tuple[str, ...]) -> tuple[str, ...]:
-    """An equal tuple, the same one for all who ask (for the last NAMES_SHARED_MAX different ones).
+    """Return the shared tuple equal to `names`. The last NAMES_SHARED_MAX tuples are cached.
 
     >>> shared(("a", "b")) is shared(tuple("ab"))
     True

@@ -1,4 +1,4 @@
-"""Numbers with their nouns, and lists that may be long, in messages. PURE."""
+"""Formats counts and long lists for messages."""
 
 from __future__ import annotations
 

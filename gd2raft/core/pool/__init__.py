@@ -1,1 +1,1 @@
-"""The pool: who votes, who is online, server quorum, feature levels."""
+"""Rules for the pool: voter selection, liveness, server quorum and feature levels."""

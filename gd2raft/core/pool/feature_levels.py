@@ -1,27 +1,26 @@
-"""What only newer daemons understand, and from when on a pool uses it. PURE.
+"""Feature levels, which hold a feature back until every daemon in the pool supports it.
 
-A pool is upgraded one peer at a time, so for a while old and new daemons are in it together. The
-pool's record has a feature level (model.Cluster.feature_level): the leader raises it once every
-peer has a daemon that goes so far, and it never falls. It is a number of our own, beside the
-op-version, which is GlusterFS's and says what clients and bricks understand.
+A pool is upgraded one peer at a time, so old and new daemons run together for a while. The pool
+stores its level in model.Cluster.feature_level. The leader raises the level once every peer
+supports the new one, and the level never decreases. It is independent of the op-version, which
+belongs to GlusterFS and describes what clients and bricks support.
 
-To hold a feature back until all peers understand it:
+To gate a feature:
 
-1. Give it a name and the level of the release that brings it, in `Feature` and `FEATURES`.
-2. Ask where it would begin to matter, before anything is stored or sent that an old daemon can't
-   read. In a command's plan this also makes the commit rely on the answer:
+1. Add its name and the level of its release to `Feature` and `FEATURES`.
+2. Check the level before you store or send anything that an old daemon cannot read. In a command's
+   plan, the check also makes the commit depend on the level:
 
        require(view, "my-feature", "...")
 
-   or ask `enabled`, and go on as before when the old way still does.
-3. Reading it needs no question: what is stored is there because the level allowed it.
+   If the old behaviour is an acceptable fallback, call `enabled` instead.
+3. Reading needs no check, because the data is only stored once the level allows it.
 
-A new field that old daemons may pass over needs none of this: they keep the keys that they don't
-know (model.dump). Each release has one new level at most: `LEVELS`.
+A new field that old daemons can ignore needs no gate, because they preserve unknown fields
+(model.dump). Each release adds at most one level to `LEVELS`.
 
-A daemon says how far it goes among the names of its steps (`marks`), because every daemon writes
-that list anew when it starts, also one of before there were levels: so a peer that goes back to an
-older daemon is known as such.
+A daemon reports its level in its list of step names (`marks`). Every daemon rewrites that list at
+startup, even one that predates feature levels, so a downgraded peer is detected.
 """
 
 from __future__ import annotations
@@ -37,7 +36,7 @@ LEVELS: Mapping[int, str] = {1: "0.1.0", 2: "0.2.0", 3: "0.3.0", 4: "0.6.0"}
 """The first release of each level."""
 
 FEATURE_LEVEL = max(LEVELS)
-"""How far this daemon goes."""
+"""The highest level that this daemon supports."""
 
 Feature = Literal[
     "log-names-level",
@@ -53,53 +52,54 @@ Feature = Literal[
     "live-keys",
 ]
 FEATURES: Mapping[Feature, int] = {
-    # The log's file says which level it takes to read it: an older daemon leaves it alone.
+    # The log file records the level needed to read it, so that an older daemon leaves it alone.
     "log-names-level": 2,
-    # Peers refuse each other's clear text: an older daemon knows nothing else.
+    # Peers refuse unencrypted connections from each other. An older daemon has no TLS.
     "peer-tls": 2,
-    # Clients are told the host that a volume was made with, and a peer gets a name in place of its
-    # address: an older daemon gives them another volfile, and its bricks none.
+    # Clients get the host name that a volume was created with, and a peer can get a name instead of
+    # its address. An older daemon would give clients a different volfile, and its bricks none.
     "chosen-hosts": 2,
-    # An older daemon knows the pool's secret only, and refuses everybody else.
+    # An older daemon knows only the pool's secret and rejects all other users.
     "users": 2,
-    # A new machine asks any peer with its token: an older daemon would not know it.
+    # A new machine can present its token to any peer. An older daemon would not recognize it.
     "join-tokens": 2,
-    # The secret for REST changes after a detach: an older daemon would go on with the old one.
+    # The REST secret is rotated after a detach. An older daemon would keep using the old secret.
     "secret-changes": 2,
-    # An older daemon would give bricks and clients volfiles that don't fit each other.
+    # An older daemon would give bricks and clients incompatible volfiles.
     "volume-tls": 2,
-    # A user is known by a public key: an older daemon would expect another secret.
+    # A user is identified by a public key. An older daemon would expect a different secret.
     "user-keys": 3,
-    # A newcomer keeps the keys of its first peers in peer.json, which an older daemon then refuses.
+    # A new peer stores the keys of its first peers in peer.json, which an older daemon rejects.
     "seed-keys": 3,
-    # A token names the peer whose place is taken: an older daemon would just let the machine join.
+    # A token names the peer to replace. An older daemon would simply let the machine join.
     "replace-tokens": 3,
-    # Keys and TLS options of started volumes change: an older daemon would cut their processes off.
+    # Keys and TLS options of started volumes can change. An older daemon would cut off the volumes'
+    # processes.
     "live-keys": 3,
 }
 assert set(FEATURES) == set(get_args(Feature)) and set(FEATURES.values()) <= set(LEVELS)
 
 RAISE_AFTER_S = 60.0
-"""So long all peers have followed before the level rises by itself: time to hold it, or go back."""
+"""The delay between the last peer's upgrade and the level's rise, to allow a hold or a downgrade."""
 
 NAMES_SHOWN = 5
 _LEVEL, _VERSION = "feature-level=", "version="
 
 
 def enabled(view: model.View, feature: Feature) -> bool:
-    """Whether all peers understand it, now and for good."""
+    """Return whether the pool has enabled the feature. An enabled feature stays enabled."""
     cluster = view.cluster()
     return cluster is not None and cluster.feature_level >= FEATURES[feature]
 
 
 def require(view: model.View, feature: Feature, refusal: str) -> None:
-    """Raises Refused with this message unless it is enabled."""
+    """Raise Refused with the message `refusal` unless the feature is enabled."""
     if not enabled(view, feature):
         raise Refused(refusal, hint="gd2 cluster upgrade shows what is waited for", code="old-peer")
 
 
 def marks(version: str) -> tuple[str, str]:
-    """What this daemon adds to the names of its steps.
+    """Return the entries that this daemon adds to its step names to report its level and version.
 
     >>> marks("0.6.0")
     ('feature-level=4', 'version=0.6.0')
@@ -108,7 +108,7 @@ def marks(version: str) -> tuple[str, str]:
 
 
 def level_of(steps: Iterable[str]) -> int:
-    """How far a daemon with these steps goes.
+    """Return the highest level that a daemon with these step names supports.
 
     >>> level_of(["brick.check", "feature-level=2"]), level_of(["brick.check"])
     (2, 1)
@@ -129,12 +129,12 @@ def _marked(steps: Iterable[str], mark: str) -> str:
 
 
 def possible_level(peers: Iterable[model.Peer]) -> int:
-    """How far all of them go."""
+    """Return the highest level that all of the peers support."""
     return min(map(level_of, {peer.steps for peer in peers}), default=FEATURE_LEVEL)
 
 
 def waiting_for(cluster: model.Cluster, peers: Sequence[model.Peer], online: Set[str]) -> list[str]:
-    """Why the pool doesn't have the newest level that one of its peers knows; empty when it has."""
+    """List the reasons why the pool is below its newest peer's level, if it is."""
     newest = max((level_of(steps) for steps in {peer.steps for peer in peers}), default=0)
     if cluster.feature_level >= newest:
         return []
@@ -149,7 +149,7 @@ def waiting_for(cluster: model.Cluster, peers: Sequence[model.Peer], online: Set
 
 
 def upgrade_status(view: model.View, online: Set[str]) -> dict[str, Any]:
-    """Whether the pool uses all that its newest daemon can, and what that waits for."""
+    """Report the pool's level, the newest level of any peer, and what the upgrade waits for."""
     cluster, peers = view.cluster(), view.peers()
     if cluster is None:
         return {}

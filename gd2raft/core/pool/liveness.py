@@ -1,8 +1,8 @@
-"""Who is online: soft state from leases, never in the log. PURE: `now` is seconds on any
-monotonic clock.
+"""Tracks which peers are online, based on leases. This state is never written to the log.
 
-A peer's followers send leases with the peers below them; a relay adds its followers and reports all
-of them upwards, so that the leader sees everybody and tells everybody.
+Each follower regularly sends its upstream a lease that lists the peers below it. A relay adds its
+own followers and reports all of them upwards. The leader therefore sees every peer, and it
+distributes the result to the pool. `now` is always in seconds on a monotonic clock.
 """
 
 from __future__ import annotations
@@ -13,16 +13,15 @@ from collections.abc import Iterable
 import msgspec
 
 LEASE_S = 5.0
-"""A follower that hasn't been heard for so long is down."""
+"""A follower is considered offline after this long without a lease."""
 
 LOST_GRACE_S = 1.5
-"""A follower whose connection broke is still counted for so long: it may be on its way to another
-upstream.
-"""
+"""How long a follower stays online after its connection breaks, so that it can switch upstreams."""
 
 ORPHANS_S = 3.5
-"""The peers below a silent relay are counted for so much longer than it: they notice its silence up
-to two seconds later, and then look for another upstream.
+"""How much longer than a silent relay the peers below it stay online.
+
+They notice the silence up to two seconds later and then need time to find another upstream.
 """
 
 NEVER = -math.inf
@@ -37,7 +36,7 @@ class _Lease(msgspec.Struct):
 
 
 class Liveness:
-    """What one peer knows of the peers below it."""
+    """One peer's record of which peers below it are online."""
 
     def __init__(self, me: str) -> None:
         self._me = me
@@ -47,7 +46,7 @@ class Liveness:
         self._unbroken: set[str] = set()
         self._online = frozenset((me,))
         self._below = frozenset[str]()
-        self._sure_until = NEVER  # until then nobody of them can go by time alone
+        self._sure_until = NEVER  # No lease expires before this time.
 
     def lease(
         self,
@@ -58,9 +57,9 @@ class Liveness:
         came: Iterable[str] = (),
         went: Iterable[str] = (),
     ) -> None:
-        """A follower was heard.
+        """Record a lease from a follower.
 
-        `below` None: the same peers below it as last time, but for those that came and went.
+        If `below` is None, the follower's previous list is updated with `came` and `went`.
         """
         lease = self._leases.setdefault(peer, _Lease(until=now, since=now))
         if lease.until <= now or lease.exited or below is not None or came or went:
@@ -73,56 +72,60 @@ class Liveness:
             lease.below = (lease.below | frozenset(came)) - frozenset(went)
 
     def follows(self, peer: str, now: float) -> None:
-        """It has asked to follow, perhaps anew. Who still counts as below it does so until its first
-        lease says more: they would seem down for a moment.
+        """Record that a peer has started or resumed following.
+
+        Peers that are still online below it stay so until its first lease arrives. Otherwise they
+        would briefly appear offline.
         """
         lease = self._leases.get(peer)
         self.lease(peer, None if lease is not None and lease.below_until > now else (), now)
 
     def lost(self, peer: str, now: float) -> None:
-        """The connection to a follower broke."""
+        """Record that the connection to a follower broke."""
         if (lease := self._leases.get(peer)) is not None:
             lease.until = min(lease.until, now + LOST_GRACE_S)
             lease.below_until = min(lease.below_until, now + LOST_GRACE_S)
             self._sure_until = NEVER
 
     def exited(self, peer: str) -> None:
-        """Its daemon doesn't run. The peers below it keep their time to find another upstream."""
+        """Record that a follower's daemon has exited.
+
+        The peers below it still get their usual time to find another upstream.
+        """
         if (lease := self._leases.get(peer)) is not None:
             lease.exited = True
             self._sure_until = NEVER
 
     def seed(self, peers: Iterable[str], now: float) -> None:
-        """A new leader starts with what the last one saw; each of them has one lease to show up.
+        """Start a new leader with the peers that the previous leader saw online.
 
-        A lease that ran out while this peer did not lead says nothing: nobody followed it then.
+        Each of them has one lease period to report. A lease that expired while this peer was not
+        the leader is replaced, because the follower had no reason to renew it then.
         """
         self._sure_until = NEVER
         for peer in peers:
             if peer != self._me and (peer not in self._leases or self._leases[peer].until <= now):
                 self._leases[peer] = _Lease(until=now + LEASE_S, since=now)
-                if self._seen_since.get(peer, now) < now:  # nobody looked meanwhile
+                if self._seen_since.get(peer, now) < now:  # It was not monitored in between.
                     self._went(peer, now)
 
     def joined(self, peers: frozenset[str], now: float) -> None:
-        """They have just joined the pool: each was there a moment ago, and has one lease to show up
-        again.
-        """
+        """Record that peers have just joined the pool. Each has one lease period to report."""
         for peer in peers & self._leases.keys():
             self._leases[peer].exited = False
         self.seed(peers, now)
         self._unbroken |= peers
 
     def online(self, now: float) -> frozenset[str]:
-        """This peer, its followers with a valid lease, and the peers below them.
+        """Return this peer, its followers with a valid lease, and the peers below them.
 
-        The same object as long as nothing changes: every command asks.
+        Every command calls this, so the same object is returned as long as nothing changes.
         """
         if now >= self._sure_until:
             seen, self._sure_until = {self._me}, math.inf
             for peer, lease in self._leases.items():
-                # one that ran out is kept: its follower may only have slept, and then says what
-                # changed since
+                # Expired leases are kept. The follower may only have been paused, and its next
+                # lease then reports only the changes.
                 if lease.until > now:
                     if not lease.exited:
                         seen.add(peer)
@@ -137,7 +140,7 @@ class Liveness:
         return self._online
 
     def below(self, now: float) -> frozenset[str]:
-        """The same without this peer."""
+        """Return the online peers other than this one."""
         self.online(now)
         return self._below
 
@@ -156,24 +159,25 @@ class Liveness:
         self._unbroken.discard(peer)
 
     def unbroken(self, peer: str) -> bool:
-        """Whether it has been online ever since it joined, and this peer saw it join."""
+        """Return whether this peer saw `peer` join and has seen it online ever since."""
         return peer in self._unbroken
 
     def seen_s(self, peer: str, now: float) -> float:
-        """For how long the peer has been online; 0 when it isn't."""
+        """Return how long the peer has been online, or 0 if it is offline."""
         since = self._seen_since.get(peer)
         return 0.0 if since is None else now - since
 
     def gone_s(self, peer: str, now: float, known_since: float) -> float:
-        """For how long it has been offline, counted from `known_since` when it was never seen;
-        0 when it is online.
+        """Return how long the peer has been offline, or 0 if it is online.
+
+        For a peer that was never seen, the time is counted from `known_since`.
         """
         if peer in self._seen_since:
             return 0.0
         return max(0.001, now - self._gone_since.get(peer, known_since))
 
     def forget(self, members: frozenset[str]) -> None:
-        """Drop what is known of peers that are no members."""
+        """Discard all data about peers that are not in `members`."""
         self._sure_until = NEVER
         for table in (self._leases, self._seen_since, self._gone_since):
             for peer in [p for p in table if p not in members]:
@@ -182,10 +186,10 @@ class Liveness:
 
 
 class Told:
-    """Who is online, as the upstream tells it: everybody once, then who came and went.
+    """The set of online peers as reported by the upstream: a full list first, then differences.
 
-    What this peer sees itself is kept elsewhere: while nothing is heard that counts, but the next
-    difference is one to what was told last.
+    It is separate from this peer's own observations. Those apply while the upstream is silent, but
+    the next difference still refers to the upstream's last report.
     """
 
     def __init__(self) -> None:
@@ -194,9 +198,9 @@ class Told:
     def hear(
         self, everybody: Iterable[str] | None, came: Iterable[str], went: Iterable[str]
     ) -> None:
-        """`everybody` None: only the differences."""
+        """Apply a report, which contains only differences if `everybody` is None."""
         came, went = frozenset(came), frozenset(went)
         if everybody is not None:
             self.online = frozenset(everybody)
-        elif came or went:  # mostly nobody, and of a thousand peers no set is made anew for that
+        elif came or went:  # Most reports are empty, so avoid copying a large set.
             self.online = (self.online | came) - went

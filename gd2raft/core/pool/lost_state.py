@@ -1,4 +1,4 @@
-"""The way out for a peer whose state folder can't be used, whichever of its files is the reason."""
+"""Recovery advice for a peer whose state directory is unusable, shared by several errors."""
 
 from __future__ import annotations
 

@@ -1,8 +1,8 @@
-"""Who votes, who learns, and whom a learner follows: pure functions of the membership and of who is
-online.
+"""Chooses the voters and each learner's upstream, given the members and which of them are online.
 
-Voters: 1 below three peers, 3 below seven, else 5, or as many as were set (at most 7), spread over
-zones. Everyone else learns.
+A pool has one voter if it has fewer than three peers, three voters if it has fewer than seven, and
+five otherwise. An administrator can set another number, up to seven. Voters are spread across
+zones. All other peers are learners.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ VOTERS_MAX = 7
 
 
 def voters_wanted(peers: int, configured: int = 0) -> int:
-    """How many peers should vote.
+    """Return how many peers should be voters.
 
     >>> [voters_wanted(n) for n in (1, 2, 3, 6, 7, 1000)]
     [1, 1, 3, 3, 5, 5]
@@ -27,7 +27,7 @@ def voters_wanted(peers: int, configured: int = 0) -> int:
     wanted = 1 if peers < 3 else 3 if peers < 7 else 5
     if configured:
         wanted = min(configured, VOTERS_MAX)
-        wanted -= wanted % 2 == 0  # an even number of voters survives no more losses than one less
+        wanted -= wanted % 2 == 0  # An even count tolerates no more failures than one voter fewer.
     odd = peers if peers % 2 else peers - 1
     return max(1, min(wanted, odd))
 
@@ -35,23 +35,25 @@ def voters_wanted(peers: int, configured: int = 0) -> int:
 class Candidate(msgspec.Struct, frozen=True, kw_only=True):
     """A peer as the leader sees it.
 
-    `gone_s`: for how long it has been offline, 0 when it is online.
+    `gone_s` is how long the peer has been offline, or 0 if it is online.
     """
 
     id: str
     zone: str
     gone_s: float = 0.0
-    seen_s: float = 0.0  # for how long it has been online
-    unbroken: bool = False  # it was online ever since it joined, and this leader saw all of that
+    seen_s: float = 0.0  # How long the peer has been online.
+    unbroken: bool = False  # This leader has seen the peer online ever since it joined.
 
 
 STABLE_S = 10.0
-"""So long online without a break, a learner may vote."""
+"""How long a learner must be continuously online before it can become a voter."""
 
 
 class VotersWished(NamedTuple):
-    """What the pool's administrator set: how many (0: by the size of the pool), and when a lost
-    voter is replaced.
+    """The administrator's settings for voters.
+
+    `voters` is their number, or 0 to derive it from the pool's size. A voter is replaced after it
+    has been offline for `replace_after_s`.
     """
 
     voters: int = 0
@@ -59,7 +61,7 @@ class VotersWished(NamedTuple):
 
 
 class VoterChange(msgspec.Struct, frozen=True):
-    """One step towards the wanted voters: `add` (and let it catch up first) or `remove`."""
+    """One change to the voters. `action` is `add` (after the peer has caught up) or `remove`."""
 
     action: str
     peer_id: str
@@ -74,11 +76,11 @@ def next_voter_change(
     configured: int = 0,
     dead_s: float = 60.0,
 ) -> VoterChange | None:
-    """The one change to make now, or None. One at a time; never one that leaves the living voters
-    without a majority.
+    """Return the next change to the voters, or None if there is nothing to do now.
 
-    A learner is stable after STABLE_S online without a break. Only while voters are missing,
-    one that has just joined will do too.
+    Changes are made one at a time and never leave the online voters without a majority. A learner
+    is eligible after STABLE_S of continuous uptime. While the pool has too few voters, a peer that
+    has just joined is also eligible.
     """
     known = {c.id: c for c in candidates}
     wanted, members = voters_wanted(len(known), configured), voters & known.keys()
@@ -117,11 +119,11 @@ def next_voter_change(
 
 
 def _spread(candidates: Iterable[Candidate], voters: frozenset[str]) -> VoterChange | None:
-    """Add a learner of a zone with at least two voters fewer than the most crowded one, which loses
-    one of them next.
+    """Promote a learner whose zone has at least two voters fewer than the most crowded zone.
 
-    The difference of two makes each exchange a gain, so they end; and a zone with two voters has
-    one that doesn't lead.
+    The next change then removes a voter from the crowded zone. Requiring a difference of two means
+    that every swap improves the balance, so the process terminates. It also guarantees that the
+    crowded zone has a voter that is not the leader.
     """
     zones = Counter(c.zone for c in candidates if c.id in voters)
     chosen = _best(candidates, voters)
@@ -138,13 +140,14 @@ def _spread(candidates: Iterable[Candidate], voters: frozenset[str]) -> VoterCha
 
 
 def _best(candidates: Iterable[Candidate], voters: frozenset[str]) -> Candidate | None:
-    """The learner to promote: online, stable, in the zone with the fewest voters."""
+    """Choose a stable, online learner from the zone with the fewest voters."""
     return _sparsest([c for c in candidates if c.seen_s >= STABLE_S], candidates, voters)
 
 
 def _newcomer(candidates: Iterable[Candidate], voters: frozenset[str]) -> Candidate | None:
-    """The same of those that have just joined: they were never seen to go, which one that comes and
-    goes was.
+    """Choose like `_best` among peers that have never been offline since they joined.
+
+    This admits new peers but excludes flapping ones.
     """
     return _sparsest([c for c in candidates if c.unbroken], candidates, voters)
 
@@ -158,12 +161,12 @@ def _sparsest(
 
 
 def _crowd(known: Mapping[str, Candidate], voters: frozenset[str], voter: str) -> int:
-    """How many voters share the zone of this one."""
+    """Count the voters in the same zone as `voter`, including itself."""
     return sum(known[v].zone == known[voter].zone for v in voters)
 
 
 def upstreams(peer: str, voters: Iterable[str], peers: Iterable[str]) -> list[str]:
-    """Whom a peer follows, the first choice first; the voters are everyone's last resort."""
+    """Return the upstreams of a peer in order of preference. The voters are always the fallback."""
     ranked_voters = sorted(voters)
     learners = sorted(set(peers) - set(ranked_voters))
     if peer not in learners or not ranked_voters:
@@ -172,10 +175,10 @@ def upstreams(peer: str, voters: Iterable[str], peers: Iterable[str]) -> list[st
 
 
 def choices(rank: int, voters: list[str], learners: list[str]) -> list[str]:
-    """Whom the learner of this rank follows; both lists are sorted, there is a voter.
+    """Return the upstreams of the learner at index `rank`, in order of preference.
 
-    The first voters*FAN_OUT learners follow voters, the others follow learners: a tree that every
-    peer computes alike.
+    Both lists must be sorted, and `voters` must not be empty. The first `len(voters) * FAN_OUT`
+    learners follow voters, and the rest follow other learners. Every peer computes the same tree.
     """
     direct = len(voters) * FAN_OUT
     parent = [learners[(rank - direct) // FAN_OUT]] if rank >= direct else []
@@ -185,7 +188,7 @@ def choices(rank: int, voters: list[str], learners: list[str]) -> list[str]:
 def misplaced(
     me: str, followers: Iterable[str], voters: Iterable[str], peers: Iterable[str]
 ) -> dict[str, str]:
-    """Those followers of a peer whose place in the tree is below another learner, and that one."""
+    """Map each follower of `me` that belongs under another learner to that learner."""
     ranked_voters, mine = sorted(voters), set(followers)
     learners = sorted(set(peers) - set(ranked_voters))
     places = {
@@ -197,8 +200,9 @@ def misplaced(
 
 
 def first_upstreams(newcomer: str, voters: Iterable[str]) -> list[str]:
-    """The order in which one that doesn't know the members yet tries the voters: each voter is the
-    first for as many.
+    """Return the order in which a new peer tries the voters before it knows the members.
+
+    The order depends on the peer's id, so that new peers are spread evenly across the voters.
     """
     return _turned(sorted(voters), zlib.crc32(newcomer.encode()))
 

@@ -1,13 +1,12 @@
-"""Server quorum: whether enough peers are online for a volume that asks for it. PURE: `now` is
-seconds on any monotonic clock.
+"""Server quorum: decides whether enough peers are online for the volumes that require it.
 
-A volume asks by `cluster.server-quorum-type server`. Too few peers online: its bricks on this
-peer are stopped, so that nobody writes to a part of the pool that was cut off, and commands that
-change it are refused. No other volume is touched. How many are needed is glusterd's rule: more than
-half of all peers, or the share `cluster.server-quorum-ratio` of the pool, rounded up.
+A volume opts in with `cluster.server-quorum-type server`. If too few peers are online, this peer
+stops the volume's bricks, so that clients cannot write to an isolated part of the pool. Commands
+that change the volume are refused. Other volumes are not affected. As in glusterd, quorum is more
+than half of all peers, or the percentage `cluster.server-quorum-ratio`, rounded up.
 
-Peers are counted by the leader's leases; who sees no leader with a quorum of the voters can count
-on nobody but itself.
+Online peers are counted from the leader's leases. A peer that sees no leader with a quorum of voters
+counts only itself. `now` is always in seconds on a monotonic clock.
 """
 
 from __future__ import annotations
@@ -21,15 +20,19 @@ from gd2raft.core.volumes.option_values import percentage
 
 TYPE, RATIO = "cluster.server-quorum-type", "cluster.server-quorum-ratio"
 GRACE_S = 15.0
-"""Too few peers for so long, and bricks are stopped.
+"""How long quorum must be missing before bricks are stopped.
 
-(glusterd does it at once.) An election, with all leases anew, takes some seconds.
+glusterd stops them at once. We wait because an election and the renewal of all leases take several
+seconds.
 """
 
 
 class Standing(enum.Enum):
-    """What holds for the bricks of a volume that asks. UNKNOWN: the daemon has just begun and seen
-    nobody yet: what runs is left alone, nothing is started."""
+    """The state of server quorum.
+
+    UNKNOWN means that the daemon has just started and has not seen enough peers yet. Running bricks
+    are then left alone, and no brick is started.
+    """
 
     HELD = "held"
     UNKNOWN = "unknown"
@@ -41,7 +44,7 @@ def asks(volume: model.Volume) -> bool:
 
 
 def needed(peers: int, ratio: str | None = None) -> int:
-    """Of so many peers. `ratio`: the option as it is stored, None when it isn't set.
+    """Return how many of `peers` must be online. `ratio` is the stored option, or None if unset.
 
     >>> needed(3), needed(4), needed(3, "80%"), needed(10, "51"), needed(3, "0")
     (2, 3, 3, 6, 0)
@@ -52,13 +55,13 @@ def needed(peers: int, ratio: str | None = None) -> int:
 
 
 class Judge:
-    """Follows one peer's view of the pool.
+    """Tracks server quorum on one peer and applies the grace period.
 
-    `note` says how it stands now; it may be called as often as one likes.
+    `note` takes the current observation and returns the state. It can be called at any rate.
     """
 
     def __init__(self) -> None:
-        self._held = False  # since it was last lost, or since the start
+        self._held = False  # Quorum has been met since startup or since it was last lost.
         self._missing_since: float | None = None
 
     def note(self, met: bool, now: float) -> Standing:
@@ -75,9 +78,11 @@ class Judge:
 
 
 def check(view: View, plan: Plan) -> None:
-    """Refuse what changes a volume that asks for quorum and hasn't got it. A plan that only changes
-    whether it asks is allowed, and one about peers: with it an administrator gets out.
-    `view.online`: as the leader sees it."""
+    """Refuse a plan that changes a volume which requires server quorum and lacks it.
+
+    Plans that only change the quorum type and plans that concern peers are allowed, so that an
+    administrator can recover. `view.online` must be the leader's view.
+    """
     if any(not lock.startswith("volume/") for lock in plan.locks):
         return
     for lock in plan.locks:

@@ -1,1 +1,1 @@
-"""The life of a transaction as a state machine, and what is recorded of it."""
+"""The transaction state machine and the records that it stores."""

@@ -1,4 +1,4 @@
-"""What a command changed, as the event that is kept of it. PURE."""
+"""Builds the event that records what a command changed."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ NAMES: Mapping[str, str] = {
     "quota-limit": "QUOTA_SET_USAGE_LIMIT",
     "quota-remove": "QUOTA_REMOVE_USAGE_LIMIT",
 }
-"""glustereventsd's names, where a command's own in capitals isn't one."""
+"""glustereventsd's event names, where they differ from the command's name in upper case."""
 BRICKS_NAMED = 20
 ARGUMENTS: Mapping[str, str] = {
     "bitrot-edit": "signing_time signer_threads scrub_throttle scrub_frequency scrub",
@@ -68,9 +68,12 @@ ARGUMENTS: Mapping[str, str] = {
     "volume-start": "force_start_bricks",
     "volume-tls": "tls",
 }
-"""Fields of requests that events show. They are listed because other fields hold secrets."""
+"""The request fields that events show. This is an allowlist because other fields hold secrets."""
 LABELS: Mapping[str, str] = {"volume": "of-volume", "peerid": "peer"}
-"""`volume` in an event's data is the one that was changed, whose users see the event."""
+"""Request fields that events show under another name.
+
+In event data, `volume` is reserved for the changed volume, whose users may see the event.
+"""
 
 
 def name_of(command: str) -> str:
@@ -84,7 +87,7 @@ def name_of(command: str) -> str:
 def about(
     view: model.View, plan: Plan, command: str = "", request: object = None
 ) -> dict[str, str]:
-    """What the plan changes, before it does: texts for the event's data. Never a secret."""
+    """Describe what the plan will change, as data for its event. Secrets are never included."""
     found: dict[str, str] = {}
     for change in (*plan.changes, *plan.last):
         if change.key.startswith(model.VOLUMES):
@@ -109,7 +112,7 @@ def about(
 
 
 def event_of(record: Transaction, ended: Remembered, *, undone: bool, now: float) -> Event:
-    """Of a command that has ended. `undone`: nothing is left of what it did."""
+    """Build the event for a finished command. `undone` means that it was rolled back."""
     error = str((ended.error or {}).get("message", ""))
     return Event(
         name=name_of(record.command) + ("_FAILED" if undone else ""),
@@ -131,7 +134,7 @@ def _arguments(view: model.View, command: str, request: object) -> dict[str, str
             continue
         if label == "peer" and view.peer(value) is not None:
             value = view.host(value)
-        elif isinstance(value, list | tuple | dict):  # of tags and metadata, only the keys
+        elif isinstance(value, list | tuple | dict):  # Only the keys of tags and metadata appear.
             value = _listed([str(each) for each in value])
         found[label] = "yes" if value is True else str(getattr(value, "value", value))
     return found
@@ -154,7 +157,10 @@ def _of_volume(view: model.View, change: Change) -> dict[str, str]:
 
 
 def _tls_step(view: model.View, old: model.Volume, new: Mapping[str, Any]) -> str:
-    """A started volume changes to TLS, or back, with one command for each brick of a set."""
+    """Name the bricks whose TLS setting changes.
+
+    A started volume switches TLS on or off with one command for each brick of a subvolume.
+    """
     after = {b["id"]: b.get("tls") for subvol in new.get("subvols", ()) for b in subvol["bricks"]}
     changed = [(b.peer_id, b.path) for b in old.bricks() if (after.get(b.id) or b.tls) != b.tls]
     return f"for {_places(view, changed)}" if changed else ""
@@ -167,7 +173,7 @@ def _bricks(volume: Mapping[str, Any]) -> Iterator[tuple[str, tuple[str, str]]]:
 
 
 def _places(view: model.View, bricks: list[tuple[str, str]]) -> str:
-    """In gluster's words, the first ones by name."""
+    """Format the first few bricks as HOST:/path and count the rest."""
     return listed([f"{view.host(peer)}:{path}" for peer, path in bricks], BRICKS_NAMED, " ")
 
 
@@ -178,7 +184,7 @@ def _of_peer(view: model.View, change: Change) -> dict[str, str]:
 
 
 def _of_newcomers(view: model.View, plan: Plan) -> dict[str, str]:
-    """Where several peers join at once."""
+    """Describe the new peers if several join at once."""
     peers = [c for c in plan.changes if c.key.startswith(model.PEERS) and c.record is not None]
     new = [_of_peer(view, change) for change in peers if view.reader.get(change.key) is None]
     if len(new) < 2:
@@ -188,7 +194,7 @@ def _of_newcomers(view: model.View, plan: Plan) -> dict[str, str]:
 
 
 def _listed(names: list[str]) -> str:
-    """As many as an event holds, and how many more there are."""
+    """Join as many names as fit into an event value and count the rest."""
     if len(text := ", ".join(names)) <= VALUE_CHARS_MAX:
         return text
     fitting = text[: VALUE_CHARS_MAX - 20].split(", ")[:-1]
@@ -200,7 +206,7 @@ def _dict(record: Mapping[str, Any] | None, name: str) -> dict[str, str]:
 
 
 def _options(old: Mapping[str, str], new: Mapping[str, str]) -> str:
-    """What was set, and what was reset.
+    """Describe which options were set and which were reset.
 
     >>> _options({"a": "1", "b": "1"}, {"a": "2", "c": "3"})
     'a=2 c=3 b reset'

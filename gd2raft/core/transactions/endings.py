@@ -1,5 +1,6 @@
-"""What is left of a transaction that has ended: the answer for its caller, and the undos that peers
-still have to do. PURE; core/transactions/transaction.py says when.
+"""Builds what a finished transaction leaves behind: its result and any pending undos.
+
+core/transactions/transaction.py decides when these are stored.
 """
 
 from __future__ import annotations
@@ -32,9 +33,9 @@ ABANDONED = StepProblem(
 def error_of(
     record: Transaction, problems: Sequence[StepProblem], *, undone: bool
 ) -> dict[str, Any] | None:
-    """What its caller is told: why it was undone, or what of its effect is missing.
+    """Return the error for the caller, or None if the command succeeded.
 
-    None: it did what it should.
+    The error explains why the command was undone, or which part of its effect is missing.
     """
     if undone:
         cause = record.cause or details_of(problems[0] if problems else ABANDONED)
@@ -57,8 +58,10 @@ def error_of(
 def leftovers(
     record: Transaction, plan: Plan, left: Sequence[tuple[Step, StepProblem]], reader: model.Reader
 ) -> Iterator[Change]:
-    """What each peer has to undo by itself, of the undos that were given up. A peer that has left
-    the pool meanwhile, or does so with this abort, is not waited for."""
+    """Yield a Leftover record for each peer that must finish an undo on its own.
+
+    A peer that has left the pool, or that leaves it with this rollback, gets no record.
+    """
     claimed = {claim.key for claim in plan.claims}
     by_peer: dict[str, list[tuple[Step, StepProblem]]] = {}
     for step, problem in left:
@@ -88,14 +91,15 @@ def left_behind(problem: StepProblem) -> StepProblem:
 
 
 def describe(problem: StepProblem) -> str:
-    """For the user: where, what is so there now, and why."""
+    """Describe a problem for the user: the peer, its current state and the cause."""
     where = f"peer {problem.host or problem.peer_id}: " if problem.peer_id else ""
     return where + (f"{problem.meaning} ({problem.error})" if problem.meaning else problem.error)
 
 
 def filled_in(text: str, step: Step) -> str:
-    """A text of a StepKind with the step's arguments in it; "" when it has no such argument (a
-    daemon of another version planned it).
+    """Substitute the step's arguments into a message of its StepKind.
+
+    Return "" if an argument is missing, which can happen if another version planned the step.
     """
     try:
         return text.format_map(step.arguments)

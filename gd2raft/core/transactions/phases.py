@@ -1,6 +1,6 @@
-"""The phases of a transaction as a table, and the records that outlive whoever drives it.
+"""The phases of a transaction, and the stored records that let another leader continue it.
 
-PURE data; core/transactions/transaction.py moves along it.
+The state machine that moves through the phases is in core/transactions/transaction.py.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from gd2raft.core.kv import Versioned
 from gd2raft.core.plan import Plan
 
 RESULTS_KEPT = 1000
-"""Answers that are remembered for Idempotency-Key and for initiators whose leader died."""
+"""How many results are kept for repeated Idempotency-Keys and for initiators whose leader died."""
 
 
 PLAN_BYTES_PLAIN = 32 * 1024
@@ -33,9 +33,9 @@ class Phase(enum.Enum):
 
 
 class Move(NamedTuple):
-    """One commit of a transaction's life.
+    """A transition that one commit makes.
 
-    None: there is no record (before the begin, or after the end).
+    None means that the transaction has no record, because it has not begun or has ended.
     """
 
     old: Phase | None
@@ -82,18 +82,20 @@ MOVES = (
     Move(Phase.COMPLETING, Phase.COMPLETING, "an administrator aborts the waiting for steps after"),
     Move(Phase.COMPLETING, None, "the steps after are over: locks are freed"),
 )
-"""Every commit that there can be. The documentation's table is made of it."""
+"""Every possible transition. A test compares this table with docs/design/transactions.md."""
 
 POSSIBLE = frozenset((m.old, m.new) for m in MOVES)
 
 
 class Transaction(model.Record, frozen=True, kw_only=True, omit_defaults=True):
-    """txn/ID: what the next leader needs to finish or undo it.
+    """The record under txn/ID, with everything the next leader needs to finish or undo a command.
 
-    `plan`, or `packed` (the same as JSON, zlib, base64) when it is large: a plan for a thousand
-    bricks would not fit into a value. `undone`: numbers (counted over all barriers before) of the
-    steps that are undone, or were never begun. `giving_up`: an administrator has aborted it; an
-    undo that fails is left for its peer.
+    A small plan is stored in `plan`. A large one is stored in `packed` as JSON, compressed with zlib
+    and encoded in base64, because a plan for a thousand bricks would exceed the size of a value.
+
+    `undone` lists the `before` steps that have been undone or never began, by their index across
+    all barriers. `giving_up` means that an administrator aborted the transaction, so an undo that
+    fails is left to its peer.
     """
 
     id: str
@@ -105,12 +107,12 @@ class Transaction(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     packed: str = ""
     request_id: str = ""
     user: str = ""
-    digest: str = ""  # of the request, for Idempotency-Key
+    digest: str = ""  # The digest of the request, for Idempotency-Key.
     undone: tuple[int, ...] = ()
-    cause: dict[str, str] = {}  # why it is undone: as one of the problems
+    cause: dict[str, str] = {}  # The reason for the undo, in the same format as a problem.
     giving_up: bool = False
-    problems: tuple[dict[str, str], ...] = ()  # peer, step, error, kind: unreachable or failed
-    about: dict[str, str] = {}  # what it changes, for the event that is kept of it
+    problems: tuple[dict[str, str], ...] = ()  # See details_of().
+    about: dict[str, str] = {}  # What the command changes, for its event.
 
     def decoded_plan(self) -> Plan:
         if not self.packed:
@@ -119,7 +121,7 @@ class Transaction(model.Record, frozen=True, kw_only=True, omit_defaults=True):
 
 
 def plan_fields(plan: Plan) -> dict[str, Any]:
-    """The plan as a Transaction keeps it: keyword arguments for one."""
+    """Return the keyword arguments that store `plan` in a Transaction."""
     data = msgspec.json.encode(plan)
     if len(data) <= PLAN_BYTES_PLAIN:
         return {"plan": msgspec.to_builtins(plan)}
@@ -127,10 +129,10 @@ def plan_fields(plan: Plan) -> dict[str, Any]:
 
 
 class Remembered(model.Record, frozen=True, kw_only=True, omit_defaults=True):
-    """results/ID: how a command ended. `error` (message, peer-id, step, error, hint) is None when
-    it did what it should.
+    """The record under results/ID, which stores how a command ended.
 
-    `hook`: which scripts run now, and on which peers.
+    `error` has the keys message, peer-id, step, error and hint, and is None on success. `hook`
+    selects the scripts that run after the command and the peers that run them.
     """
 
     command: str
@@ -138,14 +140,15 @@ class Remembered(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     result: dict[str, Any] = {}
     warnings: tuple[str, ...] = ()
     error: dict[str, Any] | None = None
-    digest: str = ""  # of the request: the same key with another request is refused
+    digest: str = ""  # The request's digest. Reusing the key for another request is refused.
     hook: Hook | None = None
 
 
 class Undo(msgspec.Struct, frozen=True, kw_only=True):
-    """One step that its peer has to undo by itself.
+    """A step that a peer must undo on its own.
 
-    `error`: why the leader could not have it undone; `meaning`: what is so there until then.
+    `error` is the reason why the leader could not undo it. `meaning` describes the peer's state
+    until the undo is done.
     """
 
     kind: str
@@ -155,45 +158,46 @@ class Undo(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Leftover(model.Record, frozen=True, kw_only=True, omit_defaults=True):
-    """leftovers/PEER-ID/TXN-ID: a transaction ended without this peer's undo. The peer does it when
-    it can, and deletes the record.
+    """The record under leftovers/PEER-ID/TXN-ID: undos still pending after a transaction ended.
 
-    `held`: the locks of the transaction and its claims on this peer. Until the undo is done, no
-    step of a later transaction that holds one of them is begun on the peer: the undo would come
-    after it, and take back what is not its own. When all that is left is on disks that are away,
-    only what these steps have `touched`: a dead disk keeps nobody from the rest of the volume.
+    The peer performs them when it can and then deletes the record.
+
+    `held` lists the transaction's locks and its claims on this peer. Until the undos are done, the
+    peer starts no step of a later transaction that holds one of them. Otherwise a late undo could
+    revert that transaction's work. If all pending undos are on missing disks, `held` contains only
+    what those steps `touched`, so that a dead disk does not block the rest of the volume.
     """
 
     transaction: str
     command: str
     since: float
-    undo: tuple[Undo, ...]  # in the order in which they are to be undone
+    undo: tuple[Undo, ...]  # In execution order.
     held: tuple[str, ...] = ()
 
 
 def held_on(plan: Plan, peer_id: str) -> tuple[str, ...]:
-    """What a transaction with this plan holds that a step on this peer may touch: names of locks,
-    keys of claims, and `touched`.
-    """
+    """Return what the plan holds on a peer: lock names, claim keys and `touched` directories."""
     steps = (step for barrier in plan.before for step in barrier if step.peer_id == peer_id)
     claims = (claim.key for claim in plan.claims if peer_id in claim.key)
     return (*plan.locks, *claims, *touched((step.kind, step.arguments) for step in steps))
 
 
 def touched(steps: Iterable[tuple[str, Mapping[str, Any]]]) -> tuple[str, ...]:
-    """A name for every folder that these steps (kind, arguments) work on, each with its kind."""
+    """Return "KIND PATH" for each step, given as (kind, arguments), that works on a directory."""
     return tuple(
         f"{kind} {arguments['path']}" for kind, arguments in steps if arguments.get("path")
     )
 
 
 class StepProblem(msgspec.Struct, frozen=True, kw_only=True):
-    """A step that failed. `unreachable`: the peer didn't answer, so it may or may not have run; not
-    `begun`: it surely hasn't.
+    """The failure of one step.
 
-    `host`, `meaning`: for the user, the name of the peer and what is so there now ("" when it is
-    plain from the error). `away`: an undo on a disk that isn't there. The peer does it when it is;
-    nobody else can do anything about it.
+    `unreachable` means that the peer did not answer, so the step may or may not have run. If
+    `begun` is False, it certainly did not run. `away` means that an undo needs a disk that is
+    missing. Only the peer can finish that undo, once the disk is back.
+
+    `host` and `meaning` are for the user. They give the peer's name and describe its current state.
+    `meaning` is empty if the error already makes the state clear.
     """
 
     peer_id: str
@@ -208,14 +212,14 @@ class StepProblem(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class StepOutcome(msgspec.Struct, frozen=True, kw_only=True):
-    """What came of one step: facts (small JSON map), or a problem."""
+    """The result of one step: either facts (a small JSON object) or a problem."""
 
     facts: dict[str, Any] = {}
     problem: StepProblem | None = None
 
 
 def details_of(problem: StepProblem) -> dict[str, str]:
-    """A problem as it stands in a Transaction's record."""
+    """Convert a problem to the format in which a Transaction stores it."""
     kind = "unreachable" if problem.unreachable else "failed"
     found = {
         "peer": problem.peer_id,
@@ -228,11 +232,10 @@ def details_of(problem: StepProblem) -> dict[str, str]:
 
 
 def fence(item: Versioned | None, transaction: str, revision: int, *, undo: bool) -> str | None:
-    """Why a peer must not run a step: `item` is the transaction's record in the peer's own state,
-    `revision` what the leader says of it.
+    """Return the reason why a peer must not run a step, or None if it may.
 
-    A leader that was deposed, or a step that was long on its way, has another revision than the
-    state.
+    `item` is the transaction's record in the peer's own state, and `revision` is the record's
+    revision according to the leader. They differ if the leader was deposed or the step was delayed.
     """
     if item is None:
         return f"transaction {transaction} has ended already"

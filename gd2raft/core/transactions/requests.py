@@ -1,13 +1,15 @@
-"""Requests of commands as they travel to the leader, whose daemon may be older. PURE.
+"""Encodes command requests for the leader, which may run an older version.
 
-An older daemon refuses a field that it doesn't know. So a field that a request, or a struct within
-one, has got since the first release is marked as such, and is only sent when it says something:
+An older daemon rejects fields that it does not know. Every field that was added to a request (or to
+a struct inside one) after the first release is therefore marked ADDED, and is sent only if it
+differs from its default:
 
     strict: Annotated[bool, ADDED] = False
 
-The digest that belongs to an Idempotency-Key is of the same bytes, so that old and new daemons
-agree on it when a client asks one after the other. But it is without what the daemon has FOUND out
-for the request: who was probed and has joined says something else of itself the next time.
+The digest for an Idempotency-Key uses the same encoding, so that old and new daemons agree on it
+when a client retries on another peer. The digest omits fields marked FOUND, which the daemon looks
+up itself and which can differ on a retry. For example, a probed peer describes itself differently
+once it has joined.
 """
 
 from __future__ import annotations
@@ -19,20 +21,20 @@ from typing import Annotated, Any, get_args, get_origin
 import msgspec
 
 ADDED = msgspec.Meta(extra={"added": True})
-"""Marks a field that the first release doesn't have. It needs a default."""
+"""Marks a field that was added after the first release. The field needs a default."""
 FOUND = msgspec.Meta(extra={"found": True})
-"""Marks a field that the daemon fills in, and not always alike. It needs a default."""
+"""Marks a field that the daemon fills in and that can differ on a retry. It needs a default."""
 
 
 def encoded(request: object) -> bytes:
-    """As JSON, without fields that are ADDED and have their default."""
+    """Encode a request as JSON, omitting ADDED fields that have their default value."""
     plain = msgspec.to_builtins(request)
     _leave_out(request, plain)
     return msgspec.json.encode(plain)
 
 
 def digest(command: str, request: msgspec.Struct) -> str:
-    """Tells requests of one Idempotency-Key apart."""
+    """Return a digest that distinguishes different requests with the same Idempotency-Key."""
     found = {
         field.name: _default(field)
         for field in msgspec.structs.fields(request)
@@ -43,7 +45,7 @@ def digest(command: str, request: msgspec.Struct) -> str:
 
 
 def _leave_out(value: object, plain: Any) -> None:
-    """`plain`: what msgspec made of the value, to be changed in place."""
+    """Remove ADDED fields with default values from `plain`, the builtin form of `value`."""
     if isinstance(value, msgspec.Struct) and isinstance(plain, dict):
         for name, encoded_name, default in _fields(type(value)):
             inner = getattr(value, name)
@@ -58,7 +60,7 @@ def _leave_out(value: object, plain: Any) -> None:
 
 @cache
 def _fields(type_: type[msgspec.Struct]) -> tuple[tuple[str, str, object], ...]:
-    """Name, name in JSON, and the default of those that are ADDED."""
+    """Return each field's name, its JSON name and, if the field is ADDED, its default."""
     return tuple(
         (
             field.name,

@@ -1,18 +1,21 @@
-"""The life of a transaction: events in, one instruction out. PURE: it neither commits nor runs
-steps, it says what to do next.
+"""The transaction state machine: each event goes in, and one instruction comes out.
 
-    begin ──committed──> preparing ──all steps before done──> change ──committed──> completing
-    ──steps after done──> end
-      │                      │                                   │
-      └─conflict─> ended     └─a step failed──> undoing ──> abort (or stuck, when an undo failed)
-      <──conflict──┘
+The machine neither commits nor runs steps. It only returns what its driver must do next.
 
-A plan without steps needs one commit in all; one without steps before begins and changes in one.
-Whoever leads next finds the Transaction record and continues with `resume`: what was preparing is
-undone, what was completing is completed. The record exists from begin to end (its phases and every
-possible commit: core/transactions/phases.py), and a peer runs a step only while its own state has the record at
-the same revision and in the right phase: that is the fence against a leader that was deposed and
-doesn't know it yet, and against a "do" that was on its way when the undo began.
+    begin ──> preparing ──> change ──> completing ──> end
+      │           │
+      │           └─ a step failed ──> undoing ──> abort (or stuck, if an undo failed)
+      └─ conflict ──> ended
+
+A plan without steps needs only one commit. A plan without `before` steps combines begin and change
+in one commit. core/transactions/phases.py lists the phases and every possible commit.
+
+The Transaction record exists from begin to end. A new leader finds it and calls `resume`, which
+undoes a transaction that was preparing and completes one that was completing.
+
+A peer runs a step only while its own state has the record at the same revision and in the right
+phase. This fences off a deposed leader that still believes it leads, and a delayed step that
+arrives after the undo has begun.
 """
 
 from __future__ import annotations
@@ -44,18 +47,19 @@ from gd2raft.core.transactions.phases import (
     Transaction,
     details_of,
 )
-from gd2raft.core.transactions.phases import Leftover as Leftover  # other programs name it here
+from gd2raft.core.transactions.phases import Leftover as Leftover  # Extensions import it here.
 
 
 class Propose(msgspec.Struct, frozen=True):
-    """Commit this; answer with `committed` or `conflicted`."""
+    """Instructs the driver to propose a commit and then call `committed` or `conflicted`."""
 
     commit: Commit
 
 
 class Run(msgspec.Struct, frozen=True):
-    """Run these steps at the same time, `undo` or do, fenced by `revision`; answer with `ran`, or
-    with `taken_over` when the record moved.
+    """Instructs the driver to run or undo steps concurrently, fenced by `revision`.
+
+    The driver then calls `ran`, or `taken_over` if the transaction's record has changed.
     """
 
     steps: tuple[Step, ...]
@@ -64,10 +68,10 @@ class Run(msgspec.Struct, frozen=True):
 
 
 class Finish(msgspec.Struct, frozen=True):
-    """It is over here.
+    """Reports that this driver has nothing more to do.
 
-    `outcome`: done, failed (undone), stuck, conflict (nothing happened; plan again), lost (someone
-    else has it).
+    `outcome` is one of: done, failed (the command was undone), stuck, conflict (nothing happened, so
+    plan again) and lost (another driver has taken over).
     """
 
     outcome: str
@@ -92,11 +96,11 @@ class _At(enum.Enum):
 
 
 class Life:
-    """One transaction's life. Call start() or resume(), then answer every instruction with one
-    event, until Finish.
+    """The state machine of one transaction.
 
-    `kinds`: the steps that this daemon has: which leave nothing to undo, and how to tell the user
-    of one that wasn't done.
+    Call `start` or `resume`, then answer each instruction with one event until Finish is returned.
+    `kinds` describes the steps that this daemon knows. It determines which steps need no undo and
+    how a failed step is explained to the user.
     """
 
     def __init__(
@@ -119,21 +123,21 @@ class Life:
         self._traceless = frozenset(name for name, kind in kinds.items() if kind.traceless)
         self._view = model.View(reader)
         self._at = _At.BEGIN
-        self._phase: Phase | None = None  # of the record as it is stored; None: not yet
+        self._phase: Phase | None = None  # The stored record's phase, or None without a record.
         self._barrier = 0
         self._facts: list[dict[str, Any]] = []
         self._problems: list[StepProblem] = []
         self._offsets = tuple(sum(len(b) for b in plan.before[:i]) for i in range(len(plan.before)))
         self._undone = set(record.undone)
-        self._left: list[tuple[Step, StepProblem]] = []  # undos that are given up
+        self._left: list[tuple[Step, StepProblem]] = []  # Undos that are left to their peers.
         self._undo_from = 0
         self._undo_at: tuple[int, ...] = ()
         self.revision = 0
-        self.remembered: Remembered | None = None  # how it ended, once that is proposed
+        self.remembered: Remembered | None = None  # The result, once it has been proposed.
 
     @property
     def undone(self) -> bool:
-        """Whether the commit that it proposed last says that nothing is left of it."""
+        """Return whether the last proposed commit ends the transaction's rollback."""
         return self._at is _At.ABORT
 
     # entering
@@ -146,9 +150,7 @@ class Life:
         return Propose(_and(commit, put=(*self._lock_puts(), self._record_put(Phase.PREPARING))))
 
     def resume(self, revision: int) -> Instruction:
-        """Continue a transaction that was found in the state; `revision`: when its record was last
-        written.
-        """
+        """Continue a transaction whose stored record was last written at `revision`."""
         self.revision = revision
         self._phase = self.record.phase
         if self._phase is Phase.COMPLETING:
@@ -175,21 +177,22 @@ class Life:
         return self._finish("done")
 
     def conflicted(self, moved: tuple[str, ...]) -> Instruction:
-        """An expectation of the proposed commit didn't hold."""
-        if self.revision:  # once it has begun, only its own record is expected
+        """Handle a proposed commit that was rejected because an expectation failed."""
+        if self.revision:  # After the begin, commits depend only on the transaction's own record.
             return self.taken_over(moved)
         self._at = _At.ENDED
         return Finish("conflict", moved=moved)
 
     def taken_over(self, moved: tuple[str, ...] = ()) -> Finish:
-        """The record was changed by someone else (the next leader, or an administrator's abort),
-        who will see to its end.
+        """Stop because a new leader or an administrator's abort has changed the record.
+
+        The driver that took over finishes the transaction.
         """
         self._at = _At.ENDED
         return Finish("lost", self.revision, moved=moved)
 
     def ran(self, outcomes: tuple[StepOutcome, ...]) -> Instruction:
-        """The steps of the last Run ended, in its order."""
+        """Handle the outcomes of the last Run, given in the order of its steps."""
         if self._at is _At.PREPARING:
             return self._ran_before(self._told(self.plan.before[self._barrier], outcomes))
         if self._at is _At.COMPLETING:
@@ -201,7 +204,7 @@ class Life:
     def _told(
         self, steps: Iterable[Step], outcomes: tuple[StepOutcome, ...]
     ) -> tuple[StepOutcome, ...]:
-        """The outcomes with what the user is to be told of those that failed."""
+        """Add the peer's name and an explanation for the user to each failed outcome."""
         found = []
         for step, outcome in zip(steps, outcomes, strict=True):
             if (problem := outcome.problem) is not None:
@@ -220,7 +223,7 @@ class Life:
                 or "what the command did there is not undone"
             )
         if self._at is _At.PREPARING and (step.must or not problem.unreachable):
-            return ""  # the command fails for just this
+            return ""  # The command fails with this error, so no more explanation is needed.
         return filled_in(kind.missed if kind else "", step)
 
     # doing
@@ -247,9 +250,9 @@ class Life:
         return self._propose_change(first=False)
 
     def _propose_change(self, *, first: bool) -> Instruction:
-        """The commit of the changes.
+        """Propose the commit that makes the plan's changes.
 
-        `first`: nothing was committed before it, so it carries the plan's expectations and takes
+        If it is the transaction's `first` commit, it also carries the plan's expectations and takes
         the locks.
         """
         self._at = _At.CHANGE
@@ -303,9 +306,7 @@ class Life:
     # undoing
 
     def _enter_undoing(self) -> Instruction:
-        """The record says so first: after that commit no peer takes up a "do" that is still on its
-        way.
-        """
+        """Start the undo by committing the new phase, so that peers reject delayed steps."""
         if self._phase is Phase.UNDOING or not any(self._to_undo(range(self._undo_from))):
             return self._next_undo()
         self._at = _At.UNDO
@@ -317,7 +318,7 @@ class Life:
         return self._propose_phase(Phase.UNDOING, cause=cause)
 
     def _to_undo(self, barriers: Iterable[int]) -> Iterator[tuple[int, Step]]:
-        """(number, step) of what is to be undone, last first."""
+        """Yield the index and step of everything that must be undone, in reverse order."""
         for barrier in sorted(barriers, reverse=True):
             for index, step in reversed(
                 tuple(enumerate(self.plan.before[barrier], self._offsets[barrier]))
@@ -347,12 +348,13 @@ class Life:
         if grave:
             self._problems += grave
             self._at = _At.ABORT
-            # record, locks and claims are kept, and say why, until somebody clears it
+            # The record explains the failure. It stays, with the locks and claims, until an
+            # administrator clears it.
             return self._propose_phase(Phase.STUCK, problems=tuple(map(details_of, grave)))
         return self._next_undo()
 
     def _propose_abort(self) -> Instruction:
-        """Everything is undone, or left for its peer: free it."""
+        """Release the claims and locks once every step is undone or left to its peer."""
         self._at = _At.ABORT
         self._problems += [left_behind(problem) for _, problem in self._left]
         claims = (Change(c.key) for c in self.plan.claims)
@@ -360,7 +362,7 @@ class Life:
         return self._propose_last((*claims, *left))
 
     def _propose_last(self, changes: tuple[Change, ...]) -> Instruction:
-        """The commit that ends it: its answer takes the place of record and locks."""
+        """Propose the final commit, which replaces the record and the locks with the result."""
         self._move(None)
         commit = make_commit(self._reader, self._unmoved, changes)
         return Propose(
@@ -368,7 +370,7 @@ class Life:
         )
 
     def _propose_phase(self, phase: Phase, **fields: Any) -> Instruction:
-        """The commit that only rewrites its record, with what is undone by now."""
+        """Propose a commit that only updates the record's phase and its list of undone steps."""
         undone = tuple(sorted(self._undone))
         self.record = msgspec.structs.replace(self.record, undone=undone, **fields)
         return Propose(Commit(self._unmoved, (self._record_put(phase),)))
