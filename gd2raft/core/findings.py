@@ -48,339 +48,393 @@ CODES = (
     Code(
         "NO_QUORUM",
         Severity.ERROR,
-        "most voters can't be reached: reads go on, changes are refused",
-        "start the daemons of more voters (with store = etcd: more members of etcd): changes of the pool are refused until most of them are up. If they are lost for good: docs/operate/recovery.md",
+        "No majority of the voters is reachable. Configuration changes are refused, but the "
+        "configuration can still be read.",
+        "Start gd2raft on more voters until a majority is online. With `store = etcd`, start more "
+        "etcd members instead. If the voters are permanently lost, see docs/operate/recovery.md.",
         "gd2 cluster status",
     ),
     Code(
         "DISK_FULL",
         Severity.ERROR,
-        "the disk that holds the pool's state is full or read-only on the peer that was asked, or on a voter "
-        "(these are asked, for a second at most): it neither leads nor acknowledges before there "
-        "is space again. Its bricks don't follow changes, and it serves no volume that has changed meanwhile: running mounts go to another peer, new ones have to name one",
-        "free space on the disk of that peer's state folder (localstatedir), or mount it writable; it goes on by itself. Stop the daemon first if the disk has to be repaired",
+        "The disk that holds the pool's state is full or read-only on a peer. That peer cannot "
+        "lead or acknowledge changes, and its bricks do not follow changes. It does not serve "
+        "volfiles of volumes that have changed since, so running mounts switch to another peer "
+        "and new mounts must name another peer. The check covers the queried peer and the voters, "
+        "and waits at most one second for them.",
+        "Free space on the disk of that peer's state directory (localstatedir), or remount it "
+        "read-write. The peer then resumes automatically. If the disk needs repair, stop the "
+        "daemon first.",
         "ssh {peer} df -h",
     ),
     Code(
         "ETCD_FULL",
         Severity.ERROR,
-        "the pool is kept in etcd, whose database is full: reads go on, changes are refused",
-        "compact and defragment etcd, or raise its --quota-backend-bytes; then: etcdctl alarm disarm",
+        "The etcd database that stores the pool is full. Configuration changes are refused, but "
+        "the configuration can still be read.",
+        "Compact and defragment etcd, or raise its --quota-backend-bytes. Then run "
+        "`etcdctl alarm disarm`.",
         "gd2 cluster status",
     ),
     Code(
         "VOLUME_OFFLINE",
         Severity.ERROR,
-        "too few bricks of some set of a volume are online: clients can't reach its files",
-        "too few bricks are online to serve: bring them back first",
+        "A subvolume has too few bricks online, so clients cannot access its files.",
+        "Bring the volume's offline bricks back online first.",
         "gd2 volume status {volume}",
     ),
     Code(
         "TLS_UNUSABLE",
         Severity.ERROR,
-        "a started volume has `client.ssl` or `server.ssl` on, and a peer with bricks of it lacks a "
-        "certificate where GlusterFS looks for it, or can't use what is there; or only one of the "
-        "two is on; or a peer has `secure-access` without such files. Clients can't use the volume",
-        "put the files there, on every peer and client (ssl.own-cert, ssl.private-key and ssl.ca-list name other places), then stop the volume and start it",
+        "Clients cannot use a volume because its TLS setup is incomplete. There are three causes. "
+        "A started volume has `client.ssl` or `server.ssl` on, but the certificate files on one of "
+        "its peers are missing or unusable. Or only one of the two options is on. Or a peer has "
+        "`secure-access` enabled without certificate files.",
+        "Install the certificate files on every peer and client, or point ssl.own-cert, "
+        "ssl.private-key and ssl.ca-list at them. Then stop and start the volume.",
         "ssh {peer} ls -lL /etc/ssl /usr/lib/ssl",
     ),
     Code(
         "VOLUME_UNKNOWN",
         Severity.WARNING,
-        "a volume needs bricks of peers that are offline. If only their daemons are down, clients "
-        "go on; if the machines are, files can't be reached",
-        "bring the peers of its bricks back first; try a mount to see whether clients are affected",
+        "A volume depends on bricks whose peers are offline. If only the daemons are down, clients "
+        "keep working. If the machines are down, files are inaccessible.",
+        "Bring those peers back online first. To see whether clients are affected, try to mount "
+        "the volume.",
         "gd2 volume status {volume}",
     ),
     Code(
         "NO_LEADER",
         Severity.WARNING,
-        "the pool has no leader at the moment; an election takes seconds",
-        "wait a few seconds; if it stays, look at gd2 cluster status and the daemons' logs",
+        "The pool currently has no leader. An election takes a few seconds.",
+        "Wait a few seconds. If there is still no leader, check `gd2 cluster status` and the "
+        "daemons' logs.",
         "gd2 cluster status",
     ),
     Code(
         "PEER_OFFLINE",
         Severity.WARNING,
-        "a daemon is not online. Its bricks may well run: nobody can ask it",
-        "start gd2raft there, or see why it can't be reached",
+        "A peer's daemon is offline. Its bricks may still be running, but their status is unknown.",
+        "Start gd2raft on that peer, or find out why it is unreachable.",
         "ssh {peer} systemctl restart gd2raft",
     ),
     Code(
         "PEER_STRANGER",
         Severity.WARNING,
-        "at the address of an offline peer answers a daemon of another pool: mostly its own machine, "
-        "whose disk was wiped and which is a healthy pool of one now. The command that gives it "
-        "the lost peer's place and bricks is named ([replace a "
-        "peer](../operate/replace.md#a-peer)); with another join secret it has to get the pool's "
-        "first. Or the peer itself answers, with another key than the pool knows. The leader looks every 5 s, and its log says so once",
-        "see that it is the right machine, and what became of the old one; then do as it says (docs/operate/replace.md)",
+        "A daemon from another pool answers at the address of an offline peer. Usually this is the "
+        "same machine with a wiped disk, which now forms a healthy pool of one. The finding names "
+        "the command that gives it the lost peer's place and bricks ([replace a "
+        "peer](../operate/replace.md#a-peer)). If its join secret differs, it needs the pool's "
+        "secret first. This code is also reported if the peer itself answers with a key that the "
+        "pool does not know. The leader checks every 5 seconds and logs the problem once.",
+        "Check that this is the right machine and find out what happened to the old one. Then "
+        "follow the instructions in the finding (see docs/operate/replace.md).",
         "gd2 peer status offline",
     ),
     Code(
         "PEER_UNREACHABLE",
         Severity.WARNING,
-        "a peer is online, but another one can't connect to it: commands fail, or the quorum is "
-        "lost, when the leader changes ([networks](../operate/networks.md))",
-        "open port 24008 between all peers, in both directions; correct DNS or /etc/hosts where it names them",
+        "A peer is online, but another peer cannot connect to it. After a change of leader, "
+        "commands may fail or quorum may be lost ([networks](../operate/networks.md)).",
+        "Open port 24008 between all peers, in both directions. Correct any wrong entries for the "
+        "peers in DNS or /etc/hosts.",
         "gd2 peer status",
     ),
     Code(
         "BRICK_UNREACHABLE",
         Severity.WARNING,
-        "a peer can't connect to a brick by the name that clients are told: self-heal, rebalance "
-        "and mounts on that peer go without the brick",
-        "make the name resolve to that machine on all peers and clients; open port 24007 and the ports of bricks (baseport to maxport)",
+        "A peer cannot connect to a brick at the host name that clients use. Self-heal, rebalance "
+        "and mounts on that peer run without the brick.",
+        "Make the name resolve to the brick's machine on all peers and clients. Open port 24007 "
+        "and the brick ports (baseport to maxport).",
         "gd2 volume status {volume}",
     ),
     Code(
         "CLIENT_CUT_OFF",
         Severity.WARNING,
-        "a client has mounted a volume, and is not connected to a brick that runs: it writes fewer "
-        "copies, or misses files. Mounts on the peers' own machines are not looked at",
-        "on the client, make the name resolve; open or forward port 24007 and the brick's port; see that auth.allow and TLS let it in. It connects by itself, unless auth.allow has ended its mount",
+        "A client has mounted a volume but is not connected to one of its running bricks. The "
+        "client writes fewer copies or cannot see some files. Mounts on the peers themselves are "
+        "not checked.",
+        "Make the brick's host name resolve on the client. Open or forward port 24007 and the "
+        "brick's port. Check that auth.allow and TLS admit the client. The client reconnects "
+        "automatically, unless auth.allow has terminated its mount.",
         "gd2 volume status {volume} clients",
     ),
     Code(
         "CLIENT_NO_DAEMON",
         Severity.WARNING,
-        "a mount uses the bricks, but no daemon of the pool: it has stayed with the last of its volfile "
-        "servers, which is down or was detached. It misses new bricks, options and TLS. Looked for in "
-        "pools of up to 50 peers",
-        "start the daemons that are down; if it stays, mount anew on that machine before you change the volume",
+        "A mount is connected to bricks but not to any daemon of the pool. The last of its volfile "
+        "servers is down or was detached. The mount does not learn of new bricks, options or TLS "
+        "settings. This is checked in pools of up to 50 peers.",
+        "Start the daemons that are down. If the finding remains, remount the volume on that "
+        "machine before you change the volume.",
         "gd2 volume status {volume} clients",
     ),
     Code(
         "LOG_LOST",
         Severity.WARNING,
-        "a voter did not have any more what it had acknowledged: an old copy of its state folder "
-        "was put back, or its disk forgets what it has fsynced. The leader has brought it up to "
-        "date; had the leader died first, changes could have been lost. Shown until that daemon "
-        "is started again or the leader changes, and in that leader's log. Only the leader that "
-        "had those acknowledgements itself can know it: after a change of leaders an old copy is "
-        "brought up to date without a word",
-        "never put an old copy of a peer's state folder back: replace the peer instead, or its disk if that is the cause. "
-        "It is shown until that daemon is started again or the leader changes",
+        "A voter has lost log entries that it had acknowledged. Either an old copy of its state "
+        "directory was restored, or its disk loses data after fsync. The leader has brought the "
+        "voter up to date, but changes could have been lost if the leader had failed first. The "
+        "leader also logs the problem. Only the leader that received the acknowledgements can "
+        "detect this, so a later leader updates an old copy without a warning.",
+        "Never restore an old copy of a peer's state directory. Replace the peer instead, or "
+        "replace its disk if that is the cause. The finding clears when that daemon restarts or "
+        "the leader changes.",
         "gd2 cluster status",
     ),
     Code(
         "OPTIONS_UNUSABLE",
         Severity.WARNING,
-        "a started volume has options with which clients fail: taken over from glusterd, set before "
-        "an upgrade, an auth.reject that lists a peer, or a cache that is larger than the memory of a peer",
-        "change the option that is named: gd2 volume set, or gd2 volume reset VOLUME OPTION",
+        "A started volume has options that make clients fail. They may have been taken over from "
+        "glusterd or set before an upgrade. Other causes are an auth.reject that lists a peer, and "
+        "a cache that is larger than a peer's memory.",
+        "Change the named option with `gd2 volume set`, or reset it with "
+        "`gd2 volume reset VOLUME OPTION`.",
         "gd2 volume info",
     ),
     Code(
         "SOCKET_LOST",
         Severity.WARNING,
-        "the run folder was emptied under a running brick or service. Clients go on; profile, top, "
-        "status of clients and heal commands can't reach that process",
-        "kill PID on that peer: it is started again at once. One brick at a time, with gd2 volume heal VOLUME info empty in between",
+        "The run directory was emptied while a brick or service was running. Clients keep working, "
+        "but the profile, top, client status and heal commands cannot reach that process.",
+        "Run `kill PID` on that peer, and the process is restarted at once. Restart one brick at a "
+        "time, and wait until `gd2 volume heal VOLUME info` is empty before the next.",
         "gd2 volume status",
     ),
     Code(
         "FOLDER_UNWRITABLE",
         Severity.WARNING,
-        "a peer's folder for logs, run files or state, or its /tmp, is on a full or read-only disk, or a brick on a read-only one. All goes on "
-        "that can: log lines are lost, and without the run folder no brick is started",
-        "free space on that disk, or mount it writable; it goes on by itself",
+        "A directory that a peer needs is not writable. Its log, run or state directory or /tmp is "
+        "on a full or read-only disk, or a brick is on a read-only disk. The daemon continues as "
+        "far as it can. Log lines are lost, and no brick can start without the run directory.",
+        "Free space on that disk, or remount it read-write. The peer then resumes automatically.",
         "ssh {peer} df -h",
     ),
     Code(
         "BRICK_OFFLINE",
         Severity.WARNING,
-        "a brick of a started volume does not run. The finding says how it ended, with the first "
-        "errors of its log",
-        "if its disk is not mounted, mount it: the brick starts by itself. If the disk was exchanged "
-        "for an empty one: `gd2 volume reset-brick VOLUME PEER:/path start`, then `commit` (in a "
-        "distribute volume: remove-brick with force). Otherwise "
-        "read the brick's log on its peer; `gd2 volume start VOLUME force` tries at once, unless "
-        "server quorum is lost",
+        "A brick of a started volume is not running. The finding shows how the process exited and "
+        "the first errors in its log.",
+        "If the brick's disk is not mounted, mount it, and the brick starts automatically. If the "
+        "disk was replaced with an empty one, run `gd2 volume reset-brick VOLUME PEER:/path start` "
+        "and then `commit` (in a distribute volume, use remove-brick with force). Otherwise, read "
+        "the brick's log on its peer. `gd2 volume start VOLUME force` retries at once, unless "
+        "server quorum is lost.",
         "gd2 volume start {volume} force",
     ),
     Code(
         "BRICK_HANGS",
         Severity.WARNING,
-        "the process of a brick is there, but has missed three of its own health checks: it is "
-        "stopped, or its file system is frozen. Clients wait for it, or go on without it. Found "
-        "after about two minutes; never with `storage.health-check-interval` 0",
-        "`gd2 volume status VOLUME` has its pid. In state T it is stopped: `kill -CONT PID`. "
-        "In state D it waits for its disk: see `dmesg`, or `fsfreeze -u` if it was frozen. Otherwise `kill -9 PID`: it is started again",
+        "A brick process exists but has missed three of its own health checks. The process is "
+        "suspended or its file system is frozen. Clients wait for the brick or continue without "
+        "it. Detection takes about two minutes, and is off if `storage.health-check-interval` is 0.",
+        "Find the brick's pid with `gd2 volume status VOLUME`. If the process is in state T, "
+        "resume it with `kill -CONT PID`. In state D it is waiting for its disk, so check `dmesg`, "
+        "or run `fsfreeze -u` if the file system was frozen. Otherwise run `kill -9 PID`, and the "
+        "brick is restarted.",
         "ssh {peer} ps -eLo pid,stat,wchan:30,comm | grep ' [DT]'",
     ),
     Code(
         "SPLIT_BRAIN",
         Severity.WARNING,
-        "copies of a file contradict each other: clients can't read it, and it is not healed by "
-        "itself. Found when a self-heal daemon or a client has reported the file (`AFR_SPLIT_BRAIN`), "
-        "for as long as a brick lists it as waiting to be healed",
-        "say which copy of each file is right: `gd2 volume heal VOLUME split-brain source-brick PEER:/path FILE`, or `latest-mtime FILE`, or `bigger-file FILE`. The other copy is overwritten",
+        "The copies of a file contradict each other. Clients cannot read the file, and self-heal "
+        "cannot repair it. The finding appears when a self-heal daemon or a client reports the "
+        "file (`AFR_SPLIT_BRAIN`), and remains while a brick lists the file as needing heal.",
+        "Choose the correct copy of each file with `gd2 volume heal VOLUME split-brain "
+        "source-brick PEER:/path FILE`, or with `latest-mtime FILE` or `bigger-file FILE`. The "
+        "other copy is overwritten.",
         "gd2 volume heal {volume} info split-brain",
     ),
     Code(
         "BRICK_FULL",
         Severity.WARNING,
-        "the disk of a brick is 90 % full or more",
-        "delete files, or add bricks: gd2 volume add-brick, then gd2 volume rebalance VOLUME start",
+        "A brick's disk is at least 90 % full.",
+        "Delete files, or add bricks with `gd2 volume add-brick` and then run "
+        "`gd2 volume rebalance VOLUME start`.",
         "gd2 volume status {volume} detail",
     ),
     Code(
         "SERVICE_OFFLINE",
         Severity.WARNING,
-        "a service of a volume doesn't run: without the self-heal daemon (glustershd) nothing is "
-        "healed, without quotad no limit holds",
-        "see its log on that peer; gd2 volume start VOLUME force starts it",
+        "A service that a volume needs is not running. Without the self-heal daemon (glustershd), "
+        "nothing is healed. Without quotad, quota limits are not enforced.",
+        "Read the service's log on that peer. `gd2 volume start VOLUME force` starts the service.",
         "gd2 volume status",
     ),
     Code(
         "CERTIFICATE_ENDS",
         Severity.WARNING,
-        "the certificate with which the bricks of a volume talk TLS on a peer ends within three weeks",
-        "put a new one in its place (ssl.own-cert), then stop the volume and start it",
+        "The TLS certificate of a volume's bricks on a peer expires within three weeks.",
+        "Replace the certificate (ssl.own-cert) with a new one, then stop and start the volume.",
         "gd2 volume get {volume} ssl.own-cert",
     ),
     Code(
         "DEVICE_FAILED",
         Severity.WARNING,
-        "a device that is set `failed` still has bricks: which volumes have them, and why the "
-        "last one could not be moved yet",
-        "its bricks are moved by themselves, where there is room: gd2 device info DEVICE says what is in "
-        "the way; gd2 device add gives room; a distribute volume needs add-brick and remove-brick instead",
+        "A device that is marked `failed` still has bricks. The finding names their volumes and "
+        "the reason why the last attempt to move a brick failed.",
+        "The bricks are moved automatically if other devices have room. `gd2 device info DEVICE` "
+        "shows what prevents the move, and `gd2 device add` adds room. For a distribute volume, "
+        "use add-brick and remove-brick instead.",
         "gd2 device info {name}",
     ),
     Code(
         "DEVICE_OFFLINE",
         Severity.WARNING,
-        "a device that is set `offline` still has bricks: it gets no new ones, and these stay",
-        "gd2 device set DEVICE online when its disk is well, or failed: then its bricks are moved away",
+        "A device that is marked `offline` still has bricks. It keeps them but gets no new ones.",
+        "If the disk is healthy, run `gd2 device set DEVICE online`. To move its bricks to other "
+        "devices, run `gd2 device set DEVICE failed`.",
         "gd2 device info {name}",
     ),
     Code(
         "DEVICE_SHORT",
         Severity.WARNING,
-        "the file system of a device's folder has less than its size says (something else fills "
-        'it): bricks can get "no space" while their volume shows some. Its peer looks once a '
-        "minute",
-        "free space in the file system of its folder, or enlarge it; gd2 device resync DEVICE takes what is there as its size",
+        "A device's file system has less space than the device's recorded size. Something else is "
+        'filling it, so bricks can fail with "no space" while their volume still shows free space. '
+        "The device's peer checks once a minute.",
+        "Free space in the file system of the device's directory, or enlarge it. Alternatively, "
+        "run `gd2 device resync DEVICE` to record the actual size.",
         "gd2 device resync {name}",
     ),
     Code(
         "JOB_FAILING",
         Severity.WARNING,
-        "a process of a rebalance or remove-brick ended without saying how, and is started again "
-        "and again: on which peer, and how it ended",
-        "its files wait: see VOLUME-rebalance.log on that peer; stop ends it (gd2 volume rebalance VOLUME stop, or remove-brick ... stop)",
+        "A rebalance or remove-brick process keeps exiting without a result and being restarted. "
+        "The finding names the peer and shows how the process exited.",
+        "Read VOLUME-rebalance.log on that peer. Its files are not migrated until the cause is "
+        "fixed. To cancel, run `gd2 volume rebalance VOLUME stop` or `remove-brick ... stop`.",
         "gd2 volume status {volume} tasks",
     ),
     Code(
         "TRANSACTION_STUCK",
         Severity.WARNING,
-        "a command could not be undone and still holds its locks",
-        "mend the peer that it names, or leave it to that peer: gd2 transaction list, then show, resume or abort",
+        "A command could not be undone and still holds its locks.",
+        "Find the cause with `gd2 transaction list` and `gd2 transaction show`. Fix the named peer "
+        "and run `gd2 transaction resume`, or run `gd2 transaction abort` to release the locks "
+        "and leave the undo to that peer.",
         "gd2 transaction show {name}",
     ),
     Code(
         "UNDO_LEFT",
         Severity.WARNING,
-        "a peer that was away, or that lacks a disk or package, has something to undo; it does it "
-        "when it is back and has them",
-        "bring the peer back, or the disk or package that it lacks (its log says which): it undoes by itself what is left there (gd2 transaction list shows it)",
+        "A peer still has to undo part of a command. It was offline, or it lacks a disk or a "
+        "package.",
+        "Bring the peer back online, or provide the disk or package that its log names. The peer "
+        "then finishes the undo automatically. `gd2 transaction list` shows what is left.",
         "gd2 transaction list",
     ),
     Code(
         "WEBHOOK_FAILING",
         Severity.WARNING,
-        "a webhook has refused an event, or not answered, for 30 s or more. The leader tries again "
-        "every minute, and then sends what it has missed",
-        "bring the receiver back, and see that the voters reach it (gd2 webhook test URL); or gd2 webhook remove URL",
+        "A webhook has rejected an event or failed to answer for at least 30 seconds. The leader "
+        "retries every minute and sends the missed events once the receiver is back.",
+        "Restore the receiver and check with `gd2 webhook test URL` that the voters can reach it. "
+        "If it is no longer needed, run `gd2 webhook remove URL`.",
         "gd2 webhook list",
     ),
     Code(
         "HEAL_PENDING",
         Severity.INFO,
-        "files wait to be healed: a copy or fragment missed changes while its brick was away",
-        "the self-heal daemon heals all but split-brains by itself, once all bricks run and unless "
-        "it is switched off (`gd2 volume heal VOLUME enable`): `gd2 volume heal VOLUME info` shows what is left",
+        "Files are waiting for self-heal. A copy or fragment missed changes while its brick was "
+        "offline.",
+        "Once all bricks are running, the self-heal daemon heals everything except split-brains "
+        "automatically. If it is disabled, run `gd2 volume heal VOLUME enable`. "
+        "`gd2 volume heal VOLUME info` shows what is left.",
         "gd2 volume heal {volume} info summary",
     ),
     Code(
         "CLOCK_SKEW",
         Severity.INFO,
-        "a peer's clock differs from most others by more than 30 s. The pool goes on, but tokens and "
-        "certificates may seem expired or not yet valid, and events are dated wrongly. In a large "
-        "pool the voters and a sample of the others are compared",
-        "set the clock of that peer, and keep it right by NTP",
+        "A peer's clock differs from most other clocks by more than 30 seconds. The pool keeps "
+        "working, but tokens and certificates may appear expired or not yet valid, and events get "
+        "wrong timestamps. A large pool compares only the voters and a sample of the other peers.",
+        "Set that peer's clock and keep it synchronized with NTP.",
         "ssh {peer} timedatectl",
     ),
     Code(
         "MOUNT_FAILED",
         Severity.INFO,
-        "in the last ten minutes a client fetched a volfile from a peer, and left without asking "
-        "for that peer's bricks, or was refused as too old or by a brick's TLS; or a mount on a former peer is connected to no brick",
-        "on the client, make the names of the bricks resolve to addresses that it reaches, and mount again",
+        "A client failed to mount a volume in the last ten minutes. It fetched a volfile from a "
+        "peer and disconnected without looking up that peer's bricks, or it was rejected as too "
+        "old or by a brick's TLS. This code is also reported if a mount on a former peer is not "
+        "connected to any brick.",
+        "On the client, make the bricks' host names resolve to reachable addresses, then mount "
+        "again.",
         "gd2 volume info {volume}",
     ),
     Code(
         "HOOK_UNUSABLE",
         Severity.INFO,
-        "a [hook script](../operate/hooks.md) of a peer is passed over, or is likely to fail: it is "
-        "not executable, was saved on Windows, or lacks its interpreter",
-        "on that peer, type what is named; or give the script a name that doesn't begin with S",
+        "A [hook script](../operate/hooks.md) on a peer is skipped or is likely to fail. It is not "
+        "executable, was saved on Windows, or needs an interpreter that is missing.",
+        "Run the suggested command on that peer. To disable the script instead, give it a name "
+        "that does not start with S.",
     ),
     Code(
         "PROCESS_OUTDATED",
         Severity.INFO,
-        "GlusterFS was upgraded on a peer, and bricks or services there still run the version of before",
-        "restart gd2raft on that peer, then kill PID: it is started again at once. One brick at a time, with gd2 volume heal VOLUME info empty in between",
+        "GlusterFS was upgraded on a peer, but bricks or services there still run the old version.",
+        "Restart gd2raft on that peer. Then run `kill PID`, and the process is restarted at once. "
+        "Restart one brick at a time, and wait until `gd2 volume heal VOLUME info` is empty before "
+        "the next.",
         "gd2 volume status",
     ),
     Code(
         "VOLUME_KEYS_KNOWN",
         Severity.INFO,
-        "a volume has `auth.allow` or squashing, and a peer that was detached knows its password. It "
-        "changes by itself, but waits for peers with bricks that are down, a rebalance, and mounts "
-        "on peers that need the old one",
-        "this changes it now, or says what it waits for; the volume goes on",
+        "A detached peer knows the internal password of a volume that uses `auth.allow` or "
+        "squashing. The password is rotated automatically. Rotation waits for offline peers with "
+        "bricks, for a rebalance, and for mounts on peers that need the old password.",
+        "Run `gd2 volume rekey VOLUME` to rotate the password now or to see what prevents it. The "
+        "volume stays available.",
         "gd2 volume rekey {volume}",
     ),
     Code(
         "CLIENT_KEYS_OLD",
         Severity.INFO,
-        "the files of client machines trust an authority whose key a detached peer has had, or "
-        "their replacement is under way",
-        "start, give each machine new files of `gd2 client certificate NAME`, then `gd2 client rekey commit`; mounts go on",
+        "Clients trust a certificate authority whose key was known to a detached peer, or the "
+        "authority is being replaced.",
+        "Run `gd2 client rekey start`. Install new files from `gd2 client certificate NAME` on "
+        "each client, then run `gd2 client rekey commit`. Mounts keep working.",
         "gd2 client rekey start",
     ),
     Code(
         "KEYS_RESTORED",
         Severity.INFO,
-        "users or client machines have the keys of an export that was restored: any that were revoked "
-        "after it was made count again",
-        "`gd2 user remove` or `gd2 user renew` for each user; for the machines `gd2 client rekey start`, new files of `gd2 client certificate NAME`, then `gd2 client rekey commit`",
+        "Users or clients have keys that were restored from an export. Any key that was revoked "
+        "after the export was made is valid again.",
+        "Run `gd2 user remove` or `gd2 user renew` for each user. For clients, run "
+        "`gd2 client rekey start`, install new files from `gd2 client certificate NAME` on each "
+        "one, then run `gd2 client rekey commit`.",
         "gd2 user list",
     ),
     Code(
         "PASSWORD_IN_CLEAR",
         Severity.INFO,
-        "a volume without TLS has squashing, or an `auth.allow` that peers pass by its password. Who "
-        "reads the network can do the same",
-        "let the volume talk TLS",
+        "A volume without TLS sends its internal password unencrypted. Peers use the password to "
+        "bypass squashing or `auth.allow`, and anyone who can read the network traffic can do the "
+        "same.",
+        "Enable TLS for the volume with `gd2 volume tls VOLUME on`.",
         "gd2 volume tls {volume} status",
     ),
     Code(
         "TLS_PENDING",
         Severity.WARNING,
-        "`client.ssl` or `server.ssl` was changed on a started volume, which still runs as before",
-        "set both alike and, for on, put certificates on all its peers and clients; only then stop the volume and start it. One with copies changes over by `gd2 volume tls VOLUME on` or `off`",
+        "`client.ssl` or `server.ssl` was changed on a started volume, but the volume still runs "
+        "with the old setting.",
+        "Set both options to the same value. To turn TLS on, first install certificates on all of "
+        "the volume's peers and clients. Then stop and start the volume. A volume with redundancy "
+        "can switch with `gd2 volume tls VOLUME on` or `off` instead.",
         "gd2 volume tls {volume} status",
     ),
     Code(
         "PLAIN_HTTP",
         Severity.INFO,
-        "REST is answered without TLS, too, so that programs of before go on: who reads the network "
-        "reads their requests",
-        "once all programs use https, switch it off; `local` leaves it to the peers' own machines",
+        "The API also accepts plain HTTP for older clients. Anyone on the network can read that "
+        "traffic.",
+        "Once all programs use HTTPS, set rest.plain-http to `off`, or to `local` to allow plain "
+        "HTTP only from each peer's own machine.",
         "gd2 cluster set rest.plain-http local",
     ),
 )

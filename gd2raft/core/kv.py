@@ -123,21 +123,22 @@ def check_limits(commit: Commit) -> None:
     """Raise TooLarge if the commit exceeds a limit, or ValueError if it changes a key twice."""
     items = len(commit.expect) + len(commit.put) + len(commit.delete)
     if items > COMMIT_ITEMS_MAX:
-        raise TooLarge(f"a commit of {items} items, at most {COMMIT_ITEMS_MAX} are possible")
+        raise TooLarge(f"the commit has {items} items, but the limit is {COMMIT_ITEMS_MAX}")
     size = 0
     for put in commit.put:
         if len(put.value) > VALUE_BYTES_MAX:
             raise TooLarge(
-                f"value of {put.key!r} has {len(put.value)} bytes, at most {VALUE_BYTES_MAX} are possible"
+                f"the value of {put.key!r} has {len(put.value)} bytes, but the limit is "
+                f"{VALUE_BYTES_MAX}"
             )
         size += len(put.value)
     for key in (*[p.key for p in commit.put], *commit.delete, *[e.key for e in commit.expect]):
         length = len(key.encode())
         if not 0 < length <= KEY_BYTES_MAX:
-            raise TooLarge(f"a key of {length} bytes, 1 to {KEY_BYTES_MAX} are possible")
+            raise TooLarge(f"a key has {length} bytes, but must have 1 to {KEY_BYTES_MAX}")
         size += length
     if size > COMMIT_BYTES_MAX:
-        raise TooLarge(f"a commit of {size} bytes, at most {COMMIT_BYTES_MAX} are possible")
+        raise TooLarge(f"the commit has {size} bytes, but the limit is {COMMIT_BYTES_MAX}")
     changed = [p.key for p in commit.put] + list(commit.delete)
     if len(set(changed)) != len(changed):
         raise ValueError("a commit changes a key twice")

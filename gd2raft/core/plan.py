@@ -28,8 +28,8 @@ from gd2raft.core.users import Role, Scope
 LOCK_WAIT_S = 5.0
 """How long a command waits for a held lock before it is refused (409), as GlusterD2 does."""
 REGAIN_QUORUM = (
-    "bring the other voters back, or etcd if the pool is kept there: `gd2 cluster status` shows which; "
-    "if the voters are gone for good: `gd2 cluster recover show`"
+    "bring the offline voters back (or etcd, if the pool is stored there). `gd2 cluster status` "
+    "lists them. If the voters are permanently lost, run `gd2 cluster recover show`"
 )
 
 
@@ -203,10 +203,10 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
         """Assert the invariants of a plan. The engine and the tests call this on every plan."""
         count = sum(len(b) for b in self.before)
         assert all(c.facts_from < count for c in self.changes), (
-            "a change waits for facts of a step that isn't there"
+            "a change uses facts from a step that does not exist"
         )
-        assert self.after or not self.last, "nothing stands between the changes and the last ones"
-        assert all(c.facts_from == -1 for c in self.last), "a last change is a plain one"
+        assert self.after or not self.last, "a plan with `last` changes needs `after` steps"
+        assert all(c.facts_from == -1 for c in self.last), "a `last` change cannot use facts"
         assert not self.claims or self.locks, "claims without a lock could be left behind"
         assert len({c.key for c in self.changes}) == len(self.changes), "a plan changes a key twice"
         for claim in self.claims:
@@ -327,7 +327,7 @@ class _Recorder:
         self, prefix: str, *, after: str = "", limit: int | None = None
     ) -> list[tuple[str, Versioned]]:
         guard = model.guard_of(prefix + "x")
-        assert guard is not None, f"{prefix!r} has no guard key: its listing can't be relied on"
+        assert guard is not None, f"{prefix!r} has no guard key, so a plan cannot list it"
         self.get(guard)
         return self.plain.list(prefix, after=after, limit=limit)
 

@@ -341,7 +341,7 @@ def test_limits_hold_and_replicas_agree_whatever_is_applied(
     ],
 )
 def test_a_commit_past_the_limits_is_told_before_it_is_proposed(commit: Commit) -> None:
-    with pytest.raises(TooLarge, match="possible"):
+    with pytest.raises(TooLarge, match=r"the limit is|must have"):
         check_limits(commit)
 
 

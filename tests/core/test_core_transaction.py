@@ -403,7 +403,7 @@ def test_the_user_is_told_of_a_peer_by_its_name_and_in_words_what_is_so_there() 
     pool, _, _ = trace(
         plan(before=(barrier(1, 2),)), anyway(on(1, undo=False), on(2, undo=True, how=unreachable))
     )
-    told = "what the command did there is not undone; the peer undoes that by itself when it can (the peer can't be reached)"
+    told = "the command's changes on this peer have not been undone; the peer will undo this automatically when it can (the peer can't be reached)"
     assert remembered(pool).warnings[-1] == f"peer {hostname(2)}: {told}"
 
 
@@ -443,7 +443,8 @@ def test_an_undo_on_a_disk_that_is_away_is_left_to_its_peer_and_holds_only_the_s
     ]
     assert (
         free(pool)
-        and "undoes that by itself when it can (its disk is away)" in remembered(pool).warnings[-1]
+        and "will undo this automatically when it can (its disk is away)"
+        in remembered(pool).warnings[-1]
     )
     left = model.load("", pool.state.get(f"leftovers/{peer_id(2)}/t").value, Leftover)  # type: ignore[union-attr]
     assert left.held == (f"{DO.name} /d/b1",)
@@ -584,9 +585,9 @@ def test_the_table_of_moves_is_what_a_life_obeys() -> None:
     [
         (
             {"changes": (Change("a", {}, 1),), "before": (barrier(1),)},
-            "facts of a step that isn't there",
+            "facts from a step that does not exist",
         ),
-        ({"last": (Change("a", {}),)}, "nothing stands between"),
+        ({"last": (Change("a", {}),)}, "needs `after` steps"),
         ({"locks": ()}, "without a lock"),
         ({"changes": (Change("a", {}), Change("a"))}, "a key twice"),
         ({"claims": (Change("a"),)}, "plain put"),

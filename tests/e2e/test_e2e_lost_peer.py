@@ -45,7 +45,7 @@ def begin_anew(pool: Pool, peer: Peer, number: int) -> None:
 def way_out(told: str, peer: Peer, address: Peer) -> list[str]:
     """The command that the message names, with what it says for its two words."""
     found = re.search(r"gd2 (peer replace) PEER ADDRESS", told)
-    assert found is not None and "move the folder away" in told, told
+    assert found is not None and "move the state directory" in told, told
     return [*shlex.split(found[1]), peer.address, address.address]
 
 

@@ -390,7 +390,7 @@ def test_a_damaged_log_snapshot_stops_the_start_and_names_the_file(
         else:
             data += data[-12:]
         path.write_bytes(data)
-        with pytest.raises(SnapshotCorrupt, match=r"raft\.snapshot.*move the folder away"):
+        with pytest.raises(SnapshotCorrupt, match=r"raft\.snapshot.*move the state directory"):
             await pool.start("a")
         path.unlink()
 

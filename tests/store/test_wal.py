@@ -124,7 +124,9 @@ def test_every_flipped_byte_of_a_synced_file_is_found(flip: int) -> None:
         if at < last_seal:
             with pytest.raises(WalCorrupt) as caught:
                 recover(bytes(damaged))
-            assert "raft.wal" in str(caught.value) and "move the folder away" in str(caught.value)
+            assert "raft.wal" in str(caught.value) and "move the state directory" in str(
+                caught.value
+            )
         else:
             assert shape(recover(bytes(damaged)).log) == written.states[-1]
 

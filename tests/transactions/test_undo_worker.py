@@ -287,7 +287,7 @@ async def test_what_was_left_is_undone_after_the_step_that_still_runs_here(
     late = await peer.runner.run(
         StepCall(ID, revision, KIND.name, b'{"path":"/b"}', False, "r", 5.0)
     )
-    assert late.problem is not None and "ended already" in late.problem.error
+    assert late.problem is not None and "already ended" in late.problem.error
     peer.hangs.set()
     await doing
     await until(lambda: not peer.left())

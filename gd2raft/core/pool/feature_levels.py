@@ -95,7 +95,11 @@ def enabled(view: model.View, feature: Feature) -> bool:
 def require(view: model.View, feature: Feature, refusal: str) -> None:
     """Raise Refused with the message `refusal` unless the feature is enabled."""
     if not enabled(view, feature):
-        raise Refused(refusal, hint="gd2 cluster upgrade shows what is waited for", code="old-peer")
+        raise Refused(
+            refusal,
+            hint="run `gd2 cluster upgrade` to see what the upgrade is waiting for",
+            code="old-peer",
+        )
 
 
 def marks(version: str) -> tuple[str, str]:
@@ -143,7 +147,7 @@ def waiting_for(cluster: model.Cluster, peers: Sequence[model.Peer], online: Set
     found = _some([f"peer {peer.name} runs {version_of(peer.steps)}" for peer in behind])
     found += _some([f"peer {peer.name} is offline" for peer in away])
     if cluster.upgrade == "hold":
-        found.append("it is held: gd2 cluster upgrade finish")
+        found.append("the upgrade is held until you run: gd2 cluster upgrade finish")
     at = "in a moment" if cluster.upgrade == "finish" else f"within {RAISE_AFTER_S:.0f} s"
     return found or [f"all peers have the new version, the level rises {at}"]
 

@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 CREATE_AGAIN = (
-    "end the processes of the bricks, and create each volume again with the same bricks in the same "
-    "order, and --reuse-bricks: files stay, options don't, and clients mount anew"
+    "stop the brick processes, and recreate each volume with --reuse-bricks and the same bricks in "
+    "the same order. This keeps the files, but options are lost and clients must remount"
 )
 BEGIN_ANEW = (
-    "move the folder away that holds all its state (localstatedir), start the daemon again, and on "
-    "another peer let it take the lost one's place, bricks included: gd2 peer replace PEER ADDRESS "
-    "(PEER: the id, name or address that it had; ADDRESS: of this daemon). If the others have no "
-    "quorum without it, as may be in a pool of two: first `gd2 cluster recover begin` on one of them. "
-    "A pool of one has no other peers: there, once the folder is moved away, gd2 cluster restore "
-    "FILE as PEER brings back what gd2 cluster export saved; without an export, start the daemon, "
-    f"{CREATE_AGAIN}"
+    "move the state directory (localstatedir) aside and restart the daemon. Then run "
+    "`gd2 peer replace PEER ADDRESS` on another peer, so that this daemon takes over the lost peer's "
+    "place and bricks. PEER is the lost peer's id, name or address, and ADDRESS is this daemon's "
+    "address. If the other peers have no quorum, as can happen in a pool of two, first run "
+    "`gd2 cluster recover begin` on one of them. In a pool of one, move the directory aside and run "
+    "`gd2 cluster restore FILE as PEER` with a file saved by `gd2 cluster export`. If you have no "
+    f"export, start the daemon, {CREATE_AGAIN}"
 )

@@ -93,13 +93,14 @@ def next_voter_change(
             return VoterChange(
                 "remove",
                 silent[0],
-                f"it is offline, and without {voter}, which has left the pool, there is no majority",
+                f"it is offline, and there would be no majority without {voter}, which has left "
+                "the pool",
             )
-        return VoterChange("remove", voter, "it is not a member of the pool any more")
+        return VoterChange("remove", voter, "it is no longer a member of the pool")
     if len(members) < wanted:
         chosen = _best(candidates, voters) or _newcomer(candidates, voters)
         return (
-            VoterChange("add", chosen.id, f"{wanted} voters are wanted, there are {len(members)}")
+            VoterChange("add", chosen.id, f"the pool needs {wanted} voters and has {len(members)}")
             if chosen
             else None
         )
@@ -108,12 +109,12 @@ def next_voter_change(
             members - {leader}, key=lambda v: (-_crowd(known, members, v), v)
         )
         return VoterChange(
-            "remove", leaving[0], f"{wanted} voters are wanted, there are {len(members)}"
+            "remove", leaving[0], f"the pool needs {wanted} voters and has {len(members)}"
         )
     dead = [v for v in silent if known[v].gone_s >= dead_s]
     if dead and (chosen := _best(candidates, voters - {dead[0]})) is not None:
         return VoterChange(
-            "add", chosen.id, f"voter {dead[0]} is gone for {known[dead[0]].gone_s:.0f} s"
+            "add", chosen.id, f"voter {dead[0]} has been offline for {known[dead[0]].gone_s:.0f} s"
         )
     return None if silent else _spread(candidates, voters)
 
@@ -135,7 +136,8 @@ def _spread(candidates: Iterable[Candidate], voters: frozenset[str]) -> VoterCha
     return VoterChange(
         "add",
         chosen.id,
-        f"{zones[crowded]} voters are in zone {crowded}, {zones[chosen.zone]} in zone {chosen.zone}",
+        f"zone {crowded} has {zones[crowded]} voters, but zone {chosen.zone} has "
+        f"{zones[chosen.zone]}",
     )
 
 

@@ -96,8 +96,10 @@ def check(view: View, plan: Plan) -> None:
         )
         if live < least:
             raise Refused(
-                f"quorum not met, volume operation not allowed: {live} of {len(members)} peers are online, volume {volume.name} needs {least}",
-                hint=f"start the daemons of the others (`gd2 peer list`), or give it up: gd2 volume set {volume.name} {TYPE} none",
+                f"quorum not met, volume operation not allowed: {live} of {len(members)} peers are "
+                f"online, volume {volume.name} needs {least}",
+                hint="start gd2raft on the offline peers (see `gd2 peer list`), or disable server "
+                f"quorum: gd2 volume set {volume.name} {TYPE} none",
                 code="no-server-quorum",
                 http=503,
             )

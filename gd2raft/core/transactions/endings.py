@@ -25,8 +25,9 @@ from gd2raft.core.transactions.phases import (
 ABANDONED = StepProblem(
     peer_id="",
     step="",
-    error="it was interrupted before its changes, and undone",
-    hint="try again, over REST with another Idempotency-Key",  # the same one gets this again
+    error="the command was interrupted before it was committed, and has been undone",
+    # The same key would return this error again.
+    hint="run the command again; REST clients must use another Idempotency-Key",
 )
 
 
@@ -86,7 +87,7 @@ def leftovers(
 
 
 def left_behind(problem: StepProblem) -> StepProblem:
-    meaning = f"{problem.meaning}; the peer undoes that by itself when it can"
+    meaning = f"{problem.meaning}; the peer will undo this automatically when it can"
     return msgspec.structs.replace(problem, meaning=meaning, unreachable=True)
 
 

@@ -44,43 +44,47 @@ class Move(NamedTuple):
 
 
 MOVES = (
-    Move(None, None, "a plan without steps: one commit in all"),
-    Move(None, Phase.PREPARING, "begin: locks and claims are taken, steps before run"),
+    Move(None, None, "the plan has no steps, so one commit is enough"),
+    Move(None, Phase.PREPARING, "take the locks and claims, then run the `before` steps"),
     Move(
         None,
         Phase.COMPLETING,
-        "begin of a plan without steps before: locks and changes in one commit",
+        "the plan has no `before` steps, so one commit takes the locks and makes the changes",
     ),
     Move(
         Phase.PREPARING,
         Phase.COMPLETING,
-        "every step before is done: the changes; from here on never undone",
+        "all `before` steps succeeded, so make the changes, which are never undone",
     ),
-    Move(Phase.PREPARING, None, "the same, when no step is to follow"),
+    Move(Phase.PREPARING, None, "all `before` steps succeeded and there are no `after` steps"),
     Move(
         Phase.PREPARING,
         Phase.UNDOING,
-        "a step failed, the leader changed, or an administrator aborts it",
+        "a step failed, the leader changed, or an administrator aborted the transaction",
     ),
     Move(
         Phase.UNDOING,
         Phase.UNDOING,
-        "an administrator aborts it: what can't be undone is left for its peer",
+        "an administrator aborted the transaction, so undos that fail are left to their peers",
     ),
     Move(
         Phase.UNDOING,
         Phase.STUCK,
-        "an undo failed on a peer that answers: locks and claims are kept until somebody clears it",
+        "an undo failed on a reachable peer, so locks and claims stay until an administrator acts",
     ),
     Move(
         Phase.UNDOING,
         None,
-        "everything is undone, or left in a Leftover for a peer that can't be reached, or whose disk is away",
+        "every step is undone, or recorded in a Leftover because its peer or disk is unavailable",
     ),
-    Move(Phase.PREPARING, None, "a step failed, and none has left anything to undo"),
-    Move(Phase.STUCK, Phase.UNDOING, "resume or abort by an administrator"),
-    Move(Phase.COMPLETING, Phase.COMPLETING, "an administrator aborts the waiting for steps after"),
-    Move(Phase.COMPLETING, None, "the steps after are over: locks are freed"),
+    Move(Phase.PREPARING, None, "a step failed and there is nothing to undo"),
+    Move(Phase.STUCK, Phase.UNDOING, "an administrator resumed or aborted the transaction"),
+    Move(
+        Phase.COMPLETING,
+        Phase.COMPLETING,
+        "an administrator aborted the wait for the `after` steps",
+    ),
+    Move(Phase.COMPLETING, None, "the `after` steps have finished, so release the locks"),
 )
 """Every possible transition. A test compares this table with docs/design/transactions.md."""
 
@@ -238,12 +242,15 @@ def fence(item: Versioned | None, transaction: str, revision: int, *, undo: bool
     revision according to the leader. They differ if the leader was deposed or the step was delayed.
     """
     if item is None:
-        return f"transaction {transaction} has ended already"
+        return f"transaction {transaction} has already ended"
     if item.modified != revision:
-        return f"transaction {transaction} has gone on at revision {item.modified}: the step of revision {revision} is stale"
+        return (
+            f"transaction {transaction} has advanced to revision {item.modified}, so the step from "
+            f"revision {revision} is stale"
+        )
     phase = model.load("", item.value, Transaction).phase
     if undo and phase is not Phase.UNDOING:
-        return f"nothing is undone of a transaction that is {phase.value}"
+        return f"cannot undo a step while the transaction is {phase.value}"
     if not undo and phase in (Phase.UNDOING, Phase.STUCK):
-        return "the transaction is being undone: nothing of it is begun any more"
+        return "cannot start a step because the transaction is being undone"
     return None

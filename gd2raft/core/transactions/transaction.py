@@ -220,7 +220,7 @@ class Life:
         if self._at is _At.UNDOING:
             return (
                 filled_in(kind.left if kind else "", step)
-                or "what the command did there is not undone"
+                or "the command's changes on this peer have not been undone"
             )
         if self._at is _At.PREPARING and (step.must or not problem.unreachable):
             return ""  # The command fails with this error, so no more explanation is needed.
@@ -285,7 +285,7 @@ class Life:
                 StepProblem(
                     peer_id="",
                     step="abort",
-                    error="an administrator ended the waiting for its effect",
+                    error="an administrator aborted the wait for the command to take effect",
                 )
             )
         if not self.plan.after or self.record.giving_up:

@@ -487,7 +487,7 @@ async def test_a_command_past_the_limits_of_the_store_is_refused(pool: EnginePoo
     pool.plan_of = lambda view, request, ids: Plan(
         changes=(Change("options/x", {"a": "x" * 300_000}),)
     )
-    with pytest.raises(Refused, match="at most") as caught:
+    with pytest.raises(Refused, match="the limit is") as caught:
         await pool.run("test")
     assert caught.value.code == "too-large"
 

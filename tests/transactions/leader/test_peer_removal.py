@@ -56,7 +56,7 @@ async def test_a_leader_change_in_the_middle_undoes_and_the_initiator_is_told_on
     gate.open()
     pool.before_step = pool._nothing
     await pool.lead(2)
-    with pytest.raises(Failed, match="interrupted before its changes"):
+    with pytest.raises(Failed, match="interrupted before it was committed"):
         await caller
     assert not volume_there(pool) and pool.quiet() and not pool.world.marks
     check_invariants(pool.records)
