@@ -24,7 +24,13 @@ from gd2raft.core.plan import (
 from gd2raft.core.transactions import command_events
 from gd2raft.core.transactions.endings import describe
 from gd2raft.core.transactions.phases import RESULTS_KEPT, StepOutcome, StepProblem
-from gd2raft.core.transactions.transaction import Finish, Instruction, Life, Propose, Run
+from gd2raft.core.transactions.transaction import (
+    Finish,
+    Instruction,
+    Propose,
+    Run,
+    TransactionMachine,
+)
 from gd2raft.membership import Membership
 from gd2raft.store.interface import OutcomeUnknown as StoreOutcomeUnknown
 from gd2raft.store.interface import StoreError
@@ -58,19 +64,21 @@ class Driver:
         if self._store.status().role != "leader":
             raise NotLeader(f"peer {self._membership.peer_id} doesn't lead")
 
-    async def drive(self, life: Life, instruction: Instruction) -> Finish:
+    async def drive(self, machine: TransactionMachine, instruction: Instruction) -> Finish:
         """Raises CommandError when it can't go on here; the record is then taken up again by
         `resume_all`, here or elsewhere.
         """
-        identity = life.record.id
+        identity = machine.record.id
         self.driven.add(identity)
         try:
             while not isinstance(instruction, Finish):
                 if isinstance(instruction, Propose):
-                    instruction = await self._propose(life, instruction.commit)
+                    instruction = await self._propose(machine, instruction.commit)
                 else:
-                    outcomes = await self._run(life, instruction)
-                    instruction = life.taken_over() if outcomes is None else life.ran(outcomes)
+                    outcomes = await self._run(machine, instruction)
+                    instruction = (
+                        machine.taken_over() if outcomes is None else machine.ran(outcomes)
+                    )
         finally:
             self.driven.discard(identity)
         if instruction.outcome == "stuck":
@@ -81,11 +89,11 @@ class Driver:
             )
         return instruction
 
-    async def _propose(self, life: Life, commit: Commit) -> Instruction:
-        begun = life.revision > 0
+    async def _propose(self, machine: TransactionMachine, commit: Commit) -> Instruction:
+        begun = machine.revision > 0
         try:
             self.check_leading()
-            commit = self._with_event(life, self._with_pruned(commit))
+            commit = self._with_event(machine, self._with_pruned(commit))
             result = await self._store.commit(commit, timeout_s=COMMIT_TIMEOUT_S)
         except NotLeader as error:
             raise (
@@ -100,20 +108,22 @@ class Driver:
                 raise Refused(str(error), code="too-large") from error
             raise unavailable(error) from error
         return (
-            life.committed(result.revision)
+            machine.committed(result.revision)
             if result.outcome == "done"
-            else life.conflicted(result.moved)
+            else machine.conflicted(result.moved)
         )
 
-    def _with_event(self, life: Life, commit: Commit) -> Commit:
+    def _with_event(self, machine: TransactionMachine, commit: Commit) -> Commit:
         """The commit that ends a command brings its event."""
-        if life.remembered is None:
+        if machine.remembered is None:
             return commit
         event = command_events.event_of(
-            life.record, life.remembered, undone=life.undone, now=time.time()
+            machine.record, machine.remembered, undone=machine.undone, now=time.time()
         )
         # an Idempotency-Key may be used again while its first event is still kept
-        put = Put(f"{model.EVENTS}{life.record.id}.{self._store.revision}", events.encoded(event))
+        put = Put(
+            f"{model.EVENTS}{machine.record.id}.{self._store.revision}", events.encoded(event)
+        )
         return Commit(commit.expect, (*commit.put, put), commit.delete)
 
     def _with_pruned(self, commit: Commit) -> Commit:
@@ -129,10 +139,10 @@ class Driver:
         self._results += added
         return commit
 
-    async def _run(self, life: Life, run: Run) -> tuple[StepOutcome, ...] | None:
+    async def _run(self, machine: TransactionMachine, run: Run) -> tuple[StepOutcome, ...] | None:
         """None: the record has moved meanwhile, so nobody waits for these steps any more."""
-        tasks = [asyncio.create_task(self._run_one(life, step, run)) for step in run.steps]
-        key = model.TRANSACTIONS + life.record.id
+        tasks = [asyncio.create_task(self._run_one(machine, step, run)) for step in run.steps]
+        key = model.TRANSACTIONS + machine.record.id
         watch = self._store.watch(key)
         moving: asyncio.Future[Any] = asyncio.ensure_future(watch.__anext__())
         try:
@@ -154,16 +164,16 @@ class Driver:
             watch.close()
             await cancel_tasks(moving, *tasks)
 
-    async def _run_one(self, life: Life, step: Step, run: Run) -> StepOutcome:
+    async def _run_one(self, machine: TransactionMachine, step: Step, run: Run) -> StepOutcome:
         kind = self._step_kinds.get(step.kind)  # None: a daemon of another version has planned it
         call = StepCall(
-            transaction=life.record.id,
+            transaction=machine.record.id,
             revision=run.revision,
             kind=step.kind,
             # the next leader must name the same step
             arguments=msgspec.json.encode(step.arguments, order="deterministic"),
             undo=run.undo,
-            request_id=life.record.request_id,
+            request_id=machine.record.request_id,
             timeout_s=kind.timeout_s if kind else UNKNOWN_STEP_TIMEOUT_S,
         )
         if run.undo and self._store.get(model.peer_key(step.peer_id)) is None:

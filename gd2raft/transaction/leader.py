@@ -29,7 +29,7 @@ from gd2raft.core.plan import (
     Unavailable,
 )
 from gd2raft.core.transactions.phases import Phase, Transaction
-from gd2raft.core.transactions.transaction import Life
+from gd2raft.core.transactions.transaction import TransactionMachine
 from gd2raft.membership import Membership
 from gd2raft.store.interface import StoreError
 from gd2raft.tasks import cancel_tasks
@@ -54,7 +54,7 @@ log = structlog.get_logger("engine")
 class _Planned(NamedTuple):
     """A transaction that hasn't begun, planned on the state of `revision`."""
 
-    life: Life
+    machine: TransactionMachine
     revision: int
 
 
@@ -167,7 +167,9 @@ class LeaderEngine:
         planned = await self._plan(asked)
         while not isinstance(planned, Done):
             try:
-                async with self._queue.take(queued_for(planned.life.plan), LOCK_WAIT_S, deadline):
+                async with self._queue.take(
+                    queued_for(planned.machine.plan), LOCK_WAIT_S, deadline
+                ):
                     planned = await self._with_locks(asked, planned, deadline)
             except Busy as error:
                 raise locked(self._store, error.name, time.time()) from error
@@ -180,25 +182,25 @@ class LeaderEngine:
 
         When that plan needs others: that plan.
         """
-        call, names, stale = asked.call, set(queued_for(planned.life.plan)), False
+        call, names, stale = asked.call, set(queued_for(planned.machine.plan)), False
         while True:
             if stale or planned.revision != self._store.revision:
                 again = await self._plan(asked)
-                if isinstance(again, Done) or set(queued_for(again.life.plan)) - names:
+                if isinstance(again, Done) or set(queued_for(again.machine.plan)) - names:
                     return again
                 planned = again
-            life, stale = planned.life, True
-            finish = await self._driver.drive(life, life.start())
+            machine, stale = planned.machine, True
+            finish = await self._driver.drive(machine, machine.start())
             if finish.outcome == "lost":
                 return await self._wait_for_other(call)
             if finish.outcome == "stuck":
-                raise stuck(life.record, finish.revision)
+                raise stuck(machine.record, finish.revision)
             if finish.outcome != "conflict":
-                assert life.remembered is not None, f"{finish.outcome} without an answer"
-                return answer_of(life.remembered, finish.revision, call.id)
+                assert machine.remembered is not None, f"{finish.outcome} without an answer"
+                return answer_of(machine.remembered, finish.revision, call.id)
             if (ended := remembered(self._store, call)) is not None:
                 return ended
-            await self._wait_for_locks(life.plan, deadline)
+            await self._wait_for_locks(machine.plan, deadline)
             if time.monotonic() >= deadline:
                 raise Conflict(
                     "the state kept changing while the command was planned",
@@ -216,7 +218,7 @@ class LeaderEngine:
             try:
                 with broken_plans(asked.command, asked.call.request_id):
                     ids = Ids(lambda: str(uuid.uuid4()), time.time())
-                    return _Planned(self._planner.life(asked, ids), seen)
+                    return _Planned(self._planner.machine(asked, ids), seen)
             except Refused:
                 current = await self._is_current(seen)
                 # what is there already, and refused, may be its own effect
@@ -326,7 +328,7 @@ class LeaderEngine:
 
     async def _resume(self, record: Transaction, revision: int) -> Done:
         try:
-            life = Life(
+            machine = TransactionMachine(
                 record,
                 record.decoded_plan(),
                 (),
@@ -334,7 +336,7 @@ class LeaderEngine:
                 owner=record.command,
                 kinds=self._step_kinds,
             )
-            finish = await self._driver.drive(life, life.resume(revision))
+            finish = await self._driver.drive(machine, machine.resume(revision))
         except CommandError as error:
             log.warning(
                 "can't resume an interrupted transaction, trying again",
@@ -349,7 +351,7 @@ class LeaderEngine:
         finally:
             self._driver.driven.discard(record.id)
         log.info("a resumed transaction ended", transaction=record.id, outcome=finish.outcome)
-        return Done(finish.revision, life.plan.result)
+        return Done(finish.revision, machine.plan.result)
 
 
 def queued_for(plan: Plan) -> tuple[str, ...]:

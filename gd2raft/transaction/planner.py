@@ -22,7 +22,7 @@ from gd2raft.core.plan import (
 from gd2raft.core.pool import server_quorum
 from gd2raft.core.transactions import command_events
 from gd2raft.core.transactions.phases import Phase, Transaction, plan_fields
-from gd2raft.core.transactions.transaction import Life
+from gd2raft.core.transactions.transaction import TransactionMachine
 from gd2raft.membership import Membership
 from gd2raft.transaction.messages import CommandCall
 from gd2raft.transaction.plan_checks import check_result, check_steps, check_undoable
@@ -69,7 +69,7 @@ class Planner:
                 f"the request of {command.name} is malformed: {error}", code="bad-request"
             ) from error
 
-    def life(self, asked: Asked, ids: Ids) -> Life:
+    def machine(self, asked: Asked, ids: Ids) -> TransactionMachine:
         """Raises Refused, and whatever a broken plan does."""
         call, command, request = asked
         view = View(
@@ -108,6 +108,6 @@ class Planner:
             about=command_events.about(view.glance, plan, call.command, request),
         )
         owner = f"{call.command} of {call.request_id}"
-        return Life(
+        return TransactionMachine(
             record, plan, view.expectations, self._store, owner=owner, kinds=self._step_kinds
         )

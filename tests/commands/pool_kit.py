@@ -28,7 +28,13 @@ from gd2raft.core.transactions.phases import (
     fence,
     plan_fields,
 )
-from gd2raft.core.transactions.transaction import Finish, Instruction, Life, Propose, Run
+from gd2raft.core.transactions.transaction import (
+    Finish,
+    Instruction,
+    Propose,
+    Run,
+    TransactionMachine,
+)
 from gd2raft.store.watch import History, HistoryWatch
 from gd2volgen.tables import option_table
 
@@ -109,7 +115,7 @@ class Pool:
         ), "a plan is data"
         return plan
 
-    def life(self, name: str, identity: str = "t", /, **fields: Any) -> Life:
+    def life(self, name: str, identity: str = "t", /, **fields: Any) -> TransactionMachine:
         view = self.view()
         plan = commands()[name].plan(view, self.request(name, **fields), self.ids())
         record = Transaction(
@@ -120,20 +126,24 @@ class Pool:
             initiator=self.initiator,
             started=1000.0,
         )
-        return Life(record, plan, view.expectations, self.state, owner=f"{name} of r", kinds=KINDS)
+        return TransactionMachine(
+            record, plan, view.expectations, self.state, owner=f"{name} of r", kinds=KINDS
+        )
 
     def do(self, name: str, world: World | None = None, /, **fields: Any) -> Finish:
         """Run a command to its end."""
         life = self.life(name, f"{name}-{self.state.revision}", **fields)
         return drive(self, life, life.start(), world or World(self.state))
 
-    def resumed(self, identity: str = "t") -> tuple[Life, Instruction] | None:
+    def resumed(self, identity: str = "t") -> tuple[TransactionMachine, Instruction] | None:
         """What the next leader finds of a transaction, and its first instruction."""
         item = self.state.get(model.TRANSACTIONS + identity)
         if item is None:
             return None
         record = model.load("", item.value, Transaction)
-        life = Life(record, record.decoded_plan(), (), self.state, owner="next", kinds=KINDS)
+        life = TransactionMachine(
+            record, record.decoded_plan(), (), self.state, owner="next", kinds=KINDS
+        )
         return life, life.resume(item.modified)
 
     def volume(self, name: str, /, *bricks: str, **fields: Any) -> model.Volume:
@@ -232,7 +242,9 @@ def broken(step: Step) -> StepProblem:
     )
 
 
-def answer(pool: Pool, life: Life, instruction: Propose | Run, world: World) -> Instruction:
+def answer(
+    pool: Pool, life: TransactionMachine, instruction: Propose | Run, world: World
+) -> Instruction:
     """Do what the instruction says, and tell."""
     if isinstance(instruction, Propose):
         result = pool.commit(instruction.commit)
@@ -248,18 +260,20 @@ def answer(pool: Pool, life: Life, instruction: Propose | Run, world: World) -> 
     return life.taken_over()
 
 
-def run_steps(life: Life, run: Run, world: World, steps: Iterable[Step]) -> tuple[StepOutcome, ...]:
+def run_steps(
+    life: TransactionMachine, run: Run, world: World, steps: Iterable[Step]
+) -> tuple[StepOutcome, ...]:
     return tuple(
         world.run(life.record.id, step, undo=run.undo, revision=run.revision) for step in steps
     )
 
 
-def moved_on(pool: Pool, life: Life, run: Run) -> bool:
+def moved_on(pool: Pool, life: TransactionMachine, run: Run) -> bool:
     item = pool.state.get(model.TRANSACTIONS + life.record.id)
     return item is None or item.modified != run.revision
 
 
-def drive(pool: Pool, life: Life, instruction: Instruction, world: World) -> Finish:
+def drive(pool: Pool, life: TransactionMachine, instruction: Instruction, world: World) -> Finish:
     for _ in range(1000):
         if isinstance(instruction, Finish):
             return instruction

@@ -14,7 +14,7 @@ from gd2raft.core import model
 from gd2raft.core.plan import Plan, Refused
 from gd2raft.core.storage import devices
 from gd2raft.core.storage.devices import State
-from gd2raft.core.transactions.transaction import Life, Propose
+from gd2raft.core.transactions.transaction import Propose, TransactionMachine
 
 pytestmark = pytest.mark.fast
 
@@ -166,7 +166,7 @@ def test_a_peer_that_would_give_clients_the_wrong_names_of_bricks_has_to_be_upgr
     assert pool.do("volume-clone", None, volume="v", name="c").outcome == "done"
 
 
-def begun(pool: Pool, life: Life) -> bool:
+def begun(pool: Pool, life: TransactionMachine) -> bool:
     """Whether what was planned then can begin now."""
     first = life.start()
     assert isinstance(first, Propose)

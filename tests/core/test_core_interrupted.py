@@ -31,7 +31,13 @@ from searches import sample_of
 from gd2raft.core import model
 from gd2raft.core.model import VolumeState
 from gd2raft.core.plan import Step
-from gd2raft.core.transactions.transaction import Finish, Instruction, Life, Propose, Run
+from gd2raft.core.transactions.transaction import (
+    Finish,
+    Instruction,
+    Propose,
+    Run,
+    TransactionMachine,
+)
 
 pytestmark = pytest.mark.fast
 
@@ -95,8 +101,10 @@ class Drama:
         self.marks_before = dict(self.world.marks)
         self.before = self.pool.contents()
         self.begin = self.pool.life(self.command, **self.fields)
-        self.drivers: list[tuple[Life, Instruction]] = [(self.begin, self.begin.start())]
-        self.late: list[tuple[Life, Run, Step]] = []
+        self.drivers: list[tuple[TransactionMachine, Instruction]] = [
+            (self.begin, self.begin.start())
+        ]
+        self.late: list[tuple[TransactionMachine, Run, Step]] = []
         self.outcomes: list[str] = []
 
     def fails(self, step: Step, undo: bool) -> Any:
@@ -124,7 +132,7 @@ class Drama:
             else:
                 self.go_on(life, instruction)
 
-    def die(self, life: Life, instruction: Instruction) -> None:
+    def die(self, life: TransactionMachine, instruction: Instruction) -> None:
         """In the middle of what it was about to do: the commit may happen, steps may be on their
         way.
         """
@@ -141,7 +149,7 @@ class Drama:
                 elif how == 2:
                     self.late.append((life, instruction, step))
 
-    def go_on(self, life: Life, instruction: Instruction) -> None:
+    def go_on(self, life: TransactionMachine, instruction: Instruction) -> None:
         assert not isinstance(instruction, Finish)
         if isinstance(instruction, Run):
             outcomes = run_steps(life, instruction, self.world, instruction.steps)

@@ -24,7 +24,7 @@ from gd2raft.core.transactions.phases import (
     fence,
     held_on,
 )
-from gd2raft.core.transactions.transaction import Finish, Life, Propose, Run
+from gd2raft.core.transactions.transaction import Finish, Propose, Run, TransactionMachine
 
 pytestmark = pytest.mark.fast
 
@@ -60,7 +60,7 @@ def plan(before: tuple[Barrier, ...] = (), after: tuple[Barrier, ...] = (), **mo
 
 def life(
     pool: Pool, plan: Plan, expect: tuple[Expect, ...] = (), identity: str = "t", **more: Any
-) -> Life:
+) -> TransactionMachine:
     record = Transaction(
         id=identity,
         command="test",
@@ -70,7 +70,7 @@ def life(
         started=5.0,
         **more,
     )
-    return Life(
+    return TransactionMachine(
         record,
         plan,
         expect,
@@ -88,7 +88,7 @@ class Trace:
         self.world = world
         self.lines = []
 
-    def run(self, life: Life, instruction: Any = None) -> Finish:
+    def run(self, life: TransactionMachine, instruction: Any = None) -> Finish:
         instruction = instruction or life.start()
         while not isinstance(instruction, Finish):
             self.lines.append(self.say(instruction))
@@ -346,7 +346,7 @@ def test_a_failed_undo_keeps_locks_and_claims_and_says_why() -> None:
 def test_a_stuck_one_that_is_resumed_undoes_only_what_is_left_and_tells_the_first_cause() -> None:
     pool, _, _ = trace(plan(before=(barrier(1, 2),)), anyway(on(2, undo=False), on(1, undo=True)))
     record = model.load("", pool.state.get("txn/t").value, Transaction)  # type: ignore[union-attr]
-    again = Life(record, record.decoded_plan(), (), pool.state, owner="next")
+    again = TransactionMachine(record, record.decoded_plan(), (), pool.state, owner="next")
     tracer = Trace(pool, World(pool.state))
     tracer.run(again, again.resume(pool.state.get("txn/t").modified))  # type: ignore[union-attr]
     assert tracer.lines == ["commit undoing", "undo 1", "commit the end", "failed"]
@@ -358,7 +358,7 @@ def test_an_undo_that_is_stuck_stays_stuck_when_it_fails_again() -> None:
     fails = anyway(on(2, undo=False), on(1, undo=True))
     pool, _, _ = trace(plan(before=(barrier(1, 2),)), fails)
     record = model.load("", pool.state.get("txn/t").value, Transaction)  # type: ignore[union-attr]
-    again = Life(record, record.decoded_plan(), (), pool.state, owner="next")
+    again = TransactionMachine(record, record.decoded_plan(), (), pool.state, owner="next")
     tracer = Trace(pool, World(pool.state, fails))
     tracer.run(again, again.resume(pool.state.get("txn/t").modified))  # type: ignore[union-attr]
     assert tracer.lines == ["commit undoing", "undo 1", "commit stuck", "stuck"]
@@ -481,7 +481,7 @@ def test_an_abort_of_a_stuck_one_leaves_the_rest_to_its_peer_and_frees_the_locks
     pool, _, _ = trace(plan(before=(barrier(1, 2),)), fails)
     given_up(pool)
     record = model.load("", pool.state.get("txn/t").value, Transaction)  # type: ignore[union-attr]
-    again = Life(record, record.decoded_plan(), (), pool.state, owner="next")
+    again = TransactionMachine(record, record.decoded_plan(), (), pool.state, owner="next")
     tracer = Trace(pool, World(pool.state, fails))
     tracer.run(again, again.resume(pool.state.get("txn/t").modified))  # type: ignore[union-attr]
     assert tracer.lines == ["undo 1", "commit the end", "failed"]
@@ -498,7 +498,7 @@ def test_an_abort_while_steps_before_run_takes_the_transaction_from_its_leader()
     finish = answer(pool, it, running, world)  # type: ignore[arg-type]
     assert isinstance(finish, Finish) and finish.outcome == "lost"
     record = model.load("", pool.state.get("txn/t").value, Transaction)  # type: ignore[union-attr]
-    again = Life(record, record.decoded_plan(), (), pool.state, owner="next")
+    again = TransactionMachine(record, record.decoded_plan(), (), pool.state, owner="next")
     assert (
         drive(pool, again, again.resume(pool.state.get("txn/t").modified), world).outcome
         == "failed"
@@ -514,7 +514,7 @@ def test_an_abort_after_the_changes_only_ends_the_waiting() -> None:
     answer(pool, it, it.start(), World(pool.state))  # type: ignore[arg-type]
     given_up(pool)
     record = model.load("", pool.state.get("txn/t").value, Transaction)  # type: ignore[union-attr]
-    again = Life(record, record.decoded_plan(), (), pool.state, owner="next")
+    again = TransactionMachine(record, record.decoded_plan(), (), pool.state, owner="next")
     tracer = Trace(pool, World(pool.state))
     tracer.run(again, again.resume(pool.state.get("txn/t").modified))  # type: ignore[union-attr]
     assert tracer.lines == ["commit the end", "done"]

@@ -50,6 +50,11 @@ def test_every_form_of_import_works_in_a_new_process() -> None:
     assert done.stdout == "gd2raft.core.volumes.jobs gd2raft.core.storage.devices\n", done.stderr
 
 
+def test_the_transaction_machine_keeps_its_released_name() -> None:
+    module = importlib.import_module("gd2raft.core.transaction")
+    assert module.Life is module.TransactionMachine
+
+
 def test_a_module_that_never_existed_is_still_not_found() -> None:
     assert not can_import("gd2raft.core.no_such_module")
 

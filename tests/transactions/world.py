@@ -3,7 +3,7 @@ numbers.
 
 A `World` runs a plan to its end. At every commit and every step it asks `choose(options)`; 0 is
 "all goes well". The explorer (test_interrupted.py) tries all choices, one or two at a time. Peers
-and leaders follow the real rules: core.transaction.Life decides, core.phases.fence guards every
+and leaders follow the real rules: TransactionMachine decides, core.phases.fence guards every
 step.
 """
 
@@ -29,7 +29,14 @@ from gd2raft.core.transactions.phases import (
     details_of,
     fence,
 )
-from gd2raft.core.transactions.transaction import Finish, Instruction, Life, Propose, Run, steps_of
+from gd2raft.core.transactions.transaction import (
+    Finish,
+    Instruction,
+    Propose,
+    Run,
+    TransactionMachine,
+    steps_of,
+)
 from gd2raft.steps.registry import steps
 
 KINDS = {name: code.kind for name, code in steps().items()}
@@ -83,7 +90,9 @@ class World:
             record = model.load("", item.value, Transaction)
             try:
                 self.drive(
-                    Life(record, record.decoded_plan(), (), self.state, owner="next", kinds=KINDS),
+                    TransactionMachine(
+                        record, record.decoded_plan(), (), self.state, owner="next", kinds=KINDS
+                    ),
                     lambda life, at=item.modified: life.resume(at),
                 )
             except LeaderDied:
@@ -92,7 +101,7 @@ class World:
             self.arrivals()
         self.peers_return()
 
-    def begin(self) -> Life:
+    def begin(self) -> TransactionMachine:
         record = Transaction(
             id=ID,
             command="c",
@@ -102,7 +111,9 @@ class World:
             started=1.0,
             digest="d",
         )
-        return Life(record, self.plan, self.expect, self.state, owner="o", kinds=KINDS)
+        return TransactionMachine(
+            record, self.plan, self.expect, self.state, owner="o", kinds=KINDS
+        )
 
     def clear(self, record: Transaction) -> None:
         """What an administrator does about a stuck one; then a leader has to go on."""
@@ -124,7 +135,9 @@ class World:
 
     # one leader
 
-    def drive(self, life: Life, first: Callable[[Life], Instruction]) -> Finish:
+    def drive(
+        self, life: TransactionMachine, first: Callable[[TransactionMachine], Instruction]
+    ) -> Finish:
         instruction = first(life)
         while not isinstance(instruction, Finish):
             self.arrivals()
@@ -135,7 +148,7 @@ class World:
             )
         return instruction
 
-    def propose(self, life: Life, commit: Commit) -> Instruction:
+    def propose(self, life: TransactionMachine, commit: Commit) -> Instruction:
         """The leader can die before anybody has it, or when it is committed and the leader doesn't
         know yet.
         """
@@ -160,7 +173,7 @@ class World:
         if result is not None and model.load("", result.value, Remembered).error is None:
             self.committed = True
 
-    def run(self, life: Life, run: Run) -> Instruction:
+    def run(self, life: TransactionMachine, run: Run) -> Instruction:
         names = ["done"]
         for i, step in enumerate(run.steps):
             names += [f"leader dies after {i}", f"fails {i}", f"aborted {i}"]

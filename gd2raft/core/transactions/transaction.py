@@ -95,7 +95,7 @@ class _At(enum.Enum):
     ENDED = "ended"
 
 
-class Life:
+class TransactionMachine:
     """The state machine of one transaction.
 
     Call `start` or `resume`, then answer each instruction with one event until Finish is returned.
@@ -430,6 +430,10 @@ class Life:
             hook=self.plan.hook if error is None else None,
         )
         return Put(model.RESULTS + self.record.id, model.dump(self.remembered))
+
+
+Life = TransactionMachine
+"""The name of this class up to release 0.5.0, which extensions may still import."""
 
 
 def _and(commit: Commit, *, put: tuple[Put, ...] = (), delete: tuple[str, ...] = ()) -> Commit:
