@@ -1,3 +1,3 @@
-"""How peers find, follow and see each other: identity, joining, the feed to learners, liveness, and
-who votes.
+"""Pool membership: peer identity, joining and leaving, replication to learners, liveness tracking
+and the choice of voters.
 """

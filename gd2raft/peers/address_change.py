@@ -1,10 +1,12 @@
-"""A peer that has moved: it says so by itself when it returns, or somebody says it for it, and who
-is asked makes sure of it.
+"""Updates a peer's record when the peer moves to a new address.
 
-What counts is who answers: at the new address the peer itself, proven by the pool's key and its id;
-at the old one not a second process with that id (a copied state folder), which is refused. A peer
-that is still reached by the address it is known by has not moved, whatever it is called on its own
-machine (names, address translation). The record is changed by a command like any other.
+The peer reports the move when it restarts, or an administrator reports it. The peer that receives
+the report verifies it and then changes the record with an ordinary command.
+
+The peer itself must answer at the new address, as proven by the pool key and its id. The change is
+refused if a second process with the same id answers at the old address, which happens when a state
+directory was copied. A peer that is still reachable at its recorded address has not moved, even if
+it sees a different address locally because of name resolution or NAT.
 """
 
 from __future__ import annotations
@@ -39,7 +41,7 @@ from gd2raft.rpc.pool import ConnectionPool
 
 ASK_S = 2.0
 ASKED_S = 15.0
-"""For the peer that is asked: it dials, and runs a command."""
+"""Timeout for reporting a move. The receiving peer has to connect back and run a command."""
 LOOK_EVERY_S = 10.0
 RUN_S = 10.0
 RETRY_S = (0.5, 5.0)
@@ -49,16 +51,16 @@ log = structlog.get_logger("moving")
 
 
 class Answer(NamedTuple):
-    """Who answers at an address. `instance`: of its process."""
+    """The peer that answered at an address. `instance` identifies its process."""
 
     found: FoundPeer
     instance: str
 
 
 class Movers:
-    """The side that is asked, by a peer that has moved or by an administrator.
+    """Verifies and records address changes reported by a moved peer or an administrator.
 
-    `store`: where the pool keeps its state.
+    `store` names the pool's store backend.
     """
 
     def __init__(
@@ -84,9 +86,9 @@ class Movers:
         return methods.Empty()
 
     async def record(self, peer_id: str, instance: str, address: str) -> None:
-        """The process `instance` of a peer says where it listens.
+        """Record the address at which the peer's process `instance` reports that it listens.
 
-        Raises RpcRefusal, CommandError.
+        Raises RpcRefusal or CommandError.
         """
         peer = self._pool.view().peer(peer_id)
         if peer is None:
@@ -94,16 +96,17 @@ class Movers:
         known = await self._reached(peer)
         if known is not None and known.instance == instance:
             if port_of(known.found.client_address) == port_of(peer.client_addresses[0]):
-                return  # it is where it was
+                return  # The peer has not moved.
             address = peer.addresses[0]
         request = await self.placed(peer, PeerEdit(peer=peer_id, address=address), instance)
         log.info("a peer has moved", peer=peer_id, address=address, was=peer.addresses[0])
         await self._pool.run("peer-edit", request, timeout_s=RUN_S)
 
     async def placed(self, peer: model.Peer, request: PeerEdit, instance: str = "") -> PeerEdit:
-        """The request with what the peer says of itself at its new address. Raises CommandError.
+        """Complete the request with the details that the peer reports at its new address.
 
-        `instance`: the process that must answer there, "" for any of that peer.
+        `instance` is the process that must answer there, or "" to accept any process of that peer.
+        Raises CommandError.
         """
         host, port = parse_address(request.address)
         address = join_address(host, port)
@@ -121,9 +124,9 @@ class Movers:
         )
 
     async def check_no_copy(self, peer: model.Peer, address: str, instance: str) -> None:
-        """The process `instance` answers as the peer at `address`.
+        """Check that the process `instance`, which answers at `address`, has no duplicate.
 
-        Raises Conflict when another one does so at the address that the peer is known by.
+        Raises Conflict if a different process answers at the peer's recorded address.
         """
         if address != peer.addresses[0]:
             known = await self._reached(peer)
@@ -133,7 +136,7 @@ class Movers:
                 )
 
     async def _trader(self, peer: model.Peer, address: str) -> FoundPeer | None:
-        """The peer that is known by `address`, if it answers where `peer` was."""
+        """Return the peer recorded at `address`, if it has swapped addresses with `peer`."""
         others = [
             p for p in self._pool.view().peers() if p.id != peer.id and address in p.addresses
         ]
@@ -149,9 +152,9 @@ class Movers:
         return None
 
     async def _reached(self, peer: model.Peer) -> Answer | None:
-        """The peer at the address it is known by; None when it doesn't answer there.
+        """Query the peer at its recorded address. Return None if it does not answer there.
 
-        Raises Conflict when it runs twice.
+        Raises Conflict if two processes use the peer's id.
         """
         try:
             return await self._at(peer.id, peer.addresses[0])
@@ -163,7 +166,7 @@ class Movers:
             return None
 
     async def _at(self, peer_id: str, address: str) -> Answer:
-        """On a connection of its own, with the pool's key: nobody else can answer for the peer."""
+        """Query the peer on a new connection, which the pool key protects against impostors."""
         connection = await self._connections.dial(address, expect_peer_id=peer_id, timeout_s=ASK_S)
         try:
             reply = await connection.call(methods.JOIN_ASK, methods.Empty(), timeout_s=ASK_S)
@@ -175,7 +178,10 @@ class Movers:
 
 
 def unseen(peer: model.Peer, host: str, address: str, force: bool, error: Exception) -> FoundPeer:
-    """What is taken for true of a peer that can't be asked, with force. Raises Conflict, Failed."""
+    """Build the details of an unreachable peer from its record, if `force` is set.
+
+    Raises Conflict or Failed.
+    """
     if isinstance(error, HelloRefused) and error.code in (H_WRONG_PEER, RUNS_TWICE):
         hint = "`gd2 peer list` shows where the peers are" if error.code == H_WRONG_PEER else ""
         raise Conflict(error.message, hint=hint, code=error.code) from error
@@ -198,22 +204,21 @@ def unseen(peer: model.Peer, host: str, address: str, force: bool, error: Except
 
 
 class KnownPool(Protocol):
-    """What the side that moves asks about its pool."""
+    """The information about the pool that `Mover` needs."""
 
     def own_record(self) -> model.Peer | None:
-        """None while this peer has none."""
+        """Return this peer's record, or None if it has none yet."""
 
     def others(self) -> list[model.Peer]:
-        """Whom to ask, the best first."""
+        """Return the peers to report a move to, in order of preference."""
 
 
 class Mover:
-    """The side that moves: looks now and then whether this peer is known by an address that it has,
-    and asks others to change it if not.
+    """Periodically checks this peer's recorded address and has it corrected when it is wrong.
 
-    `alone` records it without asking, for a pool of one; `runs_twice` is told when a second process
-    with this peer's id is the reason not to; `changed`: it is elsewhere than a moment ago. `host` may
-    be empty: every address of this machine.
+    `alone` records the new address directly in a single-peer pool. `runs_twice` is called when the
+    change is refused because a second process uses this peer's id. `changed` is called when the
+    detected address changes. An empty `host` means all addresses of this machine.
     """
 
     def __init__(
@@ -238,13 +243,14 @@ class Mover:
         self._port = port
         self._client_port = client_port
         self._chance = chance
-        self._at = ""  # where it listens, when it is known by another address
+        self._at = ""  # The actual listening address, if it differs from the recorded one.
         self._recorded = asyncio.Event()
         self._looking: asyncio.Task[str] | None = None
 
     def misplaced(self) -> bool:
-        """Whether the pool knows another peer by the address at which this one is: clients would
-        take its bricks for that peer's.
+        """Return whether this peer's current address is recorded for a different peer.
+
+        Clients would then mistake this peer's bricks for those of the other peer.
         """
         own = self._pool.own_record()
         if not self._at or own is None or own.addresses[0] == self._at:
@@ -265,19 +271,21 @@ class Mover:
             pause_s = RETRY_S[0] if settled else pause_s
 
     def wake(self) -> None:
-        """The pool's record of this peer may have changed."""
+        """Check again, because this peer's record may have changed."""
         self._recorded.set()
 
     def _is_as_configured(self) -> bool:
-        """Only another record can change then what is right: there is no name to look up that might
-        mean something else tomorrow.
+        """Return whether the record matches the configuration exactly.
+
+        In that case no DNS lookup is involved, so only a change to the record can make it wrong.
         """
         own = self._pool.own_record()
         return own is not None and is_as_configured(own, self._host, self._port, self._client_port)
 
     async def where(self) -> str:
-        """HOST:PORT at which this peer listens, when the pool knows it by another address; "" when
-        by this one, or it can't be told.
+        """Return the HOST:PORT at which this peer listens, if it differs from the record.
+
+        Return "" if the record is correct or the address cannot be determined.
         """
         own, was = self._pool.own_record(), self._at
         if own is None or self._is_as_configured():
@@ -289,7 +297,7 @@ class Mover:
                     address_now, own, self._host, self._port, self._client_port, towards
                 )
             )
-            # bricks start after the first look: they must not wait for a silent DNS
+            # Bricks start after the first check, so do not wait for an unresponsive DNS server.
             await asyncio.wait([self._looking], timeout=LOOKUP_S)
             if self._looking.done():
                 self._at, self._looking = self._looking.result(), None
@@ -298,7 +306,7 @@ class Mover:
         return self._at
 
     async def _look(self) -> bool:
-        """Whether the pool knows this peer by the right address, as far as can be told."""
+        """Report a move if necessary. Return whether the record now appears to be correct."""
         address = await self.where()
         if not address:
             return True
@@ -322,7 +330,7 @@ class Mover:
     async def _tried(self, work: Awaitable[object], address: str) -> bool:
         try:
             await work
-        except Exception as error:  # whatever it is, it is tried again
+        except Exception as error:  # Every kind of failure is retried.
             log.info(
                 "this peer's new address is not recorded in the pool yet",
                 address=address,
@@ -335,17 +343,18 @@ class Mover:
 
 
 def is_as_configured(known: model.Peer, host: str, port: int, client_port: int) -> bool:
-    """Whether the record is right word for word, so that nothing has to be looked up."""
+    """Return whether the record matches the configuration exactly, without a DNS lookup."""
     return known.addresses[0] == join_address(host, port) and known.client_addresses[0].endswith(
         f":{client_port}"
     )
 
 
 def address_now(known: model.Peer, host: str, port: int, client_port: int, towards: str) -> str:
-    """HOST:PORT at which this peer listens; "" when the pool's record of it is right, or it can't
-    be told. Looks names up.
+    """Return the HOST:PORT at which this peer listens, if it differs from the record.
 
-    `host`: that it listens on, empty for all; `towards`: HOST:PORT of another peer, "" for none.
+    Return "" if the record is correct or the address cannot be determined. This function blocks on
+    DNS lookups. `host` is the listening host, or empty for all addresses. `towards` is the
+    HOST:PORT of another peer, or "" if there is none.
     """
     recorded, recorded_port = split_address(known.addresses[0])
     same_ports = (recorded_port, port_of(known.client_addresses[0])) == (port, client_port)
@@ -366,7 +375,7 @@ def lookup(host: str) -> set[str]:
 
 
 def is_local(ip: str) -> bool:
-    """Whether an address is one of this machine."""
+    """Return whether the IP address belongs to this machine."""
     with socket.socket(
         socket.AF_INET6 if ":" in ip else socket.AF_INET, socket.SOCK_STREAM
     ) as sock:
@@ -378,7 +387,10 @@ def is_local(ip: str) -> bool:
 
 
 def local_addresses_towards(addresses: Iterable[str]) -> list[str]:
-    """Of those HOST:PORT to which there is a route. Names are passed over, so it never waits."""
+    """Return the local source addresses for those HOST:PORT addresses that have a route.
+
+    Host names are skipped, so this function never blocks on DNS.
+    """
     found = []
     for address in addresses:
         if ip_address(model.host_of(address)) is not None:
@@ -388,7 +400,7 @@ def local_addresses_towards(addresses: Iterable[str]) -> list[str]:
 
 
 def local_address_towards(address: str) -> str:
-    """The address of this machine that packets to `address` (HOST:PORT) come from."""
+    """Return the local source address of packets sent to `address` (HOST:PORT)."""
     host, port = split_address(address)
     info = socket.getaddrinfo(host, port, type=socket.SOCK_DGRAM)[0]
     with socket.socket(info[0], socket.SOCK_DGRAM) as sock:

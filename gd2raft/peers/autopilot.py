@@ -1,4 +1,7 @@
-"""The leader's autopilot: one change of the voters at a time, towards what core.membership wants."""
+"""The autopilot, which runs on the leader and adds or removes one voter at a time.
+
+`next_voter_change` in the core decides which change to make.
+"""
 
 from __future__ import annotations
 
@@ -12,19 +15,19 @@ from gd2raft.store.interface import StoreError
 from gd2raft.tasks import Worker, wait_event
 
 EVERY_S = 1.0
-"""While this peer leads others: who comes and goes is seen by looking.
+"""Polling interval while this peer leads a pool with other peers.
 
-One that doesn't lead, or leads nobody, is woken when that changes.
+A peer that is not the leader, or is alone, does not poll. It is woken when that changes.
 """
 CHANGE_TIMEOUT_S = 10.0
 LAG_MAX = 250
-"""Entries that a learner may lack to count as caught up."""
+"""Number of log entries by which a learner may lag and still be considered caught up."""
 
 log = structlog.get_logger("autopilot")
 
 
 class Voting(Protocol):
-    """What the autopilot can do to the store."""
+    """The store operations that the autopilot uses."""
 
     async def add_voter(self, peer_id: str, *, timeout_s: float) -> None: ...
 
@@ -32,7 +35,7 @@ class Voting(Protocol):
 
 
 class Lead(Protocol):
-    """What the autopilot asks about the pool."""
+    """The information about the pool that the autopilot needs."""
 
     peer_id: str
 
@@ -57,7 +60,7 @@ class Autopilot(Worker):
         self._busy = asyncio.Lock()
         self._leaving: set[str] = set()
         self._wake = asyncio.Event()
-        # who was online when nothing was left to change, not even by waiting
+        # The online peers at the last check that found no change due, either then or later.
         self._settled: frozenset[str] | None = None
 
     def wake(self) -> None:
@@ -91,7 +94,7 @@ class Autopilot(Worker):
     async def _step(self) -> None:
         online = self._lead.online()
         if online is self._settled:
-            return  # a look at each of a thousand peers, every second
+            return  # Avoid examining every peer of a large pool each second.
         candidates = [c for c in self._lead.candidates_for_vote() if c.id not in self._leaving]
         wished = self._lead.wished()
         change = next_voter_change(
@@ -102,7 +105,7 @@ class Autopilot(Worker):
             dead_s=wished.replace_after_s,
         )
         if change is None:
-            voters = self._lead.voters()  # a learner that is away changes nothing by staying away
+            voters = self._lead.voters()  # A learner that stays offline causes no change.
             if all(
                 c.seen_s >= STABLE_S or (c.gone_s > 0 and c.id not in voters) for c in candidates
             ):
@@ -113,12 +116,12 @@ class Autopilot(Worker):
                 return
             log.info("adding a raft voter", peer=change.peer_id, why=change.why)
             await self._voting.add_voter(change.peer_id, timeout_s=CHANGE_TIMEOUT_S)
-        elif not self._leaving:  # a detach shall not wait for it; `stays` wakes this again
+        elif not self._leaving:  # Do not delay a detach. `stays` wakes the autopilot afterwards.
             log.info("removing a raft voter", peer=change.peer_id, why=change.why)
             await self._voting.remove_voter(change.peer_id, timeout_s=CHANGE_TIMEOUT_S)
 
     async def retire(self, peer_id: str) -> None:
-        """See to it that a peer that is about to leave doesn't vote (it isn't the leader).
+        """Remove the vote of a peer that is about to leave. The peer must not be the leader.
 
         Raises StoreError.
         """
@@ -132,13 +135,14 @@ class Autopilot(Worker):
             raise
 
     def stays(self, peer_id: str) -> None:
-        """It didn't leave after all."""
+        """Make a retired peer eligible to vote again."""
         self._leaving.discard(peer_id)
         self.wake()
 
     async def successor(self) -> str:
-        """A voter (other than this peer) that can take the lead: one that votes, or a learner made
-        a voter. "" when there is none.
+        """Return another voter that can take over as leader, or "" if there is none.
+
+        A learner is promoted if no other voter is online.
         """
         async with self._busy:
             living = {c.id for c in self._lead.candidates_for_vote() if c.gone_s <= 0} - {

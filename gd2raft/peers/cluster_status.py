@@ -1,6 +1,4 @@
-"""The state of the cluster as one peer knows it: body of GET /v1/cluster/status, also without a
-quorum. Only reads.
-"""
+"""Builds the body of GET /v1/cluster/status from this peer's local state."""
 
 from __future__ import annotations
 
@@ -18,7 +16,7 @@ from gd2raft.peers.member import Member
 
 
 def cluster_status(member: Member) -> dict[str, Any]:
-    """Body of GET /v1/cluster/status: what this peer knows, also without a quorum."""
+    """Return the cluster status as this peer knows it. This also works without a quorum."""
     status = member.store.status()
     online = member.online()
     view = member.view()

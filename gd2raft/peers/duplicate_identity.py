@@ -1,9 +1,9 @@
-"""One identity, two processes: a state folder that was copied and runs beside the original. It must
-not know of sockets.
+"""Detects two processes that use one peer id, as happens when a state directory is copied.
 
-Each daemon process draws an instance name when it starts and says it in its hello. While a
-connection of one instance of a peer is open, another instance is refused: after a restart the old
-connections are gone (at once when a process ends, within dead_after_s when a machine does).
+Each daemon picks a random instance name at startup and sends it in its hello. While one instance of
+a peer has an open connection, any other instance is refused. A restart is not affected, because the
+old connections close immediately when a process exits, and within dead_after_s when a machine
+fails. This module must not depend on sockets.
 """
 
 from __future__ import annotations
@@ -14,19 +14,24 @@ from gd2raft.rpc.hello import HelloInfo, Refusal
 
 RUNS_TWICE = "runs-twice"
 PATIENCE_S = 20.0
-"""Longer than a connection of a dead machine stays open: who is refused for so long has a living
-duplicate.
+"""A daemon that is refused for this long has a live duplicate.
+
+The value exceeds the time for which the connection of a failed machine stays open.
 """
 PAUSE_S_MAX = 10.0
 MUTE_S = 3.0
-"""So long after a refusal this peer has no voice.
+"""Time after a refusal during which this peer takes no part in Raft.
 
-Voters are dialled at least once a second meanwhile, so a duplicate is refused again before it ends.
+Voters are dialled at least once a second, so a duplicate is refused again before it expires.
 """
 
 
 class DuplicateIdentity:
-    """`known`: (hello, where from) of the open connections of a peer; `own`: this daemon's hello."""
+    """Refuses duplicates of other peers and tracks refusals of this daemon.
+
+    `own` returns this daemon's hello. `known` returns the hello and the remote address of each open
+    connection of a peer.
+    """
 
     def __init__(
         self, own: Callable[[], HelloInfo], known: Callable[[str], Iterable[tuple[HelloInfo, str]]]
@@ -36,7 +41,7 @@ class DuplicateIdentity:
         self._refused_since = self._refused_at = float("-inf")
 
     def verdict(self, hello: HelloInfo) -> Refusal | None:
-        """Whether a peer may talk to us."""
+        """Return a refusal if another instance of the peer is connected, otherwise None."""
         others = ((self._own(), "here"), *self._known(hello.peer_id))
         for other, where in others:
             if (
@@ -49,8 +54,9 @@ class DuplicateIdentity:
         return None
 
     def refused(self, now: float) -> bool:
-        """This daemon was refused as a duplicate: whether that has gone on for too long for an old
-        connection to be the reason.
+        """Record that this daemon was refused as a duplicate.
+
+        Return whether the refusals have lasted too long to be explained by a stale connection.
         """
         if now - self._refused_at > PAUSE_S_MAX:
             self._refused_since = now
@@ -58,13 +64,14 @@ class DuplicateIdentity:
         return now - self._refused_since >= PATIENCE_S
 
     def muted(self, now: float) -> bool:
-        """Whether this daemon must not vote, lead or acknowledge: two processes with one vote would
-        be counted twice.
+        """Return whether this daemon must not vote, lead or acknowledge entries.
+
+        Two processes that share one vote would be counted twice.
         """
         return now - self._refused_at <= MUTE_S
 
     def suspected(self, now: float) -> bool:
-        """Refused a moment ago; by an old connection of this peer's, or because of a duplicate."""
+        """Return whether this daemon was refused recently, for a stale connection or a duplicate."""
         return now - self._refused_at <= PAUSE_S_MAX
 
 

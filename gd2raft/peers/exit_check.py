@@ -1,8 +1,8 @@
-"""Tells a daemon that has exited from one that has only closed a connection.
+"""Distinguishes a daemon that has exited from one that has only closed a connection.
 
-A lease takes seconds to run out. But when a daemon is killed or stopped, its kernel closes its
-connections and refuses new ones, so one TCP connect settles it. Any other outcome (accepted, no
-answer, no route) proves nothing and is left to the lease.
+A lease takes seconds to expire. When a daemon is killed or stopped, however, its kernel closes its
+connections and refuses new ones, so a refused TCP connection proves that it has exited. Any other
+outcome (accepted, no answer, no route) proves nothing, and the lease decides.
 """
 
 from __future__ import annotations
@@ -14,13 +14,16 @@ from gd2raft.core.addresses import host_of, port_of
 from gd2raft.tasks import cancel_tasks
 
 PAUSES_S = (0.05, 0.3)
-"""Before each attempt: a daemon that stops closes its port after its connections."""
+"""Delay before each attempt. A stopping daemon closes its port only after its connections."""
 CONNECT_S = 0.5
 AT_ONCE_MAX = 64
 
 
 class ExitCheck:
-    """`address_of`: HOST:PORT of a peer, "" when there is no need to try it (any more)."""
+    """Calls `exited` for a suspected peer whose port refuses connections.
+
+    `address_of` returns the peer's HOST:PORT, or "" if the peer no longer needs to be checked.
+    """
 
     def __init__(self, address_of: Callable[[str], str], exited: Callable[[str], None]) -> None:
         self._address_of = address_of

@@ -1,6 +1,6 @@
-"""This peer as an upstream: who may follow it, and what it means when a follower goes.
+"""This peer's role as an upstream: admits followers and handles their departure.
 
-What they are sent is replication/feed.py's.
+replication/feed.py decides what is sent to them.
 """
 
 from __future__ import annotations
@@ -37,13 +37,13 @@ class Member(Membership, Protocol):
 
 
 class Followers:
-    """`went`: is told when a daemon was found to have exited."""
+    """Handles the requests of followers. `went` is called when a daemon is found to have exited."""
 
     def __init__(self, member: Member, went: Callable[[], None]) -> None:
         self._member = member
         self._feed = member.feed
         self._went = went
-        self._fed: Versioned | None = None  # the peers' guard when followers were last checked
+        self._fed: Versioned | None = None  # The peers guard at the last check of the followers.
         self._fan_out = FanOut(member.feed, member)
         self.exit_check = ExitCheck(self._address_unless_following, self._exited)
 
@@ -75,7 +75,8 @@ class Followers:
 
     def on_lease(self, connection: Connection, lease: methods.Lease) -> None:
         self._feed.lease(connection, lease)
-        # the leader must hear who came before their old lease ends, and who went for its event
+        # The leader must learn of arrivals before their old leases expire, and of departures so
+        # that it can record an event.
         if lease.came or lease.below or lease.went:
             self._member.follower.came()
 
@@ -85,7 +86,10 @@ class Followers:
         self._feed.unsubscribe(connection)
 
     def leave_out_gone(self) -> None:
-        """Before entries are sent on: who is removed by one of them must not get what follows it."""
+        """Drop followers that were removed from the pool.
+
+        This runs before entries are forwarded, so that a removed peer receives no later entries.
+        """
         store = self._member.store
         if (guard := store.get(PEERS_GUARD)) is not self._fed:
             self._fed = guard

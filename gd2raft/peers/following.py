@@ -1,6 +1,6 @@
-"""This peer as a follower: whom it follows, and where what it hears from there goes.
+"""This peer's role as a follower: chooses an upstream and applies what the upstream sends.
 
-The Guide and the Sink of replication/follower.py, which holds the connection.
+This implements the Guide and Sink interfaces of replication/follower.py, which owns the connection.
 """
 
 from __future__ import annotations
@@ -28,9 +28,12 @@ from gd2raft.store.state_watch import StateWatch
 from gd2raft.tasks import loop_time
 
 ELECTION_S = 1.0
-"""So long a voter without a leader dials nobody: the handshakes would delay the election."""
+"""Time for which a voter without a leader dials no peer. Handshakes would delay the election."""
 ASKED_MAX = 8
-"""Then it asks the voters and so many others a round who leads, and whether it was detached."""
+"""Number of non-voters that a voter without a leader queries in each round, besides the voters.
+
+It asks them who the leader is and whether it has been detached.
+"""
 
 
 class Member(Membership, Protocol):
@@ -47,7 +50,7 @@ class Member(Membership, Protocol):
 
 
 class Following:
-    """`detached(why)`: the pool says that this peer is no member."""
+    """Guides the follower. `detached(why)` is called when the pool reports this peer as removed."""
 
     def __init__(
         self,
@@ -70,7 +73,7 @@ class Following:
         self.heard_again = member.online_peers.hear_again
         self.follower = Follower(self, self, self._dial, self._fetch_snapshot, chance=self._chance)
 
-    # whom
+    # Choosing an upstream
 
     def candidates(self) -> list[Upstream]:
         member = self._member
@@ -82,7 +85,7 @@ class Following:
         return found + [Upstream("", address) for address in seeds]
 
     def _of_voter(self) -> list[str] | None:
-        """None: nobody, for the moment."""
+        """Return a voter's upstream candidates, or None if it should follow no peer for now."""
         status, me = self._store.status(), self._member.peer_id
         if status.leader:
             self._leaderless_since = None
@@ -93,19 +96,19 @@ class Following:
         voters = sorted({*status.voters} - {me})
         rest = sorted(self._member.members() - {me, *voters})
         if len(rest) > ASKED_MAX:
-            rest[1:] = self._chance.sample(rest[1:], ASKED_MAX - 1)  # the first choice stays
+            rest[1:] = self._chance.sample(rest[1:], ASKED_MAX - 1)  # Keep the first choice.
         return voters + rest
 
     def _of_learner(self) -> list[str]:
         me, members = self._member.peer_id, self._member.members()
         voters = self._member.known_voters()
         chosen = [p for p in upstreams(me, voters, members) if p != me] or sorted(members - {me})
-        # Its log stands still while it is made a voter; if the leader leaves just then, the log
-        # may name only voters that are gone.
+        # A learner's log does not advance while it is being promoted. If the leader leaves at that
+        # moment, the log may name only voters that have left.
         return chosen + [p for p in self._online.told_voters if p not in (me, *chosen, *voters)]
 
     def others(self) -> list[model.Peer]:
-        """The other peers of the pool, those first that this one would follow."""
+        """Return the other peers of the pool, with this peer's upstream candidates first."""
         first = [upstream.peer_id for upstream in self.candidates()]
         ranked = sorted(
             self._member.members() - {self._member.peer_id},
@@ -125,7 +128,7 @@ class Following:
             self._member.standing.name_seed(connection)
         return connection
 
-    # what it tells
+    # Information sent to the upstream
 
     def member_since(self) -> int:
         return self._member.identity.joined_index
@@ -137,7 +140,7 @@ class Following:
     def below(self) -> frozenset[str]:
         return self._online.liveness.below(loop_time())
 
-    # what it hears
+    # Information received from the upstream
 
     def take_entries(self, entries: Sequence[Entry]) -> bool:
         self._watch.hold()

@@ -1,10 +1,12 @@
-"""What the leader has to say about other peers to the administrator (`gd2 health`), beyond that
-they are online or not.
+"""Produces the leader's notices about other peers for `gd2 health`.
 
-It looks who answers at the address of a peer that is not online: a machine that was installed
-anew runs a healthy pool of one there, and waits to be given its place; a peer that lost its key shows
-another. And it keeps what the log told of a peer that had lost what it had acknowledged, until that
-peer's daemon is started again. Soft state of this leadership. It must not know how a peer is replaced.
+The leader checks what answers at the address of each offline peer. A reinstalled machine runs a
+healthy single-peer pool there until it replaces the old peer, and a peer that lost its key presents
+a different one. The leader also reports a peer that lost acknowledged log entries, until that
+peer's daemon is restarted.
+
+The notices are soft state and are discarded when leadership changes. This module must not depend on
+how a peer is replaced.
 """
 
 from __future__ import annotations
@@ -28,7 +30,7 @@ from gd2raft.rpc.hello import H_WRONG_KEY
 EVERY_S = 5.0
 ASK_S = 2.0
 ASKED_MAX = 32
-"""At once, of peers that are not online: the others are asked the next time."""
+"""Maximum number of offline peers queried in one round. The rest are queried in later rounds."""
 PEER_STRANGER = "PEER_STRANGER"
 """The health code for a daemon of another pool that answers at an offline peer's address."""
 LOG_LOST = "LOG_LOST"
@@ -39,9 +41,9 @@ log = structlog.get_logger("health")
 
 
 class LostLog(NamedTuple):
-    """A voter had entries up to `has` only, though it had acknowledged those up to `had`.
+    """A voter acknowledged entries up to index `had` but later held them only up to `has`.
 
-    `instance`: its process then.
+    `instance` identifies the voter's process at that time.
     """
 
     had: int
@@ -53,12 +55,15 @@ class Member(Membership, Protocol):
     def members(self) -> frozenset[str]: ...
 
     def missing(self) -> Mapping[str, str]:
-        """Address by id of the members that are offline, empty unless this peer leads."""
+        """Map the ids of offline members to their addresses. Empty unless this peer leads."""
 
 
 class HealthNotices:
-    """`ask` asks an address who is there, with which key; `ours`: whether a pool id is that of this
-    pool, or one that it has gone on from; `instance_of`: the process of a voter that was heard last.
+    """Collects the leader's notices about other peers.
+
+    `ask` queries an address for its identity and key. `ours` returns whether a pool id belongs to
+    this pool or to one that it was recovered from. `instance_of` returns the process of a voter
+    that was heard from last.
     """
 
     def __init__(
@@ -78,7 +83,7 @@ class HealthNotices:
         self._wake = asyncio.Event()
 
     async def run(self) -> None:
-        """Look now and then, while there is somebody to look for."""
+        """Check offline peers periodically while this peer leads a pool with other members."""
         while True:
             if self._member.leads() and len(self._member.members()) > 1:
                 await self.look()
@@ -88,13 +93,13 @@ class HealthNotices:
                 await self._wake.wait()
 
     def wake(self) -> None:
-        """Who leads, or who is in the pool, may have changed."""
+        """Check again, because the leader or the membership may have changed."""
         self._wake.set()
 
     async def look(self) -> None:
-        """Once.
+        """Check the addresses of offline peers once.
 
-        Who is found is told in the log, until somebody else is found there or the peer is back.
+        A finding is logged once, and again only if it changes or the peer was online in between.
         """
         missing = self._member.missing()
         for peer_id in self._other_services.keys() - missing.keys():
@@ -112,11 +117,11 @@ class HealthNotices:
         )
 
     def lost_log(self, peer_id: str, had: int, has: int) -> None:
-        """The log has proof of it."""
+        """Record that the Raft log proves that the peer lost acknowledged entries."""
         self._lost[peer_id] = LostLog(had, has, self._instance_of(peer_id))
 
     def forget(self) -> None:
-        """This peer leads no more, or anew."""
+        """Discard all notices, because this peer has lost or gained leadership."""
         self._other_services.clear()
         self._lost.clear()
         self._wake.set()
@@ -157,7 +162,10 @@ class HealthNotices:
         self._other_services[peer_id] = told
 
     async def _found_at(self, peer: model.Peer, address: str) -> str:
-        """Who is there in the peer's place, and the way out; "" for the peer itself, or nobody."""
+        """Describe what answers in place of the peer, and how to fix it.
+
+        Return "" if the peer itself answers or nothing does.
+        """
         try:
             reply, key = await self._ask(*parse_address(address), ASK_S)
         except HelloRefused as error:
@@ -182,7 +190,7 @@ OTHER_SECRET = "a daemon of another pool, with another join secret: was its disk
 
 
 def foreign_service(reply: methods.AskReply) -> str:
-    """What a daemon of another pool is to an administrator who misses one of this."""
+    """Describe a daemon of another pool that answers in place of a member."""
     who = f"(peer {reply.peer_id}, pool {reply.pool_id})"
     if reply.refusal:
         return f"a daemon of another pool {who}, which can't join as it is: {reply.refusal}"

@@ -1,9 +1,8 @@
-"""Who this peer is and which pool it belongs to: one small file, replaced as a whole, is the only
-switch between pools.
+"""Stores this peer's identity and the pool that it belongs to.
 
-`peer.json` (mode 0600) holds the identity, `auth` the secret of REST. The log of a pool lives in
-raft/POOL-ID, so that a crash in the middle of joining or leaving leaves one pool or the other,
-never a mixture.
+`peer.json` (mode 0600) holds the identity, and `auth` holds the REST secret. A peer changes pools
+only by replacing `peer.json` atomically. Each pool's log is in raft/POOL-ID, so a crash while
+joining or leaving leaves the peer in one pool or the other, never in a mixture of both.
 """
 
 from __future__ import annotations
@@ -33,39 +32,42 @@ log = structlog.get_logger("identity")
 
 
 class IdentityError(Exception):
-    """The identity can't be read or written: names the file and the way out."""
+    """The identity cannot be read or written. The message names the file and the remedy."""
 
 
 class Former(msgspec.Struct, frozen=True, kw_only=True):
-    """A pool from which this peer's one went on (a recovery): its peers are told so with its key."""
+    """A pool that this pool was recovered from. Its key is used to notify its remaining peers."""
 
     pool_id: str
     pool_key: str  # hex
 
 
 class Identity(msgspec.Struct, frozen=True, kw_only=True):
-    """`role`: founder (made this pool), invited (asked to join, hasn't seen itself in it yet),
-    member.
+    """The contents of `peer.json`.
+
+    `role` is "founder" (created this pool), "invited" (asked to join, but has not yet seen its own
+    record) or "member".
     """
 
     peer_id: str
     pool_id: str
     pool_key: str  # hex
     role: str
-    seeds: tuple[str, ...] = ()  # HOST:PORT of members, to begin with
-    address: str = ""  # by which the pool knows this peer
-    # of the log entry after which this peer has seen itself in the pool; 0: not yet
+    seeds: tuple[str, ...] = ()  # HOST:PORT of the members to contact first.
+    address: str = ""  # This peer's address as recorded in the pool.
+    # The log index at which this peer first saw its own record, or 0 if it has not yet.
     joined_index: int = 0
-    former: tuple[Former, ...] | msgspec.UnsetType = msgspec.UNSET  # not written when there is none
-    # digests of the public keys of members, to begin with
+    # Omitted from the file if empty.
+    former: tuple[Former, ...] | msgspec.UnsetType = msgspec.UNSET
+    # Public key digests of the members to contact first.
     seed_keys: tuple[str, ...] | msgspec.UnsetType = msgspec.UNSET
-    checksum: str = ""  # of the other fields
+    checksum: str = ""  # Checksum of the other fields.
 
     def key(self) -> bytes:
         return bytes.fromhex(self.pool_key)
 
     def is_ours(self, pool_id: str) -> bool:
-        """Whether it is this pool, or one from which this one went on."""
+        """Return whether `pool_id` is this pool or one that this pool was recovered from."""
         former = () if self.former is msgspec.UNSET else self.former
         return pool_id == self.pool_id or any(pool.pool_id == pool_id for pool in former)
 
@@ -80,7 +82,7 @@ def new_identity() -> Identity:
 
 
 def load(folder: Path) -> Identity | None:
-    """The identity in `folder`, None when there is none yet. Raises IdentityError."""
+    """Return the identity stored in `folder`, or None if there is none. Raises IdentityError."""
     path = folder / FILE
     try:
         data = path.read_bytes()
@@ -112,14 +114,14 @@ def _checksum(identity: Identity) -> str:
 
 
 def save(folder: Path, identity: Identity) -> Identity:
-    """Write it durably. Raises IdentityError."""
+    """Write the identity durably and return it with its checksum. Raises IdentityError."""
     sealed = msgspec.structs.replace(identity, checksum=_checksum(identity))
     _write_line(folder / FILE, msgspec.json.format(msgspec.json.encode(sealed), indent=1))
     return sealed
 
 
 def load_secret(folder: Path, *, first_start: bool) -> str:
-    """The secret of REST, made at first start. Raises IdentityError."""
+    """Return the REST secret, creating it on the first start. Raises IdentityError."""
     path = folder / AUTH
     try:
         text = path.read_text(errors="replace").strip()
@@ -142,7 +144,7 @@ def load_secret(folder: Path, *, first_start: bool) -> str:
 
 
 def warn_if_open(paths: Iterable[Path]) -> None:
-    """Say which of these files with secrets every user of the machine can get at."""
+    """Log a warning for each secret file that every local user can read or write."""
     for path in paths:
         with contextlib.suppress(OSError):
             mode = stat.S_IMODE(path.stat().st_mode)

@@ -1,5 +1,7 @@
-"""Commands as the leader runs them: those by which a peer leaves take its vote first, which the
-transaction can't do by itself.
+"""Runs commands on the leader.
+
+Before a command that removes a peer, this module takes away the peer's vote, which a transaction
+cannot do.
 """
 
 from __future__ import annotations
@@ -24,7 +26,7 @@ from gd2raft.transaction.messages import CommandCall, Done, NotLeader
 
 
 class LeaderCommands:
-    """`liveness`: which peers the leader takes for online."""
+    """Wraps the transaction engine. `liveness` tracks which peers the leader considers online."""
 
     def __init__(
         self,
@@ -43,7 +45,7 @@ class LeaderCommands:
         self._liveness = liveness
 
     async def run(self, call: CommandCall) -> Done:
-        """Raises CommandError."""
+        """Run the command and return its result. Raises CommandError."""
         if call.command == "peer-remove":
             return await self._remove(call)
         if call.command == "peer-replace":
@@ -55,9 +57,9 @@ class LeaderCommands:
         view = self._view(call)
         peer = view.find_peer(request.peer)
         if peer is None:
-            return await self._engine.run(call)  # says so, or knows how it ended
+            return await self._engine.run(call)  # Refuses, or returns the earlier result.
         if not request.force and peer.id in view.online and not await self._answers(peer):
-            view.online -= {peer.id}  # its lease runs on for some seconds
+            view.online -= {peer.id}  # Its lease remains valid for a few seconds.
         check_removable(view, peer, request.force)
         if peer.id == self._membership.peer_id:
             await self._hand_over()
@@ -65,14 +67,14 @@ class LeaderCommands:
         return await self._without_vote(peer, call)
 
     async def _replace(self, call: CommandCall) -> Done:
-        """A lost peer loses its vote before another one takes its place."""
+        """Remove a lost peer's vote, then run the command that replaces the peer."""
         view = self._view(call)
         peer = view.find_peer(msgspec.json.decode(call.request, type=PeerReplace).peer)
         if peer is None:
             return await self._engine.run(call)
         if peer.id in view.online and not await self._answers(peer):
-            # The lease of one that has just died runs on for some seconds. It has a moment left to
-            # show that it is there, as when its connection breaks.
+            # The lease of a peer that has just died remains valid for a few seconds. Give the peer
+            # the same short grace period as after a broken connection.
             self._liveness.lost(peer.id, loop_time())
             await asyncio.sleep(LOST_GRACE_S)
             view.online = self._membership.online()
@@ -104,9 +106,10 @@ class LeaderCommands:
             self._autopilot.stays(peer.id)
 
     async def _keep_quorum_without(self, peer: model.Peer) -> None:
-        """Where the majority hangs on this peer, a voter that is down loses its vote first.
+        """Remove an offline voter first if the quorum depends on the departing peer.
 
-        Else the voters that remain could decide nothing, not even that. Raises StoreError.
+        Otherwise the remaining voters could commit nothing, not even that removal. Raises
+        StoreError.
         """
         voters = self._store.status().voters
         if peer.id not in voters:

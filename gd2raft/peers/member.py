@@ -1,8 +1,8 @@
-"""This peer as a member of one pool: its store, and the parts that are told when the state or its
-role changes.
+"""This peer as a member of one pool: its store and the components that react to state and role
+changes.
 
-Made anew when the peer joins another pool or is detached; the daemon around it (sockets, processes)
-stays.
+A new Member is created when the peer joins another pool or is detached. The rest of the daemon,
+including its sockets and processes, keeps running.
 """
 
 from __future__ import annotations
@@ -66,9 +66,9 @@ log = structlog.get_logger("member")
 
 @dataclass(frozen=True, kw_only=True)
 class Surroundings:
-    """Parts of the daemon that a member uses; they stay when it goes.
+    """The daemon's components that a member uses. They outlive the member.
 
-    `changed` is told what changed in the state (None: anything may have).
+    `changed` receives each state change, or None if anything may have changed.
     """
 
     connections: ConnectionPool
@@ -79,16 +79,19 @@ class Surroundings:
     names: Names
     options: OptionTable
     changed: Callable[[Changes | None], None]
-    pool_changed: Callable[[], None]  # this peer's role, or who is online
+    pool_changed: Callable[[], None]  # Called when the role or the online peers change.
 
 
 class Member:
-    """Implements Membership for this one pool, and holds the parts that live as long as it does.
+    """Implements Membership for one pool and owns the components that share its lifetime.
 
-    `tls_key`: digest of this peer's public key. `log`: the store again when it replicates a log among the peers, None when the state is kept
-    elsewhere: then every peer reads it there, nobody votes or learns here, and what peers follow is
-    the leader's soft state only. `joined(index)`: this peer has seen itself in the pool's state;
-    `detached(why)`: it is not in there any more. `arrive`: says so, if it came from glusterd.
+    `log` is the same object as `store` when the peers replicate a Raft log, and None when the state
+    is kept in etcd. With etcd, every peer reads the state from there, there are no voters or
+    learners, and peers follow only the leader's soft state.
+
+    `tls_key` is the digest of this peer's public key. `joined(index)` is called when this peer
+    first sees its own record, and `detached(why)` when the record is gone. `arrive` announces this
+    peer to the pool if it was taken over from glusterd.
     """
 
     def __init__(
@@ -108,7 +111,10 @@ class Member:
         self.replicates = log is not None
         self.began_at = loop_time()
         self.became_current = asyncio.Event()
-        """Set once this peer's state has been as new as the leader's: from then on it may stop what the state doesn't want."""
+        """Set once this peer has caught up with the leader.
+
+        Only then may it stop processes that the state does not call for.
+        """
         self.identity = identity
         self.store = store
         self.transport = transport
@@ -157,7 +163,7 @@ class Member:
         self._resumer = Resumer(store, self.engine.resume_all, self.feed.tell_all)
         self._tasks: list[asyncio.Task[None]] = []
 
-    # life
+    # Lifecycle
 
     async def start(self) -> None:
         self.feed.start()
@@ -185,7 +191,7 @@ class Member:
         await self.transport.close()
         await self.store.close()
 
-    # the state
+    # Replicated state
 
     @property
     def peer_id(self) -> str:
@@ -199,8 +205,9 @@ class Member:
         return model.View(self.store, self._cache, here=self.identity.peer_id)
 
     def _state_changed(self, changes: Changes | None) -> None:
-        """Tell the daemon what changed (None: anything may have), and notice when this peer is in
-        the pool, or isn't any more.
+        """Notify the daemon of state changes and detect when this peer joins or is removed.
+
+        None means that anything may have changed.
         """
         self.online_peers.validity.invalidate()
         self._around.changed(changes)
@@ -220,7 +227,7 @@ class Member:
             self._note_membership(events)
 
     def _note_feature_level(self) -> None:
-        """The log on this peer's disk is not for daemons that don't know what the pool uses."""
+        """Mark the log on disk so that daemons below the pool's feature level do not open it."""
         view = self.view()
         if (cluster := view.cluster()) and feature_levels.enabled(view, "log-names-level"):
             self.log.raise_format(cluster.feature_level)
@@ -238,17 +245,20 @@ class Member:
             await self._renew_own_record()
             await self._arrive(self.store, self.identity.peer_id)
             if len(self.members()) > FAN_OUT and not self.votes():
-                # else the leader holds a TLS connection of each of thousands that start together
+                # Otherwise the leader keeps a TLS connection to each of the thousands of peers that
+                # may start together.
                 self._around.connections.release(self.address_of(self.store.status().leader))
             await self._renewal.wait()
 
     def renew(self) -> None:
-        """What this peer can do may have changed: its record shall say so."""
+        """Schedule an update of this peer's record, because its capabilities may have changed."""
         self._renewal.set()
 
     async def _renew_own_record(self) -> None:
-        """Let the pool know what this daemon can do: it may have been upgraded, or got steps of
-        another package or scripts, since it joined.
+        """Write this daemon's capabilities to its record.
+
+        Since it joined, it may have been upgraded or gained hook scripts or steps from another
+        package.
         """
         key = model.peer_key(self.identity.peer_id)
         while (item := self.store.get(key)) is not None:
@@ -272,20 +282,22 @@ class Member:
                 await asyncio.sleep(CURRENT_RETRY_S)
 
     def _note_membership(self, events: Sequence[Event] | None) -> None:
-        """What happened to peers' records; None: anything may have."""
+        """Handle changes to peer records. None means that anything may have changed."""
         now, first, leads = loop_time(), not self.member_list.known_since, self.leads()
         came, went = self.member_list.follow(events, now)
-        # Who was edited may have moved, and where a newcomer is, another peer may have been missed.
+        # Forget failed dials to these addresses. An edited peer may have moved, and a new peer may
+        # use an address at which another peer was unreachable.
         touched = came if events is None else {event.key[len(model.PEERS) :] for event in events}
         self._around.connections.forget(self.address_of(peer_id) for peer_id in touched)
         if went or events is None:
             self.liveness.forget(self.members())
         for peer_id in went:
             self.feed.drop(peer_id)
-        # it was just probed, so it is there; its first lease may be a second on its way
+        # A peer that was just probed is online, although its first lease may take a second to
+        # arrive.
         if leads and not first:
             self.liveness.joined(frozenset(came), now)
-            if came and len(self.members()) <= LARGE_POOL:  # who probed it waits to hear that
+            if came and len(self.members()) <= LARGE_POOL:  # The probing peer is waiting for this.
                 self.feed.tell_all()
         if leads:
             self.health_notices.wake()
@@ -305,7 +317,7 @@ class Member:
     def members(self) -> frozenset[str]:
         return self.member_list.members()
 
-    # leading
+    # Leadership
 
     async def _run_step(self, peer_id: str, call: StepCall) -> StepOutcome:
         if peer_id == self.peer_id:
@@ -316,18 +328,19 @@ class Member:
         return self.store.status().role == "leader"
 
     def on_store_change(self) -> None:
-        """Role, leader, term or voters may have changed."""
+        """React to a possible change of role, leader, term or voters."""
         status = self.store.status()
         seen = (status.role, status.leader, status.term, status.voters)
         if seen != self._seen_status:
             self.online_peers.validity.invalidate()
             before = self._seen_status
-            # not at each change of the voters: one of them is gone
+            # A change of voters alone is not a new leadership. Seeding again would mark a departed
+            # voter as online.
             begins = status.role == "leader" and seen[:3] != before[:3]
             self._seen_status = seen
             if seen[:3] != before[:3]:
                 self.health_notices.forget()
-            if begins:  # at once: commands that come now ask who is online
+            if begins:  # Do this immediately, because new commands need to know who is online.
                 self.online_peers.take_over(status.voters, loop_time())
                 self.followers.exit_check.suspect(self.online_peers.told_leader)
             log.info(
@@ -347,9 +360,7 @@ class Member:
             self._around.pool_changed()
 
     def missing(self) -> dict[str, str]:
-        """Address by id of the members that are offline, for the leader to look for; empty when this
-        peer does not lead.
-        """
+        """Map the ids of offline members to their addresses. Empty unless this peer leads."""
         return (
             {p: address for p in self.members() - self.online() if (address := self.address_of(p))}
             if self.leads()
@@ -357,11 +368,11 @@ class Member:
         )
 
     def notices(self) -> list[methods.Notice]:
-        """What this peer has to say of others, while it leads."""
+        """Return the health notices about other peers. Empty unless this peer leads."""
         return self.health_notices.notices() if self.leads() else []
 
     def wished(self) -> VotersWished:
-        """How many voters the pool was told to have."""
+        """Return the pool's configured voter settings."""
         cluster = self.view().cluster()
         return (
             VotersWished(cluster.voters, cluster.replace_after_s)
@@ -370,17 +381,18 @@ class Member:
         )
 
     def known_voters(self) -> Sequence[str]:
-        """Who votes, as far as this peer knows: the log of a learner doesn't say it before the
-        voters change for the first time.
+        """Return the voters as far as this peer knows them.
+
+        A learner's log does not name the voters until they change for the first time.
         """
         return self.soft_state()[3]
 
     def voters(self) -> frozenset[str]:
-        """Who can lead."""
+        """Return the peers that can become leader."""
         return frozenset(self.store.status().voters) if self.replicates else self.members()
 
     def expedite(self) -> None:
-        """Something here waits for what is committed already."""
+        """Fetch committed entries now, because a local operation is waiting for them."""
         if self.replicates and not self.votes():
             self.missed.fetch()
 
@@ -394,14 +406,15 @@ class Member:
     def on_connection_closed(self, connection: Connection) -> None:
         self.followers.on_connection_closed(connection)
         self.snapshots.forget(connection)
-        # others come and go: one that only asked, or found somebody else than it looked for
+        # Only the Raft connection matters. Others close routinely, for example after a single query
+        # or after reaching a different peer than expected.
         if self.transport.came_by(connection):
             self.log.lost(connection.peer.peer_id)
 
-    # soft state
+    # Soft state
 
     def online(self) -> frozenset[str]:
-        """The peers online, as the leader sees them; this peer always is."""
+        """Return the online peers as the leader sees them, always including this peer."""
         return self.online_peers.online(loop_time(), leads=self.leads(), members=self.member_list)
 
     def soft_state(self) -> State:

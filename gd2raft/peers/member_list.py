@@ -1,8 +1,8 @@
-"""Who is in the pool, as this peer's state says, and since when this peer knows it.
+"""Tracks the pool's members, and when this peer first saw each of them.
 
-It follows the changes of single records: to look at each of a thousand members whenever some of
-them change, at each of a thousand peers, is most of what forming such a pool costs. It must not
-know who is online.
+The list is updated from changes to individual records. In a pool of a thousand peers, rescanning
+all members on every peer after each change would be most of the cost of forming the pool. This
+module must not depend on who is online.
 """
 
 from __future__ import annotations
@@ -15,23 +15,25 @@ from gd2raft.core.kv import Event
 from gd2raft.tasks import wait_event
 
 PEERS_GUARD = "peers"
-"""Every change of a peer's record touches it."""
+"""The guard key that every change to a peer record also writes."""
 
 
 class MemberList:
-    """`known_since`: when this peer learnt of each member (seconds of the clock that follow() is
-    given).
+    """The pool's members.
+
+    `known_since` holds the time at which this peer first saw each member, in seconds on the clock
+    that is passed to follow().
     """
 
     def __init__(self, reader: model.Reader) -> None:
         self._reader = reader
         self._members: frozenset[str] = frozenset()
-        self._members_at = -1  # revision of their guard
+        self._members_at = -1  # The revision of the guard key.
         self.known_since: dict[str, float] = {}
         self._awaited: dict[str, asyncio.Event] = {}
 
     def members(self) -> frozenset[str]:
-        """Of the state as it is, also where follow() wasn't told yet."""
+        """Return the members in the current state, even if follow() has not seen it yet."""
         guard = self._reader.get(PEERS_GUARD)
         if guard is None or guard.modified != self._members_at:
             self._members = frozenset(
@@ -41,10 +43,10 @@ class MemberList:
         return self._members
 
     def follow(self, events: Sequence[Event] | None, now: float) -> tuple[Set[str], Set[str]]:
-        """Who came and who went.
+        """Apply changes to peer records and return the peers that joined and those that left.
 
-        `events`: what happened to peers' records since this was called last, in order; None:
-        anything may have.
+        `events` holds the changes since the last call, in order. None means that anything may have
+        changed.
         """
         known = self.known_since.keys()
         came: Set[str]
@@ -64,12 +66,12 @@ class MemberList:
             del self.known_since[peer_id]
         if events is not None:
             self._members = frozenset(self.known_since)
-            # the guard's, unless more has happened since
+            # This equals the guard's revision unless there have been further changes.
             self._members_at = events[-1].revision
         return came, went
 
     async def arrives(self, peer_id: str, timeout_s: float) -> bool:
-        """Wait until follow() has heard that the peer is a member: whether it has."""
+        """Wait until follow() has seen the peer join. Return False on timeout."""
         if peer_id in self.known_since:
             return True
         arrival = self._awaited.setdefault(peer_id, asyncio.Event())

@@ -1,8 +1,8 @@
-"""What this machine is called, and what the names of others stand for.
+"""Resolves host names and discovers this machine's own names and addresses.
 
-DNS may be slow, wrong or away for a while. So names are looked up in threads of their own, nobody
-waits longer than `LOOKUP_S`, and what was found last is believed while there is no answer. It must
-not know what the names are for.
+DNS may be slow, wrong or temporarily unavailable. Lookups therefore run in dedicated threads,
+callers wait at most `LOOKUP_S` by default, and the last result is used while there is no answer.
+This module must not depend on what the names are used for.
 """
 
 from __future__ import annotations
@@ -28,15 +28,15 @@ log = structlog.get_logger("names")
 
 
 class LookupFailed(Exception):
-    """The text says which name, and whether it is unknown or DNS is silent."""
+    """A lookup failed. The message gives the name and says whether it is unknown or timed out."""
 
 
 class DnsSilent(LookupFailed):
-    """Who waits longer may get an answer."""
+    """The lookup timed out. Waiting longer might produce an answer."""
 
 
 class Names:
-    """`own`: names and addresses of this machine, as they were found last."""
+    """A caching resolver. `own` holds this machine's last known names and addresses."""
 
     def __init__(self, lookup: Callable[[str], tuple[str, ...]] | None = None) -> None:
         self._lookup = lookup or addresses_of
@@ -46,13 +46,13 @@ class Names:
         self.own: tuple[str, ...] = ()
 
     async def addresses(self, hosts: Iterable[str]) -> dict[str, tuple[str, ...]]:
-        """Addresses by canonical name; without those that nobody has ever known."""
+        """Map each canonical name to its addresses, omitting names that have never resolved."""
         wanted = {canonical(host) for host in hosts if ip_address(host) is None}
         found = await asyncio.gather(*(self._addresses(host) for host in wanted))
         return {host: ips for host, ips in zip(wanted, found, strict=True) if ips}
 
     async def resolve(self, host: str, timeout_s: float = LOOKUP_S) -> tuple[str, ...]:
-        """What a name or address stands for now, as other programs find it. Raises LookupFailed."""
+        """Resolve a name or address as other programs would now. Raises LookupFailed."""
         name = canonical(host)
         if ip_address(name) is not None:
             return (name,)
@@ -65,14 +65,14 @@ class Names:
         return future.result()
 
     async def ipv6_of(self, host: str) -> tuple[str, ...]:
-        """DNS is asked for these even where /etc/hosts has the name, with IPv4 alone."""
+        """Return the host's IPv6 addresses, querying DNS even if /etc/hosts has an IPv4 entry."""
         loop = asyncio.get_running_loop()
         future = loop.run_in_executor(self._threads, addresses_of, host, socket.AF_INET6)
         await asyncio.wait([future], timeout=LOOKUP_S / 4)
         return tuple(ip for ip in future.result() if ":" in ip) if future.done() else ()
 
     def remembered(self, address: str) -> list[str]:
-        """NAME:PORT with each address that the name stood for last. Asks nobody."""
+        """Return IP:PORT for each cached address of NAME:PORT, without a lookup."""
         ips = self._found.get(canonical(host_of(address)), ())
         return [join_address(ip, port_of(address)) for ip in ips]
 
@@ -99,7 +99,7 @@ class Names:
             self._found.popitem(last=False)
 
     async def look(self) -> bool:
-        """Look again what this machine is called: whether that has changed."""
+        """Refresh this machine's names and addresses. Return whether they changed."""
         before = self.own
         host, entries = await asyncio.gather(
             self._full_name(), asyncio.to_thread(interface_addresses)
@@ -114,11 +114,11 @@ class Names:
         await asyncio.wait([future], timeout=LOOKUP_S)
         if future.done():
             return future.result()
-        # no answer: what was known stays, if it still is this machine's
+        # The lookup timed out. Keep the known name if it still matches the host name.
         return next((known for known in self.own if known.startswith(f"{name}.")), "")
 
     async def watch(self, changed: Callable[[], object]) -> None:
-        """Look now and then; addresses come and go, and a machine may get another name."""
+        """Refresh this machine's names and addresses periodically, and report any change."""
         while True:
             await asyncio.sleep(LOOK_EVERY_S)
             if await self.look():
@@ -130,7 +130,7 @@ class Names:
 
 
 def addresses_of(host: str, family: int = socket.AF_UNSPEC) -> tuple[str, ...]:
-    """What a name stands for; nothing when nobody knows it."""
+    """Return the addresses of a host name, or an empty tuple if it does not resolve."""
     try:
         infos = socket.getaddrinfo(host, None, family, socket.SOCK_STREAM)
     except (OSError, UnicodeError):
@@ -139,7 +139,7 @@ def addresses_of(host: str, family: int = socket.AF_UNSPEC) -> tuple[str, ...]:
 
 
 def full_name(name: str) -> str:
-    """node1.example.org for node1; "" when that isn't known."""
+    """Return the fully qualified name (node1.example.org for node1), or "" if it is unknown."""
     try:
         infos = socket.getaddrinfo(name, None, type=socket.SOCK_STREAM, flags=socket.AI_CANONNAME)
     except (OSError, UnicodeError):

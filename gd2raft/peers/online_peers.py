@@ -1,8 +1,8 @@
-"""Who of the pool is online, as one peer knows it: from its own followers' leases while it leads,
-else as its upstream tells.
+"""Tracks which peers are online, from this peer's point of view.
 
-Soft state: nothing of it is in the log, and an upstream that was silent for long counts no more.
-`now` is seconds on any monotonic clock.
+The leader uses the leases of its followers. Other peers use what their upstream reports, until the
+upstream has been silent for too long. This is soft state and is never written to the log. `now` is
+in seconds on any monotonic clock.
 """
 
 from __future__ import annotations
@@ -18,15 +18,20 @@ from gd2raft.rpc import methods
 
 STATE_VALID_S = 5.0
 TRANSITIONS_LOGGED = 3
-"""So many at once get a line each on a peer that doesn't lead; a thousand peers would write a
-million when they are formed.
+"""Maximum number of simultaneous transitions that a non-leader logs individually.
+
+Without a limit, forming a pool of a thousand peers would write a million log lines.
 """
 
 log = structlog.get_logger("member")
 
 
 class OnlinePeers:
-    """`liveness`: the peers below this one. `validity`: of what the upstream said."""
+    """The set of online peers.
+
+    `liveness` tracks the peers downstream of this one. `validity` tracks how long the upstream's
+    last report remains valid.
+    """
 
     def __init__(self, me: str) -> None:
         self.liveness = Liveness(me)
@@ -35,10 +40,10 @@ class OnlinePeers:
         self._state: methods.PoolState | None = None
         self.validity = Validity()
         self._last: frozenset[str] = frozenset({me})
-        self._from: tuple[object, ...] = ()  # what it was made of
+        self._from: tuple[object, ...] = ()  # The inputs from which `_last` was computed.
 
     def hear(self, state: methods.PoolState, now: float) -> None:
-        """What the upstream says."""
+        """Apply a report from the upstream."""
         last, self._state = self._state, state
         if (
             (last is None or state.online is not None or state.came or state.went)
@@ -50,19 +55,22 @@ class OnlinePeers:
         self._told.hear(state.online, state.came, state.went)
 
     def hear_again(self, now: float) -> None:
-        """The upstream sent entries, and has nothing to add."""
+        """Extend the last report, because the upstream sent entries without a new one."""
         self.validity.invalidate()
         if self._state is not None:
             self.validity.until = now + STATE_VALID_S
 
     def is_old(self, now: float) -> bool:
-        """Whether what the upstream said counts no more."""
+        """Return whether the upstream's last report has expired."""
         return now > self.validity.until
 
     def take_over(self, voters: Sequence[str], now: float) -> None:
-        """This peer leads now: it begins with who was online when the last leader was heard,
-        however long ago. Where none ever was, the voters are taken to be there. (Not in any case:
-        one that is down would be online again, for a moment, in each new term.)"""
+        """Initialize liveness for a new leader from the previous leader's last report.
+
+        The report is used however old it is. The voters are assumed to be online only if there has
+        never been a report. Otherwise an offline voter would briefly appear online in each new
+        term.
+        """
         self.liveness.seed(self._told.online or voters, now)
 
     @property
@@ -75,13 +83,13 @@ class OnlinePeers:
 
     @property
     def depth(self) -> int:
-        """How many learners what this peer passes on has come through, when it is one itself."""
+        """Return how many learners a report has passed through, counting this peer as one."""
         return 1 + (self._state.depth if self._state is not None else 0)
 
     def online(self, now: float, *, leads: bool, members: MemberList) -> frozenset[str]:
-        """The peers online, as the leader sees them; this peer always is.
+        """Return the online peers as the leader sees them, always including this peer.
 
-        The same object as long as nothing changes.
+        The same object is returned for as long as nothing changes.
         """
         if not leads and not self.is_old(now):
             seen, inside = self._told.online, None
@@ -93,16 +101,15 @@ class OnlinePeers:
         seen = seen if inside is None else seen & inside
         online = seen if self._me in seen else seen | {self._me}
         if online is not self._last and online != self._last:
-            went = (self._last - online) & members.members()  # one that was detached is not down
+            # A detached peer is not logged as down.
+            went = (self._last - online) & members.members()
             _log_transitions(sorted(online - self._last), sorted(went), len(online), leads=leads)
             self._last = online
         return self._last
 
 
 def _log_transitions(came: list[str], went: list[str], online: int, *, leads: bool) -> None:
-    """Transitions that matter to an operator become log lines: who leads sees each, the others
-    count what they are told.
-    """
+    """Log peers that came up or went down. Non-leaders log only a count if there are many."""
     if not leads and len(came) + len(went) > TRANSITIONS_LOGGED:
         log.info("peers came up or went down", up=len(came), down=len(went), online=online)
         return

@@ -1,6 +1,4 @@
-"""What this peer says of itself to others: in the hello of a connection, and to who asks whether it
-would join a pool.
-"""
+"""Describes this peer to others, in the connection handshake and in replies to a probe."""
 
 from __future__ import annotations
 
@@ -24,7 +22,7 @@ log = structlog.get_logger("joining")
 
 
 class OwnInfo:
-    """`instance`: of this process, another one after each start."""
+    """This peer's self-description. `instance` identifies the process and changes on restart."""
 
     def __init__(self, config: Config, pool: PoolMembership, hooks: Hooks) -> None:
         self._config = config
@@ -46,7 +44,7 @@ class OwnInfo:
         )
 
     def about(self, refusal: str) -> methods.AskReply:
-        """`refusal`: why this peer doesn't join, "" when it would."""
+        """Build the reply to a probe. `refusal` is why this peer will not join, or ""."""
         return methods.AskReply(
             peer_id=self._pool.peer_id,
             pool_id=self._pool.pool_id,
@@ -63,12 +61,12 @@ class OwnInfo:
         )
 
     def key_for(self, key_id: bytes) -> bytes | None:
-        """The key of the pool, for who names this pool."""
+        """Return the pool key if `key_id` identifies this pool."""
         identity = self._pool.identity
         return identity.key() if key_id == key_id_of(identity.pool_id) else None
 
     def join_secret(self) -> bytes | None:
-        """That a prober must know; None when the first one is trusted."""
+        """Return the secret that a probing peer must know, or None to trust the first one."""
         if not self._config.joinsecretfile:
             return None
         try:

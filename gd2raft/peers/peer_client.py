@@ -1,6 +1,6 @@
-"""How this peer asks others: messages of the RPC from the daemon's own types and back.
+"""The client side of the peer RPC: converts between the daemon's types and RPC messages.
 
-What others ask of this one is in daemon/peer_rpc.py.
+The server side is in daemon/peer_rpc.py.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ ALIVE_S, ALIVE_AT_ONCE_S = 2.0, 0.1
 DISK_S = 1.0
 NOTICES_S = 1.0
 STEP_PATIENCE_S = 1.0
-"""A peer that was invited a moment ago may have refused us a moment before that."""
+"""Time for which a step retries its connection. A newly invited peer may have just refused one."""
 COMMAND_REFUSED = "command"
 FAMILIES = (
     plan.NotFound,
@@ -53,7 +53,7 @@ FAMILIES = (
 
 
 def explain(error: Exception) -> RpcRefusal | None:
-    """A command's end as an error of the RPC, so that the initiator can raise the same."""
+    """Convert a command or store error to an RPC error, so that the initiator can raise it too."""
     if isinstance(error, CommandError):
         family = next((f.__name__ for f in FAMILIES if isinstance(error, f)), "CommandError")
         more = {
@@ -73,7 +73,7 @@ def explain(error: Exception) -> RpcRefusal | None:
 
 
 def command_error(error: RemoteError) -> CommandError:
-    """The other way round."""
+    """Convert an RPC error made by `explain` back to a CommandError."""
     more = msgspec.json.decode(error.fields.get("error", "{}"))
     family: Any = next((f for f in FAMILIES if f.__name__ == more.get("family")), plan.Failed)
     made: CommandError = family(
@@ -88,7 +88,11 @@ def command_error(error: RemoteError) -> CommandError:
 
 
 class PeerClient:
-    """`server`: a peer that isn't where it is known to be is answered on a connection of its own."""
+    """Calls other peers.
+
+    If a peer is unreachable at its recorded address, the call uses a connection that the peer has
+    opened to `server`.
+    """
 
     def __init__(
         self, membership: Membership, connections: ConnectionPool, server: RpcServer
@@ -110,7 +114,7 @@ class PeerClient:
         data: bytes,
         timeout_s: float,
     ) -> bytes:
-        """Raises TimeoutError, OSError: what the store expects of a forward."""
+        """Forward a store request. Raises TimeoutError or OSError, as the store expects."""
         try:
             request = methods.Forwarded(data, int(timeout_s * 1000))
             answer = await self._call(leader, method, request, timeout_s)
@@ -150,9 +154,9 @@ class PeerClient:
     async def run_step(
         self, peer_id: str, call: StepCall, entries: Sequence[methods.FrameMessage]
     ) -> StepOutcome:
-        """Never raises for what the world does.
+        """Run a step on a peer. Network and remote errors are returned in the outcome.
 
-        `entries`: of the log, that the peer needs for the step and may not have yet.
+        `entries` are log entries that the peer needs for the step and may not have yet.
         """
         message = methods.StepMessage(
             call.transaction,
@@ -173,13 +177,14 @@ class PeerClient:
                 patience_s=STEP_PATIENCE_S,
             )
         except RemoteError as error:
-            # Not the step's verdict: that daemon is stopping, or busy. An undo is left for it, as
-            # if it were down; a failed one would keep the locks until an administrator comes.
+            # The step itself did not fail: the daemon is stopping or busy. Leave an undo for later,
+            # as if the peer were down. A failed undo would hold the locks until an administrator
+            # intervenes.
             problem = StepProblem(
                 peer_id=peer_id, step=call.kind, error=error.message, unreachable=call.undo
             )
         except RpcError as error:
-            # those are raised before anything is sent
+            # These errors are raised before anything is sent.
             begun = not isinstance(error, DialFailed | HelloRefused | Overloaded)
             problem = StepProblem(
                 peer_id=peer_id,
@@ -198,14 +203,14 @@ class PeerClient:
         return StepOutcome(problem=problem)
 
     async def bricks(self, peer_id: str, volume: str) -> dict[str, Any]:
-        """Brick id -> facts of the volume's bricks on that peer; empty when it can't be asked."""
+        """Return the status of the volume's bricks on the peer by id. Empty if the call fails."""
         reply = await self._try(peer_id, methods.BRICKS_STATUS, methods.VolumeQuery(volume), 3.0)
         return msgspec.json.decode(reply.payload, type=dict[str, Any]) if reply else {}
 
     async def ask(
         self, peer_id: str, volume: str, ask: str, arguments: Mapping[str, Any], timeout_s: float
     ) -> Answered:
-        """Never raises for what the world does."""
+        """Run a volume query on the peer. RPC errors are returned in the result."""
         request = methods.VolumeAsk(volume, ask, msgspec.json.encode(arguments))
         try:
             reply = await self._call(peer_id, methods.VOLUME_ASK, request, timeout_s)
@@ -216,9 +221,7 @@ class PeerClient:
         )
 
     async def job(self, peer_id: str, job_id: str) -> jobs.Progress | None:
-        """How far that peer is with a job; None when it can't be asked, or doesn't know the job
-        yet.
-        """
+        """Return the peer's progress on a job, or None if the call fails or the job is unknown."""
         reply = await self._try(peer_id, methods.JOB_PROGRESS, methods.JobQuery(job_id), 5.0)
         return (
             msgspec.json.decode(reply.payload, type=jobs.Progress)
@@ -227,19 +230,18 @@ class PeerClient:
         )
 
     async def state(self, peer_id: str, timeout_s: float = ALIVE_S) -> methods.PeerState | None:
-        """None when the peer can't be asked in time."""
+        """Return the peer's state, or None if it does not answer in time."""
         return await self._try(peer_id, methods.PEER_STATE, methods.Empty(), timeout_s)
 
     async def disk_full(self, peer_id: str) -> bool:
-        """Whether the peer says that the disk of its log is full; False too when it can't be asked
-        in time.
-        """
+        """Return whether the peer's state disk is full. False if it does not answer in time."""
         state = await self.state(peer_id, DISK_S)
         return state is not None and state.disk_full
 
     async def notices(self, peer_id: str) -> list[methods.Notice]:
-        """What the peer has to say of its machine and, if it leads, of other peers; nothing when it
-        can't be asked in time.
+        """Return the peer's health notices, or an empty list if it does not answer in time.
+
+        They concern its own machine and, if it is the leader, other peers.
         """
         state = await self.state(peer_id, NOTICES_S)
         return state.notices if state else []
@@ -247,18 +249,18 @@ class PeerClient:
     async def reach(
         self, peer_id: str, query: methods.ReachQuery, timeout_s: float
     ) -> methods.ReachAnswer:
-        """Why each check fails on that peer; nothing when it can't be asked."""
+        """Run connectivity checks on the peer. The answer is empty if the call fails."""
         answer = await self._try(peer_id, methods.PEER_REACH, query, timeout_s)
         return answer or methods.ReachAnswer([])
 
     async def clients(self, peer_id: str, volume: str) -> VolumeClients:
-        """What that peer knows of the volume's clients; nothing when it can't be asked."""
+        """Return the volume's clients as that peer knows them. Empty if the call fails."""
         query = methods.VolumeQuery(volume)
         reply = await self._try(peer_id, methods.VOLUME_CLIENTS, query, ALIVE_S)
         return msgspec.json.decode(reply.payload, type=VolumeClients) if reply else VolumeClients()
 
     async def is_alive(self, peer: model.Peer) -> bool:
-        """As `answers`, but a connection that the peer has made will do: that saves a handshake."""
+        """Check the peer like `answers`, but try an inbound connection first to save a handshake."""
         for connection in self._server.connections_from(peer.id)[:1]:
             with contextlib.suppress(RpcError, OSError, TimeoutError):
                 await connection.call(methods.JOIN_ASK, methods.Empty(), timeout_s=ALIVE_AT_ONCE_S)
@@ -266,7 +268,7 @@ class PeerClient:
         return await self.answers(peer)
 
     async def answers(self, peer: model.Peer) -> bool:
-        """Whether the peer's daemon is there now, asked on a connection of its own."""
+        """Return whether the peer's daemon answers on a new connection."""
         try:
             connection = await self._connections.dial(
                 peer.addresses[0], expect_peer_id=peer.id, timeout_s=ALIVE_S
@@ -282,7 +284,7 @@ class PeerClient:
     async def _try(
         self, peer_id: str, method: Method[Req, Rep], request: Req, timeout_s: float
     ) -> Rep | None:
-        """None when the peer can't be asked."""
+        """Call a method on the peer, and return None if the call fails."""
         try:
             return await self._call(peer_id, method, request, timeout_s)
         except RpcError:
@@ -306,5 +308,5 @@ class PeerClient:
         except (DialFailed, HelloRefused):
             if not (back := self._server.connections_from(peer_id)):
                 raise
-            # it isn't where it is known to be: it may have moved, and lead
+            # The peer is not at its recorded address. It may have moved and may even be the leader.
             return await back[0].call(method, request, timeout_s=timeout_s)

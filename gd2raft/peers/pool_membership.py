@@ -1,8 +1,8 @@
-"""The pool that this peer is in now, for every part of the daemon that has to know it: its identity
-there, REST's secret, and the member of that pool.
+"""Holds this peer's current pool for the rest of the daemon: its identity, the REST secret and the
+Member.
 
-It only knows. peers/pool_switch.py puts another identity and another member here when the peer joins
-a pool or is detached.
+This module does not change pools. peers/pool_switch.py replaces the identity and the member when
+the peer joins a pool or is detached.
 """
 
 from __future__ import annotations
@@ -29,32 +29,33 @@ from gd2raft.rpc.service import Method
 
 
 class OrphanedLog(Exception):
-    """The log of a pool without the identity that belongs to it: names the folder and the way out."""
+    """A pool's log exists without its identity file. The message names the path and the remedy."""
 
 
 class PoolMembership:
-    """Implements Membership (gd2raft/membership.py). `member` is there once the pool is open."""
+    """Implements Membership (gd2raft/membership.py). `member` is set once the pool is open."""
 
     def __init__(self, config: Config) -> None:
         self._state = config.state
         self._join_secret_file = config.joinsecretfile
         self.identity: Identity
         self.secret = ""
-        self.other_secrets: tuple[str, ...] = ()  # taken too, while the secret changes
+        self.other_secrets: tuple[str, ...] = ()  # Also accepted during a secret rotation.
         self.tls: PeerTls
         self.member: Member
-        self.switching = asyncio.Lock()  # held while identity, tls and member are replaced
+        self.switching = asyncio.Lock()  # Held while identity, tls and member are replaced.
 
     async def switched(self) -> None:
-        """Wait for the end of a switch to another pool, if one is under way."""
+        """Wait until any switch to another pool has finished."""
         async with self.switching:
             pass
 
     def load(self) -> None:
-        """Read who this peer is, or make a new one. Raises IdentityError, OrphanedLog."""
+        """Load this peer's identity, or create one. Raises IdentityError or OrphanedLog."""
         first_start = identities.load(self._state) is None
         if first_start:
-            # before the identity: a crash in between is a first start
+            # Create the secret first, so that a crash before the identity is written still leads to
+            # a first start.
             self.secret = identities.load_secret(self._state, first_start=True)
         self.identity = self._load_identity()
         self.secret = identities.load_secret(self._state, first_start=False)
@@ -63,22 +64,25 @@ class PoolMembership:
         identities.warn_if_open([*secrets, *([Path(joins)] if joins else [])])
 
     def change_secret(self, secret: str) -> None:
-        """The old one is taken until somebody ends that. `save_secret` writes the new one."""
+        """Switch to a new secret and keep accepting the old one. `save_secret` writes it to disk."""
         self.other_secrets = (*(s for s in self.other_secrets if s != secret), self.secret)
         self.secret = secret
 
     def save_secret(self) -> None:
-        """Raises IdentityError."""
+        """Write the current secret to disk. Raises IdentityError."""
         identities.save_secret(self._state, self.secret)
 
     async def open_tls(self) -> None:
-        """Key and certificate of this peer in its pool, made when missing. Raises CannotIssue."""
+        """Load this peer's key and certificate, creating them if missing. Raises CannotIssue."""
         identity = self.identity
         self.tls = await self.tls_of(identity.pool_id, identity.pool_key)
         forget_others(self._state, identity.peer_id, identity.pool_id)
 
     async def tls_of(self, pool_id: str, pool_key: str) -> PeerTls:
-        """As a peer of another pool: one that this one went on from. Raises CannotIssue."""
+        """Return this peer's TLS credentials for any pool, such as a former one.
+
+        Raises CannotIssue.
+        """
         return await open_tls(self._state, self.identity.peer_id, pool_id, pool_key)
 
     def _load_identity(self) -> Identity:
@@ -127,14 +131,15 @@ class PoolMembership:
         return self.member.leads()
 
     def address_of(self, peer_id: str) -> str:
-        """Also while the log is opened for the first time, when nobody's is known."""
+        """Return the peer's address, or "" if it is unknown or the log is still being opened."""
         return self.member.address_of(peer_id) if self.is_open else ""
 
     def all_addresses(self, address: str) -> Sequence[str]:
-        """All addresses of the peer that is known by this one."""
+        """Return all addresses of the peer that has this address."""
         if not self.is_open:
             return ()
-        # Only records with its text are decoded: after a leader's death every peer asks this.
+        # Decode only records that contain the address, because every peer calls this after the
+        # leader fails.
         text = address.encode()
         stored = self.store.list(model.PEERS)
         peers = (
@@ -143,7 +148,7 @@ class PoolMembership:
         return next((peer.addresses for peer in peers if address in peer.addresses), ())
 
     def feature_level(self) -> int:
-        """Of the pool, as far as this peer knows."""
+        """Return the pool's feature level as far as this peer knows it."""
         cluster = self.view().cluster() if self.is_open else None
         return cluster.feature_level if cluster is not None else model.FIRST_FEATURE_LEVEL
 
@@ -153,7 +158,7 @@ class PoolMembership:
     def others(self) -> list[model.Peer]:
         return self.member.following.others()
 
-    # who is a member of it: for the peer RPC
+    # Membership checks for the peer RPC
 
     def fits(self, peer: HelloInfo, link: Link) -> Verdict:
         return self.member.standing.fits(peer, link)
@@ -171,7 +176,7 @@ class PoolMembership:
         return self.member.standing.admits_guest(connection, method, self.guest_key())
 
     def is_guest(self, peer_id: str) -> bool:
-        """Whether this peer's state knows nobody of that id."""
+        """Return whether this peer's state has no record for the id."""
         return self.view().peer(peer_id) is None
 
     def clear_text(self) -> bool:
@@ -182,7 +187,7 @@ class PoolMembership:
             self.member.on_connection_closed(connection)
 
     async def run(self, command: str, request: Request, timeout_s: float) -> None:
-        """Run a command that no user asked for. Raises CommandError."""
+        """Run a command on the daemon's own behalf. Raises CommandError."""
         await self.member.initiator.run(
             command, request, request_id=str(uuid.uuid4()), user="", timeout_s=timeout_s
         )

@@ -1,5 +1,6 @@
-"""Opens the state of the pool that this peer is in, and changes pools: the identity file is the only
-switch between one pool and another.
+"""Opens the state of this peer's pool, and moves the peer from one pool to another.
+
+Replacing the identity file is the single step that decides which pool the peer belongs to.
 """
 
 from __future__ import annotations
@@ -42,8 +43,10 @@ log = structlog.get_logger("pool")
 
 
 class PoolSwitch:
-    """`pool`: where everybody looks for the result. `switched`: the daemon's other parts follow a new
-    state now; `spawn` runs something to its end; `stop` ends the daemon, with the reason.
+    """Opens and switches pools, and publishes the result in `pool`.
+
+    `switched` is called when the rest of the daemon must follow a new state. `spawn` runs a
+    background task to completion. `stop` stops the daemon with a reason.
     """
 
     def __init__(
@@ -71,10 +74,10 @@ class PoolSwitch:
         self._hint: CommitHint | None = None
         self._hint_waits = False
 
-    # life
+    # Lifecycle
 
     async def open(self) -> None:
-        """Open the log; from here on other peers may ask."""
+        """Open the log. From then on this peer can serve requests from other peers."""
         self.pool.member = await self._open_member()
 
     async def start(self) -> None:
@@ -119,10 +122,10 @@ class PoolSwitch:
 
     async def _open_raft(self, folder: Path, transport: RaftTransport) -> RaftStore:
         marker = folder / "created"
-        # A peer that has seen itself in this pool had a log: without it, it must not begin anew
-        # under the name that it voted by.
+        # A peer that has been a member of this pool had a log. It must not start with an empty log
+        # under the id that it may have voted with.
         expect = marker.exists() or self.pool.identity.joined_index > 0
-        # said here, since opening the disk makes the folder and a lock in it
+        # Check this first, because opening the disk creates the directory and a lock file.
         if expect and not folder.exists():
             raise WalCorrupt(
                 str(folder / WAL),
@@ -132,7 +135,7 @@ class PoolSwitch:
         folder.mkdir(parents=True, exist_ok=True)
         self._hint = hint = CommitHint(folder / "committed")
         self._hint_waits = False
-        opened: list[RaftStore] = []  # the store, once it is open
+        opened: list[RaftStore] = []  # Holds the store once it is open.
         links = Links(
             send=transport.send,
             forward=self._surroundings.peers.forward_operation,
@@ -175,12 +178,13 @@ class PoolSwitch:
                 if unfinished or len(entries) > 1:
                     store.flush_commit()
                 self.pool.member.feed.publish(entries, unfinished=unfinished)
-            if not self._hint_waits:  # else it is noted when more is durable
+            if not self._hint_waits:  # Otherwise `_kept` records it later.
                 self._note_committed(store, hint)
 
     def _note_committed(self, store: RaftStore, hint: CommitHint) -> None:
-        """Keep how far the log is committed, once that part of it is on our own disk (others may
-        have been quicker).
+        """Record the commit index once the log is durable up to it on this peer's disk.
+
+        Other voters may have committed an entry before this peer has written it.
         """
         index, term = store.last_applied
         self._hint_waits = index > store.kept_index
@@ -197,22 +201,22 @@ class PoolSwitch:
             self.pool.member.on_store_change()
 
     def _muted(self) -> bool:
-        """Others take this daemon for a second one of its peer."""
+        """Return whether other peers currently refuse this daemon as a duplicate."""
         return self._duplicates.muted(loop_time())
 
     async def _found_pool(self) -> None:
-        """The first commit of a pool of one: the cluster's record and this peer's own."""
+        """Make the first commit of a new pool: the cluster record and this peer's record."""
         store = self.pool.member.store
         if self.pool.identity.role != "founder" or (
             self.pool.member.replicates and store.status().voters != (self.pool.peer_id,)
         ):
             return
         if store.get(model.CLUSTER) is not None:
-            if self.pool.member.replicates:  # etcd may be away
-                with contextlib.suppress(StoreError):  # nobody leads on a full or read-only disk
+            if self.pool.member.replicates:  # Do not wait for etcd, which may be offline.
+                with contextlib.suppress(StoreError):  # A full or read-only disk means no leader.
                     await store.linearizable(timeout_s=2.0)
             return
-        await store.linearizable(timeout_s=10.0)  # what is in the log already counts
+        await store.linearizable(timeout_s=10.0)  # Apply what the log already holds.
         if store.get(model.CLUSTER) is not None:
             return
         host = self._config.peer_host or socket.gethostname()
@@ -253,10 +257,11 @@ class PoolSwitch:
         )
 
     async def begin_switch(self, identity: Identity, secret: str | None) -> None:
-        """Become a member of another pool, or a pool of one. Raises IdentityError.
+        """Start moving to another pool, or to a new single-peer pool. Raises IdentityError.
 
-        Returns once the identity is on the disk: nothing has changed before that, and there is no
-        way back after it. The rest follows; requests that come meanwhile wait for `pool.switched`.
+        This returns once the identity is on disk. Nothing has changed before that point, and the
+        switch cannot be undone after it. The rest runs in the background, and requests that arrive
+        meanwhile wait for `pool.switched`.
         """
         await self.pool.switching.acquire()
         try:
@@ -273,20 +278,21 @@ class PoolSwitch:
         self._switches.spawn(self._finish_switch(left), "switch pools")
 
     async def begin_leaving(self) -> None:
-        """Be a pool of one again, with a new identity: the old one may have voted, and must never
-        vote again.
+        """Start moving to a new single-peer pool with a new identity.
+
+        The old identity may have voted and must never vote again.
         """
         await self.begin_switch(identities.new_identity(), None)
 
     async def leave(self) -> None:
-        """As `begin_leaving`, but returns when the new pool is open."""
+        """Leave the pool like `begin_leaving`, and wait until the new pool is open."""
         await self.begin_leaving()
         await self.pool.switched()
 
     async def _finish_switch(self, left: Identity) -> None:
         try:
             await self._reopen(left)
-        except Exception as error:  # the identity is settled: the next start goes on
+        except Exception as error:  # The identity is saved, so the next start completes the switch.
             log.exception("switching to another pool failed")
             self._stop(f"this peer could not open the state of its new pool: {error}")
         finally:
@@ -311,7 +317,7 @@ class PoolSwitch:
         log.info("switched to another pool", pool=identity.pool_id, role=identity.role)
 
     def _joined(self, index: int) -> None:
-        """This peer has seen itself in the pool's state: it is a member now, for good."""
+        """Record permanently that this peer has seen its own record and is now a member."""
         role = "member" if self.pool.identity.role == "invited" else self.pool.identity.role
         self.pool.identity = identities.save(
             self._state, msgspec.structs.replace(self.pool.identity, role=role, joined_index=index)
@@ -327,7 +333,7 @@ class PoolSwitch:
         member = self.pool.member
 
         async def leave() -> None:
-            await self.pool.switched()  # it may have been told so, too
+            await self.pool.switched()  # A dismissal may have started a switch already.
             if self.pool.member is member:
                 await self.leave()
 
@@ -340,7 +346,7 @@ class PoolSwitch:
 
 
 def leaves_open(events: Sequence[Event]) -> bool:
-    """Whether a change belongs to a transaction that goes on."""
+    """Return whether the change belongs to a transaction that is still in progress."""
     return any(
         event.key.startswith(model.TRANSACTIONS) and event.value is not None for event in events
     )

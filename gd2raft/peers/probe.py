@@ -1,5 +1,7 @@
-"""Joining and leaving a pool, on the side that probes: asking an address who answers there,
-inviting, revoking, dismissing. The side that is asked is in probed.py.
+"""The probing side of joining and leaving a pool.
+
+This module finds out which daemon answers at an address, invites it, revokes invitations and
+dismisses detached peers. The probed side is in probed.py.
 """
 
 from __future__ import annotations
@@ -29,21 +31,21 @@ from gd2raft.tasks import loop_time
 
 ASK_TIMEOUT_S = 5.0
 LOOKUP_S = 12.0
-"""A resolver waits 5 s for each name server that is down."""
+"""Timeout for name lookups. A resolver waits 5 s for each name server that is down."""
 WELCOME_EVERY_S = (0.05, 1.0)
 KEPT_S = 0.5
-"""So long the connection on which a newcomer was found waits for its invitation."""
+"""Time for which the probe's connection is kept open so that the invitation can reuse it."""
 NEW_KEY = "new-key"
-"""A daemon has changed its identity since the connection was made: dial again."""
+"""Refusal code: the daemon changed its identity after the connection was made, so dial again."""
 
 log = structlog.get_logger("joining")
 
 
 class Prober:
-    """The side that probes.
+    """Probes, invites and dismisses other daemons.
 
-    `secret`: the join secret that this peer knows, None for none; `store`: where its pool's state
-    is.
+    `secret` returns this peer's join secret, or None if it has none. `store` names the pool's store
+    backend.
     """
 
     def __init__(
@@ -57,17 +59,17 @@ class Prober:
         self._connections = connections
         self._secret = secret
         self._store = store
-        self._keys: dict[str, str] = {}  # by address, of those that were found there
-        self._kept: dict[str, Connection] = {}  # by address
-        self._tokens: dict[str, bytes] = {}  # their secrets, by address of who joins with them
+        self._keys: dict[str, str] = {}  # The key digest seen at each probed address.
+        self._kept: dict[str, Connection] = {}  # Open probe connections by address.
+        self._tokens: dict[str, bytes] = {}  # Token secrets by the joining peer's address.
 
     async def find(self, addresses: Sequence[str]) -> FoundPeer:
-        """Ask the addresses in turn who answers there; the first answer counts.
+        """Probe the addresses in order and return the first peer that answers.
 
         Raises Refused or Failed.
         """
         check_addresses(addresses)
-        # all of them before the first is asked
+        # Validate all addresses before contacting any of them.
         places = [parse_address(text) for text in addresses]
         problems = []
         hint = (
@@ -75,7 +77,7 @@ class Prober:
         )
         for text, (host, port) in zip(addresses, places, strict=True):
             try:
-                await self._names.resolve(host, LOOKUP_S)  # dials fall back on what this finds
+                await self._names.resolve(host, LOOKUP_S)  # Dials fall back on this result.
                 reply, connection = await self._asked(host, port, ASK_TIMEOUT_S)
                 self._keys[join_address(host, port)] = connection.link.key
                 self._keep(join_address(host, port), connection)
@@ -93,7 +95,10 @@ class Prober:
         raise Failed("; ".join(problems), hint=hint, code="unreachable")
 
     async def ask(self, host: str, port: int, timeout_s: float) -> tuple[methods.AskReply, str]:
-        """Who answers there, and the digest of its key. Raises RpcError, OSError, TimeoutError."""
+        """Return the probe reply from an address and the digest of the daemon's key.
+
+        Raises RpcError, OSError or TimeoutError.
+        """
         reply, connection = await self._asked(host, port, timeout_s)
         connection.drop("asked")
         return reply, connection.link.key
@@ -111,7 +116,7 @@ class Prober:
     async def _asked(
         self, host: str, port: int, timeout_s: float
     ) -> tuple[methods.AskReply, Connection]:
-        """The same, with the connection by which it was asked: the caller closes it."""
+        """Return the probe reply and its connection, which the caller must close."""
         try:
             return await self._ask_once(host, port, timeout_s)
         except RemoteError as error:
@@ -132,7 +137,7 @@ class Prober:
 
     @contextlib.contextmanager
     def knowing(self, address: str, secret: bytes) -> Iterator[None]:
-        """At this address is a machine that knows the secret of a token: nobody else is spoken to."""
+        """Require the daemon at this address to prove that it knows the token's secret."""
         self._tokens[address] = secret
         try:
             yield
@@ -140,7 +145,10 @@ class Prober:
             self._tokens.pop(address, None)
 
     async def dial_with(self, address: str, secret: bytes, timeout_s: float) -> Connection:
-        """To who knows the secret of a token. Raises RpcError, OSError, TimeoutError."""
+        """Connect to a daemon that knows the token's secret.
+
+        Raises RpcError, OSError or TimeoutError.
+        """
         by = JoinDial(secret, id_of(secret))
         return await self._connections.dial(address, join=by, timeout_s=timeout_s)
 
@@ -152,9 +160,9 @@ class Prober:
         )
 
     async def renew(self, clone: FoundPeer) -> FoundPeer:
-        """Let a daemon take a new id, because another one has the same: the machine was cloned.
+        """Make a cloned daemon take a new id, because another peer has the same one.
 
-        Raises Conflict, Failed.
+        Raises Conflict or Failed.
         """
         revocation = methods.Revocation(clone.pool, clone.id)
         try:
@@ -173,7 +181,7 @@ class Prober:
         return await self.find([clone.address])
 
     async def invite(self, address: str, invitation: methods.Invitation) -> None:
-        """Raises StepFailed."""
+        """Invite the daemon at the address into the pool. Raises StepFailed."""
         try:
             connection = self._kept.pop(address, None)
             if connection is None or connection.closed:
@@ -197,17 +205,14 @@ class Prober:
             ) from error
 
     async def revoke(self, address: str, peer_id: str, pool_id: str) -> None:
-        """Take an invitation back.
+        """Revoke an invitation.
 
-        A peer that can't be reached gives it up by itself, because no member knows it.
+        An unreachable peer abandons the invitation later, because no member knows it.
         """
         await self._part(address, peer_id, pool_id, methods.JOIN_REVOKE)
 
     async def dismiss(self, address: str, peer_id: str, pool_id: str) -> None:
-        """Tell a peer that it was detached.
-
-        One that can't be reached learns of it when it returns.
-        """
+        """Notify a peer that it was detached. An unreachable peer finds out when it returns."""
         await self._part(address, peer_id, pool_id, methods.PEER_DISMISS)
 
     async def _part(
@@ -248,9 +253,7 @@ class Prober:
 
 
 async def cause_of(error: Exception, host: str, port: int) -> str:
-    """Why nobody could be asked; and who is there instead, at that port or at the one of all
-    GlusterFS daemons.
-    """
+    """Explain why a probe failed, naming any other service on that port or the client port."""
     cause = (
         (error.cause if isinstance(error, RpcError) else "") or str(error) or type(error).__name__
     )
@@ -266,7 +269,9 @@ async def cause_of(error: Exception, host: str, port: int) -> str:
 
 
 def parse_address(text: str, default: int = PEER_PORT) -> tuple[str, int]:
-    """`default`: the port of an address without one.
+    """Split an address into host and port. `default` applies if it has no port.
+
+    Raises Refused.
 
     >>> parse_address("node1"), parse_address("10.0.0.1:2"), parse_address("[::1]:3"), parse_address("::1")
     (('node1', 24008), ('10.0.0.1', 2), ('::1', 3), ('::1', 24008))
@@ -302,7 +307,7 @@ def _port(text: str, digits: str) -> int:
 def found_peer(
     host: str, port: int, reply: methods.AskReply, store: str, connection: Connection
 ) -> FoundPeer:
-    """`connection`: by which it was asked."""
+    """Build a FoundPeer from a probe reply and the connection on which it arrived."""
     by = canonical(host_of(connection.remote))
     refusal = f"it keeps its state in {reply.store}, this pool in {store}: `store` must be the same in their configurations; change it there, with an empty localstatedir"
     return FoundPeer(

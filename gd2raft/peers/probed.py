@@ -1,7 +1,7 @@
-"""Joining and leaving a pool, on the side that is asked (the one that asks is in probe.py).
+"""The probed side of joining and leaving a pool. The probing side is in probe.py.
 
-It decides for itself: a fresh daemon without volumes and without another pool joins the first
-prober, or only one that knows its join secret.
+The probed daemon decides whether to join. If it has no volumes and is not in another pool, it joins
+the first peer that probes it. If it has a join secret, that peer must know the secret.
 """
 
 from __future__ import annotations
@@ -32,8 +32,10 @@ log = structlog.get_logger("joining")
 
 
 class Probed:
-    """The side that is probed. `is_of_token`: whether the pool with this authority is the one that
-    made the token by which this peer joins.
+    """Handles probes, invitations and dismissals.
+
+    `is_of_token` returns whether the pool with a given certificate authority issued the token that
+    this peer is joining with.
     """
 
     def __init__(
@@ -61,7 +63,7 @@ class Probed:
         }
 
     async def on_ask(self, connection: Connection, request: object) -> methods.AskReply:
-        """A probe may follow a detach at once, while this peer still makes its new key."""
+        """Answer a probe, which may arrive right after a detach, before the new key is ready."""
         await self._pool.switched()
         shown = hashlib.sha256(self._pool.tls.listener.certificate).digest()
         if connection.join_mode and connection.link.tls and connection.link.binding != shown:
@@ -80,7 +82,7 @@ class Probed:
             if refusal := self._refusal(connection, invitation.pool_id):
                 raise RpcRefusal("refuses", refusal)
             if identity.pool_id == invitation.pool_id:
-                return methods.Empty()  # asked again: it follows that pool already
+                return methods.Empty()  # This is a retry, and the peer already follows that pool.
             if (
                 len(invitation.pool_key) != 32
                 or len(invitation.secret) < 32
@@ -112,7 +114,7 @@ class Probed:
     async def on_renew(
         self, connection: Connection, revocation: methods.Revocation
     ) -> methods.Empty:
-        """Somebody else has this peer's id: its machine was cloned with the state folder."""
+        """Take a new id, because this machine was cloned together with its state directory."""
         async with self._lock:
             identity = self._pool.identity
             if revocation.peer_id == identity.peer_id:
@@ -126,7 +128,7 @@ class Probed:
         return methods.Empty()
 
     def _refusal(self, connection: Connection, pool_id: str = "") -> str:
-        """As `why_not`, for who asks by this connection."""
+        """Return the result of `why_not`, also refusing a connection that lacks a required token."""
         why = why_not(self._pool, pool_id)
         if why or not self._config.joinneedstoken or connection.token:
             return why
@@ -158,9 +160,9 @@ class Probed:
 
 
 def why_not(pool: PoolMembership, pool_id: str = "") -> str:
-    """Why this peer doesn't join ("" when it does).
+    """Return why this peer cannot join a pool, or "" if it can.
 
-    The pool that invited it already may ask again.
+    A pool that has already invited this peer may repeat the invitation.
     """
     identity, view = pool.identity, pool.view()
     if identity.pool_id == pool_id and identity.role == "invited":

@@ -1,7 +1,7 @@
-"""Tries from this machine whether another peer or a brick can be reached, and says why not.
+"""Checks whether this machine can reach another peer or a brick, and explains any failure.
 
-Only the network is judged: a daemon that is slow, or a brick that doesn't run, is no failure here.
-It must not know who else is asked (core/monitoring/reachability.py).
+Only the network is tested, so a slow daemon or a stopped brick is not a failure. This module must
+not depend on which other peers run checks (core/monitoring/reachability.py).
 """
 
 from __future__ import annotations
@@ -27,9 +27,9 @@ from gd2raft.sunrpc.portmap import port_of_brick
 
 ANSWER_S = 1.0
 CONNECT_S = 1.5
-"""Long enough for a second SYN."""
+"""Connection timeout, long enough for one SYN retransmission."""
 SLICES = 10
-"""CONNECT_S is waited in parts, so that a stall of this process is not blamed on the network."""
+"""CONNECT_S is split into this many waits, so that a local stall is not blamed on the network."""
 CHECK_S = LOOKUP_S + ANSWER_S + CONNECT_S + 0.5
 SEED_S, SEEDS_MAX = 6.0, 32
 NAMED_MAX = 3
@@ -44,7 +44,7 @@ class Reach:
         self._names = names
 
     async def problem(self, check: methods.ReachCheck) -> str:
-        """Why the check fails; "" when it passes, or is of a kind that this daemon doesn't know."""
+        """Return why the check fails, or "" if it passes or its kind is unknown to this daemon."""
         try:
             if check.kind == "peer":
                 return await self._peer(check.target, check.addresses)
@@ -54,14 +54,14 @@ class Reach:
                 return await self._thin_arbiter(check.volume)
             if check.kind == "name" and (peer := self._membership.view().peer(check.target)):
                 await self._addresses(peer, peer.hostname)
-            elif check.kind == "name" and check.addresses:  # its record is still on the way here
+            elif check.kind == "name" and check.addresses:  # The record has not arrived yet.
                 return await self.name_problem(host_of(check.addresses[0]))
         except LookupFailed as error:
             return str(error)
         return ""
 
     async def name_problem(self, host: str) -> str:
-        """Why it can't be looked up here; "" when it can."""
+        """Return why the host name cannot be resolved here, or "" if it can."""
         try:
             await self._names.resolve(host)
         except LookupFailed as error:
@@ -69,8 +69,11 @@ class Reach:
         return ""
 
     async def _peer(self, peer_id: str, addresses: Sequence[str]) -> str:
-        """By the shared connection, which spares a TLS handshake. One that was open before may be
-        older than a firewall, so a port is tried too."""
+        """Check a peer over the shared connection, which saves a TLS handshake.
+
+        A connection that was already open may predate a firewall rule, so the port is then tested
+        too.
+        """
         if not addresses:
             return ""
         address, shared = addresses[0], self._connections
@@ -101,7 +104,8 @@ class Reach:
         host, family = view.brick_host(brick), volume.options.get(ADDRESS_FAMILY, "inet")
         ips = await _of_family(self._names, host, await self._addresses(peer, host), family)
         port = port_of(peer.client_addresses[0])
-        # a brick logs each connection, and no firewall is between it and its own peer
+        # Skip the port of a local brick: a brick logs every connection, and there is no firewall
+        # between it and its own peer.
         own = peer.id == self._membership.peer_id
         tries = (_connect(ip, port) if own else _connect_brick(ip, port, brick.path) for ip in ips)
         return await _unless_one_works(tries)
@@ -118,7 +122,7 @@ class Reach:
         return ""
 
     async def _addresses(self, peer: model.Peer, host: str) -> tuple[str, ...]:
-        """Raises LookupFailed, also when the name leads to another peer."""
+        """Resolve the host. Raises LookupFailed, also if it resolves to a different peer."""
         ips = await self._names.resolve(host)
         for ip in ips if ip_address(host) is None else ():
             found = self._membership.view().find_peers(ip)
@@ -128,7 +132,10 @@ class Reach:
 
 
 async def _of_family(names: Names, host: str, found: Sequence[str], family: str) -> Sequence[str]:
-    """GlusterFS looks a name up in the volume's address family only. Raises LookupFailed."""
+    """Return the host's addresses in the volume's address family, as GlusterFS does.
+
+    Raises LookupFailed.
+    """
     ips: Sequence[str] = [ip for ip in found if (":" in ip) == (family == "inet6")]
     if not ips and family == "inet6" and ip_address(host) is None:
         ips = await names.ipv6_of(host)
@@ -142,7 +149,7 @@ async def _of_family(names: Names, host: str, found: Sequence[str], family: str)
 
 
 async def why_no_brick(names: Names, host: str, family: str, ports: Sequence[int]) -> str:
-    """Why a client here would not reach all these ports of a host; "" if it would, or might."""
+    """Return why a local client could not reach one of the ports, or "" if no problem is known."""
     try:
         ips = await _of_family(names, host, await names.resolve(host), family)
     except LookupFailed as error:
@@ -152,7 +159,7 @@ async def why_no_brick(names: Names, host: str, family: str, ports: Sequence[int
 
 
 async def why_no_seed(seeds: Sequence[str]) -> str:
-    """Why none of these members (HOST:PORT) takes a connection; "" as soon as one does."""
+    """Return why none of these members (HOST:PORT) is reachable, or "" as soon as one is."""
     if not await _connect(host_of(seeds[0]), port_of(seeds[0])):
         return ""
     return await _unless_one_works(
@@ -184,7 +191,7 @@ async def _connect(ip: str, port: int, timeout_s: float = CONNECT_S) -> str:
 
 
 async def _unless_one_works(tries: Iterable[Awaitable[str]]) -> str:
-    """The problems of the first few; "" as soon as one has none."""
+    """Return "" as soon as one attempt succeeds, or else the first few problems."""
     running = [asyncio.ensure_future(one) for one in tries]
     try:
         for ended in asyncio.as_completed(running):

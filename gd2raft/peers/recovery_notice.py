@@ -1,9 +1,9 @@
-"""After a recovery: the leader tells members that are offline, which may still take themselves for the
-old pool, that it has gone on.
+"""After a recovery, notifies offline members that their old pool has been replaced.
 
-They are talked to as the old pool's peers, with its key; what they are told ends their daemon
-(peers of the old pool could be a majority of it, and would decide what the recovered one never
-hears of). It must not know how a recovery is done.
+Such members may still believe that they belong to the old pool. If they formed a majority of it,
+they could commit changes that the recovered pool never sees. The leader therefore contacts them
+with the old pool's key, and the notice makes their daemons exit. This module must not depend on how
+a recovery is performed.
 """
 
 from __future__ import annotations
@@ -28,13 +28,13 @@ EVERY_S = 2.0
 AT_ONCE = 16
 TIMEOUT_S = 2.0
 TOLD = "recovered-elsewhere.json"
-"""In the state folder of a peer that was told: what it was told."""
+"""The file in the state directory in which a notified peer saves the notice."""
 
 log = structlog.get_logger("recovery")
 
 
 class RecoveryNotifier:
-    """See the module's docstring."""
+    """Sends the recovery notice to offline members while this peer is the leader."""
 
     def __init__(
         self, pool: PoolMembership, policy: HelloPolicy, local_address: str | None
@@ -44,8 +44,9 @@ class RecoveryNotifier:
         self._local_address = local_address
 
     async def run(self) -> None:
-        """As long as there is an old pool to tell of; a daemon that runs never gets one (a recovery
-        is done on a stopped one).
+        """Notify offline members for as long as this peer has a former pool.
+
+        A running daemon never gains a former pool, because recovery requires a stopped daemon.
         """
         while (identity := self._pool.identity).former:
             await asyncio.sleep(EVERY_S)
@@ -62,7 +63,7 @@ class RecoveryNotifier:
             {},
             local_address=self._local_address,
             tls=lambda: tls.dialer,
-            clear_text=lambda: True,  # nothing secret is said, and the old pool may be older
+            clear_text=lambda: True,  # The notice is not secret, and the old pool may predate TLS.
         )
         news = methods.Recovered(former.pool_id, identity.pool_id, identity.peer_id)
         seats = asyncio.Semaphore(AT_ONCE)
@@ -74,7 +75,7 @@ class RecoveryNotifier:
                         address, methods.PEER_RECOVERED, news, TIMEOUT_S, expect_peer_id=peer_id
                     )
                 except (RpcError, OSError, TimeoutError):
-                    return  # it is down, or of our pool already
+                    return  # The peer is down or has already joined the recovered pool.
                 log.warning(
                     "told a peer of the old pool that it was recovered: its daemon ends",
                     peer=peer_id,
@@ -97,7 +98,7 @@ class RecoveryNotifier:
 
 
 def told(news: methods.Recovered) -> str:
-    """What the daemon that is told says when it ends."""
+    """Return the message with which a notified daemon exits."""
     return (
         f"this peer's pool was recovered from a loss of quorum: it goes on as pool {news.pool_id}, begun by peer {news.by}, and this daemon "
         "must not decide anything for the old one. Bricks run on. Copy recovered-pool.json from that peer's state folder to here, run "
@@ -106,7 +107,7 @@ def told(news: methods.Recovered) -> str:
 
 
 class GoneOn(msgspec.Struct, frozen=True, kw_only=True):
-    """What a peer was told: its pool `former` goes on as `pool`, begun by the peer `by`."""
+    """A saved notice: the peer `by` recovered the pool `former`, which continues as `pool`."""
 
     former: str
     pool: str
@@ -114,7 +115,7 @@ class GoneOn(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def remember(state: Path, news: methods.Recovered) -> None:
-    """So that `recover begin` on this peer doesn't make a second pool of the old one.
+    """Save the notice, so that `recover begin` on this peer does not fork the old pool again.
 
     Raises OSError.
     """
@@ -123,9 +124,9 @@ def remember(state: Path, news: methods.Recovered) -> None:
 
 
 def remembered(state: Path, pool_id: str) -> GoneOn | None:
-    """What this peer was told of the pool that it is in; None: nothing.
+    """Return the saved notice about this pool, or None if there is none.
 
-    Raises OSError, MsgspecError for a file that is none of ours.
+    Raises OSError, or MsgspecError if the file is malformed.
     """
     try:
         news = msgspec.json.decode((state / TOLD).read_bytes(), type=GoneOn)

@@ -1,8 +1,9 @@
-"""The read index by which a peer becomes current after its start, asked through its upstream.
+"""Relays a starting peer's first read index request through its upstream.
 
-When thousands start together, each would else make a TLS handshake with the leader for this one
-question. The upstream asks the leader after it was asked itself, so the index is as good (Raft
-thesis 6.4). Later reads go to the leader: they must not wait for an upstream that hangs.
+Without this, thousands of peers that start together would each perform a TLS handshake with the
+leader for one request. The upstream queries the leader after it receives the request, so the index
+is equally valid (Raft thesis, section 6.4). Later reads go directly to the leader, so that a hung
+upstream cannot delay them.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ from gd2raft.store.raft.forwarding import READ_INDEX, decode_answer
 from gd2raft.store.raft.raft_store import RaftStore
 
 RELAY = b"relay"
-"""A payload of store.read, which a leader of any version takes for READ_INDEX."""
+"""A store.read payload that a leader of any version treats as READ_INDEX."""
 
 
 class RelayedReads:
@@ -32,19 +33,19 @@ class RelayedReads:
         self._peers = peers
 
     async def forward(self, leader: str, question: bytes, timeout_s: float) -> bytes:
-        """The leader's answer to store.read. Raises TimeoutError, OSError, StoreError."""
+        """Return the leader's answer to store.read. Raises TimeoutError, OSError or StoreError."""
         upstream = self._follower.connection
         if question == READ_INDEX and upstream is not None and not self._membership.current:
             half_s = timeout_s / 2
             request = methods.Forwarded(RELAY, int(half_s * 1000))
             with contextlib.suppress(RpcError):
                 answer = await upstream.call(methods.STORE_READ, request, timeout_s=half_s)
-                if decode_answer(answer.payload).index:  # an older upstream says "not-leader"
+                if decode_answer(answer.payload).index:  # Older upstreams answer "not-leader".
                     return answer.payload
         return await self._peers.forward_read(leader, question, timeout_s)
 
     async def answer(self, question: bytes, timeout_s: float) -> bytes:
-        """What another peer is told."""
+        """Answer another peer's store.read, relaying it to the leader if requested."""
         leader = self._membership.store.status().leader
         if question == RELAY and leader not in ("", self._membership.peer_id):
             with contextlib.suppress(TimeoutError, OSError):

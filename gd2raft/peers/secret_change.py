@@ -1,8 +1,8 @@
-"""The pool's secret for REST changes when a peer has left (core/security/secret_rotation.py), and no command
-fails for it.
+"""Rotates the pool's REST secret after a peer has left, without making any command fail.
 
-A peer takes the new secret as soon as it hears of it, writes it into the file `auth` a moment later,
-when the others have heard too, and takes the old one for some seconds more.
+A peer accepts the new secret as soon as it learns of it. It writes the secret to the `auth` file
+shortly afterwards, when the other peers have learned of it too, and accepts the old secret for a
+few more seconds. See also core/security/secret_rotation.py.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ log = structlog.get_logger("secret")
 
 
 class SecretChange:
-    """`changed`: what follows from the secret has to be made anew."""
+    """Applies secret rotations. `changed` is called to regenerate what derives from the secret."""
 
     def __init__(
         self,
@@ -46,7 +46,7 @@ class SecretChange:
         self._leading = False
 
     def on_events(self, events: Sequence[Event] | None) -> None:
-        """Of secret_changes.CHANGES and DUE; None: anything may have changed."""
+        """Handle changes to secret_rotation.CHANGES and DUE. None means any may have changed."""
         pool = self._pool
         new = secret_rotation.latest(pool.view(), pool.secret)
         if new != pool.secret and new not in pool.other_secrets:
@@ -62,7 +62,7 @@ class SecretChange:
         old = pool.secret
         if pool.pool_id != pool_id or secret_rotation.latest(pool.view(), old) != new:
             pool.other_secrets = tuple(s for s in pool.other_secrets if s != new)
-            return  # this peer has left, or the next change is here
+            return  # This peer has left the pool, or a newer secret has arrived.
         pool.change_secret(new)
         log.info("the pool's secret has changed")
         try:
@@ -75,18 +75,18 @@ class SecretChange:
         pool.other_secrets = tuple(s for s in pool.other_secrets if s not in (old, new))
 
     async def _save_later(self, new: str) -> None:
-        """A daemon that is restarted meanwhile follows from the old secret again."""
+        """Retry saving the secret. A daemon that restarts meanwhile derives it from the old one."""
         while self._pool.secret == new:
             try:
                 self._pool.save_secret()
             except IdentityError:
                 await asyncio.sleep(RETRY_S)
             else:
-                self._changed()  # certificates are on the same disk
+                self._changed()  # The certificates are on the same disk, so retry them too.
                 return
 
     async def _change(self) -> None:
-        """Whoever leads does it; the others wait until it is done."""
+        """Commit a due rotation if this peer is the leader, or else wait until it is done."""
         try:
             while (item := self._pool.store.get(secret_rotation.DUE)) is not None:
                 if self._pool.leads():
@@ -113,7 +113,10 @@ class SecretChange:
         await self._pool.store.commit(commit, timeout_s=COMMIT_TIMEOUT_S)
 
     async def _vouch(self, old: str, new: str) -> str:
-        """So that HTTPS goes on for who trusts the old authority. The secret changes without it, too."""
+        """Sign the new authority with the old one, so that HTTPS clients continue to trust it.
+
+        Return "" if signing fails. The secret is rotated in either case.
+        """
         pool_id, key = self._pool.pool_id, self._pool.pool_key
         try:
             issued = await issue(Order(pool_id, "services", (key, old), "", successor=(key, new)))

@@ -1,8 +1,8 @@
-"""Who answers at an address where no peer RPC of gd2raft does: said plainly to an administrator who
-mistyped a port, or probed a glusterd.
+"""Identifies the service on a port that does not speak gd2raft's peer RPC.
 
-Two short questions, HTTP's and GlusterFS's own, each on a connection of its own. It must not know
-what a probe is for.
+The result helps an administrator who mistyped a port or probed a glusterd. One HTTP request and one
+GlusterFS RPC call are sent, each on its own connection. This module must not depend on what a probe
+is for.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ READ_BYTES_MAX = 4096
 SHOWN_BYTES_MAX = 24
 XID = 0x67643272
 GF_DUMP, GF_DUMP_VERSION, GF_DUMP_ALL = 123451501, 1, 1
-"""The program that every GlusterFS server has: what it serves."""
+"""The RPC program that every GlusterFS server offers to list its other programs."""
 PING = b"GET /ping HTTP/1.0\r\n\r\n"
 OURS = b"x-gluster-peer-id:"
 """A header of every reply."""
@@ -26,9 +26,9 @@ REST_OF_OURS = "the REST of a gd2raft (its client port; peers use its peer port)
 
 
 async def who_answers(host: str, port: int) -> str:
-    """A few words for it; "" when nobody takes a connection there.
+    """Describe the service in a few words, or return "" if the connection is not accepted.
 
-    Never raises for what the world does.
+    Network errors are never raised.
     """
     heard = await _ask(host, port, PING)
     if heard is None:
@@ -49,7 +49,7 @@ async def who_answers(host: str, port: int) -> str:
 
 
 async def _ask(host: str, port: int, question: bytes) -> bytes | None:
-    """The beginning of the answer, b"" for silence; None when there is no connection."""
+    """Return the start of the reply, b"" if there is none, or None if the connection fails."""
     writer = None
     try:
         async with asyncio.timeout(ASK_S):

@@ -1,12 +1,15 @@
-"""Whether who is at the other end of a connection is a member of the pool now.
+"""Decides whether the other end of a connection is currently a member of the pool.
 
-The pool's key, or a certificate that it signed, isn't enough: a peer that was detached still has
-both. What counts is the peer's record in the replicated state, which has the digest of its public
-key. It is looked at for every message, so that a detach counts at once, also where a connection is
-open. Others are guests, who may read: with the pool's secret of now, or with its key as long as
-nobody has left with that.
+The pool key, or a certificate signed with it, is not enough, because a detached peer still has
+both. Membership is decided by the peer's record in the replicated state, which holds the digest of
+its public key. The record is checked for every message, so a detach takes effect immediately, even
+on open connections.
 
-While a pool is upgraded, clear text goes on beside TLS for the older daemons (core/pool/feature_levels.py).
+Non-members are guests and may only read. A guest needs the pool's current secret. The pool key is
+also enough, as long as no peer has left the pool with it.
+
+During an upgrade, unencrypted connections remain allowed for older daemons
+(core/pool/feature_levels.py).
 """
 
 from __future__ import annotations
@@ -42,10 +45,10 @@ class Standing:
         self._own = own
         self._members = members
         self._named: dict[str, float] = {}
-        self._proven: dict[str, object] = {}  # by a key, the stored record that was seen to have it
+        self._proven: dict[str, object] = {}  # The stored record last seen with each key.
 
     def fits(self, peer: HelloInfo, link: Link) -> Verdict:
-        """At the handshake: who says that it is a member has to prove it."""
+        """Check during the handshake that a peer that claims to be a member can prove it."""
         record = self._own.view().peer(peer.peer_id)
         if record is None:
             return self._fits_invitation(link)
@@ -56,7 +59,7 @@ class Standing:
         return Refusal(OTHER_KEY, other_key(record, link.key))
 
     def _fits_invitation(self, link: Link) -> Verdict:
-        """Until it has the state, a newcomer talks to the peers that its invitation named."""
+        """Restrict a joining peer to the peers named in its invitation until it has the state."""
         identity = self._own.identity
         if identity.joined_index or not identity.seed_keys or link.key in identity.seed_keys:
             return None
@@ -65,10 +68,13 @@ class Standing:
         )
 
     def admits_guest(self, connection: Connection, method: Method[Any, Any], key: bytes) -> bool:
-        """`key`: the pool's secret. A detached peer may still ask whether it is a member."""
+        """Return whether a guest may call the method. `key` is the pool's secret.
+
+        A detached peer may still ask whether it is a member.
+        """
         view = self._own.view()
         if view.peer(connection.peer.peer_id) is not None:
-            return False  # it came under this id before its owner joined
+            return False  # The guest connected with this id before the real peer joined.
         if method in (methods.FOLLOW_OPEN, methods.JOIN_ASK) or connection.link.guest_key == key:
             return True
         return not secret_rotation.changed_at(view)
@@ -86,7 +92,10 @@ class Standing:
         return self._proves(record, link)
 
     def _proves(self, record: model.Peer, link: Link) -> bool:
-        """A record is without a key until its peer has written it: after an upgrade or a recovery."""
+        """Return whether the link proves the identity in the record.
+
+        After an upgrade or a recovery, a record has no key until its peer writes one.
+        """
         if link.guest_key:
             return False
         if not link.key:
@@ -94,14 +103,15 @@ class Standing:
         return link.key == record.tls_key or not record.tls_key
 
     async def arrives(self, connection: Connection) -> bool:
-        """A newcomer may be quicker than the news of it."""
+        """Wait briefly for the record of a new peer, which may connect before its record arrives."""
         return await self._members.arrives(connection.peer.peer_id, ARRIVES_S) and self.is_member(
             connection
         )
 
     def name(self, peer_ids: Iterable[str]) -> None:
-        """A member says that these are members too: this peer's own state may be behind, and those
-        who bring it the rest may be newer than it.
+        """Temporarily trust peers that a member reports as members.
+
+        This peer's state may be behind, and the peers that can update it may have joined since.
         """
         now, members = loop_time(), self._members.members()
         for peer_id in peer_ids:
@@ -109,19 +119,24 @@ class Standing:
                 self._named[peer_id] = now + NAMED_S
 
     def name_seed(self, connection: Connection) -> None:
-        """It answers at an address of this peer's invitation. A peer that dies right after its join
-        may start again without any of the state, and knows nobody else.
+        """Temporarily trust the peer that answers at an address from this peer's invitation.
+
+        A peer that crashes right after joining may restart without any state and know no other
+        peer.
         """
         keys = self._own.identity.seed_keys
         if not keys or connection.link.key in keys:
             self.name([connection.peer.peer_id])
 
     def clear_text(self) -> bool:
-        """Whether a peer of the pool may have a daemon that knows no TLS."""
+        """Return whether the pool may still contain a daemon that does not support TLS."""
         return not enabled(self._own.view(), "peer-tls")
 
     def _is_named(self, peer_id: str) -> bool:
-        """One that was just invited knows nobody yet, but those whom it has from its invitation."""
+        """Return whether a peer without a record is trusted.
+
+        A newly invited peer has no records yet and knows only the peers from its invitation.
+        """
         if not self._own.identity.joined_index:
             return True
         until = self._named.get(peer_id)

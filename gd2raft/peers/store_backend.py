@@ -1,8 +1,8 @@
-"""Where the configuration says that the pool's state is kept: opens an etcd store for a pool, and
-says whether this peer can join one.
+"""Handles the configured store backend: opens a pool in etcd and checks whether this peer can join
+a pool.
 
-The Raft store is opened by peers/pool_switch.py, which has the network for it. What belongs to
-etcd is imported only by those who use it.
+peers/pool_switch.py opens the Raft store, because it has the network transport. The etcd modules
+are imported only when they are used.
 """
 
 from __future__ import annotations
@@ -28,11 +28,11 @@ if TYPE_CHECKING:
 
 
 class PoolStore(Store, Protocol):
-    """What a member needs of its store, wherever that keeps the state."""
+    """The store interface that a member needs, for either backend."""
 
     @property
     def last_applied(self) -> tuple[int, int]:
-        """(position, term): the position grows with every change that this peer sees."""
+        """Return (position, term). The position grows with every change that this peer sees."""
         ...
 
     async def transfer_leadership(self, to: str) -> None: ...
@@ -41,7 +41,7 @@ class PoolStore(Store, Protocol):
 
 
 MARK = "in-etcd"
-"""A file in the folder of a pool's log that says: there is none, the pool is in etcd."""
+"""A marker file in a pool's log directory which shows that the pool is in etcd and has no log."""
 OURS = (MARK, "lock", "copy", "copy.tmp")
 """What a pool in etcd has in that folder."""
 NO_MOVE = "A pool can't be moved from one to the other: set `store` back, or give this peer a new localstatedir and let it join again"
@@ -50,7 +50,7 @@ log = structlog.get_logger("stores")
 
 
 def check_folder(folder: Path, store: str) -> None:
-    """Raise StoreError when the pool with this log folder keeps its state elsewhere than `store`."""
+    """Raise StoreError if the pool in this log directory uses a backend other than `store`."""
     in_etcd = (folder / MARK).exists()
     if store == "raft" and in_etcd:
         raise StoreError(
@@ -70,7 +70,10 @@ async def open_etcd(
     on_change: Callable[[], None],
     on_fatal: Callable[[Exception], None],
 ) -> EtcdStore:
-    """The pool of this identity. Its founder makes it there, once. Raises StoreError."""
+    """Open this identity's pool in etcd, creating it on the founder's first start.
+
+    Raises StoreError.
+    """
     from gd2raft.store.etcd.store import EtcdStore, Links
     from gd2raft.store.raft.disk import RealDisk
 
@@ -93,7 +96,7 @@ async def open_etcd(
 
 
 def settings(config: Config) -> Settings:
-    """Raises StoreError."""
+    """Return the etcd settings from the configuration. Raises StoreError."""
     from gd2raft.store.etcd.gateway import BadEndpoint
     from gd2raft.store.etcd.store import Settings, endpoints
 
@@ -107,7 +110,7 @@ def settings(config: Config) -> Settings:
 
 
 def tls(config: Config) -> ssl.SSLContext | None:
-    """None when no endpoint needs it. Raises StoreError."""
+    """Return the TLS context for etcd, or None if no endpoint uses HTTPS. Raises StoreError."""
     if "https://" not in config.etcdendpoints:
         return None
     import ssl
@@ -116,7 +119,7 @@ def tls(config: Config) -> ssl.SSLContext | None:
         context = ssl.create_default_context(cafile=config.etcdcafile or None)
         if config.etcdcertfile:
             context.load_cert_chain(config.etcdcertfile, config.etcdkeyfile)
-    except OSError as error:  # an SSLError is one too
+    except OSError as error:  # This includes SSLError.
         names = " ".join(
             name for name in (config.etcdcafile, config.etcdcertfile, config.etcdkeyfile) if name
         )
@@ -127,7 +130,7 @@ def tls(config: Config) -> ssl.SSLContext | None:
 
 
 async def unfit(config: Config, invitation: methods.Invitation) -> str:
-    """Why this peer can't be in the pool that invites it ("" when it can)."""
+    """Return why this peer's store prevents it from joining the inviting pool, or ""."""
     if invitation.store != config.store:
         return f"it is configured with store = {config.store}, the pool with store = {invitation.store}: they must be the same"
     if config.store != "etcd":
@@ -146,7 +149,7 @@ async def unfit(config: Config, invitation: methods.Invitation) -> str:
 
 
 async def etcd_notices(store: PoolStore) -> list[methods.Notice]:
-    """What health says of the etcd that this store is in."""
+    """Return health notices about the etcd cluster behind this store."""
     from gd2raft.store.etcd.store import EtcdStore
 
     full = isinstance(store, EtcdStore) and await store.is_full()
@@ -154,7 +157,7 @@ async def etcd_notices(store: PoolStore) -> list[methods.Notice]:
 
 
 async def forget(store: PoolStore, folder: Path) -> None:
-    """Take a pool that its only peer has left out of etcd. The store is closed."""
+    """Delete a pool from etcd after its only peer has left. The store must be closed."""
     if not (folder / MARK).exists():
         return
     from gd2raft.store.etcd.store import EtcdStore
@@ -166,7 +169,7 @@ async def forget(store: PoolStore, folder: Path) -> None:
 
 
 def snapshot_command(config: Config) -> str:
-    """What saves this pool's etcd, typed on this peer. etcdctl takes one endpoint for that."""
+    """Return the etcdctl command that backs up this pool's etcd. It allows only one endpoint."""
     options = {
         "endpoints": config.etcdendpoints.strip(", ").partition(",")[0].strip(),
         "cacert": config.etcdcafile,

@@ -1,11 +1,13 @@
-"""How a peer of glusterd comes into the pool, on the side of the daemons.
+"""The daemon's part in moving a glusterd peer into the pool.
 
-It shows a token to a peer that is over already, and gets the pool's keys inside TLS. The token is
-that of `gd2 peer invite`, but its invitation is a file of the peer that printed it: at that moment
-no daemon may run, or the pool may have no quorum. It admits only peers of the cluster that have its
-volumes, passwords included.
+The arriving peer presents a token to a peer that has already been taken over, and receives the
+pool's keys over TLS. The token has the same format as that of `gd2 peer invite`. Its invitation is
+a file on the peer that printed it, because at that time no daemon may be running or the pool may
+have no quorum. It admits only peers of the cluster that have the same volumes, including their
+passwords.
 
-Once its own daemon runs, the peer tells the pool that it is gd2raft's, and what only it can see.
+Once its daemon runs, the arriving peer records in the pool that it runs gd2raft, along with the
+data that only it can see.
 """
 
 from __future__ import annotations
@@ -42,7 +44,7 @@ log = structlog.get_logger("takeover")
 
 
 def invitation(state: Path) -> Invitation | None:
-    """Of the token that this peer printed last."""
+    """Return the invitation for the token that this peer printed last, if any."""
     try:
         return model.load(INVITATION, (state / INVITATION).read_bytes(), Invitation)
     except (OSError, model.BadRecord):
@@ -50,7 +52,7 @@ def invitation(state: Path) -> Invitation | None:
 
 
 class Arrivals:
-    """The peer that is shown a token."""
+    """Admits glusterd peers that present a takeover token."""
 
     def __init__(self, state: Path, pool: PoolMembership) -> None:
         self._state = state
@@ -67,7 +69,10 @@ class Arrivals:
     async def on_token(
         self, connection: Connection, shown: methods.TakeoverShown
     ) -> methods.Invitation:
-        """This peer's own `gd2 takeover run` asks too, to wait for `tell`: it is told no keys."""
+        """Check a takeover token and return the pool's keys.
+
+        This peer's own `gd2 takeover run` also calls this, to wait for `tell`. It receives no keys.
+        """
         found = self._invitation(bytes.fromhex(connection.token))
         if found is None or not connection.link.tls:
             raise RpcRefusal("unknown-token", f"this is no token of a takeover; {NEW_TOKEN}")
@@ -75,9 +80,10 @@ class Arrivals:
             raise RpcRefusal("token-ended", f"the token has ended; {NEW_TOKEN}")
         identity, secret = self._pool.identity, self._pool.secret
         peer_id = connection.peer.peer_id
-        with contextlib.suppress(TimeoutError, StoreError):  # without a quorum it is told later
+        with contextlib.suppress(TimeoutError, StoreError):  # Without a quorum, this is done later.
             async with asyncio.timeout(TELL_S):
-                await self._pool.store.wait_revision(1, timeout_s=TELL_S)  # it may have just come
+                # It may have just joined.
+                await self._pool.store.wait_revision(1, timeout_s=TELL_S)
                 if peer_id == identity.peer_id:
                     await tell(self._state, self._pool.store, peer_id)
         if peer_id == identity.peer_id:
@@ -114,7 +120,7 @@ class Arrivals:
 
 
 async def tell(state: Path, store: Store, peer_id: str) -> None:
-    """That this peer is gd2raft's, until the pool knows. At once when it does already."""
+    """Record in the pool that this peer now runs gd2raft, retrying until that is committed."""
     while (found := takeover.of(store)) is not None and peer_id in found.glusterds:
         own = await asyncio.to_thread(_records, state)
         try:
@@ -158,7 +164,7 @@ async def _arrival(store: Store, peer_id: str, own: Mapping[str, bytes]) -> Comm
 
 
 def _seen(claim: model.BrickClaim, path: str) -> model.BrickClaim:
-    """As it was, where the brick can't be looked at."""
+    """Add the brick's file system id and inode to the claim, if the brick is accessible."""
     try:
         return msgspec.structs.replace(
             claim, fsid=os.statvfs(path).f_fsid, inode=os.stat(path).st_ino

@@ -1,6 +1,8 @@
-"""Joining with a token, on both sides: the new machine asks a member of the pool, which then probes
-it by the same token. So each has proved to the other that it knows the token's secret, inside TLS,
-before the pool's keys are told; and the rest of the way is that of every other peer.
+"""Both sides of joining a pool with a token.
+
+The new machine contacts a member of the pool, which then probes it using the same token. Each side
+thus proves over TLS that it knows the token's secret before the pool's keys are sent. The rest of
+the join is the same as for any other peer.
 """
 
 from __future__ import annotations
@@ -35,7 +37,7 @@ log = structlog.get_logger("joining")
 
 
 class TokenJoin:
-    """`add`: runs the command that lets a peer join, in the name of the user who invited it."""
+    """Joins by token. `add` runs the join command on behalf of the user who made the invitation."""
 
     def __init__(
         self,
@@ -49,13 +51,13 @@ class TokenJoin:
         self._prober = prober
         self._add = add
         self._arrivals = Arrivals(config.state, pool)
-        self._token: Token | None = None  # that this peer joins with now
+        self._token: Token | None = None  # The token that this peer is joining with.
 
     def handlers(self) -> Handlers:
         return {methods.JOIN_TOKEN: self.on_token, methods.JOIN_TAKEOVER: self._arrivals.on_token}
 
     def secret_of(self, key_id: bytes) -> bytes | None:
-        """Of the token that this id names: the one that this peer joins with, or one of its pool."""
+        """Return the secret of this peer's own token or of a token of its pool, by key id."""
         if self._token is not None and invitations.id_of(self._token.secret) == key_id:
             return self._token.secret
         known = invitations.find(self._pool.view(), key_id.hex()) if self._pool.is_open else None
@@ -63,7 +65,7 @@ class TokenJoin:
             bytes.fromhex(known.secret) if known is not None else self._arrivals.secret_of(key_id)
         )
 
-    # the member that is asked
+    # The member's side
 
     async def on_token(self, connection: Connection, shown: methods.TokenShown) -> methods.Empty:
         try:
@@ -84,10 +86,10 @@ class TokenJoin:
             raise RpcRefusal(error.code, said) from None
         return methods.Empty()
 
-    # the machine that joins
+    # The joining machine's side
 
     async def join(self, word: str) -> None:
-        """Returns once this peer is a member. Raises CommandError."""
+        """Join the token's pool and wait until this peer is a member. Raises CommandError."""
         token = invitations.token_of(word)
         if token.authority.hex() == self._pool.tls.authority:
             raise Conflict(
@@ -110,11 +112,11 @@ class TokenJoin:
             self._token = None
 
     def is_of_token(self, authority: str) -> bool:
-        """Whether the pool with this authority is the one that this peer wants to join."""
+        """Return whether this certificate authority belongs to the pool being joined."""
         return self._token is not None and self._token.authority.hex() == authority
 
     async def _ask_members(self, token: Token) -> None:
-        """The first one that answers decides."""
+        """Try the token's addresses in order. The first member that answers decides."""
         problems = []
         for address in token.addresses:
             try:

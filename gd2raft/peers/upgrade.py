@@ -1,8 +1,8 @@
-"""The leader raises the pool's feature level once the daemons of all peers go further
-(core.features).
+"""Raises the pool's feature level once every peer's daemon supports a higher one.
 
-By itself when all of them have been online with it for a while, at once when the operator says so,
-and never while it is held. It must not know what the features are.
+The leader raises it automatically after all peers have been online with the new version for a
+while, or immediately on the administrator's request. It never does so while the upgrade is on hold.
+This module must not depend on what the features are (core/pool/feature_levels.py).
 """
 
 from __future__ import annotations
@@ -29,11 +29,11 @@ log = structlog.get_logger("upgrade")
 
 
 OLD_DAEMON = "old-daemon"
-"""Code of the refusal of a daemon that doesn't know what its pool uses."""
+"""Refusal code for a daemon that does not support its pool's feature level."""
 
 
 def too_old(feature_level: int, hello: HelloInfo) -> Refusal | None:
-    """Why a daemon can't talk to a peer of a pool at this level; None when it can."""
+    """Return a refusal if the daemon is too old for this feature level, otherwise None."""
     if max(hello.feature_level, model.FIRST_FEATURE_LEVEL) >= feature_level:
         return None
     return Refusal(
@@ -43,12 +43,12 @@ def too_old(feature_level: int, hello: HelloInfo) -> Refusal | None:
 
 
 def is_too_old(peer_id: str, code: str, message: str) -> bool:
-    """Whether a connection ended because this peer's daemon is; else it may be the other's."""
+    """Return whether a connection was refused because this daemon, not the other, is too old."""
     return code == OLD_DAEMON and message.startswith(f"peer {peer_id} ")
 
 
 class PoolUpgrade:
-    """`now`: seconds on a monotonic clock."""
+    """Raises the feature level on the leader. `now` returns seconds on a monotonic clock."""
 
     def __init__(self, membership: Membership, now: Callable[[], float]) -> None:
         self._membership = membership
@@ -57,11 +57,11 @@ class PoolUpgrade:
         self._wake = asyncio.Event()
 
     def wake(self) -> None:
-        """Who leads, who is in the pool, or what the operator wants may have changed."""
+        """Check again, because the leader, the members or the upgrade setting may have changed."""
         self._wake.set()
 
     async def run(self) -> None:
-        """Look every second while this peer leads a pool that is not at its newest; else sleep."""
+        """Check every second while this peer leads a pool that is below the newest level."""
         while True:
             self._wake.clear()
             if not self._unfinished():
@@ -83,7 +83,7 @@ class PoolUpgrade:
         )
 
     async def look(self) -> None:
-        """Raise it if it is time. Raises StoreError."""
+        """Raise the feature level if it is due. Raises StoreError."""
         view = self._membership.view()
         cluster, peers = view.cluster(), view.peers()
         assert cluster is not None, "a pool without a cluster record"
@@ -95,7 +95,7 @@ class PoolUpgrade:
         await self._raise(cluster, level)
 
     def _is_time(self, cluster: model.Cluster, peers: list[model.Peer], online: Set[str]) -> bool:
-        """A peer that is offline may be on its way back to its old daemon."""
+        """Return whether the raise is due. Any offline peer blocks it, as it may be downgrading."""
         if cluster.upgrade == "hold" or any(peer.id not in online for peer in peers):
             self._follow_since = None
             return False
@@ -105,7 +105,7 @@ class PoolUpgrade:
         return cluster.upgrade == "finish" or waited_s >= feature_levels.RAISE_AFTER_S
 
     async def _raise(self, cluster: model.Cluster, level: int) -> None:
-        """Unless a peer, or the operator's wish, changes meanwhile, or an old daemon is joining."""
+        """Commit the new level, unless a peer or the setting changed or an old daemon is joining."""
         store = self._membership.store
         item, guard = store.get(model.CLUSTER), store.get(PEERS_GUARD)
         assert item is not None and guard is not None, "a pool without its records"

@@ -1,4 +1,4 @@
-"""What the leader knows of each peer's fitness for a vote: the Lead of the autopilot."""
+"""Reports each peer's fitness to be a voter. This implements the autopilot's Lead interface."""
 
 from __future__ import annotations
 
@@ -49,19 +49,20 @@ class VoteCandidates:
         ]
 
     def _peers_to_weigh(self) -> list[model.Peer]:
-        """All; but in a large pool whose voters could be no better, these and a few others."""
+        """Return all peers, or only the voters and a few others if a large pool needs no change."""
         view, online, voters = self._member.view(), self.online(), self.voters()
         size = len(self._member.member_list.members())
         if size > LARGE_POOL and len(voters) == voters_wanted(size, self._member.wished().voters):
             voting = list(filter(None, map(view.peer, voters & online)))
             if len({peer.zone or peer.id for peer in voting}) == len(voters):
                 others = list(itertools.islice((p for p in online if p not in voters), VOTERS_MAX))
-                if len(others) == VOTERS_MAX:  # or the pool would seem small, and want fewer
+                # With fewer, the pool would seem to need fewer voters.
+                if len(others) == VOTERS_MAX:
                     return [*voting, *filter(None, map(view.peer, others))]
         return view.peers()
 
     async def lag(self, peer_id: str) -> int:
-        """Entries that the peer lacks; very many when it doesn't answer."""
+        """Return how many entries the peer is behind, or UNKNOWN_LAG if it does not answer."""
         state = await self._peers.state(peer_id)
         if state is None:
             return UNKNOWN_LAG
