@@ -145,7 +145,8 @@ class Movers:
                 return (await self._at(other.id, peer.addresses[0])).found
             except (RpcError, OSError, TimeoutError) as error:
                 log.info(
-                    "an address belongs to another peer, which is not where the first one was",
+                    "the new address belongs to another peer, which does not answer at the old "
+                    "address",
                     peer=other.id,
                     error=str(error),
                 )
@@ -183,12 +184,19 @@ def unseen(peer: model.Peer, host: str, address: str, force: bool, error: Except
     Raises Conflict or Failed.
     """
     if isinstance(error, HelloRefused) and error.code in (H_WRONG_PEER, RUNS_TWICE):
-        hint = "`gd2 peer list` shows where the peers are" if error.code == H_WRONG_PEER else ""
+        hint = (
+            "run `gd2 peer list` to see the address of each peer"
+            if error.code == H_WRONG_PEER
+            else ""
+        )
         raise Conflict(error.message, hint=hint, code=error.code) from error
     if not force:
-        hint = "start its daemon there first; with force the address is changed all the same"
+        hint = "start gd2raft at that address first, or add `force` to change the address anyway"
         if port_of(address) == CLIENT_PORT:
-            hint = f"leave out the port, which is that of clients: gd2 peer edit {peer.id} address {host}"
+            hint = (
+                f"that is the client port; leave out the port: gd2 peer edit {peer.id} address "
+                f"{host}"
+            )
         raise Failed(
             f"peer {peer.id} does not answer at {address}: {str(error) or type(error).__name__}",
             hint=hint,

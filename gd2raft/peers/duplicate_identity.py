@@ -77,6 +77,7 @@ class DuplicateIdentity:
 
 def message(peer_id: str, where: str) -> str:
     return (
-        f"the peer {peer_id} runs already ({where}), and one peer must not run twice: was its state folder copied? Stop one of the two. The "
-        "copy must never run: move its folder away and let that machine join as a new peer"
+        f"peer {peer_id} is already running ({where}), and a peer must not run twice. Its state "
+        "directory may have been copied. Stop one of the two daemons. The copy must never run: "
+        "move its state directory away and add that machine as a new peer"
     )

@@ -163,4 +163,4 @@ class Following:
             self._member.log.note_leader(state.leader, state.term, state.quorum)
 
     def removed(self) -> None:
-        self._detached("the pool says that it is no member (any more)")
+        self._detached("the pool reports that this peer is not a member")

@@ -145,8 +145,9 @@ class HealthNotices:
 
     def _lost_text(self, peer_id: str, lost: LostLog) -> str:
         return (
-            f"peer {self._name_of(peer_id)} ({peer_id}) had lost entries {lost.has + 1} to {lost.had} of its log, which it had acknowledged: an old "
-            "copy of its state was put back, or its disk forgets what it has fsynced. It has them again"
+            f"peer {self._name_of(peer_id)} ({peer_id}) lost log entries {lost.has + 1} to "
+            f"{lost.had} after acknowledging them. Either an old copy of its state was restored, "
+            "or its disk loses fsynced data. The peer has received the entries again"
         )
 
     async def _look_at(self, peer_id: str, address: str) -> None:
@@ -181,17 +182,21 @@ class HealthNotices:
 
 def in_place_of(peer: model.Peer, address: str, who: str) -> str:
     return (
-        f"{address}, where peer {peer.name} ({peer.id}) should be, answers as {who}{'' if who.endswith('?') else '.'} "
-        f"To give it that peer's place (with force, if its bricks are gone too): gd2 peer replace {peer.name} {address}"
+        f"{address}, the address of peer {peer.name} ({peer.id}), answers as "
+        f"{who}{'' if who.endswith('?') else '.'} To let it replace that peer (add `force` if the "
+        f"bricks are lost too), run: gd2 peer replace {peer.name} {address}"
     )
 
 
-OTHER_SECRET = "a daemon of another pool, with another join secret: was its disk wiped? Give it this pool's (joinsecretfile) and start it again first"
+OTHER_SECRET = (
+    "a daemon of another pool with a different join secret. Its disk may have been wiped. First "
+    "give it this pool's secret (joinsecretfile) and restart it"
+)
 
 
 def foreign_service(reply: methods.AskReply) -> str:
     """Describe a daemon of another pool that answers in place of a member."""
     who = f"(peer {reply.peer_id}, pool {reply.pool_id})"
     if reply.refusal:
-        return f"a daemon of another pool {who}, which can't join as it is: {reply.refusal}"
-    return f"a fresh daemon of another pool {who}: was its disk wiped?"
+        return f"a daemon of another pool {who}, which cannot join: {reply.refusal}"
+    return f"a fresh daemon of another pool {who}. Its disk may have been wiped"

@@ -89,7 +89,7 @@ def load(folder: Path) -> Identity | None:
     except FileNotFoundError:
         return None
     except OSError as error:
-        raise IdentityError(f"{path} can't be read: {error.strerror}") from error
+        raise IdentityError(f"cannot read {path}: {error.strerror}") from error
     try:
         identity = msgspec.json.decode(data, type=Identity)
         uuid.UUID(identity.peer_id)
@@ -103,7 +103,7 @@ def load(folder: Path) -> Identity | None:
 
 
 def damaged(path: Path, why: str) -> str:
-    return f"{path} is damaged ({why}). Restore the file from a backup; or {BEGIN_ANEW}"
+    return f"{path} is damaged ({why}). Restore the file from a backup, or {BEGIN_ANEW}"
 
 
 def _checksum(identity: Identity) -> str:
@@ -129,16 +129,17 @@ def load_secret(folder: Path, *, first_start: bool) -> str:
         if first_start:
             return new_secret(folder)
         raise IdentityError(
-            f"{path} is missing, and it is one for the whole pool. Copy the file from another peer; "
-            "a peer that is alone in its pool may take any 64 hexadecimal digits (openssl rand -hex 32). "
-            f"If {FILE} is lost too: {BEGIN_ANEW}"
+            f"{path} is missing. All peers of a pool share this secret, so copy the file from "
+            "another peer. In a single-peer pool, write any 64 hexadecimal digits to it (openssl "
+            f"rand -hex 32). If {FILE} is lost too: {BEGIN_ANEW}"
         ) from None
     except OSError as error:
-        raise IdentityError(f"{path} can't be read: {error.strerror}") from error
+        raise IdentityError(f"cannot read {path}: {error.strerror}") from error
     if len(text) != SECRET_DIGITS or not all(c in "0123456789abcdef" for c in text):
         raise IdentityError(
-            f"{path} is damaged: it should hold a secret of {SECRET_DIGITS} hexadecimal digits. Copy the file from another peer of the pool; "
-            "a peer that is alone in its pool may take any (openssl rand -hex 32)"
+            f"{path} is damaged: it should hold a secret of {SECRET_DIGITS} hexadecimal digits. "
+            "Copy the file from another peer of the pool. In a single-peer pool, generate a new "
+            "secret (openssl rand -hex 32)"
         )
     return text
 
@@ -150,8 +151,9 @@ def warn_if_open(paths: Iterable[Path]) -> None:
             mode = stat.S_IMODE(path.stat().st_mode)
             if mode & OTHERS:
                 log.warning(
-                    f"{path} holds a secret and is open to every user of this machine (mode {mode:o}): chmod 600 {path}; "
-                    "whoever has read it can command the pool"
+                    f"{path} holds a secret and is open to every user of this machine (mode "
+                    f"{mode:o}). Anyone who has read it can control the pool. Run: chmod 600 "
+                    f"{path}"
                 )
 
 
@@ -170,7 +172,7 @@ def _write_line(path: Path, data: bytes) -> None:
         write_durably(path, data + b"\n")
     except OSError as error:
         raise IdentityError(
-            f"{path} can't be written: {error.strerror}; is the disk full?"
+            f"cannot write {path}: {error.strerror}; check whether the disk is full"
         ) from error
 
 

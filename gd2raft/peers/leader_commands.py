@@ -63,7 +63,7 @@ class LeaderCommands:
         check_removable(view, peer, request.force)
         if peer.id == self._membership.peer_id:
             await self._hand_over()
-            raise NotLeader("the leader is being detached: it has handed over")
+            raise NotLeader("the leader is being detached and has handed over leadership")
         return await self._without_vote(peer, call)
 
     async def _replace(self, call: CommandCall) -> Done:
@@ -96,8 +96,8 @@ class LeaderCommands:
             if self._store.status().role != "leader":
                 raise NotLeader(f"the leader changed: {error}") from error
             raise Refused(
-                f"peer {peer.hostname} votes and could not be relieved of it: {error}",
-                hint=f"try again; if it stays, {REGAIN_QUORUM}",
+                f"could not remove peer {peer.hostname} from the voters: {error}",
+                hint=f"try again; if the problem persists, {REGAIN_QUORUM}",
                 http=503,
             ) from error
         try:
@@ -125,8 +125,9 @@ class LeaderCommands:
         successor = await self._autopilot.successor()
         if not successor:
             raise NotFound(
-                "this peer leads, and no other one can take over",
-                hint="try again when another peer is online and has caught up: `gd2 cluster status` shows the same revision on both",
+                "this peer is the leader, and no other peer can take over",
+                hint="try again when another peer is online and has caught up; `gd2 cluster "
+                "status` then shows the same revision on both peers",
                 http=503,
             )
         await self._store.transfer_leadership(successor)

@@ -312,7 +312,7 @@ class Member:
         if inside and not self.identity.joined_index:
             self._joined(index)
         elif not inside and 0 < self.identity.joined_index <= index:
-            self._detached("its record is gone from the pool's state")
+            self._detached("this peer's record was removed from the pool's state")
 
     def members(self) -> frozenset[str]:
         return self.member_list.members()

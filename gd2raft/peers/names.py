@@ -59,9 +59,9 @@ class Names:
         future = self._begin(name)
         await asyncio.wait([future], timeout=timeout_s)
         if not future.done():
-            raise DnsSilent(f"DNS does not answer for {host} within {timeout_s:g} s")
+            raise DnsSilent(f"the DNS lookup of {host} timed out after {timeout_s:g} s")
         if not future.result():
-            raise LookupFailed(f"the name {host} can't be looked up")
+            raise LookupFailed(f"the name {host} cannot be resolved")
         return future.result()
 
     async def ipv6_of(self, host: str) -> tuple[str, ...]:
@@ -122,7 +122,7 @@ class Names:
         while True:
             await asyncio.sleep(LOOK_EVERY_S)
             if await self.look():
-                log.info("this machine has other names or addresses", names=self.own)
+                log.info("this machine's names or addresses have changed", names=self.own)
                 changed()
 
     async def close(self) -> None:

@@ -140,7 +140,7 @@ class PeerClient:
         try:
             reply = await self._call(leader, methods.COMMAND_RUN, message, timeout_s)
         except (DialFailed, HelloRefused, Overloaded) as error:
-            raise NotLeader(f"the leader can't be reached: {error}") from error
+            raise NotLeader(f"the leader is unreachable: {error}") from error
         except RemoteError as error:
             if error.code == COMMAND_REFUSED:
                 raise command_error(error) from error
@@ -189,7 +189,7 @@ class PeerClient:
             problem = StepProblem(
                 peer_id=peer_id,
                 step=call.kind,
-                error=f"the peer can't be reached: {error}",
+                error=f"the peer is unreachable: {error}",
                 unreachable=True,
                 begun=begun,
             )
@@ -215,7 +215,7 @@ class PeerClient:
         try:
             reply = await self._call(peer_id, methods.VOLUME_ASK, request, timeout_s)
         except RpcError as error:
-            return Answered(error=f"the peer can't be asked: {error}")
+            return Answered(error=f"the peer cannot be queried: {error}")
         return Answered(
             value=msgspec.json.decode(reply.payload, type=dict[str, Any]), error=reply.error
         )

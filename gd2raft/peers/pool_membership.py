@@ -90,8 +90,8 @@ class PoolMembership:
         if found is None:
             if any((self._state / "raft").glob("*/*")):
                 raise OrphanedLog(
-                    f"{self._state / identities.FILE} is missing, but {self._state / 'raft'} holds the log of a pool. "
-                    f"Restore the file from a backup; or {BEGIN_ANEW}"
+                    f"{self._state / identities.FILE} is missing, but {self._state / 'raft'} "
+                    f"holds the log of a pool. Restore the file from a backup, or {BEGIN_ANEW}"
                 )
             found = identities.save(self._state, identities.new_identity())
         identities.forget_other_pools(self._state, found.pool_id)

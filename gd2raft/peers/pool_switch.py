@@ -130,7 +130,8 @@ class PoolSwitch:
             raise WalCorrupt(
                 str(folder / WAL),
                 0,
-                "it is missing with its folder, while this peer is a member of a pool (was its disk replaced?)",
+                "it is missing together with its directory, although this peer is a member of a "
+                "pool (its disk may have been replaced)",
             )
         folder.mkdir(parents=True, exist_ok=True)
         self._hint = hint = CommitHint(folder / "committed")
@@ -326,7 +327,7 @@ class PoolSwitch:
 
     def _detached(self, why: str) -> None:
         log.warning(
-            "this peer is not in its pool any more, becoming a pool of one",
+            "this peer is no longer in its pool and is forming a single-peer pool",
             pool=self.pool.pool_id,
             why=why,
         )

@@ -73,7 +73,7 @@ class Prober:
         places = [parse_address(text) for text in addresses]
         problems = []
         hint = (
-            "add the name to DNS, or to /etc/hosts of all peers and clients; or probe its address"
+            "add the name to DNS or to /etc/hosts on all peers and clients, or probe the IP address"
         )
         for text, (host, port) in zip(addresses, places, strict=True):
             try:
@@ -86,9 +86,13 @@ class Prober:
             except LookupFailed as error:
                 problems.append(f"could not connect to host {text}: {error}")
             except (RpcError, OSError, TimeoutError) as error:
-                hint = f"is its gd2raft running, and is port {port} open? Only daemons of one protocol version, and with the same secret in joinsecretfile or none, can talk"
+                hint = (
+                    f"check that gd2raft is running there and that port {port} is open. Both "
+                    "daemons must use the same protocol version, and either the same secret in "
+                    "joinsecretfile or none"
+                )
                 if port == CLIENT_PORT:
-                    hint = f"leave out the port, which is that of clients: gd2 peer probe {host}"
+                    hint = f"that is the client port; leave out the port: gd2 peer probe {host}"
                 problems.append(
                     f"could not connect to host {text}: {await cause_of(error, host, port)}"
                 )
@@ -174,8 +178,10 @@ class Prober:
         except (RpcError, OSError, TimeoutError) as error:
             why = error.message if isinstance(error, RemoteError) else str(error)
             raise Conflict(
-                f"{clone.hostname} has the id of another peer, {clone.id}: its machine was cloned with the state of a gd2raft, and it can't take a new id: {why}",
-                hint=f"on {clone.hostname}: stop gd2raft, move its state folder (localstatedir) away, start it, and probe it again",
+                f"{clone.hostname} has the id of another peer, {clone.id}, because it was cloned "
+                f"together with gd2raft's state. It cannot take a new id: {why}",
+                hint=f"on {clone.hostname}, stop gd2raft, move its state directory (localstatedir) "
+                "away and start gd2raft; then probe it again",
                 code="cloned",
             ) from error
         return await self.find([clone.address])
@@ -189,19 +195,23 @@ class Prober:
             try:
                 if connection.link.key != self._keys.pop(address, connection.link.key):
                     raise StepFailed(
-                        f"peer {address} shows another key than a moment ago: it was told nothing",
-                        hint="does somebody else answer at this address? `gd2 peer invite` makes a join safe on any network",
+                        f"peer {address} presented a different key than during the probe, so the "
+                        "invitation was not sent",
+                        hint="check whether another machine answers at this address, or use `gd2 "
+                        "peer invite`, which is safe on any network",
                     )
                 await connection.call(methods.JOIN_INVITE, invitation, timeout_s=15.0)
             finally:
                 connection.drop("invited")
         except RemoteError as error:
             raise StepFailed(
-                f"peer {address} does not join: {error.message}", hint=error.fields.get("hint", "")
+                f"peer {address} refused to join: {error.message}",
+                hint=error.fields.get("hint", ""),
             ) from error
         except (RpcError, OSError, TimeoutError) as error:
             raise StepFailed(
-                f"peer {address} could not be invited: {error}", hint="is its daemon still running?"
+                f"peer {address} could not be invited: {error}",
+                hint="check that its daemon is still running",
             ) from error
 
     async def revoke(self, address: str, peer_id: str, pool_id: str) -> None:
@@ -224,7 +234,7 @@ class Prober:
             )
         except (RpcError, OSError, TimeoutError) as error:
             log.info(
-                "could not tell the peer that it is no member; it will find out",
+                "could not notify the peer of its removal; it will find out when it reconnects",
                 peer=peer_id,
                 error=str(error),
             )
@@ -248,7 +258,7 @@ class Prober:
             pause_s = min(WELCOME_EVERY_S[1], 1.5 * pause_s)  # many may be joining
         raise StepFailed(
             f"peer {address} did not catch up within {timeout_s:.0f} s: {last}",
-            hint="it goes on trying; `gd2 health` says whom it can't reach",
+            hint="the peer keeps trying; run `gd2 health` to see which peers it cannot reach",
         )
 
 
@@ -258,13 +268,15 @@ async def cause_of(error: Exception, host: str, port: int) -> str:
         (error.cause if isinstance(error, RpcError) else "") or str(error) or type(error).__name__
     )
     if isinstance(error, HelloRefused) and error.code in (H_NOT_GD2R, H_CLOSED, H_TLS):
-        return f"at port {port} answers {who}" if (who := await who_answers(host, port)) else cause
+        return (
+            f"port {port} is served by {who}" if (who := await who_answers(host, port)) else cause
+        )
     if (
         isinstance(error, DialFailed)
         and port != CLIENT_PORT
         and (who := await who_answers(host, CLIENT_PORT))
     ):
-        return f"port {port}: {cause}; at port {CLIENT_PORT} answers {who}"
+        return f"port {port}: {cause}; port {CLIENT_PORT} is served by {who}"
     return cause
 
 
@@ -289,7 +301,7 @@ def parse_address(text: str, default: int = PEER_PORT) -> tuple[str, int]:
     host = host.removesuffix(".")
     if not host or len(host) > 255 or not re.fullmatch(r"[A-Za-z0-9._:%-]+", host):
         raise Refused(
-            f"{text[:80]!r} is not an address", hint="HOST or HOST:PORT", code="bad-address"
+            f"{text[:80]!r} is not an address", hint="use HOST or HOST:PORT", code="bad-address"
         )
     if wrong := misspelt(host):
         raise Refused(f"{text[:80]!r} is not an address", hint=wrong, code="bad-address")
@@ -299,7 +311,7 @@ def parse_address(text: str, default: int = PEER_PORT) -> tuple[str, int]:
 def _port(text: str, digits: str) -> int:
     if not re.fullmatch("[0-9]{1,10}", digits) or not 0 < int(digits) < 65536:
         raise Refused(
-            f"{text[:80]!r} has no valid port", hint="HOST or HOST:PORT", code="bad-address"
+            f"{text[:80]!r} has no valid port", hint="use HOST or HOST:PORT", code="bad-address"
         )
     return int(digits)
 
@@ -309,7 +321,10 @@ def found_peer(
 ) -> FoundPeer:
     """Build a FoundPeer from a probe reply and the connection on which it arrived."""
     by = canonical(host_of(connection.remote))
-    refusal = f"it keeps its state in {reply.store}, this pool in {store}: `store` must be the same in their configurations; change it there, with an empty localstatedir"
+    refusal = (
+        f"it keeps its state in {reply.store}, but this pool uses {store}. `store` must be the "
+        "same on all peers: change it on that peer and restart it with an empty localstatedir"
+    )
     return FoundPeer(
         id=reply.peer_id,
         pool=reply.pool_id,

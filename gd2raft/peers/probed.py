@@ -67,7 +67,7 @@ class Probed:
         await self._pool.switched()
         shown = hashlib.sha256(self._pool.tls.listener.certificate).digest()
         if connection.join_mode and connection.link.tls and connection.link.binding != shown:
-            raise RpcRefusal(NEW_KEY, "it has left or joined a pool just now: try again")
+            raise RpcRefusal(NEW_KEY, "it has just left or joined a pool; try again")
         return self._own_info.about(self._refusal(connection))
 
     async def on_invite(
@@ -94,10 +94,16 @@ class Probed:
             if connection.token:
                 tls = await self._pool.tls_of(invitation.pool_id, invitation.pool_key.hex())
                 if not self._is_of_token(tls.authority):
-                    raise RpcRefusal("refuses", "the invitation is not of the token's pool")
+                    raise RpcRefusal(
+                        "refuses",
+                        "the invitation does not come from the pool that issued the token",
+                    )
             if why := await why_no_seed(invitation.seeds):
-                hint = "peers connect in both directions: open that port for it, and probe again"
-                raise RpcRefusal("refuses", f"it can't reach the pool: {why}", {"hint": hint})
+                hint = (
+                    "peers connect in both directions; open that port to the new peer and probe "
+                    "again"
+                )
+                raise RpcRefusal("refuses", f"it cannot reach the pool: {why}", {"hint": hint})
             log.info("joining a pool", pool=invitation.pool_id, seeds=invitation.seeds)
             joined = Identity(
                 peer_id=identity.peer_id,
@@ -120,9 +126,10 @@ class Probed:
             if revocation.peer_id == identity.peer_id:
                 if refusal := self._refusal(connection):
                     folder = self._config.localstatedir
-                    raise RpcRefusal("refuses", f"{refusal}; its state folder is {folder}")
+                    raise RpcRefusal("refuses", f"{refusal}; its state directory is {folder}")
                 log.warning(
-                    "this peer takes a new id: another one has it too", was=identity.peer_id
+                    "this peer is taking a new id because another peer has the same id",
+                    was=identity.peer_id,
                 )
                 await self._switch.leave()
         return methods.Empty()
@@ -132,7 +139,10 @@ class Probed:
         why = why_not(self._pool, pool_id)
         if why or not self._config.joinneedstoken or connection.token:
             return why
-        return "it joins with a token only (joinneedstoken): type `gd2 peer invite` here, and `gd2 peer join TOKEN` there"
+        return (
+            "it can only join with a token (joinneedstoken); run `gd2 peer invite` here, then "
+            "`gd2 peer join TOKEN` on that peer"
+        )
 
     async def on_revoke(
         self, connection: Connection, revocation: methods.Revocation
@@ -144,7 +154,7 @@ class Probed:
                 and identity.peer_id == revocation.peer_id
                 and identity.role == "invited"
             ):
-                log.info("the invitation was taken back", pool=identity.pool_id)
+                log.info("the invitation was revoked", pool=identity.pool_id)
                 await self._switch.leave()
         return methods.Empty()
 
@@ -172,10 +182,13 @@ def why_not(pool: PoolMembership, pool_id: str = "") -> str:
             f"it has {counted(len(volumes), 'volume')} ({', '.join(v.name for v in volumes[:3])})"
         )
     if found := devices.all_devices(view):
-        return f"it has {counted(len(found), 'device')} ({', '.join(d.path for d in found[:3])}): gd2 device remove"
+        return (
+            f"it has {counted(len(found), 'device')} ({', '.join(d.path for d in found[:3])}); "
+            "run `gd2 device remove` there first"
+        )
     if (peers := len(view.peers())) > 1:
-        return f"it is in another pool, of {peers} peers ({identity.pool_id})"
+        return f"it is in another pool, which has {peers} peers ({identity.pool_id})"
     last_member = identity.role == "member" and view.peer(identity.peer_id) is not None
     if identity.role != "founder" and not last_member:
-        return f"it has been invited into another pool ({identity.pool_id}) already"
+        return f"it has already been invited into another pool ({identity.pool_id})"
     return ""

@@ -118,7 +118,10 @@ class Reach:
         if problem := await self._port(join_address(thin.host, port)):
             return problem
         if thin.peer_id and await who_answers(thin.host, port) == REST_OF_OURS:
-            return f"gd2raft has port {port} there: it needs a machine that is no peer, or another port ({THIN_ARBITER_PORT})"
+            return (
+                f"gd2raft uses port {port} on that machine; put the thin arbiter on a machine "
+                f"that is not a peer, or use another port ({THIN_ARBITER_PORT})"
+            )
         return ""
 
     async def _addresses(self, peer: model.Peer, host: str) -> tuple[str, ...]:
@@ -144,7 +147,7 @@ async def _of_family(names: Names, host: str, found: Sequence[str], family: str)
     version = "IPv6" if family == "inet6" else "IPv4"
     why = f"{host} has no {version} address, and the volume's {ADDRESS_FAMILY} is {family}"
     if ip_address(host) is None and all(map(is_loopback, found)):
-        why += f" (in /etc/hosts there, put its {version} address in place of {found[0]})"
+        why += f" (in /etc/hosts there, replace {found[0]} with the host's {version} address)"
     raise LookupFailed(why)
 
 
@@ -180,7 +183,7 @@ async def _connect(ip: str, port: int, timeout_s: float = CONNECT_S) -> str:
             if connecting.done():
                 break
         else:
-            return f"{join_address(ip, port)} does not answer (a firewall, or a wrong address)"
+            return f"{join_address(ip, port)} does not answer (check the firewall and the address)"
         connecting.result()[1].close()
     except OSError as error:
         cause = os.strerror(error.errno) if error.errno and error.errno > 0 else error.strerror

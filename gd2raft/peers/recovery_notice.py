@@ -77,7 +77,7 @@ class RecoveryNotifier:
                 except (RpcError, OSError, TimeoutError):
                     return  # The peer is down or has already joined the recovered pool.
                 log.warning(
-                    "told a peer of the old pool that it was recovered: its daemon ends",
+                    "notified a peer of the old pool about the recovery; its daemon will exit",
                     peer=peer_id,
                     pool=former.pool_id,
                 )
@@ -100,8 +100,9 @@ class RecoveryNotifier:
 def told(news: methods.Recovered) -> str:
     """Return the message with which a notified daemon exits."""
     return (
-        f"this peer's pool was recovered from a loss of quorum: it goes on as pool {news.pool_id}, begun by peer {news.by}, and this daemon "
-        "must not decide anything for the old one. Bricks run on. Copy recovered-pool.json from that peer's state folder to here, run "
+        f"this peer's pool was recovered from a loss of quorum by peer {news.by} and continues as "
+        f"pool {news.pool_id}. This daemon must not make changes to the old pool. Bricks keep "
+        "running. Copy recovered-pool.json from that peer's state directory to this machine, run "
         "`gd2 cluster recover follow FILE`, and start this daemon again"
     )
 

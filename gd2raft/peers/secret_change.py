@@ -68,7 +68,7 @@ class SecretChange:
         try:
             pool.save_secret()
         except IdentityError as error:
-            log.error("can't save the pool's new secret, trying again", why=str(error))
+            log.error("cannot save the pool's new secret, trying again", why=str(error))
             self._spawn(self._save_later(new))
         self._changed()
         await asyncio.sleep(OLD_TAKEN_S)
@@ -93,7 +93,7 @@ class SecretChange:
                     try:
                         await self._commit(item.modified)
                     except StoreError as error:
-                        log.info("the pool's secret is not changed yet", why=str(error))
+                        log.info("could not rotate the pool's secret, trying again", why=str(error))
                 await asyncio.sleep(RETRY_S)
         finally:
             self._leading = False
@@ -121,6 +121,10 @@ class SecretChange:
         try:
             issued = await issue(Order(pool_id, "services", (key, old), "", successor=(key, new)))
         except CannotIssue as error:
-            log.warning("copies of tls/services/ca.pem have to be replaced at once", why=str(error))
+            log.warning(
+                "could not cross-sign the new certificate authority; replace all copies of "
+                "tls/services/ca.pem now",
+                why=str(error),
+            )
             return ""
         return issued.certificate

@@ -21,8 +21,8 @@ GF_DUMP, GF_DUMP_VERSION, GF_DUMP_ALL = 123451501, 1, 1
 """The RPC program that every GlusterFS server offers to list its other programs."""
 PING = b"GET /ping HTTP/1.0\r\n\r\n"
 OURS = b"x-gluster-peer-id:"
-"""A header of every reply."""
-REST_OF_OURS = "the REST of a gd2raft (its client port; peers use its peer port)"
+"""A header that every gd2raft reply contains."""
+REST_OF_OURS = "the REST API of gd2raft (this is its client port; peers use its peer port)"
 
 
 async def who_answers(host: str, port: int) -> str:
@@ -36,16 +36,17 @@ async def who_answers(host: str, port: int) -> str:
     if heard.startswith(b"HTTP/"):
         if OURS in heard.lower():
             return REST_OF_OURS
-        return "an HTTP server that is no gd2raft"
+        return "an HTTP server that is not gd2raft"
     call = frame(encode_call(XID, GF_DUMP, GF_DUMP_VERSION, GF_DUMP_ALL, bytes(8)))
     reply = await _ask(host, port, call) or b""
     if reply[4:8] == XID.to_bytes(4, "big"):
-        return (
-            "GlusterFS's own RPC, so a glusterd (or a brick), which can't be in a pool of gd2raft"
-        )
+        return "glusterd or a brick (it speaks GlusterFS RPC), which cannot join a gd2raft pool"
     if said := heard or reply:
-        return f"something that is no gd2raft and says {said[:SHOWN_BYTES_MAX]!r}"
-    return "something that is no gd2raft and says nothing, or a gd2raft 0.1.0, which has to be upgraded first"
+        return f"a service that is not gd2raft and replied {said[:SHOWN_BYTES_MAX]!r}"
+    return (
+        "a service that does not reply: either it is not gd2raft, or it is gd2raft 0.1.0, which "
+        "must be upgraded first"
+    )
 
 
 async def _ask(host: str, port: int, question: bytes) -> bytes | None:

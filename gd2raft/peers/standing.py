@@ -64,7 +64,8 @@ class Standing:
         if identity.joined_index or not identity.seed_keys or link.key in identity.seed_keys:
             return None
         return Refusal(
-            OTHER_KEY, "a peer that is joining talks only to those that its invitation names"
+            OTHER_KEY,
+            "a joining peer only accepts connections with the peers named in its invitation",
         )
 
     def admits_guest(self, connection: Connection, method: Method[Any, Any], key: bytes) -> bool:
@@ -145,14 +146,16 @@ class Standing:
 
 def _clear_text(record: model.Peer) -> str:
     return (
-        f"peer {record.hostname} ({record.id}) speaks without TLS, and this pool has no daemon left that has to: "
-        "does an older gd2raft run there? Install the version of the others"
+        f"peer {record.hostname} ({record.id}) connected without TLS, which this pool no longer "
+        "allows. If it runs an older gd2raft, install the same version as on the other peers"
     )
 
 
 def other_key(record: model.Peer, key: str) -> str:
     return (
-        f"peer {record.hostname} ({record.id}) is known by the key {record.tls_key[:16]}..., but shows {key[:16]}...: "
-        f"restore tls/{record.id}.key in its state folder from a backup and restart its daemon, or let the machine take its own place as a new peer: "
-        f"move the state folder away there, start the daemon, and on another peer: gd2 peer replace {record.id} ADDRESS"
+        f"peer {record.hostname} ({record.id}) is known by the key {record.tls_key[:16]}... but "
+        f"presented {key[:16]}... Restore tls/{record.id}.key in its state directory from a "
+        "backup and restart its daemon. Alternatively, add the machine again as a new peer: move "
+        "its state directory away, start its daemon, and run on another peer: gd2 peer replace "
+        f"{record.id} ADDRESS"
     )

@@ -43,8 +43,11 @@ class PoolStore(Store, Protocol):
 MARK = "in-etcd"
 """A marker file in a pool's log directory which shows that the pool is in etcd and has no log."""
 OURS = (MARK, "lock", "copy", "copy.tmp")
-"""What a pool in etcd has in that folder."""
-NO_MOVE = "A pool can't be moved from one to the other: set `store` back, or give this peer a new localstatedir and let it join again"
+"""The files that a pool in etcd keeps in that directory."""
+NO_MOVE = (
+    "A pool cannot be moved between stores. Restore the previous `store` setting, or give this "
+    "peer a new localstatedir and add it to a pool again"
+)
 
 log = structlog.get_logger("stores")
 
@@ -124,7 +127,7 @@ def tls(config: Config) -> ssl.SSLContext | None:
             name for name in (config.etcdcafile, config.etcdcertfile, config.etcdkeyfile) if name
         )
         raise StoreError(
-            f"the certificates for etcd ({names}) can't be used: {error.strerror or error}"
+            f"cannot load the certificates for etcd ({names}): {error.strerror or error}"
         ) from error
     return context
 
@@ -132,7 +135,10 @@ def tls(config: Config) -> ssl.SSLContext | None:
 async def unfit(config: Config, invitation: methods.Invitation) -> str:
     """Return why this peer's store prevents it from joining the inviting pool, or ""."""
     if invitation.store != config.store:
-        return f"it is configured with store = {config.store}, the pool with store = {invitation.store}: they must be the same"
+        return (
+            f"it is configured with store = {config.store}, but the pool uses store = "
+            f"{invitation.store}; they must be the same"
+        )
     if config.store != "etcd":
         return ""
     from gd2raft.store.etcd.store import holds
@@ -144,7 +150,8 @@ async def unfit(config: Config, invitation: methods.Invitation) -> str:
     return (
         ""
         if there
-        else f"its etcd ({config.etcdendpoints}) does not hold that pool: is it another etcd, or another etcdprefix?"
+        else f"its etcd ({config.etcdendpoints}) does not hold that pool; check that etcdendpoints "
+        "and etcdprefix match those of the pool"
     )
 
 
@@ -165,7 +172,7 @@ async def forget(store: PoolStore, folder: Path) -> None:
     assert isinstance(store, EtcdStore)
     with contextlib.suppress(StoreError):
         await store.destroy()
-        log.info("removed from etcd the pool that its last peer left", pool=store.pool)
+        log.info("removed the pool from etcd because its last peer left", pool=store.pool)
 
 
 def snapshot_command(config: Config) -> str:

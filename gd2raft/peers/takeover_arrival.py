@@ -36,8 +36,9 @@ from gd2raft.store.interface import Store, StoreError
 
 INVITATION = "takeover-invitation.json"
 RECORDS = "takeover-records.json"
-"""Encoded records by key, which only this peer knows: quota limits, rebalance counts, versions."""
-NEW_TOKEN = "`gd2 takeover run` on a peer that is over prints a new line"
+"""The file of encoded records that only this peer knows: quota limits, rebalance counts, versions.
+"""
+NEW_TOKEN = "run `gd2 takeover run` on a peer that has been taken over to print a new token"
 RETRY_S, TELL_S = 1.0, 10.0
 
 log = structlog.get_logger("takeover")
@@ -75,9 +76,9 @@ class Arrivals:
         """
         found = self._invitation(bytes.fromhex(connection.token))
         if found is None or not connection.link.tls:
-            raise RpcRefusal("unknown-token", f"this is no token of a takeover; {NEW_TOKEN}")
+            raise RpcRefusal("unknown-token", f"this is not a valid takeover token; {NEW_TOKEN}")
         if time.time() > found.until:
-            raise RpcRefusal("token-ended", f"the token has ended; {NEW_TOKEN}")
+            raise RpcRefusal("token-ended", f"the token has expired; {NEW_TOKEN}")
         identity, secret = self._pool.identity, self._pool.secret
         peer_id = connection.peer.peer_id
         with contextlib.suppress(TimeoutError, StoreError):  # Without a quorum, this is done later.
@@ -90,7 +91,7 @@ class Arrivals:
             return methods.Invitation(identity.pool_id, b"", b"", [], "", peer_id)
         peer = self._admitted(peer_id, shown.digest)
         own = self._pool.view().peer(identity.peer_id)
-        log.info("a peer of glusterd gets the pool's keys", peer=peer_id, at=connection.remote)
+        log.info("sending the pool's keys to a glusterd peer", peer=peer_id, at=connection.remote)
         return methods.Invitation(
             identity.pool_id,
             identity.key(),
@@ -105,16 +106,19 @@ class Arrivals:
         view = self._pool.view()
         going, peer = takeover.of(view.reader), view.peer(peer_id)
         if going is None or peer is None:
-            raise RpcRefusal("no-peer", f"{peer_id} is no peer of the cluster that is taken over")
-        # who went back without a quorum is not noted as glusterd's
+            raise RpcRefusal(
+                "no-peer", f"{peer_id} is not a peer of the cluster that is being taken over"
+            )
+        # A peer that returned to glusterd while there was no quorum is not listed in `glusterds`.
         if peer_id not in going.glusterds and peer_id in self._pool.online():
-            raise RpcRefusal("token-used", f"gd2raft runs as {peer.name} already")
+            raise RpcRefusal("token-used", f"peer {peer.name} already runs gd2raft")
         if not hmac.compare_digest(digest.encode(), takeover.digest(view).encode()):
             raise RpcRefusal(
                 "differs",
-                "the volumes, global options or peers of this glusterd aren't those of the peers that are over. Compare "
-                "`gluster volume info`, `volume get all all` and `pool list` here and there; "
-                "change it back here, or `gd2 takeover undo` there",
+                "the volumes, global options or peers of this glusterd differ from those of the "
+                "peers that were taken over. Compare the output of `gluster volume info`, "
+                "`volume get all all` and `pool list` on both sides. Then revert the change on "
+                "this peer, or run `gd2 takeover undo` on the others",
             )
         return peer
 
@@ -129,7 +133,9 @@ async def tell(state: Path, store: Store, peer_id: str) -> None:
                 "this peer was taken over from glusterd", glusterds_left=len(found.glusterds) - 1
             )
         except StoreError as error:
-            log.info("the pool doesn't know yet that this peer came over", why=str(error))
+            log.info(
+                "could not record this peer's takeover in the pool, trying again", why=str(error)
+            )
             await asyncio.sleep(RETRY_S)
 
 

@@ -76,7 +76,9 @@ class TokenJoin:
             if invitation.host:
                 host, port = parse_address(invitation.host, shown.peer_port)
                 address = join_address(host, port)
-            log.info("a machine joins with a token", address=address, peer=connection.peer.peer_id)
+            log.info(
+                "a machine is joining with a token", address=address, peer=connection.peer.peer_id
+            )
             with self._prober.knowing(address, bytes.fromhex(invitation.secret)):
                 await self._add(
                     _request(invitation, connection.token, address), invitation.user or "token"
@@ -93,18 +95,22 @@ class TokenJoin:
         token = invitations.token_of(word)
         if token.authority.hex() == self._pool.tls.authority:
             raise Conflict(
-                "this peer is in the pool of this token already",
-                hint="type `gd2 peer join` on the new machine",
+                "this peer is already in the pool that issued the token",
+                hint="run `gd2 peer join` on the new machine",
                 code="already-member",
             )
         if refusal := why_not(self._pool):
             raise Conflict(
-                f"this peer can't join: {refusal}",
-                hint="only a peer without volumes and without another pool can join",
+                f"this peer cannot join: {refusal}",
+                hint="a peer can only join if it has no volumes and is not in another pool",
                 code="peer-refuses",
             )
         if self._token is not None:
-            raise Conflict("this peer is joining already", hint="wait for it", code="joining")
+            raise Conflict(
+                "this peer is already joining a pool",
+                hint="wait for that join to finish",
+                code="joining",
+            )
         self._token = token
         try:
             await self._ask_members(token)
@@ -133,8 +139,9 @@ class TokenJoin:
                 await connection.close("asked")
             return
         raise Failed(
-            f"no peer of the pool let this one join: {'; '.join(problems)}",
-            hint="is the token of this pool, and can this machine reach its peers?",
+            f"could not join through any peer of the pool: {'; '.join(problems)}",
+            hint="check that the token belongs to this pool and that this machine can reach its "
+            "peers",
             code="unreachable",
         )
 
@@ -147,14 +154,14 @@ class TokenJoin:
             raise Refused(message, hint=hint, code=error.code) from None
         except (RpcError, OSError, TimeoutError) as error:
             raise Failed(
-                f"the peer that was asked gave no answer: {error}",
-                hint="`gd2 peer list` shows whether this peer has joined",
+                f"the contacted peer did not answer: {error}",
+                hint="run `gd2 peer list` to see whether this peer has joined",
                 code="unreachable",
             ) from None
         if not await self._pool.member.member_list.arrives(self._pool.peer_id, MEMBER_S):
             raise Failed(
-                "this peer joined, but has not heard of itself in the pool yet",
-                hint="`gd2 peer list` shows when it has",
+                "this peer has joined, but has not yet received the pool's state",
+                hint="run `gd2 peer list` to see when it has caught up",
                 code="unreachable",
             )
 
@@ -169,7 +176,9 @@ def _request(invitation: Invitation, name: str, address: str) -> PeerAdd | PeerR
 
 def _refused(error: HelloRefused) -> str:
     if error.code == H_OTHER_POOL:
-        return "its pool knows no such token: it is of another pool, or ended days ago"
+        return (
+            "its pool does not know this token, which belongs to another pool or expired days ago"
+        )
     if error.code == H_WRONG_KEY:
-        return "who answers there doesn't know the token: nothing was told to it"
+        return "the daemon at that address does not know the token, so nothing was sent to it"
     return str(error)

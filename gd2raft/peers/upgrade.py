@@ -71,7 +71,7 @@ class PoolUpgrade:
             try:
                 await self.look()
             except StoreError as error:
-                log.info("the feature level is not raised yet", why=str(error))
+                log.info("could not raise the feature level, trying again", why=str(error))
             await asyncio.sleep(EVERY_S)
 
     def _unfinished(self) -> bool:

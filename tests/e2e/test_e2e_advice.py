@@ -98,7 +98,7 @@ def test_a_copy_of_a_peer_joins_as_it_is_told_and_a_detach_keeps_the_quorum(
     pool = make_pool(3)
     first, second, copy = pool.start().form(2).peers
     refused = first.gd2("peer", "edit", second.address, "address", f"{second.address}:24007")
-    first.gd2_done(*refused.err.partition("that of clients: gd2 ")[2].splitlines()[0].split())
+    first.gd2_done(*refused.err.partition("leave out the port: gd2 ")[2].splitlines()[0].split())
 
     copy.kill()
     shutil.rmtree(copy.state)

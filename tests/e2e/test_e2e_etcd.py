@@ -207,7 +207,7 @@ def test_a_daemon_with_another_store_or_another_etcd_does_not_join(
         refused = pool[1].call("POST", "/v1/peers", {"addresses": [pool[0].address]})
         assert refused.status == 409 and "keeps its state in etcd" in refused.message
         refused = pool[0].call("POST", "/v1/peers", {"addresses": [pool[2].address]})
-        assert refused.status >= 400 and "another etcd" in refused.message
+        assert refused.status >= 400 and "does not hold that pool" in refused.message
         for peer in pool.peers:
             assert len(peer.peers()) == 1
         pool.made("alone", peers=[2], by=2)
@@ -224,7 +224,7 @@ def test_a_pool_is_not_moved_from_one_store_to_the_other(with_etcd: WithEtcd) ->
         peer.kill()
         peer.start()
         assert peer.ended() != 0
-        assert "can't be moved" in peer.log_tail()
+        assert "cannot be moved" in peer.log_tail()
 
 
 def test_a_daemon_whose_etcd_can_not_be_reached_says_so_and_does_not_start(
@@ -242,7 +242,7 @@ def test_a_daemon_whose_etcd_can_not_be_reached_says_so_and_does_not_start(
             f"{pool[0].address}:1" in said
             and "is it up" in said
             and "Traceback" not in said
-            and "can't be moved" not in said
+            and "cannot be moved" not in said
         )
 
 

@@ -116,7 +116,7 @@ def test_a_new_secret_that_cannot_be_written_is_written_later(make_pool: MakePoo
     old = machine.seen(auth).read_text()
     run_well(machine, ["mount", "-o", "bind,ro", auth, auth])
     peer.gd2_done("-y", "cluster", "rekey")
-    until(lambda: "auth can't be written" in log.read_text(), "the write has failed")
+    until(lambda: "cannot save the pool's new secret" in log.read_text(), "the write has failed")
     run_well(machine, ["umount", auth])
     until(lambda: machine.seen(auth).read_text() != old, "the new secret is written")
     peer.gd2_done("volume", "list")

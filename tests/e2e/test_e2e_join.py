@@ -39,7 +39,7 @@ def test_a_token_brings_one_machine_into_its_pool(make_pool: MakePool) -> None:
     refused = first.gd2("peer", "probe", third.address)
     assert refused.code and "gd2 peer invite" in refused.err
     refused = third.gd2("peer", "probe", second.address)
-    assert refused.code and "joins with a token only" in refused.err
+    assert refused.code and "can only join with a token" in refused.err
 
     line = invited(first)
     joined = second.gd2_done(*line)
@@ -51,9 +51,9 @@ def test_a_token_brings_one_machine_into_its_pool(make_pool: MakePool) -> None:
     refused = third.gd2(*line)
     assert refused.code and f"used already: {second.address} joined with it" in refused.err
     refused = second.gd2(*invited(first))
-    assert refused.code and "in the pool of this token already" in refused.err
+    assert refused.code and "already in the pool that issued the token" in refused.err
     refused = second.gd2(*invited(third))
-    assert refused.code and "it is in another pool, of 2 peers" in refused.err
+    assert refused.code and "it is in another pool, which has 2 peers" in refused.err
     refused = third.gd2("peer", "join", line[-1][:-9])
     assert refused.code and "a part of it is missing" in refused.err
 
@@ -70,7 +70,7 @@ def test_a_token_brings_one_machine_into_its_pool(make_pool: MakePool) -> None:
         lambda: not pool.leader([first, second]).get(f"/v1/peers/{lost}")["online"], "it is missed"
     )
     refused = first.gd2("peer", "replace", lost, third.address)
-    assert refused.code and "with a token only" in refused.err
+    assert refused.code and "(joinneedstoken" in refused.err
     third.gd2_done(*invited(first, "replace", lost))
     assert first.volumes()["v"]["subvols"][0]["bricks"][0]["peer-id"] == third.id != lost
 

@@ -108,7 +108,7 @@ def test_a_wiped_voter_that_runs_again_is_told_of_as_one_that_waits_to_be_given_
     assert (
         old in told[0]
         and f"a fresh daemon of another pool (peer {wiped.id}, pool " in told[0]
-        and "was its disk wiped?" in told[0]
+        and "Its disk may have been wiped" in told[0]
     )
     leader = pool.leader(others)
     assert (
@@ -141,7 +141,7 @@ def a_wiped_peer_that_was_given_another_join_secret_is_told_of_too(
     wiped.configure(joinsecretfile=str(secret))
     wiped.start().ready()
     told = foreign_daemon_notice(leader, wiped)
-    assert "with another join secret" in told and "joinsecretfile" in told
+    assert "with a different join secret" in told and "joinsecretfile" in told
 
 
 def foreign_daemon_notice(asked: Peer, where: Peer) -> str:

@@ -110,7 +110,7 @@ def test_machines_with_ipv6_only_need_no_settings(make_pool: MakePool) -> None:
     assert "[fd00::1]:24008" in gd2("peer", "list")
     bricks = [brick(peer, f"node{n}", "v") for n, peer in enumerate(pool.peers, 1)]
     gd2("volume", "create", "v", "replica", 2, *bricks, "force")
-    assert "put its IPv6 address in place of 127.0.1.1" in gd2("volume", "start", "v")
+    assert "replace 127.0.1.1 with the host's IPv6 address" in gd2("volume", "start", "v")
     knows(first.machine, *names)
     until(lambda: gd2("volume", "heal", "v"), "self-heal finds the brick of its peer", every=1)
     with pytest.raises(AssertionError, match="no client would reach the bricks"):
@@ -212,7 +212,7 @@ def test_commands_say_when_a_name_lacks_the_address_family(make_pool: MakePool) 
     family = {"options": {"transport.address-family": "inet6"}}
     first.gd2_done("volume", "start", "v")
     said = warnings_of(first, "/v1/volumes/v/options", family)
-    assert "put its IPv6 address in place of 127.0.1.1" in said
+    assert "replace 127.0.1.1 with the host's IPv6 address" in said
     with dns(second.machine, [first.machine]) as answers:
         answers({"node1": "fd00::1"})
         knows(first.machine, "127.0.1.1 node1", "fd00::2 six2")
@@ -229,7 +229,7 @@ def test_commands_say_when_a_name_lacks_the_address_family(make_pool: MakePool) 
     assert "six2 has no IPv4 address" in refused("add-brick", "v", "replica", 3, by_ipv6)
     with firewall(second.machine, "tcp dport >= 49152 tcp flags syn / syn,ack drop"):
         said = refused("replace-brick", "v", brick(first, "node1", "b"), by_ipv4, "commit")
-        assert "does not answer (a firewall" in said and "baseport to maxport" in said
+        assert "does not answer (check the firewall" in said and "baseport to maxport" in said
     first.gd2_done("volume", "add-brick", "v", "replica", 3, by_ipv4, "force")
 
 
@@ -245,7 +245,7 @@ def test_a_machine_is_found_by_an_alias_and_renamed_under_a_client(make_pool: Ma
         until(lambda: first.get("/v1/peers/STORE2")["id"] == second.id, "its new name is known")
         for machine in (first.machine, second.machine, client):
             knows(machine, f"{first.address} peer1", f"{second.address} store2 alias")
-        health_says(first, "BRICK_UNREACHABLE", "the name peer2 can't be looked up")
+        health_says(first, "BRICK_UNREACHABLE", "the name peer2 cannot be resolved")
 
         old, new = (brick(second, host, "v") for host in ("peer2", "store2"))
         first.gd2_done("volume", "reset-brick", "v", old, "start")
@@ -333,7 +333,7 @@ def test_a_thin_arbiter_that_cannot_be_reached_is_told_until_it_is(make_pool: Ma
     peer, witness = pool[0], pool.spare[0]
     bricks = peer.brick("a"), peer.brick("b"), "witness:/mnt/thin-arbiter"
     peer.gd2_done("volume", "create", "t", "replica", 2, "thin-arbiter", 1, *bricks, "force")
-    assert "witness can't be looked up" in peer.gd2_done("volume", "start", "t").err
+    assert "witness cannot be resolved" in peer.gd2_done("volume", "start", "t").err
     knows(peer.machine, f"{witness.address} witness")
     health_says(peer, "BRICK_UNREACHABLE", "Connection refused")
     (witness.folder / "ta/.glusterfs/indices").mkdir(parents=True)

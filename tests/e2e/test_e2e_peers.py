@@ -65,7 +65,7 @@ def test_a_peer_that_is_no_good_is_refused_with_the_reason(pool: Pool) -> None:
     status, message = probe(first, f"{second.address}:24007")
     assert status == 500
     assert (
-        f"could not connect to host {second.address}:24007: at port 24007 answers the REST of a gd2raft"
+        f"could not connect to host {second.address}:24007: port 24007 is served by the REST API of gd2raft"
         in message
     )
 
@@ -120,7 +120,7 @@ def test_a_newcomer_that_changes_its_mind_when_it_is_invited_keeps_all_out_and_t
     pool.start()
     newcomers = [peer.address for peer in pool.peers[1:]]
     ran = pool[0].gd2("peer", "probe", *newcomers)
-    assert ran.code == 1 and "does not join: not today" in ran.err
+    assert ran.code == 1 and "refused to join: not today" in ran.err
     until(lambda: all(alone(peer) for peer in pool.peers), "everybody is a pool of one again")
     pool[2].altered("")
     pool[2].restart().ready()

@@ -121,7 +121,7 @@ def test_dns_that_is_slow_wrong_or_away_does_not_split_the_pool(make_pool: MakeP
         pool.start()
         assert "/etc/hosts" in first.call("POST", "/v1/peers", {"addresses": ["node2"]}).message
         answers(right, delay_s=5.2)  # as when the first of two name servers is down
-        assert "DNS does not answer for node2" in probe(first, "node2")
+        assert "the DNS lookup of node2 timed out" in probe(first, "node2")
         answers(right)
         probe(first, "node3")
         pool.whole()
@@ -138,7 +138,7 @@ def test_dns_that_is_slow_wrong_or_away_does_not_split_the_pool(make_pool: MakeP
             pool.whole()
             note = {"options": {"user.note": "no DNS"}}
             until(lambda: third.must("POST", "/v1/volumes/v/options", note), "a change is made")
-            health_says(third, "BRICK_UNREACHABLE", "DNS does not answer")
+            health_says(third, "BRICK_UNREACHABLE", "the DNS lookup of")
             reaches_all(path, "f", copies)
 
             answers(right)

@@ -246,7 +246,7 @@ def test_health_names_a_wrong_clock_and_a_lost_key_until_they_are_mended(
     key_file.unlink()
     odd.start().ready()
     (what,) = until(lambda: told("PEER_STRANGER"), "the other key is told")
-    assert f"restore tls/{key_file.name}" in what
+    assert f"Restore tls/{key_file.name}" in what
 
     odd.kill()
     key_file.write_bytes(key)

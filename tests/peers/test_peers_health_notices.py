@@ -105,8 +105,8 @@ def test_one_that_can_not_join_as_it_is_and_one_with_another_secret_are_told_as_
         "host3": HelloRefused(H_WRONG_KEY, "the keys differ"),
     }
     (_, first), (_, second) = scene.look()
-    assert "which can't join as it is: it has 2 volumes" in first and "wiped" not in first
-    assert "with another join secret" in second and "joinsecretfile" in second
+    assert "which cannot join: it has 2 volumes" in first and "wiped" not in first
+    assert "with a different join secret" in second and "joinsecretfile" in second
 
 
 def test_of_very_many_that_are_missed_some_are_asked_at_a_time_and_all_in_turn(

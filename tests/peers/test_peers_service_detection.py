@@ -42,11 +42,14 @@ def answering(answer: Answer, ask: Callable[[str, int], Awaitable[str]]) -> str:
 @pytest.mark.parametrize(
     ("answer", "says"),
     [
-        (lambda asked: b"HTTP/1.1 200 OK\r\nX-Gluster-Peer-Id: 7\r\n\r\n", "the REST of a gd2raft"),
-        (lambda asked: b"HTTP/1.1 400 Bad Request\r\n\r\n", "an HTTP server that is no gd2raft"),
-        (glusterd, "GlusterFS's own RPC, so a glusterd"),
-        (lambda asked: b"SSH-2.0-OpenSSH_9.2\r\n", "says b'SSH-2.0-OpenSSH_9.2"),
-        (lambda asked: b"", "says nothing"),
+        (
+            lambda asked: b"HTTP/1.1 200 OK\r\nX-Gluster-Peer-Id: 7\r\n\r\n",
+            "the REST API of gd2raft",
+        ),
+        (lambda asked: b"HTTP/1.1 400 Bad Request\r\n\r\n", "an HTTP server that is not gd2raft"),
+        (glusterd, "glusterd or a brick"),
+        (lambda asked: b"SSH-2.0-OpenSSH_9.2\r\n", "replied b'SSH-2.0-OpenSSH_9.2"),
+        (lambda asked: b"", "does not reply"),
     ],
 )
 def test_what_answers_is_named(answer: Answer, says: str) -> None:
@@ -70,8 +73,8 @@ def test_a_host_that_runs_glusterd_instead_is_told_by_its_port(
         return await cause_of(refused, host, 24008)
 
     assert (
-        "port 24008: Connection refused; at port " in (told := answering(glusterd, cause))
-        and "a glusterd" in told
+        "port 24008: Connection refused; port " in (told := answering(glusterd, cause))
+        and "glusterd or a brick" in told
     )
 
 

@@ -92,16 +92,16 @@ def test_half_way_only_a_peer_with_the_token_and_the_same_volumes_gets_in(tmp_pa
         info = second.folder / "lib/vols/spread/info"
         sound = info.read_text()
         info.write_text(sound.replace("password=", "password=0"))
-        assert "aren't those" in cluster.takeover(second, "run", code, check=False)
+        assert "differ from those" in cluster.takeover(second, "run", code, check=False)
         info.write_text(sound)
         cluster.outside.run(["glusterd"])
         cluster.until_answers(cluster.outside)
-        assert "no peer of the cluster" in cluster.takeover(
+        assert "not a peer of the cluster" in cluster.takeover(
             cluster.outside, "run", code, check=False
         )
         file = state / takeover_arrival.INVITATION
         file.write_text(json.dumps({**json.loads(file.read_text()), "until": time.time() - 1}))
-        assert "token has ended" in cluster.takeover(second, "run", code, check=False)
+        assert "token has expired" in cluster.takeover(second, "run", code, check=False)
         assert not any((second.folder / "state").iterdir())
 
         code = cluster.take_over(first)
