@@ -16,7 +16,7 @@ from gd2raft.certificates.issuing import CannotIssue
 from gd2raft.core import model
 from gd2raft.core.volumes import jobs
 from gd2raft.gluster.brick_status import brick_facts
-from gd2raft.gluster.diagnostics.query import AskFailed, Here
+from gd2raft.gluster.diagnostics.query import AskFailed, QueryContext
 from gd2raft.gluster.diagnostics.registry import ACTS, ASKS
 from gd2raft.gluster.reconciler import Reconciler
 from gd2raft.peers.peer_client import PeerClient
@@ -133,7 +133,7 @@ class VolumeQueries:
                 await self._gluster.certificates.ready(volume.tls)
             except (CannotIssue, OSError) as error:
                 return Answered(error=f"this peer has no certificate for volume {name}: {error}")
-        here = Here(
+        here = QueryContext(
             self._pool.peer_id,
             self._processes,
             self._gluster.volfiles.client_volfile,

@@ -21,7 +21,7 @@ from gd2raft.core.monitoring.reachability import MEMBERS_MAX, NEWCOMERS_MAX
 from gd2raft.core.plan import CommandError, Refused, View
 from gd2raft.core.volumes.options import ADDRESS_FAMILY
 from gd2raft.daemon.volume_queries import VolumeQueries
-from gd2raft.gluster.diagnostics.query import Answer, Here
+from gd2raft.gluster.diagnostics.query import Answer, QueryContext
 from gd2raft.peers.names import Names
 from gd2raft.peers.reach import CHECK_S, why_no_brick
 from gd2raft.process.ports import PortRange
@@ -63,7 +63,7 @@ class NewCopies:
             )
 
     async def _be_reached(
-        self, here: Here, volume: model.Volume, arguments: Mapping[str, Any]
+        self, here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]
     ) -> Answer:
         """Why each of the peers `by` doesn't reach this one as `host`; "" for one that does."""
         by = [peer for peer in arguments["by"] if peer != here.peer_id] or [here.peer_id]
@@ -73,7 +73,9 @@ class NewCopies:
         told = {peer: one.value["problem"] for peer, one in answers.items() if not one.error}
         return {"problems": told}
 
-    async def _reach(self, _: Here, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
+    async def _reach(
+        self, _: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]
+    ) -> Answer:
         family = volume.options.get(ADDRESS_FAMILY, "inet")
         host, ports = arguments["host"], arguments["ports"]
         return {"problem": await why_no_brick(self._names, host, family, ports)}

@@ -9,7 +9,7 @@ from typing import Any
 
 from gd2raft.core import model
 from gd2raft.gluster.diagnostics.profile import whole
-from gd2raft.gluster.diagnostics.query import Answer, AskFailed, Here
+from gd2raft.gluster.diagnostics.query import Answer, AskFailed, QueryContext
 from gd2raft.gluster.node_services import SCRUB
 from gd2raft.sunrpc.messages import BrickOpReply
 
@@ -18,14 +18,16 @@ BAD_MAX = 10_000
 """Bad files that are listed; `bad-count` has all."""
 
 
-async def status(here: Here, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
+async def status(here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
     reply = await _ask(here, volume, "status")
     if reply.op_ret != 0:
         raise AskFailed(reply.error or "the scrub daemon refused it")
     return status_of(reply.output)
 
 
-async def ondemand(here: Here, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
+async def ondemand(
+    here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]
+) -> Answer:
     """`refused`: why the scrub daemon, which has not failed, does not begin; "" when it has begun."""
     reply = await _ask(here, volume, "ondemand")
     return {
@@ -33,7 +35,7 @@ async def ondemand(here: Here, volume: model.Volume, arguments: Mapping[str, Any
     }
 
 
-async def _ask(here: Here, volume: model.Volume, value: str) -> BrickOpReply:
+async def _ask(here: QueryContext, volume: model.Volume, value: str) -> BrickOpReply:
     """Raises AskFailed when there is no answer."""
     return await here.operate(
         SCRUB,

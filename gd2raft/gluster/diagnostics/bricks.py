@@ -9,7 +9,7 @@ from typing import Any
 from gd2raft.core import model
 from gd2raft.gluster.diagnostics.nested_dict import nested
 from gd2raft.gluster.diagnostics.profile import profile_of, top_of
-from gd2raft.gluster.diagnostics.query import Answer, AskFailed, Here
+from gd2raft.gluster.diagnostics.query import Answer, AskFailed, QueryContext
 from gd2raft.sunrpc.brickop import BrickOpClient, StatusOf
 from gd2raft.sunrpc.messages import BrickOpReply
 
@@ -40,7 +40,7 @@ TOPS = {
 
 
 async def each(
-    here: Here,
+    here: QueryContext,
     volume: model.Volume,
     ask: Callable[[BrickOpClient, str], Awaitable[BrickOpReply]],
     shape: Callable[[Mapping[str, str]], Answer],
@@ -63,7 +63,7 @@ async def each(
     return dict(zip(paths, await asyncio.gather(*map(one, paths.values())), strict=True))
 
 
-async def status(here: Here, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
+async def status(here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
     """`of`: a key of STATUS."""
     of = STATUS[str(arguments["of"])]
     return await each(
@@ -71,7 +71,7 @@ async def status(here: Here, volume: model.Volume, arguments: Mapping[str, Any])
     )
 
 
-async def profile(here: Here, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
+async def profile(here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
     """`option`: a key of INFO_OPS, with `-peek` at its end to leave the running interval alone."""
     option = str(arguments["option"])
     values = {
@@ -84,7 +84,7 @@ async def profile(here: Here, volume: model.Volume, arguments: Mapping[str, Any]
     )
 
 
-async def top(here: Here, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
+async def top(here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
     """`of`: a key of TOPS, `clear` to forget what was counted; `count` files; `block-bytes` and `blocks`: with the -perf ones, how much
     to read or write to measure.
     """

@@ -12,13 +12,13 @@ from typing import Any
 
 from gd2raft.core import model
 from gd2raft.gluster.diagnostics.client_mount import through_mount
-from gd2raft.gluster.diagnostics.query import Answer, Here
+from gd2raft.gluster.diagnostics.query import Answer, QueryContext
 
 CLIENT_PID = -4
 """What glusterfs calls a client whose root is root whatever server.root-squash says."""
 
 
-async def clear(here: Here, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
+async def clear(here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
     """{"lines": what the bricks say was cleared}, or {"missing": true}.
 
     `path`: in the volume; `key`: the attribute that is the command.

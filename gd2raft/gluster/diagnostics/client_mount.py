@@ -7,14 +7,14 @@ from collections.abc import Callable
 from pathlib import Path
 
 from gd2raft.core import model
-from gd2raft.gluster.diagnostics.query import Answer, AskFailed, Here
+from gd2raft.gluster.diagnostics.query import Answer, AskFailed, QueryContext
 from gd2raft.process.mount import MountFailed
 
 MOUNT_S = 12.0
 
 
 async def through_mount(
-    here: Here,
+    here: QueryContext,
     volume: model.Volume,
     client_pid: int,
     look: Callable[[Path], Answer],

@@ -18,7 +18,7 @@ from typing import Any
 
 from gd2raft.core import model
 from gd2raft.gluster.diagnostics.glfsheal_output import PENDING, SPLIT_BRAIN, report_of
-from gd2raft.gluster.diagnostics.query import Answer, AskFailed, Here
+from gd2raft.gluster.diagnostics.query import Answer, AskFailed, QueryContext
 from gd2raft.process.log_errors import can_log
 
 PLACES = (
@@ -34,7 +34,7 @@ TIMEOUT_S = 20.0
 OUTPUT_BYTES_MAX = 8 << 20
 
 
-async def info(here: Here, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
+async def info(here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
     """{"bricks": [...], "late": bool}: `of` "" (all entries), "info-summary" or "split-brain-info".
     `late`: it did not end in time, and these are the bricks that it had got to; the last one has no
     status when it was still looking at it."""
@@ -50,7 +50,7 @@ async def info(here: Here, volume: model.Volume, arguments: Mapping[str, Any]) -
     return {"bricks": bricks, "late": late}
 
 
-async def settle(here: Here, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
+async def settle(here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
     """Settle a split-brain: `words` of glfsheal. {"done": whether, "message": what it says}."""
     code, text = await run(here.volfile(volume), volume, [str(word) for word in arguments["words"]])
     if code is None:

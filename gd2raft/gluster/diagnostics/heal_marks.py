@@ -19,7 +19,7 @@ from gd2raft.commands.quota import ROOT_GFID
 from gd2raft.core import model
 from gd2raft.core.volumes.brick_layout import INDEX, handle_of, is_entry
 from gd2raft.core.volumes.heal_sources import Marks, Version
-from gd2raft.gluster.diagnostics.query import Answer, Here
+from gd2raft.gluster.diagnostics.query import Answer, QueryContext
 
 SEARCH_S, DISK_S = 4.0, 8.0
 INDEX_PASSES = 4
@@ -28,7 +28,7 @@ BEING_HEALED = 1 << 62
 """Set in the data version of a fragment while it is rebuilt."""
 
 
-async def read(here: Here, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
+async def read(here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
     """Marks for each brick of set number `set` whose disk answers.
 
     `gfids`: the fragments to look at; without them the root and the first ones in the index.

@@ -11,14 +11,14 @@ from typing import Any
 
 from gd2raft.core import model
 from gd2raft.core.volumes.brick_layout import handle_of
-from gd2raft.gluster.diagnostics.query import Answer, Here
+from gd2raft.gluster.diagnostics.query import Answer, QueryContext
 
 TIMES = "trusted.glusterfs.mdata"
 """With features.ctime: version, flags, then ctime, mtime and atime in seconds and nanoseconds."""
 _MTIME = struct.Struct(">25xqq")
 
 
-async def times(here: Here, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
+async def times(here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
     """Brick id -> nanoseconds since 1970, of those that have `file`: a path, or gfid:ID."""
     file = str(arguments["file"])
     if file.startswith("gfid:"):

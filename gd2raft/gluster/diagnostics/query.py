@@ -28,7 +28,7 @@ class AskFailed(Exception):
         self.hint = hint
 
 
-class Here(msgspec.Struct, frozen=True):
+class QueryContext(msgspec.Struct, frozen=True):
     """This peer.
 
     `volfile`: what a trusted client of the volume is given. `counted`: whether quota has counted
@@ -58,7 +58,7 @@ class Here(msgspec.Struct, frozen=True):
             raise AskFailed(str(error)) from error
 
 
-Ask = Callable[[Here, model.Volume, Mapping[str, Any]], Awaitable[Answer]]
+Ask = Callable[[QueryContext, model.Volume, Mapping[str, Any]], Awaitable[Answer]]
 """(this peer, the volume, arguments) -> answer; raises AskFailed.
 
 What came from outside was checked by REST.

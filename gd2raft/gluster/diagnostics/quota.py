@@ -12,20 +12,20 @@ import msgspec
 
 from gd2raft.core import model
 from gd2raft.gluster.diagnostics.client_mount import through_mount
-from gd2raft.gluster.diagnostics.query import Answer, Here
+from gd2raft.gluster.diagnostics.query import Answer, QueryContext
 from gd2raft.gluster.diagnostics.quota_usage import CLIENT_PID, by_gfid, gfid_of, path_of, used_of
 
 NOT_THERE = (errno.ENOENT, errno.ENOTDIR, errno.ELOOP, errno.ESTALE)
 
 
-async def resolve(here: Here, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
+async def resolve(here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
     """{"gfid": of the directory `path`, "" when there is none}."""
     return await through_mount(
         here, volume, CLIENT_PID, lambda root: {"gfid": _resolve(root, str(arguments["path"]))}
     )
 
 
-async def used(here: Here, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
+async def used(here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
     """{"directories": [...]}: of `gfids`, and of the directory `path` if that isn't ""; {"gfid",
     "path", "used", "error"} each.
     """
@@ -39,7 +39,9 @@ async def used(here: Here, volume: model.Volume, arguments: Mapping[str, Any]) -
     return await through_mount(here, volume, CLIENT_PID, look)
 
 
-async def counting(here: Here, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
+async def counting(
+    here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]
+) -> Answer:
     """{"left": paths of this peer's bricks that are not counted yet}."""
     return {
         "left": [brick.path for brick in here.bricks(volume) if not here.counted(volume, brick)]

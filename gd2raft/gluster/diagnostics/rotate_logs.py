@@ -14,10 +14,10 @@ from collections.abc import Mapping
 from typing import Any
 
 from gd2raft.core import model
-from gd2raft.gluster.diagnostics.query import Answer, Here
+from gd2raft.gluster.diagnostics.query import Answer, QueryContext
 
 
-async def rotate(here: Here, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
+async def rotate(here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
     """Brick id -> {"log": its path, "kept": that of the old one}. `bricks`: their ids."""
     found: Answer = {}
     for brick in here.bricks(volume):
@@ -26,7 +26,7 @@ async def rotate(here: Here, volume: model.Volume, arguments: Mapping[str, Any])
     return found
 
 
-async def _rotate(here: Here, brick: model.Brick) -> Answer:
+async def _rotate(here: QueryContext, brick: model.Brick) -> Answer:
     log = here.processes.log_of(brick.path)
     if not log:
         return {"error": "the brick is not running"}

@@ -11,7 +11,7 @@ from typing import Any
 
 from gd2raft.core import model
 from gd2raft.core.volumes.brick_layout import INDEX, is_entry
-from gd2raft.gluster.diagnostics.query import Answer, AskFailed, Here
+from gd2raft.gluster.diagnostics.query import Answer, AskFailed, QueryContext
 from gd2raft.sunrpc.brickop import HealOp
 from gd2raft.sunrpc.messages import BrickOpReply
 
@@ -20,7 +20,7 @@ LAUNCH_TIMEOUT_S = 10.0
 STARTED = "Started"
 
 
-async def count(here: Here, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
+async def count(here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
     """{"entries": n} for each brick: what it has noted that other copies may lack.
 
     Counted in its index, so its process may be down.
@@ -42,7 +42,9 @@ def indexed(path: str) -> int:
     return sum(is_entry(entry.name) for entry in os.scandir(os.path.join(path, INDEX)))
 
 
-async def statistics(here: Here, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
+async def statistics(
+    here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]
+) -> Answer:
     """{"crawls": [...]} for each brick: the latest that this peer's self-heal daemon has made of it."""
     reply = await _ask_daemon(here, volume, HealOp.STATISTICS, range(len(volume.subvols)))
     return {
@@ -79,7 +81,7 @@ def crawls_of(output: Mapping[str, str], brick: str) -> list[dict[str, str]]:
     ]
 
 
-async def launch(here: Here, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
+async def launch(here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
     """Begin to heal.
 
     `type`: index or full. `sets`: peer id -> numbers of the sets that this peer's daemon cares for.
@@ -98,7 +100,7 @@ async def launch(here: Here, volume: model.Volume, arguments: Mapping[str, Any])
 
 
 async def _ask_daemon(
-    here: Here, volume: model.Volume, op: HealOp, sets: Iterable[int]
+    here: QueryContext, volume: model.Volume, op: HealOp, sets: Iterable[int]
 ) -> BrickOpReply:
     return await here.operate(
         f"shd/{volume.name}",

@@ -7,11 +7,11 @@ from typing import Any
 
 from gd2raft.core import model
 from gd2raft.core.volumes.volume_services import VOLUME_SERVICES
-from gd2raft.gluster.diagnostics.query import Answer, Here
+from gd2raft.gluster.diagnostics.query import Answer, QueryContext
 from gd2raft.gluster.node_services import BITD, SCRUB
 
 
-async def status(here: Here, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
+async def status(here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
     """{"services": [{name, online, pid}]}: those that should run here, or still do.
 
     "inherited": this peer was taken over from glusterd, which runs services on all peers.

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from gd2raft.core import model
-from gd2raft.gluster.diagnostics.query import Answer, AskFailed, Here
+from gd2raft.gluster.diagnostics.query import Answer, AskFailed, QueryContext
 from gd2raft.gluster.machine_notices import unwritable
 
 FOLDER = "/var/run/gluster"
@@ -21,7 +21,7 @@ PATH_OPTION = "server.statedump-path"
 OPTIONS_READ_S = 1.0
 
 
-async def dump(here: Here, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
+async def dump(here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
     """Returns {"dumps": [{key, pid}], "folder": where}.
 
     `what`: any of bricks, shd, quotad. `sections`: some parts of the state, none for all.
@@ -53,7 +53,7 @@ def _check(folder: str) -> None:
         raise AskFailed(f"the disk of {folder}, where dumps go, {trouble}", f"mend that, {other}")
 
 
-def _keys(here: Here, volume: model.Volume, what: list[str]) -> Iterator[str]:
+def _keys(here: QueryContext, volume: model.Volume, what: list[str]) -> Iterator[str]:
     if "bricks" in what:
         yield from (b.path for b in here.bricks(volume))
     if "shd" in what:

@@ -8,10 +8,10 @@ from typing import Any
 
 from gd2raft.core import model
 from gd2raft.gluster import user_xlators
-from gd2raft.gluster.diagnostics.query import Answer, Here
+from gd2raft.gluster.diagnostics.query import Answer, QueryContext
 
 
-async def missing(here: Here, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
+async def missing(here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
     """`options`: their names."""
     names = [str(name) for name in arguments.get("options", ())]
     return {"trouble": await asyncio.to_thread(user_xlators.trouble, names)}
