@@ -81,9 +81,9 @@ def new_identity() -> Identity:
     )
 
 
-def load(folder: Path) -> Identity | None:
-    """Return the identity stored in `folder`, or None if there is none. Raises IdentityError."""
-    path = folder / FILE
+def load(directory: Path) -> Identity | None:
+    """Return the identity stored in `directory`, or None if there is none. Raises IdentityError."""
+    path = directory / FILE
     try:
         data = path.read_bytes()
     except FileNotFoundError:
@@ -113,21 +113,21 @@ def _checksum(identity: Identity) -> str:
     return hashlib.sha256(text).hexdigest()[:16]
 
 
-def save(folder: Path, identity: Identity) -> Identity:
+def save(directory: Path, identity: Identity) -> Identity:
     """Write the identity durably and return it with its checksum. Raises IdentityError."""
     sealed = msgspec.structs.replace(identity, checksum=_checksum(identity))
-    _write_line(folder / FILE, msgspec.json.format(msgspec.json.encode(sealed), indent=1))
+    _write_line(directory / FILE, msgspec.json.format(msgspec.json.encode(sealed), indent=1))
     return sealed
 
 
-def load_secret(folder: Path, *, first_start: bool) -> str:
+def load_secret(directory: Path, *, first_start: bool) -> str:
     """Return the REST secret, creating it on the first start. Raises IdentityError."""
-    path = folder / AUTH
+    path = directory / AUTH
     try:
         text = path.read_text(errors="replace").strip()
     except FileNotFoundError:
         if first_start:
-            return new_secret(folder)
+            return new_secret(directory)
         raise IdentityError(
             f"{path} is missing. All peers of a pool share this secret, so copy the file from "
             "another peer. In a single-peer pool, write any 64 hexadecimal digits to it (openssl "
@@ -157,14 +157,14 @@ def warn_if_open(paths: Iterable[Path]) -> None:
                 )
 
 
-def new_secret(folder: Path) -> str:
+def new_secret(directory: Path) -> str:
     secret = secrets.token_hex(32)
-    save_secret(folder, secret)
+    save_secret(directory, secret)
     return secret
 
 
-def save_secret(folder: Path, secret: str) -> None:
-    _write_line(folder / AUTH, secret.encode())
+def save_secret(directory: Path, secret: str) -> None:
+    _write_line(directory / AUTH, secret.encode())
 
 
 def _write_line(path: Path, data: bytes) -> None:
@@ -176,14 +176,14 @@ def _write_line(path: Path, data: bytes) -> None:
         ) from error
 
 
-def raft_folder(folder: Path, pool_id: str) -> Path:
-    return folder / "raft" / pool_id
+def raft_folder(directory: Path, pool_id: str) -> Path:
+    return directory / "raft" / pool_id
 
 
-def forget_other_pools(folder: Path, pool_id: str) -> None:
+def forget_other_pools(directory: Path, pool_id: str) -> None:
     """Remove the logs of pools that this peer left."""
     with contextlib.suppress(FileNotFoundError):
-        for entry in os.scandir(folder / "raft"):
+        for entry in os.scandir(directory / "raft"):
             if entry.is_dir(follow_symlinks=False) and entry.name != pool_id:
                 log.info("removing the log of a pool that this peer left", pool=entry.name)
                 shutil.rmtree(entry.path, ignore_errors=True)

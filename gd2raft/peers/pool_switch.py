@@ -89,22 +89,22 @@ class PoolSwitch:
             await self._close_member(self.pool.member)
 
     async def _open_member(self) -> Member:
-        folder = identities.raft_folder(self._state, self.pool.pool_id)
+        directory = identities.raft_folder(self._state, self.pool.pool_id)
         config = self._config
-        store_backend.check_folder(folder, config.store)
+        store_backend.check_folder(directory, config.store)
         if config.store == "etcd":
-            folder.mkdir(parents=True, exist_ok=True)
+            directory.mkdir(parents=True, exist_ok=True)
             in_etcd = await store_backend.open_etcd(
                 config,
                 self.pool.identity,
-                folder,
+                directory,
                 on_change=self._store_changed,
                 on_fatal=lambda error: self._stop(str(error)),
             )
             nobody_votes = RaftTransport(self._dial_voter, lambda peer: "")
             return self._member(in_etcd, None, nobody_votes)
         transport = RaftTransport(self._dial_voter, self.pool.address_of, self._muted)
-        store = await self._open_raft(folder, transport)
+        store = await self._open_raft(directory, transport)
         return self._member(store, store, transport)
 
     def _member(self, store: PoolStore, log: RaftStore | None, transport: RaftTransport) -> Member:
@@ -120,21 +120,21 @@ class PoolSwitch:
             arrive=lambda store, peer_id: takeover_arrival.tell(self._state, store, peer_id),
         )
 
-    async def _open_raft(self, folder: Path, transport: RaftTransport) -> RaftStore:
-        marker = folder / "created"
+    async def _open_raft(self, directory: Path, transport: RaftTransport) -> RaftStore:
+        marker = directory / "created"
         # A peer that has been a member of this pool had a log. It must not start with an empty log
         # under the id that it may have voted with.
         expect = marker.exists() or self.pool.identity.joined_index > 0
         # Check this first, because opening the disk creates the directory and a lock file.
-        if expect and not folder.exists():
+        if expect and not directory.exists():
             raise WalCorrupt(
-                str(folder / WAL),
+                str(directory / WAL),
                 0,
                 "it is missing together with its directory, although this peer is a member of a "
                 "pool (its disk may have been replaced)",
             )
-        folder.mkdir(parents=True, exist_ok=True)
-        self._hint = hint = CommitHint(folder / "committed")
+        directory.mkdir(parents=True, exist_ok=True)
+        self._hint = hint = CommitHint(directory / "committed")
         self._hint_waits = False
         opened: list[RaftStore] = []  # Holds the store once it is open.
         links = Links(
@@ -149,7 +149,7 @@ class PoolSwitch:
         )
         store = await RaftStore.open(
             self.pool.peer_id,
-            RealDisk(folder),
+            RealDisk(directory),
             links,
             expect=expect,
             known_committed=hint.read,

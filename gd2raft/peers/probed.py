@@ -125,8 +125,8 @@ class Probed:
             identity = self._pool.identity
             if revocation.peer_id == identity.peer_id:
                 if refusal := self._refusal(connection):
-                    folder = self._config.localstatedir
-                    raise RpcRefusal("refuses", f"{refusal}; its state directory is {folder}")
+                    directory = self._config.localstatedir
+                    raise RpcRefusal("refuses", f"{refusal}; its state directory is {directory}")
                 log.warning(
                     "this peer is taking a new id because another peer has the same id",
                     was=identity.peer_id,

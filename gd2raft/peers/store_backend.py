@@ -52,23 +52,27 @@ NO_MOVE = (
 log = structlog.get_logger("stores")
 
 
-def check_folder(folder: Path, store: str) -> None:
+def check_folder(directory: Path, store: str) -> None:
     """Raise StoreError if the pool in this log directory uses a backend other than `store`."""
-    in_etcd = (folder / MARK).exists()
+    in_etcd = (directory / MARK).exists()
     if store == "raft" and in_etcd:
         raise StoreError(
-            f'{folder}: this peer\'s pool is kept in etcd, and the configuration says store = "raft". {NO_MOVE}'
+            f'{directory}: this peer\'s pool is kept in etcd, and the configuration says store = "raft". {NO_MOVE}'
         )
-    if store == "etcd" and not in_etcd and any(path.name not in OURS for path in folder.glob("*")):
+    if (
+        store == "etcd"
+        and not in_etcd
+        and any(path.name not in OURS for path in directory.glob("*"))
+    ):
         raise StoreError(
-            f'{folder}: this peer\'s pool is kept in a Raft log, and the configuration says store = "etcd". {NO_MOVE}'
+            f'{directory}: this peer\'s pool is kept in a Raft log, and the configuration says store = "etcd". {NO_MOVE}'
         )
 
 
 async def open_etcd(
     config: Config,
     identity: Identity,
-    folder: Path,
+    directory: Path,
     *,
     on_change: Callable[[], None],
     on_fatal: Callable[[Exception], None],
@@ -80,7 +84,7 @@ async def open_etcd(
     from gd2raft.store.etcd.store import EtcdStore, Links
     from gd2raft.store.raft.disk import RealDisk
 
-    key, mark = model.peer_key(identity.peer_id), folder / MARK
+    key, mark = model.peer_key(identity.peer_id), directory / MARK
     links = Links(
         may_lead=lambda store: store.get(key) is not None, on_change=on_change, on_fatal=on_fatal
     )
@@ -92,7 +96,7 @@ async def open_etcd(
         links,
         create=create,
         tls=tls(config),
-        disk=RealDisk(folder),
+        disk=RealDisk(directory),
     )
     mark.touch()
     return store
@@ -163,9 +167,9 @@ async def etcd_notices(store: PoolStore) -> list[methods.Notice]:
     return [methods.Notice("ETCD_FULL", "", "etcd's database is full")] if full else []
 
 
-async def forget(store: PoolStore, folder: Path) -> None:
+async def forget(store: PoolStore, directory: Path) -> None:
     """Delete a pool from etcd after its only peer has left. The store must be closed."""
-    if not (folder / MARK).exists():
+    if not (directory / MARK).exists():
         return
     from gd2raft.store.etcd.store import EtcdStore
 
