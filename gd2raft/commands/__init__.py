@@ -1,4 +1,5 @@
-"""The commands: one file, one command.
+"""The commands that change the pool's state, one per file.
 
-PURE. COMMANDS is made of the files here and of entry points `gd2raft.commands`.
+This package performs no I/O. The registry collects the COMMAND of each module here and of each
+entry point in the group `gd2raft.commands`.
 """

@@ -1,7 +1,4 @@
-"""What the bitrot commands have in common: finding the volume, and the options that they set.
-
-PURE.
-"""
+"""Option names and volume lookup shared by the bitrot commands. This module performs no I/O."""
 
 from __future__ import annotations
 
@@ -13,7 +10,7 @@ ON, SCRUB = "features.bitrot", "features.scrub"
 EXPIRY, SIGNERS = "features.expiry-time", "features.signer-threads"
 THROTTLE, FREQUENCY = "features.scrub-throttle", "features.scrub-freq"
 ACTIVE, INACTIVE, PAUSED = "Active", "Inactive", "pause"
-"""Of features.scrub."""
+"""The values of the option features.scrub."""
 DEFAULTS = {SCRUB: ACTIVE, EXPIRY: "120", SIGNERS: "4", THROTTLE: "lazy", FREQUENCY: "biweekly"}
 
 
@@ -22,7 +19,7 @@ def is_on(volume: model.Volume) -> bool:
 
 
 def bitrot_volume(view: View, name: str) -> model.Volume:
-    """A started volume with bitrot detection on."""
+    """Return the named volume, refusing unless it is started and has bitrot detection enabled."""
     volume = lookup.started_volume(view, name)
     if not is_on(volume):
         raise Refused(

@@ -1,6 +1,6 @@
-"""bitrot disable: nothing is signed or scrubbed any more.
+"""bitrot disable: stop signing and scrubbing the files of a volume.
 
-Signatures stay on the bricks; settings stay for the next enable.
+Existing signatures stay on the bricks, and the settings are kept for the next enable.
 """
 
 from __future__ import annotations

@@ -1,5 +1,7 @@
-"""bitrot's settings of a volume: when and by how many threads files are signed, how often and how
-hard they are scrubbed, pause and resume.
+"""Change the bitrot settings of a volume, or pause or resume its scrubber.
+
+The settings are the signing delay, the number of signer threads, and the frequency and throttle of
+the scrubber.
 """
 
 from __future__ import annotations
@@ -12,16 +14,16 @@ from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 
 THROTTLES = ("lazy", "normal", "aggressive")
 FREQUENCIES = ("hourly", "daily", "weekly", "biweekly", "monthly", "minute")
-"""`minute`: for tests, as in GlusterFS."""
+"""As in GlusterFS, `minute` is meant for tests."""
 
 SCRUBS = {"pause": bitrot.PAUSED, "resume": bitrot.ACTIVE}
 SECONDS_MAX, THREADS_MAX = 1_000_000_000, 1024
 
 
 class BitrotEdit(Request, frozen=True, kw_only=True):
-    """`signing_time`: seconds from the last close of a file to its signing.
+    """`signing_time` is the delay in seconds between the last close of a file and its signing.
 
-    `scrub`: pause or resume.
+    `scrub` is "pause" or "resume".
     """
 
     volume: str
@@ -44,7 +46,7 @@ def plan_edit(view: View, request: BitrotEdit, ids: Ids) -> Plan:
 
 
 def options_of(request: BitrotEdit) -> dict[str, str]:
-    """Raises Refused."""
+    """Return the volume options that the request sets, or raise Refused for an invalid value."""
     wanted = {
         bitrot.EXPIRY: number("signing-time", request.signing_time, SECONDS_MAX),
         bitrot.SIGNERS: number("signer-threads", request.signer_threads, THREADS_MAX),

@@ -1,5 +1,7 @@
-"""bitrot enable: files are signed some time after they were last written, and scrubbed: read again
-and compared with their signatures.
+"""bitrot enable: start detecting silent data corruption on a volume.
+
+Files are signed some time after their last write. The scrubber later rereads them and compares them
+with their signatures.
 """
 
 from __future__ import annotations

@@ -1,5 +1,7 @@
-"""What replace-brick and reset-brick have in common: finding the brick, and who can fill the one
-that takes its place. PURE.
+"""Helpers shared by replace-brick and reset-brick.
+
+They find the brick concerned and the bricks from which its replacement can be healed. This module
+performs no I/O.
 """
 
 from __future__ import annotations
@@ -24,7 +26,7 @@ from gd2raft.core.wording import counted
 
 
 class Position(msgspec.Struct, frozen=True):
-    """A brick in its volume: subvolume `number` has it."""
+    """A brick together with its subvolume and that subvolume's index (`number`) in the volume."""
 
     brick: model.Brick
     subvol: model.Subvolume
@@ -36,14 +38,15 @@ class Position(msgspec.Struct, frozen=True):
 
 
 def positions(volume: model.Volume, peer: model.Peer) -> Iterator[Position]:
-    """Of the peer's bricks."""
+    """Yield the position of each brick that the peer has in the volume."""
     for number, subvol in enumerate(volume.subvols):
         yield from (Position(b, subvol, number) for b in subvol.bricks if b.peer_id == peer.id)
 
 
 def find(view: model.View, volume: model.Volume, peer_text: str, path: str) -> Position:
-    """The brick of the volume; its peer may be given by id, name or address (a former one too),
-    also when it is dead. Raises Refused.
+    """Return the position of a brick in the volume, or raise Refused if there is no such brick.
+
+    The peer can be given by id, name, or current or former address, and may be offline.
     """
     peer, clean = view.find_owner(peer_text), normalise(path)
     for position in positions(volume, peer) if peer else ():
@@ -67,12 +70,12 @@ def check_redundant(volume: model.Volume, what: str) -> None:
 
 
 def sources(position: Position) -> tuple[model.Brick, ...]:
-    """The bricks that the new one can be filled from: with data, and not away themselves."""
+    """Return the other data bricks of the set that are not reset and so can be heal sources."""
     return tuple(b for b in position.others if b.type is model.BrickType.BRICK and not b.reset)
 
 
 def check_sources(view: View, volume: model.Volume, position: Position) -> None:
-    """Raises Refused when too few peers with good copies are online."""
+    """Raise Refused if too few peers with good copies are online."""
     online = [b for b in sources(position) if b.peer_id in view.online]
     if len(online) < position.subvol.data_count:
         raise Refused(
@@ -84,14 +87,14 @@ def check_sources(view: View, volume: model.Volume, position: Position) -> None:
 
 
 def regain_sources(view: View, volume: model.Volume, position: Position) -> str:
-    """The hint when too few other bricks of the set serve."""
+    """Return the hint to show when too few other bricks of the set are available."""
     if away := [b for b in position.others if b.reset and b.peer_id in view.online]:
         return f"one of them is reset: {reset_commit(view, volume, away[0])}"
     return "start their daemons first; `gd2 peer status` shows who is online"
 
 
 def reset_commit(view: model.View, volume: model.Volume, brick: model.Brick) -> str:
-    """The command that brings a reset brick back."""
+    """Return the command line that brings a reset brick back into service."""
     name = brick_name(view, brick)
     return f"gd2 volume reset-brick {volume.name} {name} {name} commit force"
 
@@ -99,16 +102,17 @@ def reset_commit(view: model.View, volume: model.Volume, brick: model.Brick) -> 
 def nothing_lost(
     view: View, volume: model.Volume, leaving: list[model.Brick]
 ) -> tuple[plan.Barrier, ...]:
-    """Steps that fail while one of these bricks is the only source of something in its set.
+    """Return steps that fail if a leaving brick is the only heal source for a file in its set.
 
-    None while the pool has a daemon without the step: it may have to answer, or to lead.
+    No steps are returned while any daemon in the pool lacks the step, because that daemon might
+    have to answer a query or become the leader.
     """
     if any(p.steps and BRICK_REDUNDANT.name not in p.steps for p in view.glance.peers()):
         return ()
     steps = []
     for number, subvol in enumerate(volume.subvols):
         ids = [b.id for b in subvol.bricks if b in leaving and b.type is model.BrickType.BRICK]
-        # the peer of a brick that leaves may have died a moment ago
+        # Prefer a remaining brick's peer, because the peer of a leaving brick may have just died.
         bricks = sorted(subvol.bricks, key=lambda b: b in leaving)
         online = [b.peer_id for b in bricks if b.peer_id in view.online]
         if ids and online:
@@ -118,8 +122,9 @@ def nothing_lost(
 
 
 def mark_pending(volume: model.Volume, position: Position, peer_id: str, path: str) -> plan.Step:
-    """The step on the new brick's peer that makes the good copies remember what the new brick
-    lacks.
+    """Return the step that marks the good copies as heal sources for the new brick.
+
+    The step runs on the peer of the new brick.
     """
     return MARK_PENDING_HEAL.at(
         peer_id,
@@ -136,7 +141,7 @@ def mark_pending(volume: model.Volume, position: Position, peer_id: str, path: s
 
 
 def with_brick(volume: model.Volume, old: model.Brick, new: model.Brick) -> model.Volume:
-    """The volume with `new` in the place of `old`."""
+    """Return the volume with brick `old` replaced by `new`."""
     return volume.with_bricks(lambda brick: new if brick.id == old.id else brick)
 
 

@@ -1,6 +1,7 @@
-"""client rekey: client machines get a new root while they are mounted (core/security/volume_authority.py).
+"""client rekey: move client machines to a new root certificate while they stay mounted.
 
-Between start and commit bricks take the old files and the new ones.
+Between start and commit, bricks accept both the old and the new certificates. See
+core/security/volume_authority.py.
 """
 
 from __future__ import annotations
@@ -17,11 +18,11 @@ from gd2raft.core.security.volume_authority import KEY, Authority
 from gd2raft.core.wording import some
 
 DELETED_MAX = 2000
-"""Records of old certificates in one commit. Those that stay have no effect."""
+"""Maximum number of old certificate records deleted in one commit. Any others have no effect."""
 
 
 class ClientRekey(Request, frozen=True, kw_only=True):
-    """`force`: commit although some machines have no new files, and shut them out."""
+    """`force` commits even if some machines have no new certificate, which locks them out."""
 
     action: Literal["start", "commit"]
     force: bool = False
@@ -47,7 +48,7 @@ def plan_rekey(view: View, request: ClientRekey, ids: Ids) -> Plan:
 
 
 def check_commit(view: View, authority: Authority, *, force: bool) -> None:
-    """Raises Refused."""
+    """Raise Refused unless a rekey is started and, without force, every client is renewed."""
     if not authority.renewing:
         raise Refused("it is not started", hint="gd2 client rekey start", code="not-started")
     if not force and (waiting := volume_authority.not_renewed(view.glance, authority)):

@@ -1,4 +1,4 @@
-"""cluster rekey: the pool's secret changes as it does at a detach, because a copy is in other hands."""
+"""cluster rekey: rotate the pool's secret, as a detach does, after a copy of it has leaked."""
 
 from __future__ import annotations
 

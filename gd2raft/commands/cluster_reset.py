@@ -1,4 +1,4 @@
-"""volume reset all: options of the whole pool go back to their defaults."""
+"""volume reset all: restore pool-wide options to their defaults."""
 
 from __future__ import annotations
 
@@ -11,9 +11,9 @@ from gd2raft.core.volumes import options
 
 
 class ClusterReset(Request, frozen=True, kw_only=True):
-    """`options`: which; or `all` that are set.
+    """`options` names the options to reset. Alternatively, `all` resets every option that is set.
 
-    One that isn't set is refused, or with `if_set` left as it is.
+    Naming an option that is not set is refused, unless `if_set` is true.
     """
 
     options: list[str] = []

@@ -1,4 +1,4 @@
-"""volume set all: options of the whole pool."""
+"""volume set all: set pool-wide options."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def plan_set(view: View, request: ClusterSet, ids: Ids) -> Plan:
 
 
 def raise_op_version(view: View, value: str) -> plan.Change:
-    """The op-version only rises, and no higher than every peer can follow."""
+    """Return the change that raises the op-version, which every peer must support."""
     cluster = view.cluster()
     assert cluster is not None, "a pool without a cluster record"
     wanted = int(value, 0)

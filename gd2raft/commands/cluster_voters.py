@@ -1,6 +1,6 @@
-"""cluster voters: how many peers shall vote, and after how long a lost voter is replaced.
+"""cluster voters: set the number of voters and the delay before a lost voter is replaced.
 
-The leader's autopilot goes by it.
+The leader's autopilot applies these settings.
 """
 
 from __future__ import annotations
@@ -12,11 +12,11 @@ from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.pool.membership import VOTERS_MAX
 
 REPLACE_AFTER_S_MIN, REPLACE_AFTER_S_MAX = 5, 24 * 3600
-"""Shorter than a few leases, a slow peer would be taken for a lost one."""
+"""With a delay shorter than a few leases, a slow peer would be mistaken for a lost one."""
 
 
 class ClusterVoters(Request, frozen=True, kw_only=True):
-    """`voters`: 0 (by the size of the pool), or 1, 3, 5, 7. None: as it is."""
+    """`voters` is 1, 3, 5 or 7, or 0 to choose by pool size. None leaves a setting unchanged."""
 
     voters: int | None = None
     replace_after_s: int | None = None

@@ -1,4 +1,4 @@
-"""device add: a disk, or a folder of files, of a peer from which bricks can be made."""
+"""device add: register a disk or directory of a peer as storage for automatically placed bricks."""
 
 from __future__ import annotations
 
@@ -17,12 +17,15 @@ from gd2raft.core.storage.devices import Device, Provisioner
 PATH_BYTES_MAX = 1024
 PATH_HINT = f"an absolute path of at most {PATH_BYTES_MAX} letters, digits and '_', '.', ':', '-', without '.' and '..', such as /dev/sdb"
 DEVICES_MAX = 256
-"""Of one peer."""
+"""Maximum number of devices per peer."""
 
 
 class DeviceAdd(Request, frozen=True, kw_only=True):
-    """`device`: /dev/NAME for `provisioner` lvm (it becomes a volume group), a folder for loop.
-    `size`: bytes that bricks may take of a folder, 0: what is free there now."""
+    """`device` is /dev/NAME for the lvm provisioner, or a directory for the loop provisioner.
+
+    An lvm device becomes a volume group. For a directory, `size` is the number of bytes that bricks
+    may use, and 0 means the space that is free now.
+    """
 
     peer: str
     device: str
@@ -75,9 +78,9 @@ def plan_add(view: View, request: DeviceAdd, ids: Ids) -> Plan:
 
 
 def check_apart(view: View, peer: model.Peer, path: str, mine: list[Device]) -> None:
-    """No device inside, around or equal to another one or a brick, or bytes would be counted twice.
+    """Refuse a path that overlaps another device or a brick, whose space would be counted twice.
 
-    The peer looks through symlinks too.
+    The peer repeats this check with symbolic links resolved.
     """
     for device in mine:
         if overlap(device.path, path):
@@ -96,9 +99,9 @@ def check_apart(view: View, peer: model.Peer, path: str, mine: list[Device]) -> 
 
 
 def clean_path(text: str) -> str:
-    """Without double or trailing slashes.
+    """Return the device path without repeated or trailing slashes.
 
-    Raises Refused for what heketi refuses, and for what is no path.
+    Raises Refused if the text is not a path, or is one that heketi would refuse.
     """
     parts = [part for part in text.split("/") if part]
     if (

@@ -1,5 +1,7 @@
-"""device set: its state. online: gets new bricks; offline: gets none; failed: its bricks are moved
-to other devices too (daemon/controllers/device_evacuation.py).
+"""device set: change the state of a device.
+
+An online device receives new bricks and an offline device does not. The bricks of a failed device
+are also moved to other devices (see daemon/controllers/device_evacuation.py).
 """
 
 from __future__ import annotations

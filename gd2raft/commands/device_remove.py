@@ -1,4 +1,4 @@
-"""device remove: a device without bricks leaves the pool."""
+"""device remove: remove a device that has no bricks from the pool."""
 
 from __future__ import annotations
 
@@ -11,8 +11,9 @@ from gd2raft.core.wording import counted, some
 
 
 class DeviceRemove(Request, frozen=True, kw_only=True):
-    """`force`: also while its peer is down, whatever is still to be taken apart there; what is on
-    the disk stays.
+    """`force` removes the device even if its peer is offline or brick storage awaits cleanup.
+
+    Anything that has not been cleaned up then stays on the disk.
     """
 
     peer: str

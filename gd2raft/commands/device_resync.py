@@ -1,6 +1,6 @@
-"""device resync: look again how large a device is, after its disk was enlarged, say.
+"""device resync: measure a device again, for example after its disk was enlarged.
 
-What bricks have of it stays as it is.
+The space allocated to bricks does not change.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""device tags: words on devices, by which volumes can ask for some of them."""
+"""device tags: label devices so that a volume can select the devices that it is placed on."""
 
 from __future__ import annotations
 
@@ -11,12 +11,14 @@ from gd2raft.commands.layout import shown
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 
 TAGS_MAX, NAME_MAX, VALUE_MAX = 32, 32, 64
-"""heketi's."""
+"""These are the limits that heketi enforces."""
 
 
 class DeviceTags(Request, frozen=True, kw_only=True):
-    """`change_type` set: these and no others; update: these as well; delete: the names of these go
-    (values don't matter).
+    """`change_type` determines how `tags` is applied.
+
+    "set" replaces all tags, "update" adds or overwrites tags, and "delete" removes the named tags
+    whatever their values are.
     """
 
     peer: str
@@ -33,7 +35,7 @@ def plan_tags(view: View, request: DeviceTags, ids: Ids) -> Plan:
 
 
 def tags_after(before: dict[str, str], change_type: str, tags: dict[str, str]) -> dict[str, str]:
-    """Raises Refused."""
+    """Return the tags that result from the change, or raise Refused if they are invalid."""
     check_tags(tags)
     if change_type == "delete":
         return {name: value for name, value in before.items() if name not in tags}

@@ -1,5 +1,7 @@
-"""What is wrong with a command or a step that another package brings: found at the daemon's start,
-not by the first who uses it. PURE.
+"""Validation of the commands and steps that extension packages provide.
+
+The checks run when the daemon starts, so that a mistake is found before anyone uses the extension.
+This module performs no I/O.
 """
 
 from __future__ import annotations
@@ -17,7 +19,7 @@ from gd2raft.core.plan import Arguments, BadExtension, Command, Request, StepKin
 NAME = re.compile(r"[a-z0-9]+([._-][a-z0-9]+)*")
 NAME_CHARS_MAX = 100
 METHODS = ("POST", "DELETE")
-"""Those of changes: with them an Idempotency-Key works."""
+"""The HTTP methods that make changes and support an Idempotency-Key."""
 TIMEOUT_S_MAX = 3600.0
 
 

@@ -1,4 +1,4 @@
-"""health mute: a code of health isn't counted for a while."""
+"""health mute: temporarily exclude findings with a given code from the health status."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ SECONDS_MAX = 10 * 366 * 86400
 
 
 class HealthMute(Request, frozen=True, kw_only=True):
-    """`seconds`: 0: until it is unmuted."""
+    """`seconds` is the duration of the mute. With 0, it lasts until the code is unmuted."""
 
     code: str
     seconds: Annotated[int, Meta(ge=0, le=SECONDS_MAX)] = 0

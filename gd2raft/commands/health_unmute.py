@@ -1,4 +1,4 @@
-"""health unmute: a code of health counts again."""
+"""health unmute: include findings with a muted code in the health status again."""
 
 from __future__ import annotations
 

@@ -1,9 +1,9 @@
-"""A plan with the scripts of administrators: run by the peers that have some, of those that the
-command concerns anyway.
+"""Add administrators' hook scripts to a plan.
 
-A peer says in its record which scripts it has, so a command costs nothing where there are none.
-Before the changes the scripts are a step, the last one: checks come first, as in glusterd. After
-the command no message is needed: its answer in the state names the peers.
+Scripts run only on peers that the command already involves. Each peer lists its scripts in its
+record, so hooks cost nothing where none are installed. The "pre" scripts run as the last step
+before the commit, after all checks, as in glusterd. The "post" scripts need no message, because the
+command's stored result names the peers that must run them.
 """
 
 from __future__ import annotations
@@ -17,16 +17,17 @@ from gd2raft.core.plan import Plan, View
 
 
 def around(operation: str, volume: model.Volume) -> Hook:
-    """Of a command about a volume: on the peers of its bricks.
+    """Return the hook for a volume command, which runs on the peers of the volume's bricks.
 
-    (glusterd: on every peer of the pool.)
+    By contrast, glusterd runs hooks on every peer of the pool.
     """
     return Hook(operation=operation, volume=volume.name, peers=volume.peer_ids())
 
 
 def pool_wide(operation: str, options: tuple[str, ...] = ()) -> Hook:
-    """Of a command about the pool's options: on the peer that took the request before, on every
-    peer after.
+    """Return the hook for a change of pool-wide options.
+
+    The "pre" scripts run on the initiator, and the "post" scripts run on every peer.
     """
     return Hook(operation=operation, volume=hooks.ALL, options=options)
 
@@ -36,10 +37,10 @@ def pairs(options: dict[str, str]) -> tuple[str, ...]:
 
 
 def hooked(view: View, plan: Plan) -> Plan:
-    """The plan as it is run.
+    """Return the plan with its hook resolved to the peers that have scripts.
 
-    `Plan.hook` is reduced to peers that have scripts, and a step is added for those with scripts to
-    run before.
+    `Plan.hook` is reduced to the peers with "post" scripts, and a step is added for each peer with
+    "pre" scripts.
     """
     if (hook := plan.hook) is None:
         return plan

@@ -1,4 +1,4 @@
-"""A new job of a volume, as changes, and how its peers take it up. PURE."""
+"""State changes that create, advance and delete a volume's job. This module performs no I/O."""
 
 from __future__ import annotations
 
@@ -20,8 +20,9 @@ def new_job(
     peers: tuple[str, ...],
     bricks: list[Brick],
 ) -> tuple[Volume, jobs.Job, tuple[Change, ...]]:
-    """The volume that points at it, the job, and the changes: the job before is forgotten, a volume
-    keeps its latest only.
+    """Create a job, and return the updated volume, the job and the changes that store the job.
+
+    The changes also delete the previous job, because a volume keeps only its latest one.
     """
     before = jobs.of_volume(view, volume)
     job = jobs.Job(
@@ -40,7 +41,7 @@ def new_job(
 
 
 def forgotten(view: View, volume: Volume) -> tuple[Change, ...]:
-    """Changes that delete the volume's job."""
+    """Return the changes that delete the volume's job and its results."""
     job = jobs.of_volume(view, volume)
     if job is None:
         return ()

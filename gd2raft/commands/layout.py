@@ -1,5 +1,6 @@
-"""The shape of a volume: what glusterd's words (replica, arbiter, disperse, ...) mean for a list of
-bricks. PURE.
+"""Turn a list of bricks and counts (replica, arbiter, disperse) into the layout of a volume.
+
+This module performs no I/O.
 """
 
 from __future__ import annotations
@@ -31,7 +32,7 @@ class BrickPlace(msgspec.Struct, frozen=True):
 
 
 class Layout(msgspec.Struct, frozen=True, kw_only=True):
-    """`set_size` bricks make a subvolume; bricks are in order, set after set."""
+    """The shape of a volume. Each consecutive run of `set_size` bricks forms one subvolume."""
 
     type: SubvolumeType
     set_size: int
@@ -42,7 +43,7 @@ class Layout(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def of_request(request: VolumeCreate) -> Layout:
-    """The layout that a create asks for; raises Refused with glusterd's reasons."""
+    """Return the layout that a create request describes, or refuse it as glusterd would."""
     if request.subvols and request.bricks:
         raise Refused(
             "both subvols and bricks are given", hint="give one of them", code="bad-layout"
@@ -61,7 +62,8 @@ def of_request(request: VolumeCreate) -> Layout:
 
 
 def parse_brick(text: str) -> BrickPlace:
-    """
+    """Parse a brick written as PEER:/path.
+
     >>> parse_brick("node1:/b/1")
     BrickPlace(peer='node1', path='/b/1', arbiter=False)
     """
@@ -76,12 +78,12 @@ def parse_brick(text: str) -> BrickPlace:
 
 
 def shown(text: str) -> str:
-    """What a user gave, short enough for a message."""
+    """Truncate user input to a length that fits in a message."""
     return text if len(text) <= SHOWN_MAX else text[:SHOWN_MAX] + "..."
 
 
 def check_host(host: str) -> None:
-    """Refuse what is no name or address of a machine: volfiles carry it unquoted."""
+    """Refuse anything but a host name or IP address, because volfiles contain hosts unquoted."""
     if not re.fullmatch(r"[A-Za-z0-9_]([A-Za-z0-9_.:-]{0,253}[A-Za-z0-9_])?|[A-Fa-f0-9:]+", host):
         raise Refused(
             f"{shown(host)!r} is not a host name or address",
@@ -91,7 +93,7 @@ def check_host(host: str) -> None:
 
 
 def of_words(request: VolumeCreate) -> Layout:
-    """glusterd's grammar: a flat list of bricks with counts."""
+    """Return the layout for glusterd's request form, a flat list of bricks with counts."""
     bricks = tuple(parse_brick(b) for b in request.bricks)
     disperse_words = request.disperse or request.disperse_data or request.disperse_redundancy
     if disperse_words and (request.replica or request.arbiter or request.thin_arbiter):
@@ -166,7 +168,8 @@ def check_multiple(bricks: int, size: int, word: str) -> None:
 
 
 def in_sets(bricks: Sequence[T], size: int) -> list[tuple[T, ...]]:
-    """
+    """Split the bricks into consecutive sets of the given size.
+
     >>> in_sets("abcd", 2)
     [('a', 'b'), ('c', 'd')]
     """
@@ -174,7 +177,9 @@ def in_sets(bricks: Sequence[T], size: int) -> list[tuple[T, ...]]:
 
 
 def default_redundancy(disperse: int) -> int:
-    """The largest redundancy-preserving power of two of data bricks, as GlusterD2 chooses it.
+    """Return the redundancy that GlusterD2 chooses for a disperse count.
+
+    It leaves the largest power of two as data bricks, but is never less than 1.
 
     >>> [default_redundancy(n) for n in (3, 4, 5, 6, 7, 8, 9, 10, 11, 12)]
     [1, 1, 1, 2, 3, 1, 1, 2, 3, 4]
@@ -204,7 +209,10 @@ def _disperse(bricks: tuple[BrickPlace, ...], count: int, data: int, redundancy:
 
 
 def _disperse_counts(bricks: int, count: int, data: int, redundancy: int) -> tuple[int, int, int]:
-    """Fill in what isn't said: count = data + redundancy; alone, count is the number of bricks."""
+    """Derive the missing counts from count = data + redundancy, and return all three.
+
+    If the count cannot be derived, it defaults to the number of bricks.
+    """
     if data and redundancy and count and count != data + redundancy:
         raise Refused(
             f"disperse {count} is not disperse-data {data} + redundancy {redundancy}",
@@ -229,7 +237,7 @@ def _disperse_counts(bricks: int, count: int, data: int, redundancy: int) -> tup
 
 
 def of_subvols(subvols: list[SubvolRequest]) -> Layout:
-    """GlusterD2's form: each subvolume said in full; all of one shape."""
+    """Return the layout for GlusterD2's request form, a list of identically shaped subvolumes."""
     layouts = [_of_subvol(s) for s in subvols]
     first = layouts[0]
     for number, layout in enumerate(layouts, 1):
@@ -285,7 +293,7 @@ def _of_subvol(subvol: SubvolRequest) -> Layout:
 
 
 def check_counts(subvol: SubvolRequest, kind: str) -> None:
-    """A count that has no meaning for the type is a mistake of the caller, not to be passed over."""
+    """Refuse counts that do not apply to the subvolume's type, because they indicate a mistake."""
     disperse = subvol.disperse_count or subvol.disperse_data or subvol.disperse_redundancy
     if disperse and kind in ("", "distribute", "replicate"):
         raise Refused(
@@ -309,7 +317,7 @@ def _subvol_replicate(
                 f"number of bricks is not a multiple of replica count ({counted(len(bricks), 'brick')}, replica 2 arbiter 1 wants 3)",
                 code="bad-layout",
             )
-        if arbiters[0] != 2:  # the arbiter is the last brick of its set for every client
+        if arbiters[0] != 2:  # Clients expect the arbiter to be the last brick of its set.
             bricks = (*[b for b in bricks if not b.arbiter], bricks[arbiters[0]])
         return Layout(type=SubvolumeType.REPLICATE, set_size=3, bricks=bricks, arbiter=1)
     replica = subvol.replica or len(bricks)
@@ -317,7 +325,8 @@ def _subvol_replicate(
         raise Refused(f"replica count must be greater than 1, not {replica}", code="bad-layout")
     if replica != len(bricks):
         raise Refused(
-            f"number of bricks is not a multiple of replica count ({counted(len(bricks), 'brick')} in a subvolume, replica {replica})",
+            "number of bricks is not a multiple of replica count "
+            f"({counted(len(bricks), 'brick')} in a subvolume, replica {replica})",
             code="bad-layout",
         )
     return Layout(type=SubvolumeType.REPLICATE, set_size=replica, bricks=bricks)
@@ -326,9 +335,9 @@ def _subvol_replicate(
 def subvolumes(
     layout: Layout, bricks: list[Brick], thin_arbiter: ThinArbiter | None
 ) -> tuple[Subvolume, ...]:
-    """The records of the subvolumes.
+    """Build the subvolume records for a layout.
 
-    A distribute volume has one, with all bricks (each of them is a leaf of DHT).
+    A distribute volume has a single subvolume that holds all bricks, each of which is a DHT leaf.
     """
     if layout.type is SubvolumeType.DISTRIBUTE:
         return (Subvolume(type=layout.type, bricks=tuple(bricks)),)

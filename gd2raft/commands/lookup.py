@@ -1,4 +1,7 @@
-"""Finding what a request names, and refusing clearly when it isn't there. PURE."""
+"""Look up the objects that a request names, and refuse clearly if they do not exist.
+
+This module performs no I/O.
+"""
 
 from __future__ import annotations
 
@@ -13,11 +16,11 @@ from gd2raft.core.storage import devices
 from gd2raft.core.transactions.phases import Transaction
 
 KEY_MAX = 1000
-"""Of what users name; no key of ours is longer."""
+"""Length limit for keys built from user input. No stored key is longer."""
 
 
 def volume(view: View, name: str) -> Volume:
-    """A volume by name or id."""
+    """Return the volume with this name or id, or raise NotFound."""
     if (found := view.volume(name)) is not None:
         return found
     if len(name) == 36 and name.count("-") == 4:
@@ -32,7 +35,7 @@ def volume(view: View, name: str) -> Volume:
 
 
 def op_version(view: View) -> int:
-    """Of the pool; a pool that has no record of it yet has this daemon's."""
+    """Return the pool's op-version, or this daemon's if the pool has not recorded one yet."""
     cluster = view.cluster()
     return cluster.op_version if cluster else model.OP_VERSION
 
@@ -67,14 +70,14 @@ HOST_FIELDS = frozenset(
 
 
 def hosts_in(request: Request) -> list[str]:
-    """The hosts of peers and bricks that a request names."""
+    """Return the hosts of the peers and bricks that a request names."""
     return list(dict.fromkeys(model.host_of(text) for text in _hosts(msgspec.to_builtins(request))))
 
 
 def _hosts(value: object, field: str = "") -> Iterator[str]:
     if isinstance(value, dict):
         for key, each in value.items():
-            if key not in ("found", "trades"):  # the daemon has just reached those
+            if key not in ("found", "trades"):  # The daemon has just contacted these hosts.
                 yield from _hosts(each, key)
     elif isinstance(value, list | tuple):
         for each in value:
@@ -87,7 +90,7 @@ def _hosts(value: object, field: str = "") -> Iterator[str]:
 
 
 def device(view: View, peer_text: str, text: str) -> devices.Device:
-    """A device of a peer, by id or path."""
+    """Return a peer's device by id or path, or raise NotFound."""
     owner = peer(view, peer_text)
     clean = text.rstrip("/") or text
     for found in devices.all_devices(view):
@@ -109,7 +112,7 @@ def ambiguous(text: str, found: list[Peer]) -> Refused:
 
 
 def transaction(view: View, identity: str) -> Transaction:
-    """A command that hasn't ended."""
+    """Return the unfinished transaction with this id, or raise NotFound."""
     key = model.TRANSACTIONS + identity
     if len(key) < KEY_MAX and (item := view.reader.get(key)) is not None:
         return model.load(key, item.value, Transaction)
@@ -121,6 +124,6 @@ def transaction(view: View, identity: str) -> Transaction:
 
 
 def leftover_keys(view: View, transaction: str) -> list[str]:
-    """Of what a command that has ended left for peers to undo."""
+    """Return the keys of the undo work that a finished transaction left for peers."""
     keys = [model.leftovers_prefix(peer.id) + transaction for peer in view.peers()]
     return [key for key in keys if len(key) < KEY_MAX and view.reader.get(key) is not None]

@@ -1,5 +1,6 @@
-"""Bricks that a command is about to make: whose they are, whether they may be there, and the claims
-and steps that make them. PURE.
+"""Resolve and validate new bricks, and build the claims and steps that create them.
+
+This module performs no I/O.
 """
 
 from __future__ import annotations
@@ -33,9 +34,9 @@ FLAGS = frozenset({"create-brick-dir", "reuse-bricks", "allow-root-dir", "allow-
 
 
 class Placed(msgspec.Struct, frozen=True):
-    """A brick of the request with its peer found and its path normalised.
+    """A requested brick with its peer resolved and its path normalised.
 
-    `host`: what clients are told (model.Brick).
+    `host` is the name that clients use to reach the brick (see model.Brick).
     """
 
     peer: model.Peer
@@ -65,8 +66,10 @@ def resolve(view: View, brick: layout.BrickPlace) -> Placed:
 
 
 def called_so(view: View, peer: model.Peer, text: str) -> list[model.Peer]:
-    """The machines with this host name, unless the peer was probed by it or it leads there: clones
-    of one image all have the name that the first of them goes by.
+    """Return all peers that a host name could refer to.
+
+    Machines cloned from one image all have the same host name. The name is unambiguous if the peer
+    was probed by it or if it resolves to the peer.
     """
     name = canonical(text)
     if ip_address(name) is not None or name == canonical(peer.hostname):
@@ -78,8 +81,9 @@ def called_so(view: View, peer: model.Peer, text: str) -> list[model.Peer]:
 
 
 def chosen_host(view: View, peer: model.Peer, text: str) -> str:
-    """The name that a user gave a peer for clients, here or in heketi's topology; "" when there is
-    none, or when older daemons would tell them another one.
+    """Return the name that the user chose for clients, in the request or in heketi's topology.
+
+    The result is "" if no name was chosen, or if older daemons would give clients a different one.
     """
     if text == peer.id and not (text := peer.metadata.get(STORAGE, "")):
         return ""
@@ -90,7 +94,7 @@ def chosen_host(view: View, peer: model.Peer, text: str) -> str:
 
 
 def check_reachable(brick: layout.BrickPlace, found: Sequence[model.Peer]) -> None:
-    """A loopback address is that of a peer for nobody else, unless the pool knows it by this one."""
+    """Refuse a loopback address, which other peers cannot reach, unless the pool uses it."""
     known = {canonical(name) for peer in found for name in hosts_of(peer)}
     if is_loopback(brick.peer) and canonical(model.host_of(brick.peer)) not in known:
         raise Refused(
@@ -102,7 +106,10 @@ def check_reachable(brick: layout.BrickPlace, found: Sequence[model.Peer]) -> No
 
 
 def normalise(path: str) -> str:
-    """A brick path as it is stored: absolute, no double or trailing slashes. Raises Refused."""
+    """Return a brick path in its stored form, without repeated or trailing slashes.
+
+    Raises Refused if the path is relative, too long or unusable in a volfile.
+    """
     if not path.startswith("/"):
         raise Refused(
             f"brick path {shown(path)!r} is not absolute",
@@ -172,7 +179,10 @@ def check_bricks(view: View, volume: str, bricks: list[Placed]) -> None:
 
 
 def check_volfile_ids(volume: model.Volume | None, bricks: list[Placed]) -> None:
-    """A brick asks for its volfile by its path with - for /: two of a peer must differ in that."""
+    """Refuse two bricks of a volume on one peer whose paths differ only in "/" and "-".
+
+    A brick requests its volfile by its path, with each "/" replaced by "-".
+    """
     paths = {
         (b.peer_id, b.path.replace("/", "-")): b.path for b in (volume.bricks() if volume else ())
     }
@@ -187,7 +197,7 @@ def check_volfile_ids(volume: model.Volume | None, bricks: list[Placed]) -> None
 
 
 def check_claims(view: View, brick: Placed) -> None:
-    """No brick inside, around or equal to one that is in use, even with force."""
+    """Refuse a brick that overlaps an existing brick, even with force."""
     for path, held in view.bricks_near(brick.peer.id, brick.path):
         if path == brick.path:
             raise Refused(
@@ -203,11 +213,12 @@ def check_claims(view: View, brick: Placed) -> None:
 
 
 def check_no_device(view: View, bricks: list[Placed]) -> None:
-    """No brick inside, around or equal to the folder of a device, even with force: what is free
-    there is for bricks by size.
+    """Refuse a brick that overlaps the directory of a device, even with force.
+
+    A device's free space is reserved for bricks that are placed by size.
     """
     folders: dict[str, list[str]] = {}
-    for device in devices.all_devices(view.glance):  # the peer looks again
+    for device in devices.all_devices(view.glance):  # The peer repeats this check.
         folders.setdefault(device.peer_id, []).append(device.path)
     for brick in bricks:
         for folder in folders.get(brick.peer.id, ()):
@@ -229,7 +240,7 @@ def check_within(bricks: list[Placed], brick: Placed) -> None:
 
 
 def check_spread(kind: model.SubvolumeType, sets: Iterable[Sequence[str]]) -> None:
-    """Bricks of one replica or disperse set (ids of their peers) belong on different peers."""
+    """Refuse a replica or disperse set with two bricks on one peer. `sets` holds peer ids."""
     if kind is not model.SubvolumeType.DISTRIBUTE and any(len(set(s)) != len(s) for s in sets):
         raise Refused(
             f"multiple bricks of a {kind.value} volume are present on the same peer",
@@ -241,7 +252,7 @@ def check_spread(kind: model.SubvolumeType, sets: Iterable[Sequence[str]]) -> No
 def records(
     bricks: Sequence[Placed], spots: Sequence[Spot], ids: Ids, first_index: int = 0
 ) -> list[model.Brick]:
-    """`spots`: of the bricks when they were placed by size."""
+    """Build the brick records. `spots` holds their placements if they were placed by size."""
     return [
         model.Brick(
             id=spots[i].brick if spots else ids.uuid(),
@@ -267,7 +278,10 @@ def claim(volume: str, brick: model.Brick) -> plan.Change:
 def claims_with_facts(
     view: View, volume: model.Volume, bricks: Iterable[model.Brick], first_step: int
 ) -> tuple[plan.Change, ...]:
-    """The claims again, with what the steps that prepared the bricks (from `first_step` on) found."""
+    """Return changes that update the brick claims with the facts that the prepare steps found.
+
+    `first_step` is the index of the step that prepares the first brick.
+    """
     return tuple(
         plan.put(
             view,

@@ -1,9 +1,11 @@
-"""Daemons that are older than others of their pool: what keeps them out of it, and what they keep
-it from. PURE.
+"""Compatibility checks for daemons that are older than the rest of their pool.
 
-Clones: their bricks have noted things of each other by the source's names (model.Volume.origin). A
-daemon from before there were clones would give them, and clients, volfiles with other names: a
-replica would not find what the others note of it.
+The checks decide whether an older daemon may join, and which commands are refused while it is a
+member. This module performs no I/O.
+
+Clones need their own checks. The bricks of a clone record pending heals under the name of the
+source volume (model.Volume.origin). A daemon that predates clones would generate volfiles with
+different names, and a replica would then miss the heals that are pending for it.
 """
 
 from __future__ import annotations
@@ -19,16 +21,17 @@ from gd2raft.core.transactions.phases import Transaction
 
 CLONE = "volume-clone"
 CLONES_LOCK = "clones"
-"""Held while a daemon joins that doesn't know clones: none is begun meanwhile."""
+"""Lock held while a daemon without clone support joins, so that no clone starts meanwhile."""
 OP_VERSION_LOCK = "op-version"
-"""Held while the pool's op-version rises, and while a daemon joins that keeps it, or the feature
-level, from rising.
+"""Lock held while the pool's op-version is raised.
+
+It is also held while a daemon joins that would limit the op-version or the feature level.
 """
 HINT = "upgrade its daemon first"
 
 
 def check_feature_level(cluster: model.Cluster, hostname: str, steps: Sequence[str]) -> None:
-    """Raises Refused when a daemon with these steps doesn't know what the pool uses already."""
+    """Raise Refused if a daemon with these steps does not support the pool's feature level."""
     if (level := feature_levels.level_of(steps)) < cluster.feature_level:
         raise Refused(
             f"peer {hostname} runs gd2raft {feature_levels.version_of(steps)}, which goes to feature level {level}; the pool is at {cluster.feature_level}",
@@ -38,7 +41,7 @@ def check_feature_level(cluster: model.Cluster, hostname: str, steps: Sequence[s
 
 
 def check_can_do(hostname: str, steps: Sequence[str], wanted: Iterable[str]) -> None:
-    """Raises Refused when a daemon with these steps lacks one. With none, nothing is known of it."""
+    """Raise Refused if a daemon lacks a wanted step. A daemon with unknown steps is accepted."""
     if steps and (missing := [kind for kind in wanted if kind not in steps]):
         raise Refused(
             f"peer {hostname} can't do {min(missing)} yet",
@@ -48,14 +51,12 @@ def check_can_do(hostname: str, steps: Sequence[str], wanted: Iterable[str]) -> 
 
 
 def knows_clones(steps: Sequence[str]) -> bool:
-    """Whether a daemon with these steps does. With none, nothing is known of it, and it may."""
+    """Return whether a daemon with these steps supports clones, assuming so if they are unknown."""
     return not steps or COPY_STORAGE.name in steps
 
 
 def check_knows_clones(view: View, hostname: str, steps: Sequence[str]) -> None:
-    """Raises Refused when a daemon that wants to join doesn't know clones, and the pool has one, or
-    is about to.
-    """
+    """Refuse a joining daemon without clone support if the pool has a clone or is creating one."""
     if knows_clones(steps):
         return
     says = f"peer {hostname} runs a daemon that doesn't know clones, and"
@@ -65,7 +66,7 @@ def check_knows_clones(view: View, hostname: str, steps: Sequence[str]) -> None:
             f"{says} volume {clones[0]} of this pool is one{more}", hint=HINT, code="old-peer"
         )
     for peer in view.glance.peers():
-        # a guard key: a clone that begins before the join does touches one
+        # Read a guard key, which any clone that starts before this join will modify.
         view.reader.get(model.brick_prefix(peer.id).rstrip("/"))
     unfinished = model.read_all(view.glance.reader, model.TRANSACTIONS, Transaction)
     if any(transaction.command == CLONE for transaction in unfinished):
@@ -73,8 +74,9 @@ def check_knows_clones(view: View, hostname: str, steps: Sequence[str]) -> None:
 
 
 def check_peers_know_clones(view: View) -> None:
-    """Raises Refused when one doesn't, also one without a brick of the clone: any peer may give
-    clients its volfile.
+    """Raise Refused if any peer lacks clone support.
+
+    This includes peers without a brick of the clone, because any peer can serve its volfile.
     """
     if view.lock(CLONES_LOCK) is not None:
         raise Conflict(
@@ -93,7 +95,7 @@ def check_peers_know_clones(view: View) -> None:
 
 
 def locks(members: Sequence[model.Peer], newcomers: Sequence[model.Peer]) -> tuple[str, ...]:
-    """What the joining of these holds because of their age."""
+    """Return the locks that a join must hold because some of the newcomers are older."""
     held = []
     if not all(knows_clones(peer.steps) for peer in newcomers):
         held.append(CLONES_LOCK)
@@ -108,8 +110,10 @@ def locks(members: Sequence[model.Peer], newcomers: Sequence[model.Peer]) -> tup
 
 
 def told_by_old_leader(leader: model.Peer | None, command: str, refusal: Refused) -> Refused:
-    """A daemon that leads and is older than this one calls what it doesn't know an unknown command
-    or a malformed request: the same refusal, or one that says which peer to upgrade.
+    """Reword an older leader's refusal so that it names the peer to upgrade.
+
+    An older leader reports a command or field that it does not support as an unknown command or a
+    malformed request. Any other refusal is returned unchanged.
     """
     if leader is None or feature_levels.level_of(leader.steps) >= feature_levels.FEATURE_LEVEL:
         return refusal

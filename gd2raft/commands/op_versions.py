@@ -1,5 +1,7 @@
-"""Peers with different versions of GlusterFS in one pool: who may join, and which options and
-op-versions all of them can follow. PURE.
+"""Op-version checks for pools whose peers run different versions of GlusterFS.
+
+The checks decide which peers may join, and which options and op-versions every peer supports. This
+module performs no I/O.
 """
 
 from __future__ import annotations
@@ -20,7 +22,7 @@ UPGRADE = "upgrade GlusterFS and gd2raft there, and restart gd2raft"
 
 
 def check_may_join(view: View, hostname: str, low: int, high: int) -> None:
-    """Raises Refused when a peer that supports these op-versions can't be in the pool."""
+    """Raise Refused if a peer that supports op-versions `low` to `high` cannot join the pool."""
     current = lookup.op_version(view)
     if low > current or (high < current and not _may_fall(view, high)):
         raise Refused(
@@ -35,8 +37,9 @@ def _may_fall(view: View, op_version: int) -> bool:
 
 
 def lowered_for(view: View, newcomers: Sequence[model.Peer]) -> tuple[plan.Change, ...]:
-    """A pool without volumes takes the op-version of its oldest peer, so that it doesn't matter
-    which peer probes the others. `check_may_join` has passed.
+    """Return the change that lowers an empty pool's op-version to that of its oldest newcomer.
+
+    This makes it irrelevant which peer probes the others. `check_may_join` must have passed.
     """
     lowest = min((peer.op_version_max for peer in newcomers), default=NEWEST)
     cluster = view.cluster()
@@ -46,7 +49,7 @@ def lowered_for(view: View, newcomers: Sequence[model.Peer]) -> tuple[plan.Chang
 
 
 def check_peers_follow(peers: Sequence[model.Peer], op_version: int) -> None:
-    """Raises Refused when a peer can't go to this op-version."""
+    """Raise Refused if any peer does not support this op-version."""
     if behind := _behind(peers, op_version):
         highest = min(peer.op_version_max for peer in peers)
         raise Refused(
@@ -59,7 +62,7 @@ def check_peers_follow(peers: Sequence[model.Peer], op_version: int) -> None:
 
 
 def check_option(view: View, option: Option) -> None:
-    """Raises Refused, with the peers that can't read it, for an option that is newer than the pool."""
+    """Refuse an option that needs a higher op-version, naming any peers that lack support."""
     needed, current = option.op_version, lookup.op_version(view)
     if needed <= current:
         return
@@ -72,7 +75,10 @@ def check_option(view: View, option: Option) -> None:
 
 
 def meant(view: View, name: str) -> str:
-    """GlusterFS 11 has no nfs.* options, so there they don't make a short name ambiguous."""
+    """Expand a short option name that is ambiguous only because of an nfs.* option.
+
+    This applies from GlusterFS 11 on, which has no nfs.* options.
+    """
     known = view.options.options
     if f"nfs.{name}" not in known or lookup.op_version(view) < WITHOUT_NFS:
         return name

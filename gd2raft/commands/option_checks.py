@@ -1,5 +1,6 @@
-"""The options that a volume is to get, checked by the option table, and by what that can't say:
-what depends on the volume's bricks. PURE.
+"""Validate volume options against the option table and against the volume's bricks.
+
+This module performs no I/O.
 """
 
 from __future__ import annotations
@@ -52,8 +53,9 @@ BELOW_A_USERS_XLATOR = (
         "io-stats",
     ),
 )
-"""Where `user.xlator.NAME` can put an xlator: on top of one of these of a brick, whether the volume
-has it or not.
+"""The brick xlators above which `user.xlator.NAME` can insert an xlator.
+
+Each is accepted whether or not the volume's graph contains it.
 """
 
 
@@ -65,7 +67,10 @@ def with_options(
     *,
     replicas: int,
 ) -> dict[str, str]:
-    """`stored` plus the wanted options, checked one by one and together; Refused with the reason."""
+    """Return `stored` updated with the wanted options.
+
+    Raises Refused if an option is invalid, either alone or in combination with the others.
+    """
     changed = dict(stored)
     names = []
     with refusals.of_options(refusals.OPTIONS_HELP):
@@ -88,9 +93,9 @@ def with_options(
 
 
 def check(volume: Volume, changed: Mapping[str, str]) -> None:
-    """`changed`: full names and values, each right for its type.
+    """Refuse option values that do not fit the volume's layout, as glusterd does.
 
-    Raises Refused with glusterd's reasons.
+    `changed` maps full option names to values that are already valid for their types.
     """
     _check_user_xlators(changed)
     if volume.kind == "replicate":
@@ -105,7 +110,8 @@ def check(volume: Volume, changed: Mapping[str, str]) -> None:
         subvols := distributed_over(volume)
     ):
         raise Refused(
-            f"option {DIRECTORY_SPREAD}: {count} is more than the {subvols} subvolumes of volume {volume.name}",
+            f"option {DIRECTORY_SPREAD}: {count} is more than the {subvols} subvolumes of volume "
+            f"{volume.name}",
             code="bad-option",
         )
     if (
@@ -145,7 +151,7 @@ def _check_replicas(volume: Volume, changed: Mapping[str, str]) -> None:
 
 
 def check_reshaped(volume: Volume) -> None:
-    """Raises Refused if an option would make the volume unusable with the bricks that it is to have."""
+    """Raise Refused if an existing option would make the volume unusable with its new layout."""
     if volume.kind != "replicate":
         return
     counted = volume.options.get("cluster.quorum-type") == "fixed"
@@ -163,10 +169,11 @@ def check_reshaped(volume: Volume) -> None:
 
 
 def check_usable(view: View, before: Mapping[str, str], after: Mapping[str, str]) -> None:
-    """Raises Refused for a conflict that is new: one that the volume has already is for `health` to
-    tell, and must not stand in the way of other changes.
+    """Raise Refused if the change introduces a conflict between options.
+
+    Existing conflicts are reported by `gd2 health` and must not block other changes.
     """
-    # only that option depends on versions, and a pool may have thousands of peers
+    # Only compression depends on the peers' versions, and a pool can have thousands of peers.
     peers = view.peers() if option_conflicts.COMPRESSION in after else ()
     op_version = max((peer.op_version_max for peer in peers), default=0)
     known = set(option_conflicts.conflicts(before, op_version))
@@ -176,7 +183,7 @@ def check_usable(view: View, before: Mapping[str, str], after: Mapping[str, str]
 
 
 def _check_user_xlators(changed: Mapping[str, str]) -> None:
-    """`user.xlator.NAME` names a place; `user.xlator.NAME.OPTION` is free."""
+    """Check the position that `user.xlator.NAME` names. `user.xlator.NAME.OPTION` is unchecked."""
     for name in user_xlators(changed):
         if (value := changed[name]) not in BELOW_A_USERS_XLATOR:
             raise Refused(
@@ -191,7 +198,7 @@ def clients(volume: Volume) -> list[str]:
 
 
 def distributed_over(volume: Volume) -> int:
-    """Subvolumes among which directories are spread."""
+    """Return the number of subvolumes over which directories are distributed."""
     return sum(1 for _ in volume.bricks()) if volume.kind == "distribute" else len(volume.subvols)
 
 
@@ -199,11 +206,11 @@ def number(changed: Mapping[str, str], name: str) -> int | None:
     try:
         return integer(changed[name]) if name in changed else None
     except ValueRefused:
-        return None  # the option table has its say before
+        return None  # The option table has already validated the value.
 
 
 def check_family(options: Mapping[str, str], peers: Iterable[Peer]) -> None:
-    """Raises Refused if a peer has reported its addresses, and none is of the volume's family."""
+    """Raise Refused if a peer has reported its addresses and none is in the volume's family."""
     family = options.get(ADDRESS_FAMILY, "inet")
     version = 6 if family == "inet6" else 4
     for peer in peers:
@@ -217,7 +224,7 @@ def check_family(options: Mapping[str, str], peers: Iterable[Peer]) -> None:
 
 
 def check_one_family(hosts: Iterable[str]) -> None:
-    """Raises Refused if bricks are called by addresses of both families: a volume has one."""
+    """Raise Refused if the bricks mix IPv4 and IPv6 addresses, because a volume uses one family."""
     by_version = {address.version: address for address in map(ip_address, hosts) if address}
     if len(by_version) > 1:
         raise Refused(

@@ -1,5 +1,6 @@
-"""option groups: a named set of options that volumes can be given at once, beside those that
-GlusterFS brings.
+"""Define an option group, a named set of options that can be applied to a volume at once.
+
+These groups exist alongside the ones that ship with GlusterFS.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ OPTIONS_MAX = 200
 
 
 class GroupOption(Request, frozen=True, kw_only=True):
-    """GlusterD2's form: `onvalue` is what the option gets."""
+    """One option of a group, in GlusterD2's format. `onvalue` is the value to set."""
 
     name: str
     onvalue: str
@@ -66,7 +67,7 @@ def plan_create(view: View, request: OptionGroupCreate, ids: Ids) -> Plan:
 
 
 def checked(view: View, request: OptionGroupCreate) -> dict[str, str]:
-    """Full names and values; whether a value fits is seen when a volume gets the group."""
+    """Return the group's options by full name. Values are validated when the group is applied."""
     found: dict[str, str] = {}
     for option in request.options:
         if options.is_user_option(option.name):

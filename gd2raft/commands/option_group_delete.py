@@ -1,4 +1,4 @@
-"""option groups: a group is forgotten. Volumes that were given it keep their options."""
+"""Delete an option group. Volumes to which it was applied keep their options."""
 
 from __future__ import annotations
 

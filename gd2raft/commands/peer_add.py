@@ -1,8 +1,8 @@
-"""peer probe: a daemon that answered at an address joins the pool.
+"""peer probe: add the daemon at an address to the pool.
 
-The daemon asks the address first (who are you, what do you have) and puts the answer into the
-request as `found`; the plan decides. So the decision is made from data, by the leader, and can be
-tested without a network.
+The initiator first queries the address for the daemon's identity and state, and stores the reply in
+the request as `found`. The leader then decides from that data alone, so the plan can be tested
+without a network.
 """
 
 from __future__ import annotations
@@ -28,12 +28,15 @@ ADDRESSES_MAX = 16
 
 
 class FoundPeer(msgspec.Struct, frozen=True, kw_only=True):
-    """What the probed daemon says of itself.
+    """What a probed daemon reports about itself.
 
-    `refusal`: why it doesn't want to join ("" when it does). `other_addresses`: HOST:PORT that the
-    address stood for: a second way to it, for those who don't know the name. `tls_key`: digest of the public key
-    that it showed, and will be known by. `instance`: of its process. `awaited`: the command ends
-    when it has the pool's state, or warns; an older leader passes over this field, and always waits.
+    `refusal` is its reason for not joining, or "" if it is willing to join. `other_addresses` holds
+    the HOST:PORT addresses that the probed name resolved to, for peers that cannot resolve the
+    name. `tls_key` is the digest of the public key that it presented, which identifies it from now
+    on. `instance` identifies its process.
+
+    If `awaited` is true, the command waits until the new peer has the pool's state, and warns if
+    that does not happen. An older leader ignores this field and always waits.
     """
 
     id: str
@@ -53,7 +56,7 @@ class FoundPeer(msgspec.Struct, frozen=True, kw_only=True):
     awaited: Annotated[bool, ADDED] = True
 
     def record(self, zone: str, metadata: dict[str, str]) -> model.Peer:
-        """As the pool will know it. `zone` "": the one that it names itself."""
+        """Build the peer's record. If `zone` is "", use the zone that the daemon reported."""
         return model.Peer(
             id=self.id,
             name=self.hostname,
@@ -71,8 +74,9 @@ class FoundPeer(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class PeerAdd(Request, frozen=True, kw_only=True):
-    """`addresses`: HOST or HOST:PORT, tried in turn. `found` is filled in by the daemon that took
-    the request. `invitation`: id of the one that the peer joins with, which is used up by it.
+    """`addresses` holds HOST or HOST:PORT entries, which are tried in order.
+
+    The initiator fills in `found`. `invitation` is the id of the invitation that the join consumes.
     """
 
     addresses: list[str]
@@ -86,7 +90,10 @@ class PeerAdd(Request, frozen=True, kw_only=True):
         check_addresses(self.addresses)
 
     def not_awaited(self) -> PeerAdd:
-        """Ends with the commit. The newcomer holds what is asked of it until it can answer."""
+        """Return a copy of the request that completes as soon as it is committed.
+
+        The new peer queues incoming requests until it can answer them.
+        """
         found = self.found and msgspec.structs.replace(self.found, awaited=False)
         return msgspec.structs.replace(self, found=found)
 
@@ -122,7 +129,7 @@ def plan_add(view: View, request: PeerAdd, ids: Ids) -> Plan:
 
 
 def plan_join(view: View, newcomers: Sequence[model.Peer], result: dict[str, Any]) -> Plan:
-    """All of them join, or none."""
+    """Return the plan that adds either all of the newcomers or none of them."""
     invitations = [InvitePeer(address=peer.addresses[0], peer_id=peer.id) for peer in newcomers]
     return Plan(
         locks=(
@@ -147,9 +154,9 @@ def plan_join(view: View, newcomers: Sequence[model.Peer], result: dict[str, Any
 def check_found(
     view: View, peers: Sequence[model.Peer], found: FoundPeer, *, replaces: str = ""
 ) -> None:
-    """Raises Refused when it can't be in this pool of `peers`.
+    """Raise Refused if the probed daemon cannot join a pool that consists of `peers`.
 
-    `replaces`: id of the peer whose place, and address, it may take.
+    `replaces` is the id of a peer whose place and address the daemon may take.
     """
     if found.id == view.initiator:
         raise Refused(

@@ -1,10 +1,11 @@
-"""peer edit: zone and metadata of a peer, and the address at which it is now.
+"""peer edit: change a peer's zone, metadata or address.
 
-A peer is known by its UUID, so nothing but its record changes: bricks stay its own, and volfiles
-have the new name from then on. Who answers at the new address is asked by the daemon that took the
-request; the plan decides from the answer. Two peers never have one address, not for a moment:
-clients would take the brick of one for that of the other. Two that have traded theirs are changed
-in one commit.
+A peer is identified by its UUID, so only its record changes. It keeps its bricks, and volfiles use
+the new name from then on. The initiator queries the new address, and the plan decides from the
+reply.
+
+Two peers must never share an address, even briefly, because clients would mistake the bricks of one
+for those of the other. Two peers that have swapped addresses are therefore updated in one commit.
 """
 
 from __future__ import annotations
@@ -35,14 +36,15 @@ FORMER_MAX = 8
 
 
 class PeerEdit(Request, frozen=True, kw_only=True):
-    """`zone` "" leaves the zone as it is; `metadata` is merged. `address`: HOST or HOST:PORT at
-    which the peer is now, "" when it hasn't moved; `force`: also when it doesn't answer there.
-    `state`: offline, failed: its devices get no new bricks; None leaves it. `tags`: those of all
-    its devices (a device's own go before them), in place of what it had; None leaves them.
+    """The changes to make to a peer. An empty or None field is left unchanged.
 
-    Filled in by the daemon that took the request: `found`, what the peer says of itself at the
-    address; `trades`, what the peer that is known by that address says at the address that this one
-    had.
+    `metadata` is merged with the existing metadata. `address` is the peer's new HOST or HOST:PORT,
+    and `force` accepts it even if the peer does not answer there. If `state` is offline or failed,
+    the peer's devices receive no new bricks. `tags` replaces the tags that apply to all of the
+    peer's devices. A device's own tags take precedence.
+
+    The initiator fills in `found` and `trades`. `found` is the peer's reply at the new address.
+    `trades` is the reply, at this peer's old address, of the peer that had the new address.
     """
 
     peer: str
@@ -61,7 +63,7 @@ class PeerEdit(Request, frozen=True, kw_only=True):
 
 
 def meant(view: model.View, request: PeerEdit) -> model.Peer:
-    """One that has moved is also found by a name that only its bricks still bear."""
+    """Return the peer to edit. A moved peer is also found by a name that only its bricks use."""
     owner = view.find_owner(request.peer) if request.address else None
     return owner or lookup.peer(view, request.peer)
 
@@ -90,7 +92,7 @@ def plan_edit(view: View, request: PeerEdit, ids: Ids) -> Plan:
 
 
 def moves(view: View, peer: model.Peer, request: PeerEdit) -> dict[str, model.Peer]:
-    """The records of the peer, and of the one that it has traded addresses with."""
+    """Return the updated records of the peer and of any peer that it swapped addresses with."""
     found, trades = request.found, request.trades
     assert found is not None and found.id == peer.id, (
         "the daemon asks the address before it asks for a plan"
@@ -120,9 +122,10 @@ def moved(peer: model.Peer, found: FoundPeer) -> model.Peer:
 
 
 def renamed(view: View, peer: model.Peer, old: str) -> model.Peer:
-    """From one name to another: what bears the old one follows, whatever the peer was probed by.
+    """Retire the name `old`, so that everything that uses it follows the peer to its new name.
 
-    Not while the machine calls itself so: then the new name is one more, as on a second network.
+    This applies whichever name the peer was probed by. If the machine still has the old name, the
+    new name is only added, as it would be for a second network.
     """
     has = {canonical(peer.hostname), *map(canonical, peer.own_names), *map(short, peer.own_names)}
     if old in has or ip_address(old) is not None or ip_address(peer.hostname) is not None:
@@ -142,9 +145,7 @@ def renamed(view: View, peer: model.Peer, old: str) -> model.Peer:
 
 
 def check_free(view: View, peer: model.Peer, edited: dict[str, model.Peer]) -> None:
-    """Raises Conflict when another peer is known by a name or address that this one did not have
-    before.
-    """
+    """Raise Conflict if a name or address that this peer gains belongs to another peer."""
     before = view.peer(peer.id)
     gained = names_of(peer) - (names_of(before) if before is not None else set())
     for record in view.peers():

@@ -1,7 +1,8 @@
-"""Probing a peer of the pool by another name gives it that name, as glusterd does ("Other names").
+"""Add a name to a peer when it is probed by that name, like glusterd's "Other names".
 
-A name takes the place of an address that the peer was known by: the first peer of a pool is known
-by the address that it probed the second from, which its clients may not reach. PURE.
+If the pool knows the peer only by an IP address, the name replaces that address. This matters for
+the first peer of a pool, which is known by the address that it probed the second peer from. Clients
+may be unable to reach that address. This module performs no I/O.
 """
 
 from __future__ import annotations
@@ -24,9 +25,7 @@ NAMES_MAX = 16
 
 
 def is_new(view: View, peer: model.Peer, found: FoundPeer) -> bool:
-    """Whether the pool has something to learn: nobody has called the peer so yet, or it is known by
-    an address in place of this name.
-    """
+    """Return whether the probed name is new for the peer, or would replace its IP address."""
     if is_loopback(found.hostname):
         return False
     hosts = (*given_names(peer), *map(model.host_of, peer.addresses))
@@ -34,7 +33,10 @@ def is_new(view: View, peer: model.Peer, found: FoundPeer) -> bool:
 
 
 def _replaces(view: View, peer: model.Peer, found: FoundPeer) -> bool:
-    """Not before all daemons know that bricks run on under the peer's other names."""
+    """Return whether the probed name should replace the IP address that the peer is known by.
+
+    This requires all daemons to support bricks that keep running under a peer's other names.
+    """
     return (
         ip_address(peer.hostname) is not None
         and ip_address(found.hostname) is None
@@ -43,9 +45,9 @@ def _replaces(view: View, peer: model.Peer, found: FoundPeer) -> bool:
 
 
 def named_too(view: View, peer: model.Peer, found: FoundPeer) -> model.Peer:
-    """The record with the name and the address that it was found by.
+    """Return the peer's record with the probed name and address added.
 
-    Raises Refused, Conflict.
+    Raises Refused if the name is invalid, and Conflict if it also refers to another peer.
     """
     check_host(found.hostname)
     name = canonical(found.hostname)
@@ -75,7 +77,7 @@ def named_too(view: View, peer: model.Peer, found: FoundPeer) -> model.Peer:
 
 
 def _check_one_machine(view: View, peer: model.Peer, name: str) -> None:
-    """A name for all servers in turn, as clients mount by, must not become that of bricks."""
+    """Refuse a round-robin name, which clients may mount by but which must not identify bricks."""
     for address in view.resolved.get(canonical(name), ()):
         other = view.find_peer(address) if identifies(address) else None
         if other is not None and other.id != peer.id:

@@ -1,6 +1,6 @@
-"""peer detach: a peer without bricks and devices leaves the pool.
+"""peer detach: remove a peer that has no bricks or devices from the pool.
 
-(That it doesn't vote any more is seen to before the plan is made.)
+If the peer is a voter, it gives up its vote before this plan is made.
 """
 
 from __future__ import annotations
@@ -19,8 +19,9 @@ from gd2raft.core.wording import counted, some
 
 
 class PeerRemove(Request, frozen=True, kw_only=True):
-    """`force`: also when the peer is down; it learns of it when it returns. `keep_secret`: the
-    pool's secret for REST stays, which the peer may have a copy of.
+    """`force` detaches a peer that is offline. The peer is notified when it returns.
+
+    `keep_secret` keeps the pool's REST secret, even though the peer may have a copy of it.
     """
 
     peer: str
@@ -43,7 +44,7 @@ def plan_remove(view: View, request: PeerRemove, ids: Ids) -> Plan:
 
 
 def forgotten(view: View, peer: model.Peer) -> tuple[plan.Change, ...]:
-    """The changes by which a peer leaves. What it had to undo for the pool is its own affair now."""
+    """Return the changes that remove a peer, including the pool's record of its pending undos."""
     return (
         plan.delete(model.peer_key(peer.id)),
         *(plan.delete(key) for key, _ in view.reader.list(model.leftovers_prefix(peer.id))),
@@ -68,7 +69,8 @@ def check_removable(view: View, peer: model.Peer, force: bool) -> None:
     if claims := view.brick_claims(peer.id):
         volumes = sorted({c.volume for c in claims.values()})
         raise Refused(
-            f"peer {peer.hostname} has {counted(len(claims), 'brick')} of {'volume' if len(volumes) == 1 else 'volumes'} {some(volumes, 5)}",
+            f"peer {peer.hostname} has {counted(len(claims), 'brick')} of "
+            f"{'volume' if len(volumes) == 1 else 'volumes'} {some(volumes, 5)}",
             hint="delete these volumes or replace the bricks first",
             code="has-bricks",
             http=403,

@@ -1,12 +1,13 @@
-"""peer replace: a freshly installed daemon takes the place, and the bricks, of a peer whose state
-is lost.
+"""peer replace: give the place and bricks of a peer whose state is lost to a new daemon.
 
-It is another peer, with an id and a vote of its own: the lost one never comes back under the
-identity that it voted by. The new one joins within the transaction (its record is a claim, taken
-back when a brick isn't as it must be); one commit then gives it the bricks and removes the lost
-peer. With `force`, a brick that is not there any more is made anew, empty: first the good copies
-note that it has nothing, as add-brick does it, so that nobody reads from it and self-heal fills it.
-They don't note that of a brick that is still there and newer than they are.
+The new daemon is a different peer with its own id and vote, so the lost peer never returns under
+the identity that it voted with. The new peer joins within the transaction. Its record is a claim
+that is withdrawn if a brick fails its check. One commit then transfers the bricks and removes the
+lost peer.
+
+With `force`, missing bricks are recreated empty. As in add-brick, the good copies are first marked
+as heal sources, so that clients do not read from the empty brick and self-heal fills it. They are
+not marked if the brick still exists and is newer than they are.
 """
 
 from __future__ import annotations
@@ -43,10 +44,9 @@ from gd2raft.core.transactions.requests import ADDED, FOUND
 
 
 class PeerReplace(Request, frozen=True, kw_only=True):
-    """`peer`: the lost one; `addresses`: of the fresh daemon, may be those of the lost one.
-    `force`: bricks that are gone are made anew.
+    """`peer` is the lost peer, and `addresses` are those of the new daemon, which may be the same.
 
-    `found` is filled in by the daemon that took the request. `invitation`: as in PeerAdd.
+    `force` recreates missing bricks. The initiator fills in `found`. For `invitation`, see PeerAdd.
     """
 
     peer: str
@@ -73,7 +73,7 @@ def plan_replace(view: View, request: PeerReplace, ids: Ids) -> Plan:
     held = old_daemons.locks(view.peers(), [new])
     looks = before[0] if before else ()
     checks = last_copy_checks(view, volumes, old, new) if request.force else ()
-    # step 0 is the admission
+    # Step 0 admits the new peer.
     made = {
         s.arguments["path"]: i
         for i, s in enumerate(looks, 1 + len(checks))
@@ -165,12 +165,15 @@ def check_not_all_lost(
 
 
 def is_refillable(volume: model.Volume) -> bool:
-    """Whether other bricks have the files of a lost one."""
+    """Return whether a lost brick of this volume can be healed from other bricks."""
     return volume.kind != "distribute"
 
 
 def all_can_check(view: View, old: model.Peer, new: model.Peer) -> bool:
-    """Whether the daemons know the steps that look at the new peer's disks: each may come to lead."""
+    """Return whether every daemon supports the steps that inspect the new peer's disks.
+
+    All daemons need them, because any of them can become the leader.
+    """
     peers = (new, *(peer for peer in view.glance.peers() if peer.id != old.id))
     return all(BRICK_RECOVERABLE.name in peer.steps for peer in peers)
 
@@ -178,7 +181,7 @@ def all_can_check(view: View, old: model.Peer, new: model.Peer) -> bool:
 def last_copy_checks(
     view: View, volumes: list[model.Volume], old: model.Peer, new: model.Peer
 ) -> plan.Barrier:
-    """No brick is made anew while the rest of its set is known to lack something."""
+    """Return steps that prevent recreating a brick while the rest of its set needs data from it."""
     if not all_can_check(view, old, new):
         return ()
     steps: list[plan.Step] = []
@@ -195,14 +198,17 @@ def last_copy_checks(
 def brick_steps(
     view: View, volumes: list[model.Volume], old: model.Peer, new: model.Peer, force: bool
 ) -> tuple[tuple[plan.Barrier, ...], tuple[plan.Barrier, ...]]:
-    """Steps before and after: the bricks are there and are ours, or are made anew and filled."""
+    """Return the steps to run before and after the commit.
+
+    They verify each existing brick, or recreate the brick and start healing it.
+    """
     marks, looks, fills = [], [], []
     checked = all_can_check(view, old, new)
     for volume in volumes:
         for position in brick_change.positions(volume, old):
             brick = position.brick
             if brick.reset:
-                continue  # its disk is away; reset-brick commit brings it
+                continue  # Its disk is being serviced. reset-brick commit brings it back.
             if not (force and is_refillable(volume)):
                 check = CheckBrick(volume=volume.name, volume_id=volume.id, path=brick.path)
                 looks.append(CHECK_BRICK.at(new.id, check))
@@ -237,9 +243,9 @@ def made_anew(volume: model.Volume, brick: model.Brick) -> PrepareBrick:
 def good_copies(
     view: View, volume: model.Volume, position: brick_change.Position, old: model.Peer
 ) -> Iterator[tuple[model.Brick, MarkReplica]]:
-    """The replicas online that must know what the new brick lacks.
+    """Yield each online replica with the arguments that mark it as a source for the new brick.
 
-    (Versions tell it in erasure-coded sets.)
+    Disperse sets need no marks, because their version counters reveal what is missing.
     """
     if position.subvol.type is not model.SubvolumeType.REPLICATE:
         return

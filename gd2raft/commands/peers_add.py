@@ -1,8 +1,7 @@
-"""peer probe of several: daemons that answered at their addresses join the pool in one transaction.
+"""peer probe with several addresses: add many daemons to the pool in one transaction.
 
-A join by itself is three commits, and every peer of the pool applies each of them; so a thousand
-joins, one by one, are work that grows with the square of the pool. A hundred in one are three
-commits, too.
+A join takes three commits, which every peer applies, so the cost of adding peers one at a time
+grows with the square of the pool size. Adding a hundred peers together also takes three commits.
 """
 
 from __future__ import annotations
@@ -24,7 +23,7 @@ PROBLEMS_SHOWN = 10
 
 
 class Newcomer(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """As in a PeerAdd. `addresses`: HOST or HOST:PORT of one daemon, tried in turn."""
+    """One daemon to add, as in PeerAdd. Its `addresses` (HOST or HOST:PORT) are tried in order."""
 
     addresses: list[str]
     zone: str = ""
@@ -32,8 +31,10 @@ class Newcomer(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
 
 
 class PeersAdd(Request, frozen=True, kw_only=True):
-    """All join or none does; who is in the pool already is passed over. `found`: who answered, in
-    the order of `peers`; filled in by the daemon that took the request."""
+    """The peers to add. Either all of them join or none does, and existing members are skipped.
+
+    The initiator fills in `found` with the replies, in the order of `peers`.
+    """
 
     peers: list[Newcomer]
     found: Annotated[list[FoundPeer], FOUND] = []
@@ -64,7 +65,7 @@ def plan_add(view: View, request: PeersAdd, ids: Ids) -> Plan:
     named: dict[str, model.Peer] = {}
     problems: list[CommandError] = []
     joining: dict[str, model.Peer] = {}
-    at: dict[str, str] = {}  # address -> who was found there
+    at: dict[str, str] = {}  # Maps each address to the id of the daemon that answered there.
     for newcomer, found in zip(request.peers, request.found, strict=True):
         if found.id in members:
             if is_new(view, known := named.get(found.id, members[found.id]), found):
@@ -99,7 +100,10 @@ def plan_add(view: View, request: PeersAdd, ids: Ids) -> Plan:
 
 
 def all_of(problems: Sequence[CommandError], count: int) -> CommandError:
-    """One error that says all that is wrong, of the first one's kind; of a lone peer just its own."""
+    """Combine the problems into one error of the same type as the first.
+
+    If the request named only one peer, its error is returned unchanged.
+    """
     first = problems[0]
     if count == 1:
         return first

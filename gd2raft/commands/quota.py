@@ -1,5 +1,7 @@
-"""What the quota commands have in common: finding the volume, reading sizes, and limits as the
-quota xlator stores them. PURE.
+"""Helpers shared by the quota commands.
+
+They look up the volume, parse paths and sizes, and encode limits for the quota xlator. This module
+performs no I/O.
 """
 
 from __future__ import annotations
@@ -19,7 +21,7 @@ USAGE, OBJECTS = "limit-set", "limit-objects"
 
 
 def quota_volume(view: View, name: str) -> model.Volume:
-    """A started volume with quota on."""
+    """Return the named volume, refusing unless it is started and has quota enabled."""
     volume = lookup.started_volume(view, name)
     if not quotas.is_on(volume):
         raise Refused(
@@ -31,7 +33,7 @@ def quota_volume(view: View, name: str) -> model.Volume:
 
 
 def check_path(path: str) -> str:
-    """The path in the volume, without a slash at its end. Raises Refused.
+    """Return a path within the volume without a trailing slash, or raise Refused.
 
     >>> check_path("/a/b/"), check_path("/")
     ('/a/b', '/')
@@ -49,7 +51,7 @@ def check_path(path: str) -> str:
 
 
 def bytes_of(text: str) -> int:
-    """A size from 1 byte on; raises Refused. Parts of a byte are dropped, as glusterd does.
+    """Parse a size of at least 1 byte, or raise Refused. Fractions are truncated, as in glusterd.
 
     >>> bytes_of("1.5MB")
     1572864
@@ -72,7 +74,7 @@ def bytes_of(text: str) -> int:
 
 
 def bound(hard: int, soft: int) -> Bound:
-    """`soft`: percent. Raises Refused."""
+    """Return a validated limit, or raise Refused. `soft` is a percentage of `hard`."""
     if not 1 <= hard <= quotas.HARD_MAX:
         raise Refused(
             f"{hard} is out of range", hint="1 or more, at most 15 digits", code="bad-size"
@@ -87,7 +89,7 @@ def bound(hard: int, soft: int) -> Bound:
 
 
 def encoded(value: Bound) -> str:
-    """The extended attribute, in hex: two 64-bit numbers.
+    """Encode a limit as the value of its extended attribute, two 64-bit numbers in hex.
 
     >>> encoded(Bound(hard=1 << 30))
     '0000000040000000ffffffffffffffff'
@@ -98,10 +100,10 @@ def encoded(value: Bound) -> str:
 def limit_roots(
     view: View, volume: model.Volume, bricks: list[model.Brick]
 ) -> tuple[plan.Barrier, ...]:
-    """Steps for new bricks.
+    """Return the steps that apply the limits of the volume's root to new bricks.
 
-    DHT copies limits to them with each directory, except that of the root, which is there already
-    (seen).
+    DHT copies a directory's limits when it creates the directory on a new brick. The root already
+    exists, so its limits were observed not to be copied.
     """
     root = quotas.find(view, volume.name, ROOT_GFID) if quotas.is_on(volume) else None
     if root is None:
@@ -123,7 +125,7 @@ def limit_roots(
 
 
 def default_soft_limit(volume: model.Volume) -> float:
-    """Percent."""
+    """Return the volume's default soft limit as a percentage."""
     text = volume.options.get(quotas.SOFT_LIMIT, quotas.SOFT_LIMIT_DEFAULT)
     return float(text.strip().removesuffix("%"))
 

@@ -1,5 +1,6 @@
-"""quota disable: no limit counts any more, and all limits are forgotten; the marks on the bricks
-are cleaned up in the background.
+"""quota disable: stop enforcing quota on a volume and delete all of its limits.
+
+The quota attributes on the bricks are cleaned up in the background.
 """
 
 from __future__ import annotations

@@ -1,5 +1,7 @@
-"""quota's settings of a volume: default soft limit, how long counts may be old below and above it,
-how often to warn.
+"""Change the quota settings of a volume.
+
+The settings are the default soft limit, how long usage is cached below and above the soft limit,
+and the interval between alerts.
 """
 
 from __future__ import annotations
@@ -12,7 +14,7 @@ from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 
 
 class QuotaEdit(Request, frozen=True, kw_only=True):
-    """Times as options take them: 30, 30s, 5m, 1d."""
+    """Times use the same format as volume options, for example 30, 30s, 5m or 1d."""
 
     volume: str
     default_soft_limit: str = ""

@@ -1,4 +1,4 @@
-"""quota enable: bricks count what is below each directory, and directories can be given limits."""
+"""quota enable: make the bricks track usage per directory, so that limits can be set."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from gd2raft.core.plan import Command, Ids, Plan, Request, Route, View
 
 
 class QuotaEnable(Request, frozen=True, kw_only=True):
-    """What is in the volume already is counted in the background."""
+    """Files that already exist in the volume are counted in the background."""
 
     volume: str
 

@@ -1,6 +1,6 @@
-"""inode-quota enable: count files and directories too.
+"""inode-quota enable: also count files and directories.
 
-Quota does that by itself; a volume that came from an old GlusterFS may not.
+Enabling quota normally includes this, but a volume from an old GlusterFS version may lack it.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
-"""quota limit-usage and limit-objects: how much may be in a directory and below it.
+"""quota limit-usage and limit-objects: limit the size or file count of a directory tree.
 
-The daemon that takes the request mounts the volume and looks which directory the path is; the plan
-is given its gfid as `gfid`. The limit is set through a mount too, so that every brick gets it,
-before the state has it.
+The initiator mounts the volume, resolves the path and passes the directory's `gfid` to the plan.
+The limit is also set through a mount, so that every brick has it before it is committed.
 """
 
 from __future__ import annotations
@@ -17,9 +16,12 @@ from gd2raft.core.quotas import Bound, QuotaLimit
 
 
 class QuotaSetLimit(Request, frozen=True, kw_only=True):
-    """`size` ("10GB", bytes without a unit) or `objects` (files and directories, the directory
-    itself counts). `soft_percent` of it: see `default-soft-limit`. `gfid` is filled in by the
-    daemon that took the request."""
+    """Exactly one of `size` and `objects` must be set.
+
+    `size` is a text such as "10GB", or a number of bytes. `objects` is a number of files and
+    directories, including the directory itself. `soft_percent` is the soft limit as a percentage
+    (see `default-soft-limit`). The initiator fills in `gfid`.
+    """
 
     volume: str
     path: str
@@ -33,7 +35,7 @@ class QuotaSetLimit(Request, frozen=True, kw_only=True):
         self.bound()
 
     def bound(self) -> tuple[str, Bound]:
-        """(which limit, its value). Raises Refused."""
+        """Return the attribute name and the value of the requested limit, or raise Refused."""
         if bool(self.size) == bool(self.objects):
             raise Refused(
                 "a size or a number of objects is needed",

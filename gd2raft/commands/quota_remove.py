@@ -1,7 +1,7 @@
-"""quota remove and remove-objects: a directory has no limit any more.
+"""quota remove and remove-objects: remove a limit from a directory.
 
-As with quota limit, the daemon looks the path up. A directory that is gone is found by the path
-that it had when the limit was set.
+The initiator resolves the path, as it does when a limit is set. The limit of a deleted directory is
+found by the path that the directory had when the limit was set.
 """
 
 from __future__ import annotations
@@ -15,8 +15,10 @@ from gd2raft.core.plan import Command, Ids, NotFound, Plan, Request, Route, View
 
 
 class QuotaRemove(Request, frozen=True, kw_only=True):
-    """`objects`: the limit of files and directories, instead of that of bytes. `gfid` ("" when
-    there is no such directory) is filled in by the daemon that took the request."""
+    """`objects` selects the limit on files and directories instead of the limit on bytes.
+
+    The initiator fills in `gfid`, which is "" if the directory does not exist.
+    """
 
     volume: str
     path: str

@@ -1,5 +1,6 @@
-"""rebalance start: each peer with bricks moves files to where the layout wants them; or only the
-layout is mended (fix-layout).
+"""rebalance start: have each peer with bricks move files to where the layout places them.
+
+With fix-layout, only the directory layouts are updated and no files are moved.
 """
 
 from __future__ import annotations
@@ -16,8 +17,10 @@ HOW = {"": jobs.How.PLAIN, "fix-layout": jobs.How.FIX_LAYOUT, "force": jobs.How.
 
 
 class RebalanceStart(Request, frozen=True, kw_only=True):
-    """`option`: "", "fix-layout" (files stay where they are), or "force" (files move also to bricks
-    with less free space).
+    """`option` is "", "fix-layout" or "force".
+
+    With "fix-layout", no files are moved. With "force", files are moved even to bricks that have
+    less free space.
     """
 
     volume: str

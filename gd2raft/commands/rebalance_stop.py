@@ -1,4 +1,4 @@
-"""rebalance stop: the processes end once the files that they are moving are moved."""
+"""rebalance stop: stop the rebalance processes once they finish the files that they are moving."""
 
 from __future__ import annotations
 

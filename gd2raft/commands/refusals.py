@@ -1,4 +1,7 @@
-"""Refusals that several commands have in common, so that each has one code and one hint. PURE."""
+"""Refusals shared by several commands, so that each always has the same code and hint.
+
+This module performs no I/O.
+"""
 
 from __future__ import annotations
 
@@ -16,14 +19,14 @@ def already_so(message: str) -> Refused:
 
 
 def check_online(view: View, peer_id: str, who: str, hint: str = "start its daemon first") -> None:
-    """`who`: the peer, as the message begins."""
+    """Raise Refused if the peer is offline. `who` describes the peer and starts the message."""
     if peer_id not in view.online:
         raise Refused(f"{who} is not online", hint=hint, code="peer-offline", http=500)
 
 
 @contextlib.contextmanager
 def of_options(hint: str = "") -> Iterator[None]:
-    """What the option table refuses in here, the command does."""
+    """Convert errors that the option table raises within the block into command refusals."""
     try:
         yield
     except options.OptionRefused as error:

@@ -1,6 +1,4 @@
-"""All commands: those of this package, and those that other packages offer as entry points
-`gd2raft.commands`.
-"""
+"""The registry of built-in commands and those from the entry point group `gd2raft.commands`."""
 
 from __future__ import annotations
 
@@ -17,9 +15,10 @@ from gd2raft.core.plan import BadExtension, Command
 
 @cache
 def commands() -> dict[str, Command[Any]]:
-    """name -> command.
+    """Return all commands by name.
 
-    Raises BadExtension, also when two have one name or one route, or another package's can't work.
+    Raises BadExtension if an extension's command is invalid, or if two commands share a name or a
+    route.
     """
     found: dict[str, Command[Any]] = {}
     modules = [
@@ -36,7 +35,8 @@ def commands() -> dict[str, Command[Any]]:
         if command.name in found:
             places = f"{found[command.name].plan.__module__} and {command.plan.__module__}"
             raise BadExtension(
-                f"two commands are named {command.name!r}, in {places}; rename one, or uninstall its package"
+                f"two commands are named {command.name!r}, in {places}; rename one, or uninstall "
+                "its package"
             )
         other = routes.setdefault((command.route.method, command.route.path), command.name)
         if other != command.name:

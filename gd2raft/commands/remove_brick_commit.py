@@ -1,8 +1,9 @@
-"""remove-brick commit: the bricks leave the volume. Clients are told before their processes end.
+"""remove-brick commit: remove bricks from a volume, notifying clients before the bricks stop.
 
-After a start, it is refused until every file has moved. With force nothing is moved: what is only
-on these bricks is lost to the volume (it stays in their folders). A reduced replica count needs
-force, and a whole copy among those that remain.
+After a start, the commit is refused until every file has been migrated. With force nothing is
+migrated, so files that exist only on these bricks disappear from the volume, although they stay in
+the brick directories. Reducing the replica count requires force, and a complete copy among the
+remaining bricks.
 """
 
 from __future__ import annotations
@@ -26,9 +27,9 @@ from gd2raft.core.wording import counted
 
 
 class RemoveBrickCommit(Request, frozen=True, kw_only=True):
-    """`bricks`: PEER:/path each. `replica`: reduce the sets to so many bricks (with force).
+    """`bricks` holds PEER:/path entries. `replica` is a reduced replica count and requires force.
 
-    `accept_loss`: also when self-heal has yet to copy something from those that leave them.
+    `accept_loss` proceeds even if self-heal still has to copy data from the removed bricks.
     """
 
     volume: str
@@ -84,8 +85,10 @@ def plan_commit(view: View, request: RemoveBrickCommit, ids: Ids) -> Plan:
 
 
 def check_forced(view: View, volume: Volume, leaving: list[Brick]) -> None:
-    """Force needs no finished migration; but what is being emptied can only go as it was started,
-    and before anything else.
+    """Check a forced removal, which does not need a finished migration.
+
+    If a remove-brick has been started, the request must name exactly the same bricks. Otherwise no
+    job may be running.
     """
     if waiting := {b.id for b in shrink.pending(volume)}:
         if any(b.id not in waiting for b in leaving):
@@ -100,7 +103,7 @@ def check_forced(view: View, volume: Volume, leaving: list[Brick]) -> None:
 
 
 def check_moved(view: View, job: jobs.Job | None) -> None:
-    """Every peer has said that all files of its bricks have moved. Raises Refused."""
+    """Raise Refused unless every peer has reported that it migrated all files off its bricks."""
     assert job is not None, "bricks are decommissioned without a job"
     found = jobs.results(view, job)
     status = jobs.overall(job, found)

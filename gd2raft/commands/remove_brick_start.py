@@ -1,5 +1,6 @@
-"""remove-brick start: the files of some bricks are moved to the others; the bricks go with the
-commit.
+"""remove-brick start: migrate the files of some bricks to the others.
+
+The bricks stay in the volume until remove-brick commit.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ from gd2raft.core.volumes import jobs
 
 
 class RemoveBrickStart(Request, frozen=True, kw_only=True):
-    """`bricks`: PEER:/path each; whole sets of a replicate or disperse volume."""
+    """`bricks` holds PEER:/path entries, in complete sets for a replicate or disperse volume."""
 
     volume: str
     bricks: list[str]

@@ -1,4 +1,4 @@
-"""remove-brick stop: the bricks stay after all; files that were moved are found where they are now."""
+"""remove-brick stop: cancel a removal. Files that were already migrated are not moved back."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from gd2raft.core.volumes import jobs
 
 
 class RemoveBrickStop(Request, frozen=True, kw_only=True):
-    """`bricks`: those of the start; none are needed."""
+    """`bricks` is optional. If present, it must name the same bricks as the start did."""
 
     volume: str
     bricks: list[str] = []

@@ -1,4 +1,7 @@
-"""Which bricks of a volume may go, and what is left then: for the remove-brick commands. PURE."""
+"""Decide which bricks may be removed from a volume, and compute the layout that remains.
+
+The remove-brick commands share this module, which performs no I/O.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +22,7 @@ CLIENT_IO_THREADS = "performance.client-io-threads"
 
 
 def chosen(view: model.View, volume: Volume, bricks: list[str]) -> list[Brick]:
-    """The bricks that PEER:/path texts name. Raises Refused."""
+    """Return the volume's bricks that the PEER:/path entries name, or raise Refused."""
     if not bricks:
         raise Refused(
             "no bricks are given", hint="name those that are to go, PEER:/path", code="no-bricks"
@@ -47,14 +50,14 @@ def _find(view: model.View, volume: Volume, text: str) -> Brick:
 
 
 def reduces(volume: Volume, replica: int) -> bool:
-    """Whether a request's replica count asks for smaller sets. Scripts repeat the volume's own."""
+    """Return whether the request changes the replica count. Scripts often pass the current one."""
     return bool(replica) and (volume.kind, volume.replicas) != ("replicate", replica)
 
 
 def without(volume: Volume, leaving: list[Brick], replica: int) -> tuple[Subvolume, ...]:
-    """What is left of the volume; whole sets go, or each shrinks to `replica` bricks.
+    """Return the subvolumes that remain after the bricks are removed.
 
-    Raises Refused.
+    Raises Refused unless whole sets are removed or every set shrinks to `replica` bricks.
     """
     if len(leaving) == sum(1 for _ in volume.bricks()):
         raise Refused(
@@ -136,7 +139,7 @@ def _smaller_sets(volume: Volume, ids: set[str], replica: int) -> tuple[Subvolum
 
 
 def pending(volume: Volume) -> list[Brick]:
-    """The bricks that are being emptied, until commit or stop."""
+    """Return the bricks whose removal has been started but not yet committed or stopped."""
     return [b for b in volume.bricks() if b.decommissioned]
 
 
@@ -154,22 +157,25 @@ def marked(volume: Volume, ids: set[str], *, decommissioned: bool) -> tuple[Subv
 
 
 def options_for(volume: Volume, kind: model.VolumeType) -> dict[str, str]:
-    """glusterd stores this option anew when bricks are removed from a volume without replicas, or
-    with the last of them (seen).
+    """Return the volume's options as they should be after bricks are removed.
+
+    glusterd was observed to turn client-io-threads on whenever the resulting volume has no
+    replicas.
     """
     return volume.options if kind == "replicate" else {**volume.options, CLIENT_IO_THREADS: "on"}
 
 
 def check_nothing_pending(view: View, volume: Volume) -> None:
-    """No remove-brick before its commit or stop, no rebalance under way. Raises Conflict."""
+    """Raise Conflict if a remove-brick is pending or a rebalance is running."""
     if pending(volume):
         raise still_pending(volume)
     check_no_job(view, volume)
 
 
 def check_not_migrating(view: View, volume: Volume, brick: Brick) -> None:
-    """No files are on the move, and `brick` is not of a set that is being emptied; another set may
-    have been. Raises Conflict.
+    """Raise Conflict if files are being migrated or the set of `brick` is being removed.
+
+    A finished but uncommitted removal of another set is allowed.
     """
     leaving = next(s for s in volume.subvols if any(b.id == brick.id for b in s.bricks))
     if any(b.decommissioned for b in leaving.bricks):
@@ -195,14 +201,14 @@ def check_no_job(view: View, volume: Volume, refusal: type[Refused] = Conflict) 
 
 
 def wait_or_stop(volume: Volume) -> str:
-    """The hint of a command that the volume's job stands in the way of."""
+    """Return the hint for a command that is blocked by the volume's running job."""
     if pending(volume):
         return f"wait for its end, or stop it: gd2 volume remove-brick {volume.name} BRICK... status|stop"
     return f"wait for its end, or stop it: gd2 volume rebalance {volume.name} status|stop"
 
 
 def check_pending(view: View, volume: Volume, leaving: list[Brick]) -> None:
-    """Exactly these bricks are being emptied. Raises Refused."""
+    """Raise Refused unless remove-brick was started for exactly these bricks."""
     waiting = {b.id for b in pending(volume)}
     named = some([brick_name(view, b) for b in pending(volume)])
     for brick in leaving:
@@ -225,7 +231,7 @@ def check_pending(view: View, volume: Volume, leaving: list[Brick]) -> None:
 def check_online(
     view: View, peer_ids: Iterable[str], what: str, hint: str = "start their daemons first"
 ) -> None:
-    """Raises Refused with the names of those that are down."""
+    """Raise Refused, naming the offline peers, if any of these peers is offline."""
     down = [p for p in dict.fromkeys(peer_ids) if p not in view.online]
     if down:
         names = ", ".join(f"{peer.hostname} ({p})" if (peer := view.peer(p)) else p for p in down)

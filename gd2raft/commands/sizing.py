@@ -1,8 +1,8 @@
-"""Volumes by size: from the words of a request to bricks on devices, with the space claimed. PURE.
+"""Place the bricks of a volume that is created by size on devices, and claim their space.
 
-It looks at all devices of the pool without relying on them (View.glance): only what the plan uses
-is read again so that its commit fails when it moved. Two commands on different devices don't get
-into each other's way.
+Placement reads all devices through View.glance, which does not make the commit depend on them. Only
+the devices that the plan uses are read again, so that the commit fails if they change. Commands
+that use different devices therefore do not conflict. This module performs no I/O.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ PROVISIONERS = ("", "lvm", "loop")
 
 
 class Where(msgspec.Struct, frozen=True, kw_only=True):
-    """Which devices may be used. Peers by id, name or address."""
+    """Restrictions on the devices that may be used. Peers are given by id, name or address."""
 
     limit_peers: Sequence[str] = ()
     exclude_peers: Sequence[str] = ()
@@ -44,9 +44,9 @@ class Where(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def placed(view: View, request: VolumeCreate, ids: Ids) -> tuple[layout.Layout, tuple[Spot, ...]]:
-    """The layout that a create by size asks for, and the spots of its bricks in the layout's order.
+    """Return the layout of a volume created by size, and its bricks' placements in layout order.
 
-    Raises Refused, NoSpace.
+    Raises Refused or NoSpace.
     """
     check(request)
     shape = shape_of(request)
@@ -68,8 +68,11 @@ def placed(view: View, request: VolumeCreate, ids: Ids) -> tuple[layout.Layout, 
 
 
 def ids_for(volume: str, ids: Ids) -> Callable[[], str]:
-    """Ids of bricks that begin as the volume's name says and are random from there: a brick's search begins where the first digits of its id
-    say, so that a dry run and the create after it find the same places, as long as the devices are as they were.
+    """Return a generator of brick ids whose first digits are derived from the volume name.
+
+    Those digits determine where the search for a device starts. A dry run and the following create
+    therefore choose the same devices, provided that the devices have not changed. The rest of each
+    id is random.
 
     >>> spare = Ids(lambda: "8f1274b3-fe82-4b68-abd1-f5ce10f68c2b", 0.0)
     >>> new_id = ids_for("v1", spare)
@@ -116,7 +119,7 @@ def check(request: VolumeCreate) -> None:
 
 
 def shape_of(request: VolumeCreate) -> layout.Layout:
-    """The shape that the words say, by the checks of a create with bricks, on one set of stand-ins."""
+    """Return the layout of one set by running the usual layout checks on placeholder bricks."""
     count = 3 if request.arbiter else request.replica
     if request.disperse or request.disperse_data or request.disperse_redundancy:
         count = request.disperse or (
@@ -154,7 +157,7 @@ def sizing_of(request: VolumeCreate) -> model.Sizing:
 def wanted_of(
     shape: layout.Layout, sizing: model.Sizing, *, size: int, sets: int = 0, bricks: int = 0
 ) -> Wanted:
-    """`bricks`: that the volume has already."""
+    """Build the placement request. `bricks` is the number of bricks that the volume already has."""
     return Wanted(
         size=size,
         set_size=shape.set_size,
@@ -172,8 +175,9 @@ def wanted_of(
 def replacement(
     view: View, volume: model.Volume, brick: model.Brick, others: Sequence[model.Brick], ids: Ids
 ) -> Spot:
-    """A spot for a brick that takes the place of `brick`, on another device, beside the others of
-    its set. Raises NoSpace.
+    """Place a replacement for `brick` on another device, taking the rest of its set into account.
+
+    Raises NoSpace if no device is suitable.
     """
     sizing = volume.sizing or model.Sizing()
     wanted = Wanted(
@@ -194,9 +198,9 @@ def replacement(
 
 
 def further(view: View, volume: model.Volume, size: int, sets: int, ids: Ids) -> tuple[Spot, ...]:
-    """Spots for sets like those of the volume, of `size` bytes together.
+    """Place additional sets, shaped like the existing ones, that add `size` bytes in total.
 
-    Raises Refused, NoSpace.
+    Raises Refused or NoSpace.
     """
     first, sizing = volume.subvols[0], volume.sizing or model.Sizing()
     like = layout.Layout(
@@ -215,7 +219,7 @@ def further(view: View, volume: model.Volume, size: int, sets: int, ids: Ids) ->
 
 
 def bytes_of(subvols: Sequence[model.Subvolume]) -> int:
-    """For files, as far as bricks were placed by size."""
+    """Return the usable capacity of the bricks that were placed by size."""
     total = 0
     for subvol in subvols:
         if subvol.type is model.SubvolumeType.DISTRIBUTE:
@@ -231,7 +235,7 @@ def zone_of(view: View, peer_id: str) -> str:
 
 
 def candidates(view: View, sizing: model.Sizing, where: Where) -> list[Candidate]:
-    """All devices of the pool with what is free of them, and why they may not be used."""
+    """Return every device of the pool with its free space and any reason to reject it."""
     glance = view.glance
     peers = {peer.id: peer for peer in glance.peers()}
     limited, excluded = ids_of(glance, where.limit_peers), ids_of(glance, where.exclude_peers)
@@ -278,7 +282,7 @@ def unwanted(device: devices.Device, sizing: model.Sizing) -> str:
 
 
 def ids_of(view: model.View, texts: Iterable[str]) -> set[str]:
-    """Raises Refused for one that is no peer."""
+    """Return the ids of the named peers, or raise Refused for an unknown or ambiguous name."""
     found = set()
     for text in texts:
         if len(peers := view.find_peers(text)) > 1:
@@ -299,13 +303,11 @@ def place_of(spot: Spot) -> layout.BrickPlace:
     )
 
 
-# what a plan does with spots
+# The functions below turn placements into parts of a plan.
 
 
 def relied_on(view: View, spots: Iterable[Spot]) -> None:
-    """Read again what the spots rest on, so that the commit fails if a device or what is taken of
-    it has changed.
-    """
+    """Reread the chosen devices, so that the commit fails if they or their allocations change."""
     for device_id in sorted({spot.device.id for spot in spots}):
         devices.find(view, device_id)
         devices.spaces(view, device_id)
@@ -350,7 +352,7 @@ def provisioned(volume: model.Volume, brick: model.Brick, *, empty: bool = False
 
 
 def storage_of_space(device: devices.Device, space: devices.Space) -> MakeStorage:
-    """The same, of a brick that has its space already."""
+    """Return the storage step's arguments for a brick whose space is already allocated."""
     return MakeStorage(
         provisioner=device.provisioner,
         device=device.id,
@@ -365,8 +367,10 @@ def storage_of_space(device: devices.Device, space: devices.Space) -> MakeStorag
 
 
 def free(bricks: Iterable[model.Brick]) -> tuple[plan.Barrier, ...]:
-    """The steps that take apart what bricks had of their devices (their records are given_back); a
-    peer that is down does it later.
+    """Return the steps that release the device storage of removed bricks.
+
+    The plan must also pass the bricks to `devices.given_back`. An offline peer releases its storage
+    later.
     """
     by_peer: dict[str, list[str]] = {}
     for brick in bricks:

@@ -1,6 +1,6 @@
-"""The steps that our commands use: names and arguments.
+"""The names and arguments of the steps that the built-in commands use.
 
-What they do on a peer is in gd2raft/steps.
+The code that runs on a peer for each step is in gd2raft/steps.
 """
 
 from __future__ import annotations
@@ -9,13 +9,15 @@ from gd2raft.core.plan import Arguments, StepKind
 
 
 class PrepareBrick(Arguments, frozen=True, kw_only=True):
-    """Check a path and make it a brick of the volume: folder, volume-id mark, .glusterfs/indices.
+    """Check a path and turn it into a brick, with its volume-id mark and .glusterfs/indices.
 
-    `force`: allow the root partition and mount points, and create the folder (glusterd's `force`).
-    `empty`: nothing may be in the folder, whatever else is allowed: the brick is to be filled by
-    self-heal, which would trust what it finds. `keep`: but a folder that is marked as this volume's
-    brick is taken as it is. `provisioned`: it lies in a file system that was made for it, below the
-    daemon's own folder. `gid`: the group that the folder is for, 0 for nobody's.
+    `force` allows the root partition and mount points and creates the directory, as in glusterd.
+    `empty` requires an empty directory regardless of the other flags, because self-heal would trust
+    any files that it finds there. `keep` is an exception to that: a directory that is already
+    marked as a brick of this volume is accepted as it is.
+
+    `provisioned` means that the path is in a file system that was created for the brick, below the
+    daemon's own directory. `gid` is the group that owns the directory, or 0 for none.
     """
 
     volume: str
@@ -33,9 +35,9 @@ class PrepareBrick(Arguments, frozen=True, kw_only=True):
 
 
 class CheckBrick(Arguments, frozen=True, kw_only=True):
-    """Check that the path still is the brick of this volume (folder and volume-id mark).
+    """Check that the brick directory still exists and has this volume's volume-id mark.
 
-    `forced`: a brick may be lost, but not another volume's.
+    With `forced`, a lost brick is tolerated, but a brick of another volume is not.
     """
 
     volume: str
@@ -45,18 +47,17 @@ class CheckBrick(Arguments, frozen=True, kw_only=True):
 
 
 class HoldBrick(Arguments, frozen=True, kw_only=True):
-    """Stop the process of a brick, and keep it stopped until the transaction is over."""
+    """Stop a brick's process and keep it stopped until the transaction ends."""
 
     volume: str
     path: str
 
 
 class MarkPendingHeal(Arguments, frozen=True, kw_only=True):
-    """Have the other copies remember that the brick `<volume>-client-<index>` lacks everything, so
-    that self-heal fills it.
+    """Mark the other copies so that self-heal fills the brick `<volume>-client-<index>`.
 
-    `path`: of the new, empty folder on this peer. `others_min`: how many other bricks of its set
-    (their client indices) must serve.
+    `path` is the new, empty directory on this peer. `others` holds the client indices of the other
+    bricks in the set, of which at least `others_min` must be online.
     """
 
     volume: str
@@ -69,18 +70,17 @@ class MarkPendingHeal(Arguments, frozen=True, kw_only=True):
 
 
 class KeepHealing(Arguments, frozen=True, kw_only=True):
-    """Let self-heal on this peer go on until nothing is left to heal; returns at once."""
+    """Keep triggering self-heal on this peer until nothing is pending. The step does not wait."""
 
     volume: str
 
 
 class FollowVolume(Arguments, frozen=True, kw_only=True):
-    """Make processes and clients of this peer follow the committed state of the volume; fails while
-    one doesn't run.
+    """Bring this peer's processes and clients in line with the committed state of the volume.
 
-    `bricks`: paths of those that are waited for, whichever peer they are on; None: all. What is
-    down already is none of the business of a command that is about others. A job's process is
-    always waited for.
+    The step fails while a process that it waits for is not running. `bricks` holds the paths of the
+    bricks to wait for, on any peer, and None means all bricks. This keeps a command from failing
+    because an unrelated brick was already down. A job's process is always waited for.
     """
 
     volume: str
@@ -88,30 +88,30 @@ class FollowVolume(Arguments, frozen=True, kw_only=True):
 
 
 class InvitePeer(Arguments, frozen=True, kw_only=True):
-    """Ask the daemon at `address` to join this pool; undo takes it back."""
+    """Ask the daemon at `address` to join this pool. The undo withdraws the invitation."""
 
     address: str
     peer_id: str
 
 
 class DismissPeer(Arguments, frozen=True, kw_only=True):
-    """Tell a peer that it isn't a member any more."""
+    """Notify a peer that it is no longer a member of the pool."""
 
     address: str
     peer_id: str
 
 
 class BrickPassword(Arguments, frozen=True, kw_only=True):
-    """Check that no mount on a peer needs the volume's present password to use this brick."""
+    """Check that no mount on a peer needs the volume's current password to use this brick."""
 
     volume: str
     path: str
 
 
 class BrickOnline(Arguments, frozen=True, kw_only=True):
-    """Check that the process of this brick runs and has signed in.
+    """Check that the brick's process is running and has signed in.
 
-    `healed`: and that no other copy waits to be healed from it.
+    With `healed`, also check that no other copy is waiting to be healed from this brick.
     """
 
     volume: str
@@ -120,7 +120,7 @@ class BrickOnline(Arguments, frozen=True, kw_only=True):
 
 
 class BrickRedundant(Arguments, frozen=True, kw_only=True):
-    """Check that set number `subvolume` loses nothing with the bricks `leaving` (ids)."""
+    """Check that removing the bricks `leaving` (ids) from set number `subvolume` loses no data."""
 
     volume: str
     subvolume: int
@@ -128,24 +128,23 @@ class BrickRedundant(Arguments, frozen=True, kw_only=True):
 
 
 class BrickRecoverable(BrickRedundant, frozen=True, kw_only=True):
-    """The same, unless the peer `successor`, which replaces theirs, has those bricks on its disks."""
+    """Like BrickRedundant, but also pass if the replacement peer `successor` has those bricks."""
 
     successor: str
 
 
 class BrickEmptied(Arguments, frozen=True, kw_only=True):
-    """Check that no file is left on a brick that was emptied."""
+    """Check that no files remain on a brick after its data was migrated."""
 
     volume: str
     path: str
 
 
 class MarkReplica(Arguments, frozen=True, kw_only=True):
-    """Mark on a good copy (the brick `path`) that the `clients` (Volume.pending_name) have nothing
-    yet.
+    """Mark the good copy at `path` as the heal source for new, empty copies.
 
-    `lasting`: an undo leaves the mark, because it may have been there before; a brick that lacks
-    nothing is compared once, no more.
+    `clients` names the new copies (see Volume.pending_name). With `lasting`, the undo keeps the
+    mark, because it may have existed before. A needless mark only causes one extra comparison.
     """
 
     volume: str
@@ -155,30 +154,30 @@ class MarkReplica(Arguments, frozen=True, kw_only=True):
 
 
 class MarkReplaced(MarkReplica, frozen=True, kw_only=True):
-    """The same, unless the peer `successor` has the client's brick, with changes that others lack."""
+    """Like MarkReplica, but skipped if peer `successor` has the brick with changes others lack."""
 
     successor: str
 
 
 class LeaveBrick(Arguments, frozen=True, kw_only=True):
-    """Let clients go from a brick that has left its volume, then end its process."""
+    """Let clients disconnect from a brick that has left its volume, then stop its process."""
 
     volume: str
     path: str
 
 
 class StopJob(Arguments, frozen=True, kw_only=True):
-    """Wait until the process of a job that is not wanted any more has ended."""
+    """Wait until the process of a cancelled job has exited."""
 
     volume: str
     job: str
 
 
 class SetLimit(Arguments, frozen=True, kw_only=True):
-    """Give a directory of the mounted volume a limit, or (`value` empty) take it away.
+    """Set a quota limit on a directory through a mount, or remove the limit if `value` is empty.
 
-    `name`: limit-set (bytes) or limit-objects; `value`: as the quota xlator stores it, in hex.
-    `gone`: the directory is not there any more, and must not be.
+    `name` is limit-set (bytes) or limit-objects. `value` is in the quota xlator's format, in hex.
+    `gone` means that the directory has been deleted and is expected not to exist.
     """
 
     volume: str
@@ -190,9 +189,9 @@ class SetLimit(Arguments, frozen=True, kw_only=True):
 
 
 class LimitRoot(Arguments, frozen=True, kw_only=True):
-    """Give the root of a new brick the limits that the volume's root has.
+    """Apply the quota limits of the volume's root to the root of a new brick.
 
-    `attributes`: name -> value in hex.
+    `attributes` maps the names of extended attributes to their values in hex.
     """
 
     volume: str
@@ -201,10 +200,10 @@ class LimitRoot(Arguments, frozen=True, kw_only=True):
 
 
 class SetUpDevice(Arguments, frozen=True, kw_only=True):
-    """Make a disk (lvm) or folder (loop) a device of this peer; undo makes it what it was. `size`:
-    of a loop device, 0: what is free.
+    """Set up a disk (lvm) or directory (loop) as a device. The undo restores its previous state.
 
-    Facts: size, extent, mounts (core.devices.Device).
+    `size` applies to a loop device, and 0 means all free space. The step reports the facts size,
+    extent and mounts (see core.storage.devices.Device).
     """
 
     provisioner: str
@@ -214,10 +213,10 @@ class SetUpDevice(Arguments, frozen=True, kw_only=True):
 
 
 class MeasureDevice(Arguments, frozen=True, kw_only=True):
-    """How large a device is now. `asked`: what it was to have, 0: all. Fails when that is less than
-    the bytes `held` by bricks.
+    """Measure a device and report the result as the fact `size`.
 
-    Facts: size.
+    `asked` is the size that was requested when the device was added, and 0 means all of it. The
+    step fails if the device is smaller than the `held` bytes that are allocated to bricks.
     """
 
     provisioner: str
@@ -228,7 +227,7 @@ class MeasureDevice(Arguments, frozen=True, kw_only=True):
 
 
 class DropDevice(Arguments, frozen=True, kw_only=True):
-    """A device has left the pool: nothing of ours stays on it."""
+    """Remove everything that gd2raft created on a device that has left the pool."""
 
     provisioner: str
     device: str
@@ -236,9 +235,9 @@ class DropDevice(Arguments, frozen=True, kw_only=True):
 
 
 class MakeStorage(Arguments, frozen=True, kw_only=True):
-    """Make and mount the file system of a new brick; undo takes all of it away.
+    """Create and mount the file system of a new brick. The undo removes it completely.
 
-    `brick`: id in hex. Bytes: core.devices.Space.
+    `brick` is the brick id in hex. For the sizes, see core.storage.devices.Space.
     """
 
     provisioner: str
@@ -253,9 +252,9 @@ class MakeStorage(Arguments, frozen=True, kw_only=True):
 
 
 class FreezeStorage(Arguments, frozen=True, kw_only=True):
-    """Let the file system of a brick stand still for some seconds; undo lets it go.
+    """Freeze the file system of a brick for a few seconds. The undo thaws it.
 
-    `brick`: id in hex.
+    `brick` is the brick id in hex.
     """
 
     brick: str
@@ -263,25 +262,27 @@ class FreezeStorage(Arguments, frozen=True, kw_only=True):
 
 
 class CloneStorage(MakeStorage, frozen=True, kw_only=True):
-    """Make the file system of a new brick as a copy of that of the brick `source` (id in hex),
-    which stands still (FreezeStorage).
+    """Create the file system of a new brick as a copy of the brick `source` (id in hex).
+
+    The source must have been frozen by FreezeStorage.
     """
 
     source: str
 
 
 class FreeStorage(Arguments, frozen=True, kw_only=True):
-    """Take apart what bricks had that are gone from their volumes.
+    """Release the storage of bricks that were removed from their volumes.
 
-    `spaces`: keys of the records, which the peer deletes then.
+    `spaces` holds the keys of the allocation records, which the peer deletes afterwards.
     """
 
     spaces: list[str]
 
 
 class RunHooks(Arguments, frozen=True, kw_only=True):
-    """Run the scripts that an administrator put before this operation (core.hooks); one that fails
-    or hangs changes nothing.
+    """Run the administrator's "pre" hook scripts for an operation.
+
+    A script that fails or hangs does not affect the command.
     """
 
     operation: str
@@ -313,7 +314,8 @@ HOLD_BRICK = StepKind(
     left="brick {path} may still be kept from running",
 )
 MARK_PENDING_HEAL = StepKind(
-    "brick.blame",  # its name on the wire: in AFR, a copy with a pending mark "blames" another
+    # This is the wire name. In AFR, a copy with a pending mark "blames" another copy.
+    "brick.blame",
     MarkPendingHeal,
     undoable=True,
     timeout_s=60,

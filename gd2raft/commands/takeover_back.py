@@ -1,6 +1,4 @@
-"""takeover back: the state stays as it is from now on, so that every peer takes the same back to
-glusterd.
-"""
+"""takeover back: freeze the pool's state, so that every peer returns the same state to glusterd."""
 
 from __future__ import annotations
 
@@ -12,7 +10,7 @@ from gd2raft.core.plan import Command, Ids, NotFound, Plan, Refused, Request, Ro
 
 
 class TakeoverBack(Request, frozen=True, kw_only=True):
-    """`peer`: id, name or address of the one that goes back now; "" for the one that is asked."""
+    """`peer` is the id, name or address of the peer that returns now, or "" for the initiator."""
 
     peer: str = ""
 

@@ -1,4 +1,4 @@
-"""takeover finish: the way back to glusterd is given up."""
+"""takeover finish: make the takeover final, so that the pool cannot return to glusterd."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 
 
 class TakeoverFinish(Request, frozen=True, kw_only=True):
-    """May be asked for on each peer: it is done once."""
+    """The request is idempotent, so it can be sent to every peer."""
 
 
 def plan_finish(view: View, request: TakeoverFinish, ids: Ids) -> Plan:

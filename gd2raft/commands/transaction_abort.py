@@ -1,8 +1,7 @@
-"""transaction abort: stop waiting for peers that don't answer. What they have to undo is written
-down for each of them.
+"""transaction abort: stop waiting for peers that do not respond.
 
-Before its changes are committed a command is undone, as far as that is possible now; after that it
-is only no longer waited for.
+If the command's changes are not committed yet, the command is undone as far as possible, and the
+remaining undo work is recorded for each peer. If they are committed, the leader only stops waiting.
 """
 
 from __future__ import annotations

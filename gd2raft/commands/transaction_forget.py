@@ -1,7 +1,7 @@
-"""transaction forget: what an ended command left for peers to undo is given up. For a disk, or a
-peer, that never comes back.
+"""transaction forget: discard the undo work that a finished command left for peers.
 
-What was not undone stays as it is where it is; nobody tries any more, and it is in nobody's way.
+This is meant for a disk or peer that will never return. Whatever was not undone stays as it is, is
+not retried, and no longer blocks other commands.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
-"""transaction resume: try again to undo what could not be undone.
+"""transaction resume: retry an undo that failed.
 
-The leader sees the changed record and takes it up.
+The leader notices the changed record and resumes the transaction.
 """
 
 from __future__ import annotations

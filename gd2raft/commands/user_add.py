@@ -1,4 +1,4 @@
-"""user add: somebody gets a secret of their own, and a role."""
+"""user add: create a user with a role and a personal secret."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ from gd2raft.core.transactions.requests import ADDED, FOUND
 
 NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._@-]{0,63}")
 RESERVED = ("gd2", "glustercli", "gluster", "anonymous", "admin", "user", "root", "token")
-"""Names that tokens, logs and events have for others."""
+"""Names that already have another meaning in tokens, logs and events."""
 USERS_MAX = 1000
 
 
 class UserAdd(Request, frozen=True, kw_only=True):
-    """`volume`: name or id of the only one that the user may see; "" for all."""
+    """`volume` is the name or id of the only volume that the user may see, or "" for all."""
 
     name: str
     role: users.Role

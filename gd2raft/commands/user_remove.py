@@ -1,4 +1,4 @@
-"""user remove: its secret and its sessions are worth nothing from then on."""
+"""user remove: delete a user, which invalidates the user's secret and sessions."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""user renew: a user gets another secret; the old one is worth nothing from then on."""
+"""user renew: issue a new secret for a user and invalidate the old one."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ class UserRenew(Request, frozen=True, kw_only=True):
 
 
 def user_named(view: View, name: str) -> users.User:
-    """Raises NotFound."""
+    """Return the user with this name, or raise NotFound."""
     if (user := users.find(view, name)) is None:
         raise NotFound(
             f"there is no user {name[:80]}",

@@ -1,6 +1,4 @@
-"""volume barrier: the bricks hold acknowledgements back, as while a volume snapshot is taken, or
-let them go again.
-"""
+"""volume barrier: make bricks hold back acknowledgements, as for a snapshot, or release them."""
 
 from __future__ import annotations
 
@@ -12,7 +10,7 @@ OPTION = "features.barrier"
 
 
 class VolumeBarrier(Request, frozen=True, kw_only=True):
-    """The bricks let go by themselves after features.barrier-timeout."""
+    """The bricks release the barrier automatically after features.barrier-timeout."""
 
     volume: str
     enable: bool

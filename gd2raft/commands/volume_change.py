@@ -1,4 +1,4 @@
-"""What the plans of commands that change a volume have in common."""
+"""Building blocks for the plans of commands that change a volume."""
 
 from __future__ import annotations
 
@@ -20,9 +20,9 @@ def change_volume(
     hook: Hook | None = None,
     **fields: object,
 ) -> Plan:
-    """The plan that stores `volume`, with new values of `fields`.
+    """Return a plan that stores `volume` with new values for `fields`.
 
-    `wait`: the command ends only when the volume's processes follow the change.
+    With `wait`, the command completes only after the volume's processes have applied the change.
     """
     changed = msgspec.structs.replace(volume, **fields)
     return Plan(
@@ -37,8 +37,10 @@ def change_volume(
 def follow_on_peers(
     volume: model.Volume, *, peers: Iterable[str] = (), bricks: list[model.Brick] | None = None
 ) -> plan.Barrier:
-    """Wait until `peers` (by default those with bricks) have done what the state says; one that is
-    down does it when it returns. `bricks`: wait only for these to serve, not for all.
+    """Return steps that wait until `peers` have applied the volume's committed state.
+
+    `peers` defaults to the peers with bricks. An offline peer applies the state when it returns. If
+    `bricks` is given, the steps wait only for those bricks to come online.
     """
     paths = None if bricks is None else [brick.path for brick in bricks]
     return tuple(

@@ -1,9 +1,10 @@
-"""volume clone: a new volume with what another one has at one moment, on the same devices.
+"""volume clone: create a point-in-time copy of a volume on the same devices.
 
-All bricks of the source stand still at the same time (storage.freeze), for some seconds at most,
-and are copied meanwhile. What was going on is in the copies as after a loss of power on all peers
-at once, which the replicate and disperse xlators are made for: no phase of a change is on one brick
-before the one that precedes it is on all. A copy of bricks one after the other would not have that.
+All bricks of the source are frozen together (storage.freeze) for at most a few seconds, and are
+copied while frozen. The copies look as if all peers had lost power at the same moment. The
+replicate and disperse xlators recover from that, because no phase of a write reaches any brick
+before the previous phase has reached all of them. Copying the bricks one at a time would lose this
+guarantee.
 """
 
 from __future__ import annotations
@@ -36,9 +37,9 @@ PROVISIONER = "loop"
 
 
 class VolumeClone(Request, frozen=True, kw_only=True):
-    """`name`: of the new volume, which is not started.
+    """`name` is the name of the new volume, which is not started automatically.
 
-    Never from a body, but from heketi's endpoints: `identity`, a UUID that it is to have.
+    `identity` is the UUID for the new volume. Only the heketi endpoints can set it.
     """
 
     volume: str
@@ -47,7 +48,7 @@ class VolumeClone(Request, frozen=True, kw_only=True):
 
 
 class Copy(msgspec.Struct, frozen=True):
-    """A brick and where its copy goes: to the same device."""
+    """A source brick and the placement of its copy, which is on the same device."""
 
     source: model.Brick
     spot: Spot
@@ -62,7 +63,7 @@ def plan_clone(view: View, request: VolumeClone, ids: Ids) -> Plan:
     check_space(view, copies)
     places = [new_bricks.resolve(view, sizing.place_of(copy.spot)) for copy in copies]
     new_bricks.check_bricks(view, request.name, places)
-    # last: nobody is to stop a job or give up limits for a clone that is refused anyway
+    # Check these last, so that nobody stops a job or drops limits for a clone that fails anyway.
     shrink.check_nothing_pending(view, source)
     check_no_quota(source)
     volume = clone_of(source, request, copies, ids)
@@ -147,7 +148,10 @@ def copies_of(view: View, source: model.Volume, ids: Ids) -> Iterator[Copy]:
 
 
 def check_space(view: View, copies: tuple[Copy, ...]) -> None:
-    """On each device, for the copies of all of its bricks. What is read for it is relied on."""
+    """Raise NoSpace unless every device has room for the copies of all its bricks.
+
+    The commit fails if the allocations that are read here change.
+    """
     wanted: dict[str, int] = {}
     for copy in copies:
         wanted[copy.spot.device.id] = wanted.get(copy.spot.device.id, 0) + copy.spot.taken
@@ -171,7 +175,7 @@ def check_space(view: View, copies: tuple[Copy, ...]) -> None:
 def clone_of(
     source: model.Volume, request: VolumeClone, copies: tuple[Copy, ...], ids: Ids
 ) -> model.Volume:
-    """Bricks keep their numbers: what they have noted of each other names these."""
+    """Build the clone's record. Bricks keep their indices, because pending-heal marks use them."""
     fresh = {
         c.source.id: msgspec.structs.replace(
             c.source, id=c.spot.brick, path=devices.brick_path(c.spot.device, c.spot.brick)
@@ -206,7 +210,10 @@ def storage_of(copy: Copy) -> CloneStorage:
 
 
 def prepare_of(volume: model.Volume, brick: model.Brick) -> PrepareBrick:
-    """It bears the source's mark. Owner and mode are the source's as well."""
+    """Return the arguments that prepare a copied brick.
+
+    The copy still has the source's volume-id mark, and it keeps the source's owner and mode.
+    """
     return msgspec.structs.replace(sizing.provisioned(volume, brick), reuse=True, gid=0)
 
 

@@ -1,5 +1,6 @@
-"""volume create: GlusterD2's request (subvols, or a size for which bricks are placed), and
-glusterd's words as data (bricks, replica, ...) too.
+"""volume create: create a volume from a list of bricks, a list of subvolumes or a size.
+
+Subvolumes and size are GlusterD2's request forms. The brick list with counts is glusterd's.
 """
 
 from __future__ import annotations
@@ -54,7 +55,7 @@ METADATA_BYTES_MAX = 4096
 
 
 class BrickRequest(Request, frozen=True, kw_only=True):
-    """`peerid`: id, name or address of a peer."""
+    """`peerid` is the id, name or address of a peer."""
 
     peerid: str
     path: str
@@ -72,16 +73,19 @@ class SubvolRequest(Request, frozen=True, kw_only=True):
 
 
 class VolumeCreate(Request, frozen=True, kw_only=True):
-    """Either `subvols` (GlusterD2), or `bricks` ("PEER:/path" each, in glusterd's order) with the
-    counts, or `size` with the counts.
+    """Exactly one of `subvols`, `bricks` and `size` must be set.
 
-    `size`: bytes, bricks are placed on devices: see commands/sizing.py. `distribute`: so many sets;
-    0: as few as brick sizes allow. `subvolume_zones_overlap` false: bricks of a set must be in
-    different zones (else they are where possible). `snapshot`: keep `snapshot_reserve_factor` times
-    the space. `device_tags`: only devices with these tags.
+    `subvols` is GlusterD2's form. `bricks` holds PEER:/path entries in glusterd's order. `bricks`
+    and `size` are combined with the counts, such as `replica`.
 
-    Never from a body, but from heketi's endpoints: `identity`, a UUID that the volume is to have;
-    `gid`, the group that may write to its root.
+    With `size` (in bytes), bricks are placed on devices (see commands/sizing.py). `distribute` is
+    the number of sets, and 0 means as few as the brick size limit allows. The bricks of a set are
+    placed in different zones where possible, and `subvolume_zones_overlap` false makes that
+    mandatory. `snapshot` reserves `snapshot_reserve_factor` times the space. `device_tags`
+    restricts placement to devices with these tags.
+
+    Only the heketi endpoints can set `identity`, the UUID for the volume, and `gid`, the group that
+    may write to its root.
     """
 
     name: str
@@ -214,7 +218,7 @@ def build_volume(
     ids: Ids,
     spots: tuple[Spot, ...],
 ) -> model.Volume:
-    """`spots`: of the bricks when they were placed by size."""
+    """Build the volume's record. `spots` holds the placements of bricks placed by size."""
     made = records(bricks, spots, ids)
     return model.Volume(
         id=request.identity or ids.uuid(),
@@ -240,7 +244,10 @@ def check_size(volume: model.Volume) -> None:
 
 
 def thin_arbiter(view: View, shape: layout.Layout) -> model.ThinArbiter | None:
-    """The thin arbiter's host needs no daemon of the pool: it serves a static volfile of its own."""
+    """Return the thin arbiter's record, or None if the layout has none.
+
+    Its host does not have to be a peer, because a thin arbiter runs from its own static volfile.
+    """
     if shape.thin_arbiter is None:
         return None
     path = normalise(shape.thin_arbiter.path)
@@ -267,11 +274,11 @@ def thin_arbiter(view: View, shape: layout.Layout) -> model.ThinArbiter | None:
 def options_of(
     view: View, request: VolumeCreate, shape: layout.Layout, bricks: list[Placed]
 ) -> dict[str, str]:
-    """What glusterd stores on create, then what the request says (validated)."""
+    """Return glusterd's defaults for a new volume, updated with the request's validated options."""
     stored = options.defaults_on_create(shape.type.value)
     option_checks.check_one_family(b.host or b.peer.hostname for b in bricks)
     if any(only_ipv6(b.peer, b.host or b.peer.hostname, view.resolved) for b in bricks):
-        stored[options.ADDRESS_FAMILY] = "inet6"  # its bricks listen on IPv4, too
+        stored[options.ADDRESS_FAMILY] = "inet6"  # The bricks then also listen on IPv4.
     found = option_checks.with_options(
         view, stored, request.options, shape.type.value, replicas=shape.set_size
     )

@@ -1,8 +1,7 @@
-"""volume delete: the volume and its claims go; the data on the bricks stays, and so does the mark
-that says whose it was.
+"""volume delete: delete a volume and release its brick claims.
 
-But bricks that were placed on devices are taken apart with their data: their space can be given to
-others.
+The data and the volume-id marks stay on the bricks. Bricks that were placed on devices are the
+exception. They are destroyed with their data, so that the space can be reused.
 """
 
 from __future__ import annotations
@@ -17,8 +16,9 @@ from gd2raft.core.storage import devices
 
 
 class VolumeDelete(Request, frozen=True, kw_only=True):
-    """`force`: also while a peer with a brick of the volume is down; it forgets the volume when it
-    returns.
+    """`force` deletes the volume even if a peer with one of its bricks is offline.
+
+    That peer applies the deletion when it returns.
     """
 
     volume: str

@@ -1,4 +1,4 @@
-"""volume edit: the metadata that users keep with a volume."""
+"""volume edit: change the user-defined metadata of a volume."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from gd2raft.core.plan import Command, Ids, Plan, Request, Route, View
 
 
 class VolumeEdit(Request, frozen=True, kw_only=True):
-    """`metadata` is merged into what is there; with `delete_metadata` its keys are removed."""
+    """`metadata` is merged with the existing metadata, or removed by key with `delete_metadata`."""
 
     volume: str
     metadata: dict[str, str]

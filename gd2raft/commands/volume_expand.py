@@ -1,10 +1,10 @@
-"""volume expand (add-brick): more bricks: as further subvolumes (by size: placed on devices), or as
-further copies in every set (a raised replica count).
+"""volume expand (add-brick): add subvolumes to a volume, or raise its replica count.
 
-The new bricks run before clients learn of them: the first commit has them as Volume.joining, the
-last one as subvolumes. A copy that is new must never be taken for a good one: before anything else,
-the good ones are marked as knowing better (step replica.mark), so that self-heal fills the new
-ones.
+New subvolumes can be given as bricks, or as a size for which bricks are placed on devices.
+
+The new bricks start before clients learn of them. The first commit stores them in Volume.joining,
+and the last commit stores them as subvolumes. A new, empty replica must never be mistaken for a
+good one, so the existing copies are first marked as heal sources (step replica.mark).
 """
 
 from __future__ import annotations
@@ -39,10 +39,14 @@ from gd2raft.core.wording import counted
 
 
 class VolumeExpand(Request, frozen=True, kw_only=True):
-    """`bricks`: PEER:/path, or GlusterD2's {peerid, path}. `replica`: the new count, 0 leaves it.
-    `arbiter` 1: the last new copy of each set is an arbiter. `size`: bytes more, in further sets
-    like those that are there, on devices; `distribute`: in so many sets, 0: in as few as brick
-    sizes allow."""
+    """`bricks` holds PEER:/path entries or GlusterD2's {peerid, path} objects.
+
+    `replica` is the new replica count, and 0 keeps the current one. With `arbiter` 1, the last new
+    copy of each set is an arbiter.
+
+    Alternatively, `size` is the number of bytes to add in new sets that are placed on devices.
+    `distribute` is the number of those sets, and 0 means as few as the brick size limit allows.
+    """
 
     volume: str
     bricks: list[create.BrickRequest | str] = []
@@ -55,9 +59,9 @@ class VolumeExpand(Request, frozen=True, kw_only=True):
 
 
 class Shape(msgspec.Struct, frozen=True):
-    """`raised`: bricks that each set gets; 0: the bricks become further sets.
+    """`raised` is the number of bricks added to each set, or 0 if the bricks form new sets.
 
-    `arbiter`: the last of them is one, in each set.
+    With `arbiter`, the last brick added to each set is an arbiter.
     """
 
     raised: int
@@ -90,7 +94,10 @@ def plan_expand(view: View, request: VolumeExpand, ids: Ids) -> Plan:
 
 
 def spots_of(view: View, volume: Volume, request: VolumeExpand, ids: Ids) -> tuple[Spot, ...]:
-    """Where bricks for so many bytes more go; () when bricks are named. Raises Refused, NoSpace."""
+    """Return placements for the requested size, or () if the request names its bricks.
+
+    Raises Refused or NoSpace.
+    """
     if request.size == 0 and request.distribute == 0:
         return ()
     if (
@@ -109,7 +116,7 @@ def spots_of(view: View, volume: Volume, request: VolumeExpand, ids: Ids) -> tup
 
 
 def shape_of(volume: Volume, request: VolumeExpand, count: int) -> Shape:
-    """What the bricks become. Raises Refused with glusterd's reasons."""
+    """Determine how the new bricks extend the volume, or refuse the request as glusterd would."""
     if count == 0:
         raise Refused(
             "no bricks are given", hint="name at least one brick, PEER:/path", code="no-bricks"
@@ -145,7 +152,7 @@ def shape_of(volume: Volume, request: VolumeExpand, count: int) -> Shape:
 
 
 def as_it_is(volume: Volume, request: VolumeExpand) -> bool:
-    """Whether the counts are those that the volume has: then the bricks are further sets."""
+    """Return whether the request repeats the volume's counts, so that the bricks form new sets."""
     if volume.kind != "replicate":
         return False
     arbiters = volume.subvols[0].arbiter_count
@@ -199,8 +206,10 @@ def raise_of(volume: Volume, request: VolumeExpand, count: int) -> Shape:
 
 
 def check_arbiter(volume: Volume, request: VolumeExpand, now: int) -> None:
-    """The count has the arbiter in it, as in glusterd; or, for two copies that are there, not
-    (GlusterD2's words).
+    """Check the counts of a request that adds arbiters.
+
+    The replica count includes the arbiter, as in glusterd. For a volume that has two copies,
+    GlusterD2's "replica 2 arbiter 1" is also accepted.
     """
     if now > 2 or volume.subvols[0].arbiter_count:
         raise Refused(
@@ -225,9 +234,9 @@ def records_of(
     ids: Ids,
     spots: tuple[Spot, ...],
 ) -> list[Brick]:
-    """Records of the bricks; their numbers go on from the highest that is in use."""
+    """Build the records of the new bricks, with indices after the highest one in use."""
     first = volume.subvols[0]
-    # the last of so many is the arbiter, where there is one
+    # If there are arbiters, the last brick in each group of this size is one.
     of_each = shape.raised or len(first.bricks)
     arbiter = shape.arbiter if shape.raised else bool(first.arbiter_count)
     marked = [
@@ -238,7 +247,7 @@ def records_of(
 
 
 def grow(volume: Volume, shape: Shape, fresh: list[Brick]) -> Volume:
-    """The volume as it is going to be."""
+    """Return the volume with the new bricks added."""
     first = volume.subvols[0]
     if shape.raised:
         sets = (
@@ -287,8 +296,8 @@ def steps_and_changes(
     )
     if good:
         shrink.check_online(view, volume.peer_ids(), f"bricks of volume {volume.name} are")
-    # of two copies that still differ, a third one makes files that only one of three has:
-    # unreadable
+    # If two copies still differ, adding a third leaves files that exist on only one of three
+    # bricks. Such files are unreadable.
     healed = volume.kind == "replicate"
     looks = tuple(
         BRICK_ONLINE.at(b.peer_id, BrickOnline(volume=volume.name, path=b.path, healed=healed))
@@ -324,7 +333,7 @@ def steps_and_changes(
 def good_copies(
     volume: Volume, grown: Volume, fresh: list[Brick]
 ) -> list[tuple[Brick, MarkReplica]]:
-    """The bricks that have the data, each with what it must know of the new ones of its set."""
+    """Return each existing brick with the arguments that mark it as a source for the new copies."""
     new = {b.id: volume.pending_name(b) for b in fresh}
     return [
         (
@@ -348,11 +357,12 @@ def in_order(
     fresh: list[Brick],
     good: list[tuple[Brick, MarkReplica]],
 ) -> tuple[plan.Change, tuple[plan.Barrier, ...], tuple[plan.Change, ...]]:
-    """First change, steps after, last changes. New copies are marked, so clients may see them at
-    once, and self-heal must.
+    """Return the first change, the steps that follow it, and the last changes.
 
-    But clients of a distribute volume have nothing that waits for bricks yet, so they learn of the
-    copies last, once these run; self-heal begins with that graph, and finds the marks.
+    New replicas are already marked for healing, so clients may see them immediately, and self-heal
+    must. Clients of a distribute volume are the exception, because their graph has no xlator yet
+    that waits for bricks. They learn of the copies last, once the bricks are running. Self-heal
+    starts with that graph and finds the marks.
     """
     key = model.volume_key(volume.name)
     last = plan.put(view, key, grown)

@@ -1,4 +1,4 @@
-"""volume profile start: every brick counts calls and latencies from now on."""
+"""volume profile start: make every brick record call counts and latencies."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""volume profile stop: the bricks count no more."""
+"""volume profile stop: make the bricks stop recording call counts and latencies."""
 
 from __future__ import annotations
 

@@ -1,7 +1,8 @@
-"""volume rekey: a volume gets a password that no former peer knows. The leader runs it after a detach.
+"""volume rekey: rotate a volume's internal password, so that former peers no longer know it.
 
-Bricks take the new one while they run. Self-heal and the other services don't, and don't try again
-once a brick has refused them: so they are replaced last, when all bricks have it.
+The leader runs this command after a detach. Bricks accept the new password while running. The
+self-heal daemon and the other services do not, and they never reconnect once a brick has rejected
+them. They are therefore restarted last, after all bricks have the new password.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ from gd2raft.core.volumes import jobs
 
 
 class VolumeRekey(Request, frozen=True, kw_only=True):
-    """`force`: also when peers with bricks are down, or mounts on peers need the old password."""
+    """`force` proceeds even if peers with bricks are offline or mounts need the old password."""
 
     volume: str
     force: Annotated[bool, ADDED] = False
@@ -57,7 +58,7 @@ def plan_rekey(view: View, request: VolumeRekey, ids: Ids) -> Plan:
 
 
 def check_all_follow(view: View) -> None:
-    """Raises Refused."""
+    """Raise Refused unless every daemon supports rotating keys while volumes are running."""
     feature_levels.require(
         view, "live-keys", "not all peers have a daemon that can change keys while volumes run"
     )

@@ -1,10 +1,12 @@
-"""volume replace-brick: an empty brick takes the place of another, also when that one's peer is
-dead; self-heal fills it.
+"""volume replace-brick: replace a brick with an empty one that self-heal then fills.
 
-The new brick keeps the client index of the old one, so that what the good copies noted against the
-old one counts for the new one. Order: the new folder is prepared, the old process ends (clients
-then note what it misses), the good copies are made to remember that everything is missing, and only
-then does the state, and with it every volfile, name the new brick.
+The peer of the old brick may be dead. The new brick takes over the old one's client index, so that
+heals pending for the old brick apply to the new one. The order is:
+
+1. Prepare the new directory.
+2. Stop the old process. From now on, clients record the writes that it misses.
+3. Mark the good copies as heal sources for the whole brick.
+4. Commit the new brick to the state, and so to every volfile.
 """
 
 from __future__ import annotations
@@ -36,13 +38,13 @@ from gd2raft.core.wording import counted
 
 
 class VolumeReplaceBrick(Request, frozen=True, kw_only=True):
-    """`src_*`: the brick that goes; `dst_*`: where the new one is to be, "" for a brick on a
-    device: then another device is found for it. Peers by id, name or address.
+    """`src_*` identifies the old brick and `dst_*` the new one, with peers by id, name or address.
 
-    `force`: the new folder may be made, be on the root partition or be a mount point, and may share
-    a peer with another copy.
+    For a brick on a device, `dst_*` can be left empty to choose another device automatically.
 
-    `accept_loss`: also when self-heal has yet to copy something from the old brick.
+    `force` allows the new directory to be created, to be on the root partition, to be a mount
+    point, and to share a peer with another copy. `accept_loss` proceeds even if self-heal still has
+    to copy data from the old brick.
     """
 
     volume: str
@@ -112,9 +114,9 @@ def spots_of(
     position: brick_change.Position,
     ids: Ids,
 ) -> tuple[Spot, ...]:
-    """Where on a device the new brick goes; () when the request says where.
+    """Return the new brick's placement on a device, or () if the request names the new brick.
 
-    Raises Refused, NoSpace.
+    Raises Refused or NoSpace.
     """
     if request.dst_peerid or request.dst_brickpath:
         return ()
@@ -131,7 +133,7 @@ def spots_of(
 
 
 def check_filled(view: View, volume: model.Volume, position: brick_change.Position) -> None:
-    """Bricks that are being filled themselves can fill no other one. Raises Refused."""
+    """Raise Refused unless enough other bricks of the set are online and fully healed."""
     whole = [
         b
         for b in brick_change.sources(position)
@@ -159,7 +161,7 @@ def place_of(request: VolumeReplaceBrick, spots: tuple[Spot, ...]) -> layout.Bri
 def check_place(
     view: View, request: VolumeReplaceBrick, position: brick_change.Position, place: Placed
 ) -> None:
-    """The new brick is elsewhere, free, and on a peer that is there."""
+    """Refuse a new brick that equals the old one, is in use, or is on an unsuitable peer."""
     where = f"{place.peer.hostname}:{place.path}"
     if (place.peer.id, place.path) == (position.brick.peer_id, position.brick.path):
         raise Refused(

@@ -1,4 +1,4 @@
-"""volume reset: options go back to their defaults."""
+"""volume reset: restore options of a volume to their defaults."""
 
 from __future__ import annotations
 
@@ -12,11 +12,12 @@ from gd2raft.core.volumes import options
 
 
 class VolumeReset(Request, frozen=True, kw_only=True):
-    """`options`, or `all`: every option that isn't protected; `force`: the protected ones too.
-    Never-reset ones stay.
+    """`options` names the options to reset. Alternatively, `all` resets every unprotected option.
 
-    An option that exists and isn't set is refused, as GlusterD2 does, or with `if_set` left as it
-    is, as glusterd does.
+    `force` includes protected options. Options that are marked never-reset are always kept.
+
+    Naming a valid option that is not set is refused, as in GlusterD2. With `if_set` it is ignored,
+    as in glusterd.
     """
 
     volume: str
@@ -41,9 +42,7 @@ def plan_reset(view: View, request: VolumeReset, ids: Ids) -> Plan:
 
 
 def check_chosen(names: list[str], everything: bool) -> None:
-    """Raise Refused unless the request says which options it means: silence never means all of
-    them.
-    """
+    """Raise Refused unless the request selects options. An empty list never means all."""
     if names and everything:
         raise Refused("both options and all are given", hint="give one of them", code="bad-option")
     if not names and not everything:
@@ -55,17 +54,18 @@ def check_chosen(names: list[str], everything: bool) -> None:
 
 
 def without(volume: model.Volume, chosen: set[str]) -> dict[str, str]:
-    """What is left of the volume's options, with those that a reset brings back: when it took any
-    away, whichever (seen).
+    """Return the volume's options without the chosen ones.
+
+    If any option is removed, some defaults are also restored, as glusterd was observed to do.
     """
     if not chosen & volume.options.keys():
         return volume.options
     if bitrot.ON in chosen:
-        chosen = chosen | {bitrot.SCRUB}  # seen: the scrubber's state goes with it
+        chosen = chosen | {bitrot.SCRUB}  # glusterd also resets the scrubber's state.
     kept = {k: v for k, v in volume.options.items() if k not in chosen}
     restored = options.restored_on_reset(volume.kind, volume.state is not model.VolumeState.CREATED)
     if len(chosen) > 1 and volume.options.get(options.ADDRESS_FAMILY) == "inet6":
-        restored[options.ADDRESS_FAMILY] = "inet6"  # its machines have no other
+        restored[options.ADDRESS_FAMILY] = "inet6"  # Its peers have no IPv4 addresses.
     if quotas.is_on(volume) and quotas.DEEM_STATFS in chosen:
         restored[quotas.DEEM_STATFS] = "on"
     again = (options.FIPS, options.GRANULAR_HEAL)
@@ -74,7 +74,7 @@ def without(volume: model.Volume, chosen: set[str]) -> dict[str, str]:
 
 def named(view: View, volume: model.Volume, name: str, request: VolumeReset) -> str:
     if name in volume.options and name not in view.options.options:
-        return name  # user.* options, and those that a newer daemon set
+        return name  # This is a user.* option, or one that a newer daemon set.
     if options.is_user_option(name):
         raise not_set(volume, name)
     with refusals.of_options():

@@ -1,5 +1,6 @@
-"""volume reset-brick commit: the brick comes back, on an empty disk or with what it had (force);
-self-heal brings what it lacks.
+"""volume reset-brick commit: bring a reset brick back, and let self-heal update it.
+
+The brick must be empty, unless force is used to keep its data.
 """
 
 from __future__ import annotations
@@ -20,9 +21,9 @@ from gd2raft.core.transactions.requests import ADDED
 
 
 class VolumeResetBrickCommit(Request, frozen=True, kw_only=True):
-    """`force`: the folder may still have the brick's data, and may be anywhere.
+    """`force` lets the directory keep its data, be on the root partition or be a mount point.
 
-    `hostname`: another name of the same peer, which clients are told from now on.
+    `hostname` is another name of the same peer, which clients use from now on.
     """
 
     volume: str
@@ -33,7 +34,7 @@ class VolumeResetBrickCommit(Request, frozen=True, kw_only=True):
 
 
 def new_host(view: View, brick: model.Brick, hostname: str) -> str:
-    """Raises Refused."""
+    """Return the brick's new host name, or raise Refused if it belongs to a different peer."""
     if not hostname:
         return brick.host
     placed = resolve(view, BrickPlace(hostname, brick.path))
@@ -85,7 +86,7 @@ def prepare(request: VolumeResetBrickCommit, volume: model.Volume, brick: model.
             volume=volume.name,
             volume_id=volume.id,
             path=brick.path,
-            # on a device, a missing folder means that its file system is not mounted
+            # On a device, a missing directory means that its file system is not mounted.
             create_folder=not brick.device,
             provisioned=bool(brick.device),
             allow_root=force,

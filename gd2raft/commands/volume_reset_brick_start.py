@@ -1,5 +1,6 @@
-"""volume reset-brick start: the process of a brick ends and stays away, so that its disk can be
-worked on; the brick stays in the volume.
+"""volume reset-brick start: stop a brick and keep it stopped, so that its disk can be serviced.
+
+The brick remains part of the volume.
 """
 
 from __future__ import annotations
@@ -16,9 +17,9 @@ from gd2raft.core.transactions.requests import ADDED
 
 
 class VolumeResetBrickStart(Request, frozen=True, kw_only=True):
-    """`peerid`: id, name or address.
+    """`peerid` is the id, name or address of the brick's peer.
 
-    `accept_loss`: also when self-heal has yet to copy something from the brick.
+    `accept_loss` proceeds even if self-heal still has to copy data from the brick.
     """
 
     volume: str

@@ -1,4 +1,4 @@
-"""volume set: options of one volume, all or nothing."""
+"""volume set: set options of one volume. Either all of them are set or none is."""
 
 from __future__ import annotations
 
@@ -15,9 +15,9 @@ from gd2raft.core.volumes.options import ADDRESS_FAMILY
 
 
 class VolumeSet(Request, frozen=True, kw_only=True):
-    """GlusterD2's allow_* flags are accepted; every option can be set here without them.
+    """`group` names an option group, which is applied before `options`.
 
-    `group`: all options of that group, first.
+    GlusterD2's allow_* flags are accepted but not required for any option.
     """
 
     volume: str
@@ -50,7 +50,7 @@ def plan_set(view: View, request: VolumeSet, ids: Ids) -> Plan:
 
 
 def group_options(view: View, name: str) -> dict[str, str]:
-    """Of a group that comes with GlusterFS, or that administrators defined. Raises NotFound."""
+    """Return the options of a built-in or user-defined group, or raise NotFound."""
     if not name:
         return {}
     if name in view.options.groups:

@@ -1,6 +1,4 @@
-"""volume start: every brick is checked where it is, the state says Started, the peers run the
-bricks.
-"""
+"""volume start: check each brick on its peer, mark the volume as started and run the bricks."""
 
 from __future__ import annotations
 
@@ -15,9 +13,7 @@ from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 
 
 class VolumeStart(Request, frozen=True, kw_only=True):
-    """`force_start_bricks`: also start the bricks of a volume that is started already (glusterd's
-    force).
-    """
+    """`force_start_bricks` also works on a started volume, like glusterd's force."""
 
     volume: str
     force_start_bricks: bool = False

@@ -1,4 +1,4 @@
-"""volume stop: the state says Stopped, the peers end the bricks."""
+"""volume stop: mark the volume as stopped and have the peers stop its bricks."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 
 
 class VolumeStop(Request, frozen=True, kw_only=True):
-    """`force`: no complaint when the volume is stopped already."""
+    """`force` succeeds even if the volume is already stopped or has a running job."""
 
     volume: str
     force: bool = False

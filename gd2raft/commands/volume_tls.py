@@ -1,10 +1,12 @@
-"""volume tls: bricks and clients of a volume talk TLS, or don't any more, with certificates that the
-pool makes.
+"""volume tls: turn TLS between bricks and clients on or off, with certificates from the pool.
 
-A started volume with copies changes over while clients write: each request takes one brick of each
-set, and the next one is refused until what it missed is healed; the last one makes it the volume's
-options. Whoever asks goes on asking (`gd2 volume tls`), and may begin again anywhere. Others are
-stopped first: a client either talks TLS to a brick or doesn't.
+A started volume with redundancy is switched while clients keep writing. Each request switches one
+brick of each set, and the next request is refused until that brick is healed. The final request
+stores the setting in the volume's options. The caller (`gd2 volume tls`) repeats the request until
+it is done, and can resume at any point.
+
+A volume without redundancy must be stopped first, because a client connects to a brick either with
+TLS or without it.
 """
 
 from __future__ import annotations
@@ -27,7 +29,7 @@ from gd2raft.core.volumes.option_values import truth
 
 
 class VolumeTls(Request, frozen=True, kw_only=True):
-    """`force`: also when a mount has lost its daemon, and won't hear of the change."""
+    """`force` proceeds even if a mount has lost its daemon and will not be notified."""
 
     volume: str
     tls: Spoken
@@ -35,13 +37,13 @@ class VolumeTls(Request, frozen=True, kw_only=True):
 
 
 def has_own_certificates(volume: model.Volume) -> bool:
-    """server.ssl was switched on by `volume set`: in effect, or for the next start."""
+    """Return whether `volume set` enabled server.ssl, either now or for the next start."""
     both = (volume.options, volume.running_tls)
     return not volume.tls and any(truth(options.get("server.ssl", "")) for options in both)
 
 
 def next_bricks(volume: model.Volume, wanted: Spoken) -> list[model.Brick]:
-    """One of each set that doesn't speak it yet."""
+    """Return one brick from each set that has not been switched to the wanted setting yet."""
     waiting = ([b for b in s.bricks if spoken(volume, b) != wanted] for s in volume.subvols)
     return [bricks[0] for bricks in waiting if bricks]
 
@@ -66,7 +68,7 @@ def plan_tls(view: View, request: VolumeTls, ids: Ids) -> Plan:
             result={"volume": volume.name},
         )
     check_can_change_over(view, volume, bricks)
-    # while the processes of these bricks are away, and once they are back
+    # These are the records while the bricks are stopped and after they have restarted.
     away = changed(volume, bricks, tls=request.tls, reset=True)
     back = changed(volume, bricks, tls=request.tls)
     key = model.volume_key(volume.name)
@@ -83,7 +85,7 @@ def plan_tls(view: View, request: VolumeTls, ids: Ids) -> Plan:
 def authority_change(
     view: View, volume: model.Volume, wanted: Spoken, authority: Authority
 ) -> tuple[plan.Change, ...]:
-    """The record of the authority comes with the first volume, and goes with the last."""
+    """Return the change that stores the CA for the first TLS volume or deletes it with the last."""
     if wanted == "on":
         first = volume.tls and volume_authority.find(view) is None
         return (plan.put(view, KEY, authority),) if first else ()
@@ -106,7 +108,7 @@ def check(view: View, volume: model.Volume, wanted: Spoken) -> None:
 
 
 def check_can_change_over(view: View, volume: model.Volume, bricks: list[model.Brick]) -> None:
-    """Raises Refused."""
+    """Raise Refused unless the bricks can be restarted while the volume stays available."""
     if volume.kind == "distribute":
         raise Refused(
             f"volume {volume.name} has no copies that would serve meanwhile",
@@ -124,7 +126,7 @@ def check_can_change_over(view: View, volume: model.Volume, bricks: list[model.B
 
 
 def online(volume: model.Volume, healed: list[str] | tuple[str, ...]) -> plan.Barrier:
-    """All bricks serve, and no copy lacks what only these (ids) have."""
+    """Return steps that check that all bricks are online and no heal needs the `healed` ids."""
     return tuple(
         BRICK_ONLINE.at(
             b.peer_id, BrickOnline(volume=volume.name, path=b.path, healed=b.id in healed)
@@ -138,7 +140,7 @@ def changed(volume: model.Volume, bricks: list[model.Brick], **fields: object) -
 
 
 def finished(volume: model.Volume, request: VolumeTls) -> model.Volume:
-    """What the bricks spoke each for itself is the volume's from now on."""
+    """Return the volume with the per-brick TLS settings replaced by volume options."""
     options = {name: value for name, value in volume.options.items() if name not in OPTIONS}
     on = request.tls == "on"
     return msgspec.structs.replace(

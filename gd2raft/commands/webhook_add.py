@@ -1,4 +1,4 @@
-"""webhook add: the pool's events are sent to a URL."""
+"""webhook add: send the pool's events to a URL."""
 
 from __future__ import annotations
 
@@ -13,7 +13,10 @@ SECRET_CHARS_MAX = 4096
 
 
 class WebhookAdd(Request, frozen=True, kw_only=True):
-    """`token`: sent with each event, as a bearer token; or `secret`: it signs one for each (HS256)."""
+    """`token` is sent with each event as a bearer token.
+
+    Alternatively, `secret` is used to sign a new token (HS256) for each event.
+    """
 
     url: str = ""
     token: str = ""
@@ -33,7 +36,7 @@ URL = re.compile(r"https?://(\[[0-9A-Fa-f:.]+\]|[^\s/?#@:\[\]]+)(:\d{1,5})?([/?]
 
 
 def check_url(url: str) -> None:
-    """Raises Refused."""
+    """Raise Refused unless the text is a valid HTTP or HTTPS URL without credentials."""
     if not URL.fullmatch(url) or len(url) > URL_CHARS_MAX or not url.isprintable():
         url = re.sub(r"(?<=//)[^/]*@", "USER:PASSWORD@", url[:URL_CHARS_MAX])
         raise Refused(

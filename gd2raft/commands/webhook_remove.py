@@ -1,4 +1,4 @@
-"""webhook remove: nothing is sent to a URL any more."""
+"""webhook remove: stop sending events to a URL."""
 
 from __future__ import annotations
 
