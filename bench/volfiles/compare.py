@@ -149,7 +149,7 @@ def _wrong_value(text: str) -> bool:
             "is out of range",
             "is not valid, allowed are",
             "is neither a percentage",
-            "is not a brick's xlator",
+            "is not a client xlator",
         )
     )
 

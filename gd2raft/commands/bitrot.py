@@ -23,7 +23,7 @@ def bitrot_volume(view: View, name: str) -> model.Volume:
     volume = lookup.started_volume(view, name)
     if not is_on(volume):
         raise Refused(
-            f"bitrot of volume {volume.name} is disabled",
+            f"bitrot detection is disabled on volume {volume.name}",
             hint=f"gd2 volume bitrot {volume.name} enable",
             code="bitrot-disabled",
         )

@@ -30,5 +30,5 @@ COMMAND = Command(
     role="operator",
     plan=plan_disable,
     route=Route("POST", "/v1/volumes/{volume}/bitrot/disable", 200, "volume"),
-    summary="End signing and scrubbing of a volume.",
+    summary="Stop signing and scrubbing the files of a volume.",
 )

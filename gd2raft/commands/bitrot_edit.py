@@ -38,8 +38,8 @@ def plan_edit(view: View, request: BitrotEdit, ids: Ids) -> Plan:
     volume = bitrot.bitrot_volume(view, request.volume)
     wanted = options_of(request)
     if not wanted:
-        hint = "signing-time, signer-threads, scrub-throttle, scrub-frequency, scrub"
-        raise Refused("nothing is given to change", hint=hint, code="bad-request")
+        hint = "specify signing-time, signer-threads, scrub-throttle, scrub-frequency or scrub"
+        raise Refused("no setting was specified", hint=hint, code="bad-request")
     if wanted.get(bitrot.SCRUB) == bitrot.option(volume, bitrot.SCRUB):
         raise refusals.already_so(f"scrub of volume {volume.name} is already {request.scrub}d")
     return change_volume(view, volume, options={**volume.options, **wanted})
@@ -59,14 +59,18 @@ def options_of(request: BitrotEdit) -> dict[str, str]:
 
 def number(name: str, value: int | None, most: int) -> str:
     if value is not None and not 1 <= value <= most:
-        raise Refused(f"{name} {value} is out of range", hint=f"1 to {most}", code="bad-option")
+        raise Refused(
+            f"{name} {value} is out of range",
+            hint=f"use a value from 1 to {most}",
+            code="bad-option",
+        )
     return str(value or "")
 
 
 def word(name: str, value: str, known: Collection[str]) -> str:
     if value and value not in known:
         raise Refused(
-            f"{name} {value[:60]!r} is not known", hint=", ".join(known), code="bad-option"
+            f"{name} {value[:60]!r} is not a valid value", hint=", ".join(known), code="bad-option"
         )
     return value
 

@@ -18,7 +18,7 @@ class BitrotEnable(Request, frozen=True, kw_only=True):
 def plan_enable(view: View, request: BitrotEnable, ids: Ids) -> Plan:
     volume = lookup.started_volume(view, request.volume)
     if bitrot.is_on(volume):
-        raise refusals.already_so(f"bitrot of volume {volume.name} is already enabled")
+        raise refusals.already_so(f"bitrot detection is already enabled on volume {volume.name}")
     return change_volume(
         view,
         volume,
@@ -33,5 +33,6 @@ COMMAND = Command(
     role="operator",
     plan=plan_enable,
     route=Route("POST", "/v1/volumes/{volume}/bitrot/enable", 200, "volume"),
-    summary="Sign the files of a volume, and compare them with their signatures from time to time.",
+    summary="Enable bitrot detection, which signs files and periodically verifies their "
+    "signatures.",
 )

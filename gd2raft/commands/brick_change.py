@@ -54,7 +54,7 @@ def find(view: model.View, volume: model.Volume, peer_text: str, path: str) -> P
             return position
     raise Refused(
         f"brick {peer_text}:{path} is not a brick of volume {volume.name}",
-        hint=f"gd2 volume info {volume.name}",
+        hint=f"list the volume's bricks with `gd2 volume info {volume.name}`",
         code="no-such-brick",
     )
 
@@ -62,9 +62,11 @@ def find(view: model.View, volume: model.Volume, peer_text: str, path: str) -> P
 def check_redundant(volume: model.Volume, what: str) -> None:
     if volume.kind == "distribute":
         raise Refused(
-            f"{what} is not possible on a distribute volume: no other brick has its files",
-            hint=f"add-brick, then remove-brick start and commit: gd2 volume add-brick {volume.name} ...; "
-            "if its disk is lost, remove-brick with force",
+            f"{what} is not possible on a distribute volume, because no other brick has a copy of "
+            "the files",
+            hint=f"add a new brick with `gd2 volume add-brick {volume.name} ...`, then run "
+            "remove-brick start and commit for the old one; if the old disk is lost, run "
+            "remove-brick with force",
             code="not-redundant",
         )
 
@@ -79,8 +81,9 @@ def check_sources(view: View, volume: model.Volume, position: Position) -> None:
     online = [b for b in sources(position) if b.peer_id in view.online]
     if len(online) < position.subvol.data_count:
         raise Refused(
-            f"brick {position.brick.path} of volume {volume.name} can't be filled: online are {counted(len(online), 'peer')} with other bricks of its set, "
-            f"it takes {position.subvol.data_count}",
+            f"brick {position.brick.path} of volume {volume.name} cannot be healed: the other "
+            f"bricks of its set are available on {counted(len(online), 'peer')}, and healing "
+            f"requires {position.subvol.data_count}",
             hint=regain_sources(view, volume, position),
             code="peer-offline",
         )
@@ -89,8 +92,14 @@ def check_sources(view: View, volume: model.Volume, position: Position) -> None:
 def regain_sources(view: View, volume: model.Volume, position: Position) -> str:
     """Return the hint to show when too few other bricks of the set are available."""
     if away := [b for b in position.others if b.reset and b.peer_id in view.online]:
-        return f"one of them is reset: {reset_commit(view, volume, away[0])}"
-    return "start their daemons first; `gd2 peer status` shows who is online"
+        return (
+            "another brick of the set is being reset; finish that first: "
+            f"{reset_commit(view, volume, away[0])}"
+        )
+    return (
+        "start the daemons on the offline peers first; `gd2 peer status` shows which peers are "
+        "online"
+    )
 
 
 def reset_commit(view: model.View, volume: model.Volume, brick: model.Brick) -> str:

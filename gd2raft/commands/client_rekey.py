@@ -32,8 +32,8 @@ def plan_rekey(view: View, request: ClientRekey, ids: Ids) -> Plan:
     check_all_follow(view)
     if (authority := volume_authority.find(view)) is None:
         raise Refused(
-            "the pool has made no certificates for volumes",
-            hint="gd2 client certificate NAME makes the first one",
+            "the pool has not issued any certificates for volumes",
+            hint="create the first one with `gd2 client certificate NAME`",
             code="not-possible",
         )
     secret = (ids.uuid() + ids.uuid()).replace("-", "")
@@ -50,11 +50,14 @@ def plan_rekey(view: View, request: ClientRekey, ids: Ids) -> Plan:
 def check_commit(view: View, authority: Authority, *, force: bool) -> None:
     """Raise Refused unless a rekey is started and, without force, every client is renewed."""
     if not authority.renewing:
-        raise Refused("it is not started", hint="gd2 client rekey start", code="not-started")
+        raise Refused(
+            "no client rekey has been started", hint="gd2 client rekey start", code="not-started"
+        )
     if not force and (waiting := volume_authority.not_renewed(view.glance, authority)):
         raise Refused(
-            f"these machines have no new files yet: {some(waiting)}",
-            hint="for each: gd2 client certificate NAME folder NEW; or force, which shuts them out",
+            f"these machines do not have a new certificate yet: {some(waiting)}",
+            hint="run `gd2 client certificate NAME folder NEW` for each machine, or commit with "
+            "force to lock them out",
             code="not-renewed",
         )
 
@@ -65,5 +68,5 @@ COMMAND = Command(
     role="admin",
     plan=plan_rekey,
     route=Route("POST", "/v1/clients/rekey", 204, "none"),
-    summary="Start or commit the replacement of all certificates of client machines.",
+    summary="Start or commit the replacement of all client certificates.",
 )

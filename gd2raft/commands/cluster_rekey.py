@@ -15,7 +15,8 @@ def plan_rekey(view: View, request: ClusterRekey, ids: Ids) -> Plan:
     feature_levels.require(
         view,
         "secret-changes",
-        "the secret can't change yet: not all peers have a daemon that would follow",
+        "cannot rotate the secret yet, because some peers run a daemon that does not support "
+        "rotation",
     )
     return Plan(changes=secret_rotation.due(view, ""))
 
@@ -26,5 +27,5 @@ COMMAND = Command(
     role="admin",
     plan=plan_rekey,
     route=Route("POST", "/v1/cluster/rekey", 204, "none"),
-    summary="Change the pool's secret within seconds, as a detach does.",
+    summary="Rotate the pool's secret within seconds, as a detach does.",
 )

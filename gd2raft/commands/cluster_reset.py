@@ -38,7 +38,7 @@ def named(view: View, stored: dict[str, str], name: str, if_set: bool) -> str:
     if found.scope != "pool":
         raise Refused(
             f"option {found.name} is not valid for all volumes",
-            hint="gd2 volume reset VOLUME OPTION",
+            hint="reset it on one volume with `gd2 volume reset VOLUME OPTION`",
             code="bad-option",
         )
     if found.name not in stored and not if_set:
@@ -56,5 +56,5 @@ COMMAND = Command(
     role="admin",
     plan=plan_reset,
     route=Route("DELETE", "/v1/cluster/options", 200, "options"),
-    summary="Reset options of the whole pool.",
+    summary="Reset pool-wide options to their defaults.",
 )

@@ -19,7 +19,7 @@ class ClusterSet(Request, frozen=True, kw_only=True):
 
 def plan_set(view: View, request: ClusterSet, ids: Ids) -> Plan:
     if not request.options:
-        raise Refused("no options are given", code="bad-option")
+        raise Refused("no options were specified", code="bad-option")
     stored = dict(view.global_options())
     names: list[str] = []
     with refusals.of_options(refusals.OPTIONS_HELP):
@@ -46,11 +46,12 @@ def plan_set(view: View, request: ClusterSet, ids: Ids) -> Plan:
 def raise_op_version(view: View, value: str) -> plan.Change:
     """Return the change that raises the op-version, which every peer must support."""
     cluster = view.cluster()
-    assert cluster is not None, "a pool without a cluster record"
+    assert cluster is not None, "the pool has no cluster record"
     wanted = int(value, 0)
     if wanted <= cluster.op_version:
         raise Refused(
-            f"op-version {wanted} is not higher than the pool's, {cluster.op_version}: it can't be lowered",
+            f"op-version {wanted} is not higher than the pool's current op-version "
+            f"{cluster.op_version}; the op-version can only be raised",
             code="bad-option",
         )
     op_versions.check_peers_follow(view.peers(), wanted)
@@ -63,5 +64,5 @@ COMMAND = Command(
     role="admin",
     plan=plan_set,
     route=Route("POST", "/v1/cluster/options", 200, "options"),
-    summary="Set options of the whole pool.",
+    summary="Set pool-wide options.",
 )

@@ -24,10 +24,12 @@ class ClusterVoters(Request, frozen=True, kw_only=True):
 
 def plan_voters(view: View, request: ClusterVoters, ids: Ids) -> Plan:
     cluster = view.cluster()
-    assert cluster is not None, "a pool without a cluster record"
+    assert cluster is not None, "the pool has no cluster record"
     if request.voters is None and request.replace_after_s is None:
         raise Refused(
-            "nothing to set is given", hint="voters, replace-after-s or both", code="bad-voters"
+            "no setting was specified",
+            hint="specify voters, replace-after-s or both",
+            code="bad-voters",
         )
     if request.voters is not None:
         check_voters(request.voters)
@@ -35,8 +37,9 @@ def plan_voters(view: View, request: ClusterVoters, ids: Ids) -> Plan:
     if request.replace_after_s is not None:
         if not REPLACE_AFTER_S_MIN <= request.replace_after_s <= REPLACE_AFTER_S_MAX:
             raise Refused(
-                f"a lost voter can't be replaced after {request.replace_after_s} s",
-                hint=f"{REPLACE_AFTER_S_MIN} to {REPLACE_AFTER_S_MAX} s are possible",
+                f"a delay of {request.replace_after_s} s before replacing a lost voter is out of "
+                "range",
+                hint=f"use {REPLACE_AFTER_S_MIN} to {REPLACE_AFTER_S_MAX} seconds",
                 code="bad-voters",
             )
         cluster = msgspec.structs.replace(cluster, replace_after_s=request.replace_after_s)
@@ -47,13 +50,13 @@ def check_voters(voters: int) -> None:
     if voters == 0 or (0 < voters <= VOTERS_MAX and voters % 2):
         return
     why = (
-        "an even number survives no more losses than one less"
+        "an even number tolerates no more failures than the odd number below it"
         if 0 < voters <= VOTERS_MAX
-        else "more than 7 only make commits slower"
+        else "more than 7 voters only make commits slower"
     )
     raise Refused(
-        f"{voters} voters are not possible" + (f": {why}" if voters > 0 else ""),
-        hint="1, 3, 5 or 7; auto (over REST: 0) goes by the size of the pool",
+        f"the pool cannot have {voters} voters" + (f": {why}" if voters > 0 else ""),
+        hint="use 1, 3, 5 or 7, or auto (0 in the REST API) to choose by pool size",
         code="bad-voters",
     )
 
@@ -64,5 +67,5 @@ COMMAND = Command(
     role="admin",
     plan=plan_voters,
     route=Route("POST", "/v1/cluster/voters", 200, "voters"),
-    summary="Set how many peers shall vote, and after how long a lost voter is replaced.",
+    summary="Set the number of voters and the delay before a lost voter is replaced.",
 )

@@ -15,7 +15,10 @@ from gd2raft.core.storage import devices
 from gd2raft.core.storage.devices import Device, Provisioner
 
 PATH_BYTES_MAX = 1024
-PATH_HINT = f"an absolute path of at most {PATH_BYTES_MAX} letters, digits and '_', '.', ':', '-', without '.' and '..', such as /dev/sdb"
+PATH_HINT = (
+    f"use an absolute path such as /dev/sdb, with at most {PATH_BYTES_MAX} letters, digits, '_', "
+    "'.', ':' and '-', and without '.' or '..' components"
+)
 DEVICES_MAX = 256
 """Maximum number of devices per peer."""
 
@@ -40,21 +43,21 @@ def plan_add(view: View, request: DeviceAdd, ids: Ids) -> Plan:
     check_tags(request.tags)
     if request.size < 0 or (request.size and request.provisioner == "lvm"):
         raise Refused(
-            "a disk has the size that it has",
-            hint="leave the size out; for a folder say provisioner loop",
+            "the size must be positive and can only be set for a directory, not for a disk",
+            hint="omit the size for a disk; for a directory, specify provisioner loop",
             code="bad-size",
         )
     mine = devices.of_peer(view, peer.id)
     if any(device.path == path for device in mine):
         raise Conflict(
-            f"peer {peer.hostname} has device {path} already",
+            f"peer {peer.hostname} already has device {path}",
             hint="gd2 device list shows the devices",
             code="device-exists",
         )
     check_apart(view, peer, path, mine)
     if len(mine) >= DEVICES_MAX:
         raise Refused(
-            f"peer {peer.hostname} has {len(mine)} devices, at most {DEVICES_MAX} are possible",
+            f"peer {peer.hostname} already has {len(mine)} devices, and the limit is {DEVICES_MAX}",
             code="too-many",
         )
     refusals.check_online(view, peer.id, f"peer {peer.hostname} ({peer.id})")
@@ -85,15 +88,17 @@ def check_apart(view: View, peer: model.Peer, path: str, mine: list[Device]) -> 
     for device in mine:
         if overlap(device.path, path):
             raise Refused(
-                f"{path} is in device {device.path} of peer {peer.hostname}, or contains it: its space would be counted twice",
-                hint="use a folder outside of it, on another disk",
+                f"{path} is inside or contains device {device.path} of peer {peer.hostname}, so "
+                "its space would be counted twice",
+                hint="use a directory outside that device, on another disk",
                 code="device-in-use",
             )
     for brick, held in view.brick_claims(peer.id).items():
         if overlap(brick, path):
             raise Refused(
-                f"{path} is in brick {shown(brick)} of volume {held.volume} on peer {peer.hostname}, or contains it",
-                hint="use a folder outside of it",
+                f"{path} is inside or contains brick {shown(brick)} of volume {held.volume} on "
+                f"peer {peer.hostname}",
+                hint="use a directory outside that brick",
                 code="brick-in-use",
             )
 
@@ -112,8 +117,8 @@ def clean_path(text: str) -> str:
         or len(text.encode()) > PATH_BYTES_MAX
     ):
         raise Refused(
-            f"{shown(text)!r} is not a device",
-            hint="the root of all is no device: name a disk, or a folder"
+            f"{shown(text)!r} is not a valid device path",
+            hint="the root directory cannot be a device; specify a disk or another directory"
             if not parts and text.startswith("/")
             else PATH_HINT,
             code="bad-device",
@@ -127,5 +132,5 @@ COMMAND = Command(
     role="admin",
     plan=plan_add,
     route=Route("POST", "/v1/devices/{peer}", 201, "device"),
-    summary="Add a disk or a folder of a peer, from which bricks are made for volumes by size.",
+    summary="Add a disk or directory of a peer as storage for volumes that are created by size.",
 )

@@ -41,5 +41,6 @@ COMMAND = Command(
     role="operator",
     plan=plan_edit,
     route=Route("POST", "/v1/devices/{peer}/{device}", 200, "device"),
-    summary="Set the state of a device: online, offline (no new bricks), failed (its bricks are moved away).",
+    summary="Set a device to online, offline (no new bricks) or failed (its bricks are moved to "
+    "other devices).",
 )

@@ -27,7 +27,7 @@ def plan_remove(view: View, request: DeviceRemove, ids: Ids) -> Plan:
     check_empty(device, held, request.force)
     if not request.force:
         who = f"peer {view.host(device.peer_id)} of device {device.path}"
-        hint = "start its daemon, or force: what is on the disk stays"
+        hint = "start its daemon, or use force to remove the device without cleaning up the disk"
         refusals.check_online(view, device.peer_id, who, hint)
     drop = DropDevice(provisioner=device.provisioner, device=device.id, path=device.path)
     return Plan(
@@ -45,15 +45,19 @@ def check_empty(device: devices.Device, held: list[devices.Space], force: bool) 
     if bricks := [space for space in held if not space.leaving]:
         volumes = sorted({space.volume for space in bricks})
         raise Refused(
-            f"device {device.path} has {counted(len(bricks), 'brick')}, of {some(volumes, 5)}",
-            hint="delete these volumes, or move the bricks away: gd2 device set DEVICE failed; a distribute volume needs add-brick and remove-brick instead",
+            f"device {device.path} still has {counted(len(bricks), 'brick')}, used by "
+            f"{some(volumes, 5)}",
+            hint="delete these volumes, or move the bricks with `gd2 device set DEVICE failed`; "
+            "for a distribute volume, use add-brick and remove-brick instead",
             code="has-bricks",
             http=403,
         )
     if held and not force:
         raise Refused(
-            f"{counted(len(held), 'brick')} of deleted volumes {'is' if len(held) == 1 else 'are'} still being taken off device {device.path}",
-            hint="wait for that (gd2 device info), or force: then they stay on the disk",
+            f"{counted(len(held), 'brick')} of deleted volumes "
+            f"{'is' if len(held) == 1 else 'are'} still being removed from device {device.path}",
+            hint="wait for the cleanup to finish (see `gd2 device info`), or use force to leave "
+            "them on the disk",
             code="has-bricks",
             http=403,
         )

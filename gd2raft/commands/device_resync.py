@@ -52,5 +52,5 @@ COMMAND = Command(
     role="operator",
     plan=plan_resync,
     route=Route("POST", "/v1/devices/{peer}/{device}/resync", 200, "device"),
-    summary="Look again how large a device is.",
+    summary="Measure the size of a device again.",
 )

@@ -46,18 +46,18 @@ def tags_after(before: dict[str, str], change_type: str, tags: dict[str, str]) -
 
 def check_tags(tags: dict[str, str]) -> None:
     if len(tags) > TAGS_MAX:
-        raise Refused(f"{len(tags)} tags, at most {TAGS_MAX} are possible", code="bad-tag")
+        raise Refused(f"too many tags: {len(tags)}, and the limit is {TAGS_MAX}", code="bad-tag")
     for name, value in tags.items():
         if not re.fullmatch(rf"[a-zA-Z0-9_.-]{{1,{NAME_MAX}}}", name):
             raise Refused(
-                f"tag {shown(name)!r} is not possible",
-                hint=f"1 to {NAME_MAX} letters, digits and '_', '.', '-'",
+                f"invalid tag name {shown(name)!r}",
+                hint=f"use 1 to {NAME_MAX} letters, digits, '_', '.' and '-'",
                 code="bad-tag",
             )
         if len(value) > VALUE_MAX or not value.isprintable():
             raise Refused(
-                f"the value of tag {name} is not possible",
-                hint=f"at most {VALUE_MAX} printable characters",
+                f"invalid value for tag {name}",
+                hint=f"use at most {VALUE_MAX} printable characters",
                 code="bad-tag",
             )
 

@@ -24,8 +24,8 @@ TIMEOUT_S_MAX = 3600.0
 
 
 def check_command(command: Command[Any]) -> None:
-    """Raises BadExtension."""
-    what, route = f"command {command.name!r:.200} (of {module_of(command.plan)})", command.route
+    """Raise BadExtension if the command's name, request type, plan or route is invalid."""
+    what, route = f"command {command.name!r:.200} (from {module_of(command.plan)})", command.route
     _check_name(what, command.name)
     _check_type(what, "request", command.request, Request)
     if not callable(command.plan) or inspect.iscoroutinefunction(command.plan):
@@ -38,13 +38,13 @@ def check_command(command: Command[Any]) -> None:
         raise BadExtension(f"{what}: its route {route.path!r} is not of the form /v1/WORD/...")
     if not isinstance(route.status, int) or not 200 <= route.status < 300:
         raise BadExtension(
-            f"{what}: its route's status {route.status!r} is not one of success, 200 to 299"
+            f"{what}: its route's status {route.status!r} is not a success status (200 to 299)"
         )
 
 
 def check_step(kind: StepKind[Any], do: Any, undo: Any) -> None:
-    """Raises BadExtension."""
-    what = f"step {kind.name!r:.200} (of {module_of(do)})"
+    """Raise BadExtension if the step's name, arguments, code, timeout or messages are invalid."""
+    what = f"step {kind.name!r:.200} (from {module_of(do)})"
     _check_name(what, kind.name)
     _check_type(what, "arguments", kind.arguments, Arguments)
     for name, code in (("do", do), ("undo", undo)):
@@ -52,7 +52,8 @@ def check_step(kind: StepKind[Any], do: Any, undo: Any) -> None:
             raise BadExtension(f"{what}: its {name} is not an async function")
     if not 0 < kind.timeout_s <= TIMEOUT_S_MAX:
         raise BadExtension(
-            f"{what}: its timeout_s {kind.timeout_s!r} is not above 0 and at most {TIMEOUT_S_MAX:.0f}"
+            f"{what}: its timeout_s {kind.timeout_s!r} must be greater than 0 and at most "
+            f"{TIMEOUT_S_MAX:.0f}"
         )
     fields = {field.name for field in msgspec.structs.fields(kind.arguments)}
     for name, text in (("missed", kind.missed), ("left", kind.left)):
@@ -61,10 +62,13 @@ def check_step(kind: StepKind[Any], do: Any, undo: Any) -> None:
                 field for _, field, _, _ in Formatter().parse(text) if field is not None
             } - fields
         except ValueError as error:
-            raise BadExtension(f"{what}: its {name!r} can't be filled in: {error}") from error
+            raise BadExtension(
+                f"{what}: its {name!r} is not a valid format string: {error}"
+            ) from error
         if strange:
             raise BadExtension(
-                f"{what}: its {name!r} wants {{{min(strange)}}}, which is not one of its arguments"
+                f"{what}: its {name!r} refers to {{{min(strange)}}}, which is not one of its "
+                "arguments"
             )
 
 
@@ -75,19 +79,20 @@ def module_of(function: Callable[..., Any] | None) -> str:
 def _check_name(what: str, name: str) -> None:
     if not isinstance(name, str) or len(name) > NAME_CHARS_MAX or not NAME.fullmatch(name):
         raise BadExtension(
-            f"{what}: a name has small letters, digits, and single - _ or . between them, at most {NAME_CHARS_MAX}"
+            f"{what}: a name must have at most {NAME_CHARS_MAX} characters and consist of "
+            "lowercase letters and digits, separated by single '-', '_' or '.'"
         )
 
 
 def _check_type(what: str, which: str, type_: Any, base: type) -> None:
     if not isinstance(type_, type) or not issubclass(type_, base):
         raise BadExtension(
-            f"{what}: its {which} are of no class that is derived from gd2raft.core.plan.{base.__name__}"
+            f"{what}: its {which} must be a subclass of gd2raft.core.plan.{base.__name__}"
         )
     try:
         msgspec.json.schema(type_)
     except (TypeError, ValueError) as error:
-        raise BadExtension(f"{what}: its {which} can't be read from JSON: {error}") from error
+        raise BadExtension(f"{what}: its {which} cannot be decoded from JSON: {error}") from error
 
 
 def _is_async(code: Any) -> bool:

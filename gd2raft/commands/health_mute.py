@@ -24,8 +24,8 @@ class HealthMute(Request, frozen=True, kw_only=True):
 def plan_mute(view: View, request: HealthMute, ids: Ids) -> Plan:
     if request.code not in BY_NAME:
         raise NotFound(
-            f"there is no code {request.code[:80]}",
-            hint="possible: " + ", ".join(BY_NAME),
+            f"there is no health code {request.code[:80]}",
+            hint="use one of these codes: " + ", ".join(BY_NAME),
             code="no-such-code",
         )
     until = ids.now + request.seconds if request.seconds else 0.0
@@ -39,5 +39,6 @@ COMMAND = Command(
     role="operator",
     plan=plan_mute,
     route=Route("POST", "/v1/health/mutes/{code}", 204, "none"),
-    summary="Don't count a code of health for a while. A volume that clients can't use always counts.",
+    summary="Exclude a health code from the health status for a while. A volume that clients "
+    "cannot use is never excluded.",
 )

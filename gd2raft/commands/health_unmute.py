@@ -18,7 +18,9 @@ def plan_unmute(view: View, request: HealthUnmute, ids: Ids) -> Plan:
         muted = ", ".join(mute.code for mute in mutes.holding(view.glance, ids.now))
         raise NotFound(
             f"{request.code[:80]} is not muted",
-            hint=f"muted: {muted}" if muted else "nothing is",
+            hint=f"these codes are muted: {muted}"
+            if muted
+            else "no codes are muted, so there is nothing to do",
             code="not-muted",
         )
     return Plan(changes=(plan.delete(key),))
@@ -30,5 +32,5 @@ COMMAND = Command(
     role="operator",
     plan=plan_unmute,
     route=Route("DELETE", "/v1/health/mutes/{code}", 204, "none"),
-    summary="Count a code of health again.",
+    summary="Include a muted health code in the health status again.",
 )

@@ -46,16 +46,20 @@ def of_request(request: VolumeCreate) -> Layout:
     """Return the layout that a create request describes, or refuse it as glusterd would."""
     if request.subvols and request.bricks:
         raise Refused(
-            "both subvols and bricks are given", hint="give one of them", code="bad-layout"
+            "both subvols and bricks were specified",
+            hint="specify only one of them",
+            code="bad-layout",
         )
     if not request.subvols and not request.bricks:
         raise Refused(
-            "no bricks are given", hint="name at least one brick, PEER:/path", code="no-bricks"
+            "no bricks were specified",
+            hint="specify at least one brick as PEER:/path",
+            code="no-bricks",
         )
     layout = of_subvols(request.subvols) if request.subvols else of_words(request)
     if len(layout.bricks) > BRICKS_MAX:
         raise Refused(
-            f"{len(layout.bricks)} bricks, at most {BRICKS_MAX} are possible in one volume",
+            f"too many bricks: {len(layout.bricks)}, and the limit is {BRICKS_MAX} per volume",
             code="bad-layout",
         )
     return layout
@@ -70,8 +74,8 @@ def parse_brick(text: str) -> BrickPlace:
     peer, colon, path = text.partition(":/")
     if not colon or not peer:
         raise Refused(
-            f"brick {shown(text)!r} is not PEER:/path",
-            hint="for example node1:/bricks/b1",
+            f"brick {shown(text)!r} is not of the form PEER:/path",
+            hint="write it like node1:/bricks/b1",
             code="bad-brick",
         )
     return BrickPlace(peer.strip("[]"), "/" + path)
@@ -87,7 +91,7 @@ def check_host(host: str) -> None:
     if not re.fullmatch(r"[A-Za-z0-9_]([A-Za-z0-9_.:-]{0,253}[A-Za-z0-9_])?|[A-Fa-f0-9:]+", host):
         raise Refused(
             f"{shown(host)!r} is not a host name or address",
-            hint="for example node1, or 10.0.0.1",
+            hint="use a name such as node1 or an address such as 10.0.0.1",
             code="bad-host",
         )
 
@@ -98,7 +102,7 @@ def of_words(request: VolumeCreate) -> Layout:
     disperse_words = request.disperse or request.disperse_data or request.disperse_redundancy
     if disperse_words and (request.replica or request.arbiter or request.thin_arbiter):
         raise Refused(
-            "replica and disperse can't be combined", hint="choose one of them", code="bad-layout"
+            "replica and disperse cannot be combined", hint="choose one of them", code="bad-layout"
         )
     if disperse_words:
         return _disperse(
@@ -113,19 +117,20 @@ def _replicate(bricks: tuple[BrickPlace, ...], request: VolumeCreate) -> Layout:
     replica, arbiter, thin = request.replica, request.arbiter, request.thin_arbiter
     if replica == 0:
         raise Refused(
-            "arbiter needs a replica count", hint="replica 2 arbiter 1", code="bad-layout"
+            "arbiter requires a replica count", hint="use replica 2 arbiter 1", code="bad-layout"
         )
     if replica < 2:
         raise Refused(f"replica count must be greater than 1, not {replica}", code="bad-layout")
     if arbiter and thin:
-        raise Refused("arbiter and thin-arbiter can't be combined", code="bad-layout")
+        raise Refused("arbiter and thin-arbiter cannot be combined", code="bad-layout")
     if thin:
         return _thin_arbiter(bricks, replica, thin)
     if arbiter:
         if arbiter != 1 or replica not in (2, 3):
             raise Refused(
-                "for arbiter configuration, replica count must be 2 (or 3, counting the arbiter) and arbiter count 1",
-                hint="replica 2 arbiter 1",
+                "for arbiter configuration, replica count must be 2 (or 3, counting the arbiter) "
+                "and arbiter count 1",
+                hint="use replica 2 arbiter 1",
                 code="bad-layout",
             )
         replica = 3
@@ -139,7 +144,7 @@ def _thin_arbiter(bricks: tuple[BrickPlace, ...], replica: int, thin: int) -> La
     if replica != 2 or thin != 1:
         raise Refused(
             "for thin-arbiter configuration, replica count must be 2 and thin-arbiter count 1",
-            hint="replica 2 thin-arbiter 1",
+            hint="use replica 2 thin-arbiter 1",
             code="bad-layout",
         )
     if len(bricks) == 3:
@@ -148,12 +153,14 @@ def _thin_arbiter(bricks: tuple[BrickPlace, ...], replica: int, thin: int) -> La
         )
     if len(bricks) > 3 and len(bricks) % 2 == 1:
         raise Refused(
-            "a distributed volume can't have a thin arbiter",
-            hint="GlusterFS 10 fails there too: use 2 bricks and the thin arbiter, or replica 2 arbiter 1",
+            "a distributed volume cannot have a thin arbiter",
+            hint="use 2 bricks and the thin arbiter, or replica 2 arbiter 1; GlusterFS 10 also "
+            "fails with this layout",
             code="bad-layout",
         )
     raise Refused(
-        f"{counted(len(bricks), 'brick')}: a thin-arbiter volume has 2 bricks and the thin arbiter, 3 in all",
+        "a thin-arbiter volume requires 2 bricks and the thin arbiter, 3 in all, but the request "
+        f"has {counted(len(bricks), 'brick')}",
         code="bad-layout",
     )
 
@@ -161,8 +168,9 @@ def _thin_arbiter(bricks: tuple[BrickPlace, ...], replica: int, thin: int) -> La
 def check_multiple(bricks: int, size: int, word: str) -> None:
     if bricks % size:
         raise Refused(
-            f"number of bricks is not a multiple of {word} count ({counted(bricks, 'brick')}, {word} {size})",
-            hint=f"give {size} bricks for each set",
+            f"number of bricks is not a multiple of {word} count ({counted(bricks, 'brick')}, "
+            f"{word} {size})",
+            hint=f"specify {size} bricks for each set",
             code="bad-layout",
         )
 
@@ -190,19 +198,20 @@ def default_redundancy(disperse: int) -> int:
 
 def _disperse(bricks: tuple[BrickPlace, ...], count: int, data: int, redundancy: int) -> Layout:
     if min(count, data, redundancy) < 0:
-        raise Refused("disperse counts can't be negative", code="bad-layout")
+        raise Refused("disperse counts cannot be negative", code="bad-layout")
     count, data, redundancy = _disperse_counts(len(bricks), count, data, redundancy)
     if count < 3:
         raise Refused(f"disperse count must be at least 3, not {count}", code="bad-layout")
     if redundancy < 1 or 2 * redundancy >= count:
         raise Refused(
             f"redundancy {redundancy} is not possible with disperse {count}",
-            hint=f"it can be {'1' if count < 5 else f'1 to {(count - 1) // 2}'}; data = disperse - redundancy",
+            hint=f"redundancy can be {'1' if count < 5 else f'1 to {(count - 1) // 2}'}; the "
+            "remaining bricks of each set hold data",
             code="bad-layout",
         )
     if data > DISPERSE_DATA_MAX:
         raise Refused(
-            f"disperse-data {data}, at most {DISPERSE_DATA_MAX} are possible", code="bad-layout"
+            f"disperse-data {data} exceeds the limit of {DISPERSE_DATA_MAX}", code="bad-layout"
         )
     check_multiple(len(bricks), count, "disperse")
     return Layout(type=SubvolumeType.DISPERSE, set_size=count, bricks=bricks, redundancy=redundancy)
@@ -215,7 +224,7 @@ def _disperse_counts(bricks: int, count: int, data: int, redundancy: int) -> tup
     """
     if data and redundancy and count and count != data + redundancy:
         raise Refused(
-            f"disperse {count} is not disperse-data {data} + redundancy {redundancy}",
+            f"disperse {count} does not equal disperse-data {data} + redundancy {redundancy}",
             code="bad-layout",
         )
     if data and redundancy:
@@ -227,7 +236,8 @@ def _disperse_counts(bricks: int, count: int, data: int, redundancy: int) -> tup
         if data >= count or count - data >= data:
             raise Refused(
                 f"disperse-data {data} is not possible with disperse {count}",
-                hint="data must be more than half of it, and less than it",
+                hint="disperse-data must be more than half of the disperse count and less than "
+                "the disperse count",
                 code="bad-layout",
             )
         redundancy = count - data
@@ -243,8 +253,8 @@ def of_subvols(subvols: list[SubvolRequest]) -> Layout:
     for number, layout in enumerate(layouts, 1):
         if msgspec.structs.replace(layout, bricks=first.bricks) != first:
             raise Refused(
-                f"subvolume {number} has another shape than the first",
-                hint="all subvolumes of a volume are alike",
+                f"subvolume {number} has a different shape from the first subvolume",
+                hint="use the same type and counts for all subvolumes of a volume",
                 code="bad-layout",
             )
     bricks = tuple(b for layout in layouts for b in layout.bricks)
@@ -256,8 +266,9 @@ def _of_subvol(subvol: SubvolRequest) -> Layout:
     for brick in subvol.bricks:
         if brick.type.lower() not in ("", "brick", "arbiter"):
             raise Refused(
-                f"brick type {shown(brick.type)!r} of {shown(brick.peerid)}:{shown(brick.path)} is not known",
-                hint="brick or arbiter",
+                f"unknown brick type {shown(brick.type)!r} for "
+                f"{shown(brick.peerid)}:{shown(brick.path)}",
+                hint="use brick or arbiter",
                 code="bad-layout",
             )
     bricks = tuple(BrickPlace(b.peerid, b.path, b.type.lower() == "arbiter") for b in subvol.bricks)
@@ -268,26 +279,27 @@ def _of_subvol(subvol: SubvolRequest) -> Layout:
     if kind in ("", "distribute"):
         if arbiters or subvol.replica or subvol.arbiter:
             raise Refused(
-                "a distribute subvolume has no replicas and no arbiter", code="bad-layout"
+                "a distribute subvolume cannot have replicas or an arbiter", code="bad-layout"
             )
         return Layout(type=SubvolumeType.DISTRIBUTE, set_size=1, bricks=bricks)
     if kind == "replicate":
         return _subvol_replicate(subvol, bricks, arbiters)
     if kind in ("disperse", "erasure"):
         if arbiters:
-            raise Refused("a disperse subvolume has no arbiter", code="bad-layout")
+            raise Refused("a disperse subvolume cannot have an arbiter", code="bad-layout")
         layout = _disperse(
             bricks, subvol.disperse_count, subvol.disperse_data, subvol.disperse_redundancy
         )
         if layout.set_size != len(bricks):
             raise Refused(
-                f"a disperse subvolume of {counted(len(bricks), 'brick')}, wanted {layout.set_size}",
+                f"a disperse subvolume has {counted(len(bricks), 'brick')}, but its counts "
+                f"require {layout.set_size}",
                 code="bad-layout",
             )
         return layout
     raise Refused(
-        f"subvolume type {shown(subvol.type)!r} is not known",
-        hint="distribute, replicate or disperse",
+        f"unknown subvolume type {shown(subvol.type)!r}",
+        hint="use distribute, replicate or disperse",
         code="bad-layout",
     )
 
@@ -297,10 +309,10 @@ def check_counts(subvol: SubvolRequest, kind: str) -> None:
     disperse = subvol.disperse_count or subvol.disperse_data or subvol.disperse_redundancy
     if disperse and kind in ("", "distribute", "replicate"):
         raise Refused(
-            f"a {kind or 'distribute'} subvolume has no disperse counts", code="bad-layout"
+            f"a {kind or 'distribute'} subvolume cannot have disperse counts", code="bad-layout"
         )
     if (subvol.replica or subvol.arbiter) and kind in ("disperse", "erasure"):
-        raise Refused("a disperse subvolume has no replicas and no arbiter", code="bad-layout")
+        raise Refused("a disperse subvolume cannot have replicas or an arbiter", code="bad-layout")
 
 
 def _subvol_replicate(
@@ -309,12 +321,14 @@ def _subvol_replicate(
     if subvol.arbiter or arbiters:
         if subvol.arbiter != 1 or subvol.replica not in (2, 3) or len(arbiters) != 1:
             raise Refused(
-                "an arbiter subvolume has replica 2, arbiter 1 and exactly one brick of type arbiter",
+                "an arbiter subvolume requires replica 2, arbiter 1 and exactly one brick of "
+                "type arbiter",
                 code="bad-layout",
             )
         if len(bricks) != 3:
             raise Refused(
-                f"number of bricks is not a multiple of replica count ({counted(len(bricks), 'brick')}, replica 2 arbiter 1 wants 3)",
+                "number of bricks is not a multiple of replica count "
+                f"({counted(len(bricks), 'brick')}, replica 2 arbiter 1 requires 3)",
                 code="bad-layout",
             )
         if arbiters[0] != 2:  # Clients expect the arbiter to be the last brick of its set.

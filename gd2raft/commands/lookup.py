@@ -105,8 +105,9 @@ def device(view: View, peer_text: str, text: str) -> devices.Device:
 
 def ambiguous(text: str, found: list[Peer]) -> Refused:
     return Refused(
-        f"{text[:300]} may mean {len(found)} peers: {', '.join(f'{p.name} ({p.id})' for p in found[:5])}",
-        hint="name it by its id, or by a name or address that only this machine has",
+        f"{text[:300]} matches {len(found)} peers: "
+        f"{', '.join(f'{p.name} ({p.id})' for p in found[:5])}",
+        hint="specify the peer by its id, or by a name or address that no other peer has",
         code="peer-ambiguous",
     )
 
@@ -118,7 +119,7 @@ def transaction(view: View, identity: str) -> Transaction:
         return model.load(key, item.value, Transaction)
     raise NotFound(
         f"there is no unfinished transaction {identity[:100]}",
-        hint="`gd2 transaction list` shows them",
+        hint="`gd2 transaction list` shows the unfinished transactions",
         code="transaction-not-found",
     )
 

@@ -54,7 +54,7 @@ def resolve(view: View, brick: layout.BrickPlace) -> Placed:
     if not found:
         raise NotFound(
             f"{where}: there is no peer {shown(brick.peer)!r} in the pool",
-            hint="`gd2 peer list` shows the peers; add one with `gd2 peer probe`",
+            hint="`gd2 peer list` shows the peers, and `gd2 peer probe` adds one",
             code="peer-not-found",
             http=400,
         )
@@ -98,8 +98,9 @@ def check_reachable(brick: layout.BrickPlace, found: Sequence[model.Peer]) -> No
     known = {canonical(name) for peer in found for name in hosts_of(peer)}
     if is_loopback(brick.peer) and canonical(model.host_of(brick.peer)) not in known:
         raise Refused(
-            f"brick {shown(brick.peer)}:{shown(brick.path)}: {shown(brick.peer)} is not an address that other peers can reach",
-            hint="name the peer by its own address"
+            f"brick {shown(brick.peer)}:{shown(brick.path)}: {shown(brick.peer)} is not an "
+            "address that other peers can reach",
+            hint="use the peer's own address"
             + "".join(f": {peer.hostname}:{shown(brick.path)}" for peer in found),
             code="bad-brick",
         )
@@ -113,19 +114,22 @@ def normalise(path: str) -> str:
     if not path.startswith("/"):
         raise Refused(
             f"brick path {shown(path)!r} is not absolute",
-            hint="bricks are PEER:/path",
+            hint="specify each brick as PEER:/path",
             code="bad-brick",
         )
     parts = [p for p in path.split("/") if p]
     if not parts:
         raise Refused(
-            "brick path / is not possible", hint="use a folder of its own", code="bad-brick"
+            "the root directory / cannot be a brick",
+            hint="use a dedicated directory",
+            code="bad-brick",
         )
     if any(p in (".", "..") for p in parts) or any(
         c.isspace() or not c.isprintable() or c in '`"\\' for c in path
     ):
         raise Refused(
-            f"brick path {path!r} contains '.', '..', white space, quotes, backticks, backslashes or control characters, which volfiles can't carry",
+            f"brick path {path!r} contains '.', '..', white space, quotes, backticks, backslashes "
+            "or control characters, which are not allowed in volfiles",
             code="bad-brick",
         )
     if any(len(p.encode()) > COMPONENT_MAX for p in parts):
@@ -136,7 +140,7 @@ def normalise(path: str) -> str:
     clean = "/" + "/".join(parts)
     if len(clean.encode()) > PATH_MAX:
         raise Refused(
-            f"brick path of {len(clean.encode())} bytes, at most {PATH_MAX} are possible",
+            f"brick path is too long: {len(clean.encode())} bytes, and the limit is {PATH_MAX}",
             code="bad-brick",
         )
     return clean
@@ -164,7 +168,8 @@ def check_bricks(view: View, volume: str, bricks: list[Placed]) -> None:
         name = f"{volume}.{brick.peer.hostname}.{brick.path[1:].replace('/', '-')}.vol"
         if len(name.encode()) > VOLFILE_NAME_MAX:
             raise Refused(
-                f"brick {where}: volume name, host and path are too long together ({len(name.encode())} bytes, {VOLFILE_NAME_MAX} fit)",
+                f"brick {where}: volume name, host and path are too long together "
+                f"({len(name.encode())} bytes, and the limit is {VOLFILE_NAME_MAX})",
                 code="bad-brick",
             )
         check_claims(view, brick)
@@ -173,7 +178,8 @@ def check_bricks(view: View, volume: str, bricks: list[Placed]) -> None:
             view,
             brick.peer.id,
             f"brick {where}: peer {brick.peer.hostname} ({brick.peer.id})",
-            "start its daemon, or choose another peer; `gd2 peer status` shows who is online",
+            "start its daemon, or choose another peer; `gd2 peer status` shows which peers are "
+            "online",
         )
     check_no_device(view, bricks)
 
@@ -190,8 +196,9 @@ def check_volfile_ids(volume: model.Volume | None, bricks: list[Placed]) -> None
         other = paths.setdefault((brick.peer.id, brick.path.replace("/", "-")), brick.path)
         if other != brick.path:
             raise Refused(
-                f"brick {brick.peer.hostname}:{shown(brick.path)} would get the volfile of {shown(other)}: GlusterFS doesn't tell / from - in a path",
-                hint="use another folder",
+                f"brick {brick.peer.hostname}:{shown(brick.path)} would get the volfile of "
+                f"{shown(other)}, because GlusterFS does not distinguish / from - in a brick path",
+                hint="use another directory",
                 code="bad-brick",
             )
 
@@ -201,13 +208,15 @@ def check_claims(view: View, brick: Placed) -> None:
     for path, held in view.bricks_near(brick.peer.id, brick.path):
         if path == brick.path:
             raise Refused(
-                f"brick {brick.peer.hostname}:{shown(brick.path)} is already used by volume {held.volume}",
-                hint="use another folder",
+                f"brick {brick.peer.hostname}:{shown(brick.path)} is already used by volume "
+                f"{held.volume}",
+                hint="use another directory",
                 code="brick-in-use",
             )
         raise Refused(
-            f"brick {brick.peer.hostname}:{shown(brick.path)} may be containing or be contained by an existing brick, {shown(path)} of volume {held.volume}",
-            hint="use a folder outside of it",
+            f"brick {brick.peer.hostname}:{shown(brick.path)} may be containing or be contained "
+            f"by an existing brick, {shown(path)} of volume {held.volume}",
+            hint="use a directory outside that brick",
             code="brick-in-use",
         )
 
@@ -224,8 +233,10 @@ def check_no_device(view: View, bricks: list[Placed]) -> None:
         for folder in folders.get(brick.peer.id, ()):
             if overlap(brick.path, folder):
                 raise Refused(
-                    f"brick {brick.peer.hostname}:{shown(brick.path)} may be containing or be contained by device {folder} of that peer",
-                    hint="use a folder outside of it, or let the brick be placed there: volume create NAME --size SIZE",
+                    f"brick {brick.peer.hostname}:{shown(brick.path)} is inside or contains "
+                    f"device {folder} of that peer",
+                    hint="use a directory outside that device, or have the brick placed on the "
+                    "device: gd2 volume create NAME --size SIZE",
                     code="device-in-use",
                 )
 
@@ -234,7 +245,8 @@ def check_within(bricks: list[Placed], brick: Placed) -> None:
     for other in bricks:
         if other.peer.id == brick.peer.id and within(other.path, brick.path):
             raise Refused(
-                f"brick {brick.peer.hostname}:{shown(brick.path)} is contained by another brick of this request, {shown(other.path)}",
+                f"brick {brick.peer.hostname}:{shown(brick.path)} is inside another brick of this "
+                f"request, {shown(other.path)}",
                 code="bad-brick",
             )
 
@@ -244,7 +256,8 @@ def check_spread(kind: model.SubvolumeType, sets: Iterable[Sequence[str]]) -> No
     if kind is not model.SubvolumeType.DISTRIBUTE and any(len(set(s)) != len(s) for s in sets):
         raise Refused(
             f"multiple bricks of a {kind.value} volume are present on the same peer",
-            hint="this setup is not optimal: one machine down takes several copies; spread the bricks, or add force",
+            hint="this setup is not optimal, because losing one machine would take down several "
+            "copies; spread the bricks over more peers, or add force",
             code="same-peer",
         )
 

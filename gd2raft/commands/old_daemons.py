@@ -34,7 +34,8 @@ def check_feature_level(cluster: model.Cluster, hostname: str, steps: Sequence[s
     """Raise Refused if a daemon with these steps does not support the pool's feature level."""
     if (level := feature_levels.level_of(steps)) < cluster.feature_level:
         raise Refused(
-            f"peer {hostname} runs gd2raft {feature_levels.version_of(steps)}, which goes to feature level {level}; the pool is at {cluster.feature_level}",
+            f"peer {hostname} runs gd2raft {feature_levels.version_of(steps)}, which supports "
+            f"feature level {level}, but the pool is at level {cluster.feature_level}",
             hint=HINT,
             code="incompatible-version",
         )
@@ -44,8 +45,9 @@ def check_can_do(hostname: str, steps: Sequence[str], wanted: Iterable[str]) -> 
     """Raise Refused if a daemon lacks a wanted step. A daemon with unknown steps is accepted."""
     if steps and (missing := [kind for kind in wanted if kind not in steps]):
         raise Refused(
-            f"peer {hostname} can't do {min(missing)} yet",
-            hint="upgrade its daemon, or install there what brings it (a package of your own), and start it again",
+            f"peer {hostname} does not support step {min(missing)}",
+            hint="upgrade its daemon or install the extension package that provides the step, "
+            "then restart the daemon",
             code="old-peer",
         )
 
@@ -59,11 +61,11 @@ def check_knows_clones(view: View, hostname: str, steps: Sequence[str]) -> None:
     """Refuse a joining daemon without clone support if the pool has a clone or is creating one."""
     if knows_clones(steps):
         return
-    says = f"peer {hostname} runs a daemon that doesn't know clones, and"
+    says = f"peer {hostname} runs a daemon that does not support clones, and"
     if clones := [volume.name for volume in view.volumes() if volume.origin]:
         more = f" (one of {len(clones)})" if clones[1:] else ""
         raise Refused(
-            f"{says} volume {clones[0]} of this pool is one{more}", hint=HINT, code="old-peer"
+            f"{says} volume {clones[0]} of this pool is a clone{more}", hint=HINT, code="old-peer"
         )
     for peer in view.glance.peers():
         # Read a guard key, which any clone that starts before this join will modify.
@@ -80,14 +82,14 @@ def check_peers_know_clones(view: View) -> None:
     """
     if view.lock(CLONES_LOCK) is not None:
         raise Conflict(
-            "a peer is joining whose daemon doesn't know clones",
-            hint=f"{HINT}; `gd2 peer list` shows it soon",
+            "a peer whose daemon does not support clones is joining the pool",
+            hint=f"{HINT}; the peer will appear in `gd2 peer list` shortly",
             code="old-peer",
         )
     old = [peer for peer in view.glance.peers() if not knows_clones(peer.steps)]
     if old:
         raise Refused(
-            f"peer {old[0].hostname} runs a daemon that doesn't know clones"
+            f"peer {old[0].hostname} runs a daemon that does not support clones"
             + (f", and so do {len(old) - 1} more" if old[1:] else ""),
             hint="upgrade all daemons of the pool first",
             code="old-peer",
@@ -122,7 +124,9 @@ def told_by_old_leader(leader: model.Peer | None, command: str, refusal: Refused
         return refusal
     what = f"{field[1]} of {command}" if field else command
     return Refused(
-        f"peer {leader.hostname} leads the pool and runs gd2raft {feature_levels.version_of(leader.steps)}, which doesn't know {what}",
-        hint=f"upgrade the daemon of peer {leader.hostname}; gd2 cluster status shows which others are as old",
+        f"peer {leader.hostname} leads the pool and runs gd2raft "
+        f"{feature_levels.version_of(leader.steps)}, which does not support {what}",
+        hint=f"upgrade the daemon on peer {leader.hostname}; `gd2 cluster status` shows which "
+        "other peers need an upgrade",
         code="old-peer",
     )

@@ -18,7 +18,7 @@ from gd2raft.core.volumes.options import Option
 
 WITHOUT_NFS = 110000
 NAMES_SHOWN = 5
-UPGRADE = "upgrade GlusterFS and gd2raft there, and restart gd2raft"
+UPGRADE = "upgrade GlusterFS and gd2raft on the older peers, and restart gd2raft there"
 
 
 def check_may_join(view: View, hostname: str, low: int, high: int) -> None:
@@ -26,7 +26,8 @@ def check_may_join(view: View, hostname: str, low: int, high: int) -> None:
     current = lookup.op_version(view)
     if low > current or (high < current and not _may_fall(view, high)):
         raise Refused(
-            f"peer {hostname} supports op-versions {low} to {high} ({release(high)}), the pool runs at {current} ({release(current)})",
+            f"peer {hostname} supports op-versions {low} to {high} ({release(high)}), but the "
+            f"pool runs at {current} ({release(current)})",
             hint=UPGRADE if high < current else f"upgrade the pool first, then: {_raising(low)}",
             code="incompatible-version",
         )
@@ -53,10 +54,11 @@ def check_peers_follow(peers: Sequence[model.Peer], op_version: int) -> None:
     if behind := _behind(peers, op_version):
         highest = min(peer.op_version_max for peer in peers)
         raise Refused(
-            f"op-version {op_version} is more than every peer can follow, {highest}: {behind}",
+            f"op-version {op_version} is higher than {highest}, the highest that all peers "
+            f"support: {behind}",
             hint=UPGRADE
             if op_version <= NEWEST
-            else f"this gd2raft knows op-versions up to {NEWEST}",
+            else f"this version of gd2raft supports op-versions up to {NEWEST}",
             code="bad-option",
         )
 
@@ -66,12 +68,16 @@ def check_option(view: View, option: Option) -> None:
     needed, current = option.op_version, lookup.op_version(view)
     if needed <= current:
         return
-    says = f"option {option.name} needs op-version {needed}, the pool has {current}"
+    says = f"option {option.name} needs op-version {needed}, but the pool is at {current}"
     if behind := _behind(view.peers(), needed):
         raise Refused(
             f"{says}: {behind}", hint=f"{UPGRADE}; then: {_raising(needed)}", code="bad-option"
         )
-    raise Refused(says, hint=f"all peers can follow: {_raising(needed)}", code="bad-option")
+    raise Refused(
+        says,
+        hint=f"all peers support that op-version, so raise it: {_raising(needed)}",
+        code="bad-option",
+    )
 
 
 def meant(view: View, name: str) -> str:
@@ -92,7 +98,8 @@ def _raising(op_version: int) -> str:
 
 def _behind(peers: Sequence[model.Peer], op_version: int) -> str:
     names = [
-        f"peer {peer.hostname} goes to {peer.op_version_max} ({release(peer.op_version_max)})"
+        f"peer {peer.hostname} supports up to {peer.op_version_max} "
+        f"({release(peer.op_version_max)})"
         for peer in peers
         if peer.op_version_max < op_version
     ]

@@ -102,8 +102,9 @@ def check(volume: Volume, changed: Mapping[str, str]) -> None:
         _check_replicas(volume, changed)
     if (name := changed.get(READ_SUBVOLUME)) is not None and name not in (known := clients(volume)):
         raise Refused(
-            f"option {READ_SUBVOLUME}: {name[:300]!r} is not a brick's xlator of volume {volume.name}",
-            hint=f"one of {some(known, 6)}",
+            f"option {READ_SUBVOLUME}: {name[:300]!r} is not a client xlator of volume "
+            f"{volume.name}",
+            hint=f"use one of {some(known, 6)}",
             code="bad-option",
         )
     if (count := number(changed, DIRECTORY_SPREAD)) is not None and count > (
@@ -120,7 +121,8 @@ def check(volume: Volume, changed: Mapping[str, str]) -> None:
         and seconds < DISPERSE_HEAL_TIMEOUT_MIN
     ):
         raise Refused(
-            f"option {HEAL_TIMEOUT}: {seconds} is out of range, a disperse volume takes {DISPERSE_HEAL_TIMEOUT_MIN} or more",
+            f"option {HEAL_TIMEOUT}: {seconds} is out of range; a disperse volume requires "
+            f"{DISPERSE_HEAL_TIMEOUT_MIN} or more",
             code="bad-option",
         )
     if volume.kind == "disperse" and (quorum := number(changed, DISPERSE_QUORUM)) is not None:
@@ -130,7 +132,8 @@ def check(volume: Volume, changed: Mapping[str, str]) -> None:
         )
         if not low <= quorum <= high:
             raise Refused(
-                f"option {DISPERSE_QUORUM}: {quorum} is out of range, this volume takes {low} to {high}",
+                f"option {DISPERSE_QUORUM}: {quorum} is out of range; this volume accepts {low} "
+                f"to {high}",
                 code="bad-option",
             )
 
@@ -138,14 +141,16 @@ def check(volume: Volume, changed: Mapping[str, str]) -> None:
 def _check_replicas(volume: Volume, changed: Mapping[str, str]) -> None:
     if READ_SUBVOLUME in changed and len(volume.subvols) > 1:
         raise Refused(
-            f"option {READ_SUBVOLUME} names a brick of one replica set: with several sets no client can mount",
-            hint=f"{READ_INDEX} names a brick in each of them",
+            f"option {READ_SUBVOLUME} names a brick of one replica set, so no client can mount a "
+            "volume with several sets",
+            hint=f"use {READ_INDEX}, which selects a brick in each set",
             code="bad-option",
         )
     for name, most in ((READ_INDEX, volume.replicas - 1), (QUORUM, volume.replicas)):
         if (value := number(changed, name) or 0) > most:
             raise Refused(
-                f"option {name}: {value} is out of range, replica {volume.replicas} takes at most {most}",
+                f"option {name}: {value} is out of range; replica {volume.replicas} takes at most "
+                f"{most}",
                 code="bad-option",
             )
 
@@ -162,8 +167,8 @@ def check_reshaped(volume: Volume) -> None:
             check(volume, {name: volume.options[name]})
         except Refused as refusal:
             raise Refused(
-                f"afterwards no client could use the volume: {refusal.message}",
-                hint=f"reset it first: gd2 volume reset {volume.name} {name}",
+                f"after this change no client could use the volume: {refusal.message}",
+                hint=f"reset the option first: gd2 volume reset {volume.name} {name}",
                 code="bad-option",
             ) from None
 
@@ -187,8 +192,9 @@ def _check_user_xlators(changed: Mapping[str, str]) -> None:
     for name in user_xlators(changed):
         if (value := changed[name]) not in BELOW_A_USERS_XLATOR:
             raise Refused(
-                f"option {name[:300]}: {value[:300]!r} is no xlator of a brick that another can be put on",
-                hint=f"one of {', '.join(BELOW_A_USERS_XLATOR)}",
+                f"option {name[:300]}: {value[:300]!r} is not a brick xlator above which another "
+                "can be inserted",
+                hint=f"use one of {', '.join(BELOW_A_USERS_XLATOR)}",
                 code="bad-option",
             )
 
@@ -217,8 +223,9 @@ def check_family(options: Mapping[str, str], peers: Iterable[Peer]) -> None:
         versions = {address.version for address in map(ip_address, hosts_of(peer)) if address}
         if any(map(ip_address, peer.own_names)) and version not in versions:
             raise Refused(
-                f"with {ADDRESS_FAMILY} {family} no client would reach the bricks of {peer.name}: it has no IPv{version} address",
-                hint="give it one first; the pool notices it within 15 seconds",
+                f"with {ADDRESS_FAMILY} {family} no client would reach the bricks of {peer.name}, "
+                f"because it has no IPv{version} address",
+                hint="add such an address to the peer first; the pool detects it within 15 seconds",
                 code="bad-option",
             )
 
@@ -228,7 +235,9 @@ def check_one_family(hosts: Iterable[str]) -> None:
     by_version = {address.version: address for address in map(ip_address, hosts) if address}
     if len(by_version) > 1:
         raise Refused(
-            f"no client would reach both {by_version[4]} and {by_version[6]}: a volume uses IPv4 or IPv6",
-            hint="call all bricks by addresses of one family, or by names that have one",
+            f"no client would reach both {by_version[4]} and {by_version[6]}, because a volume "
+            "uses either IPv4 or IPv6",
+            hint="specify all bricks by addresses of one family, or by names that resolve to "
+            "that family",
             code="bad-brick",
         )

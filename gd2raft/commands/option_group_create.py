@@ -36,12 +36,13 @@ def plan_create(view: View, request: OptionGroupCreate, ids: Ids) -> Plan:
     ):
         raise Refused(
             f"invalid group name {request.name[:80]!r}",
-            hint=f"1 to {NAME_CHARS_MAX} letters, digits, '_', '-' and '.', the first one a letter or digit",
+            hint=f"use 1 to {NAME_CHARS_MAX} letters, digits, '_', '-' and '.', starting with a "
+            "letter or digit",
             code="bad-name",
         )
     if request.name in view.options.groups:
         raise Refused(
-            f"group {request.name} comes with GlusterFS",
+            f"group {request.name} is built into GlusterFS",
             hint="choose another name",
             code="builtin-group",
         )
@@ -54,7 +55,7 @@ def plan_create(view: View, request: OptionGroupCreate, ids: Ids) -> Plan:
         )
     if not 0 < len(request.options) <= OPTIONS_MAX:
         raise Refused(
-            f"{len(request.options)} options, 1 to {OPTIONS_MAX} are possible in a group",
+            f"a group must have 1 to {OPTIONS_MAX} options, not {len(request.options)}",
             code="bad-option",
         )
     record = model.OptionGroup(
@@ -76,7 +77,10 @@ def checked(view: View, request: OptionGroupCreate) -> dict[str, str]:
         with refusals.of_options(refusals.OPTIONS_HELP):
             known = options.find(view.options, option.name)
         if known.scope != "volume":
-            raise Refused(f"option {known.name} is one of the whole pool", code="bad-option")
+            raise Refused(
+                f"option {known.name} applies to the whole pool and cannot be in a group",
+                code="bad-option",
+            )
         found[known.name] = option.onvalue
     return found
 

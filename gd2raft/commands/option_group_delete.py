@@ -13,13 +13,15 @@ class OptionGroupDelete(Request, frozen=True, kw_only=True):
 def plan_delete(view: View, request: OptionGroupDelete, ids: Ids) -> Plan:
     if request.group in view.options.groups:
         raise Refused(
-            f"group {request.group} comes with GlusterFS and can't be deleted", code="builtin-group"
+            f"group {request.group} is built into GlusterFS and cannot be deleted",
+            code="builtin-group",
         )
     key = model.option_group_key(request.group)
     if len(key) > 300 or view.reader.get(key) is None:
         raise NotFound(
             f"there is no group {request.group[:80]}",
-            hint="gd2 volume group list shows them; those of GlusterFS and files in glusterd's folder stay",
+            hint="`gd2 volume group list` shows the groups; built-in groups and group files in "
+            "glusterd's directory cannot be deleted with this command",
             code="group-not-found",
         )
     return Plan(changes=(plan.delete(key),), result={"group": request.group})
@@ -31,5 +33,5 @@ COMMAND = Command(
     role="admin",
     plan=plan_delete,
     route=Route("DELETE", "/v1/volumes/options-group/{group}", 204, "none"),
-    summary="Forget a group of options.",
+    summary="Delete a group of options.",
 )

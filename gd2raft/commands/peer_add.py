@@ -101,18 +101,20 @@ class PeerAdd(Request, frozen=True, kw_only=True):
 def check_addresses(addresses: Sequence[str]) -> None:
     if not addresses:
         raise Refused(
-            "no address is given", hint="name the peer: HOST or HOST:PORT", code="no-address"
+            "no address was specified",
+            hint="specify the peer as HOST or HOST:PORT",
+            code="no-address",
         )
     if len(addresses) > ADDRESSES_MAX:
         raise Refused(
-            f"{len(addresses)} addresses, at most {ADDRESSES_MAX} are possible",
+            f"too many addresses: {len(addresses)}, and the limit is {ADDRESSES_MAX}",
             code="too-many-addresses",
         )
 
 
 def plan_add(view: View, request: PeerAdd, ids: Ids) -> Plan:
     found = request.found
-    assert found is not None, "the daemon asks the address before it asks for a plan"
+    assert found is not None, "the initiator must probe the address before requesting a plan"
     request.check_body()
     known = view.peer(found.id)
     if known is not None and is_new(view, known, found):
@@ -160,8 +162,8 @@ def check_found(
     """
     if found.id == view.initiator:
         raise Refused(
-            f"probing {found.hostname} is not needed: it is this peer itself",
-            hint="a peer is always in its own pool",
+            f"probing {found.hostname} is not needed, because it is this peer itself",
+            hint="there is nothing to do; a peer is always in its own pool",
             code="is-self",
         )
     if view.peer(found.id) is not None:
@@ -171,14 +173,15 @@ def check_found(
             code="already-member",
         )
     cluster = view.cluster()
-    assert cluster is not None, "a pool without a cluster record"
+    assert cluster is not None, "the pool has no cluster record"
     op_versions.check_may_join(view, found.hostname, found.op_version_min, found.op_version_max)
     old_daemons.check_feature_level(cluster, found.hostname, found.steps)
     old_daemons.check_knows_clones(view, found.hostname, found.steps)
     if found.refusal:
         raise Conflict(
-            f"peer {found.hostname} does not join: {found.refusal}",
-            hint="only a peer without volumes and without another pool can join; one with joinneedstoken needs `gd2 peer invite`",
+            f"peer {found.hostname} refused to join: {found.refusal}",
+            hint="a peer can join only if it has no volumes and is not in another pool; if it "
+            "has joinneedstoken set, use `gd2 peer invite`",
             code="peer-refuses",
         )
     wanted = set(map(canonical_address, (found.address, *found.other_addresses)))
@@ -186,13 +189,15 @@ def check_found(
         same = wanted.intersection(map(canonical_address, present_addresses(peer)))
         if same and peer.id != replaces:
             raise Conflict(
-                f"address {found.address} belongs to peer {peer.id} of this pool, but another daemon ({found.id}) answers there",
-                hint=f"was the machine reinstalled? Let it take the old one's place (with force, if its bricks are gone too): gd2 peer replace {peer.id} {found.address}",
+                f"address {found.address} belongs to peer {peer.id} of this pool, but another "
+                f"daemon ({found.id}) answers there",
+                hint="if the machine was reinstalled, replace the old peer (add force if its "
+                f"bricks are lost too): gd2 peer replace {peer.id} {found.address}",
                 code="address-taken",
             )
     if len(peers) >= PEERS_MAX:
         raise Refused(
-            f"the pool has {PEERS_MAX} peers, no more are possible", code="too-many-peers"
+            f"the pool already has the maximum of {PEERS_MAX} peers", code="too-many-peers"
         )
     for host in (found.hostname, model.host_of(found.client_address)):
         check_host(host)
@@ -204,5 +209,5 @@ COMMAND = Command(
     role="admin",
     plan=plan_add,
     route=Route("POST", "/v1/peers", 201, "peer", internal=("found", "invitation")),
-    summary="Let a peer join the pool.",
+    summary="Add a peer to the pool.",
 )

@@ -95,7 +95,7 @@ def moves(view: View, peer: model.Peer, request: PeerEdit) -> dict[str, model.Pe
     """Return the updated records of the peer and of any peer that it swapped addresses with."""
     found, trades = request.found, request.trades
     assert found is not None and found.id == peer.id, (
-        "the daemon asks the address before it asks for a plan"
+        "the initiator must probe the address before requesting a plan"
     )
     edited = {peer.id: renamed(view, moved(peer, found), canonical(request.peer))}
     other = view.peer(trades.id) if trades is not None else None
@@ -154,7 +154,8 @@ def check_free(view: View, peer: model.Peer, edited: dict[str, model.Peer]) -> N
         if other.id != peer.id and clash:
             raise Conflict(
                 f"address {clash[0]} belongs to peer {other.id} of this pool",
-                hint="has that one moved too? Change its address first; two that have traded theirs are changed at once when both answer",
+                hint="if that peer has moved too, change its address first; two peers that "
+                "swapped addresses are updated together when both answer",
                 code="address-taken",
             )
 
@@ -170,5 +171,5 @@ COMMAND = Command(
     role="admin",
     plan=plan_edit,
     route=Route("POST", "/v1/peers/{peer}", 200, "peer", internal=("found", "trades")),
-    summary="Change zone, metadata, address, or state and tags (of all its devices) of a peer.",
+    summary="Change a peer's zone, metadata or address, or the state and tags of all its devices.",
 )

@@ -54,8 +54,9 @@ def named_too(view: View, peer: model.Peer, found: FoundPeer) -> model.Peer:
     for other in view.peers():
         if other.id != peer.id and name in map(canonical, given_names(other)):
             raise Conflict(
-                f"{found.hostname} is a name of peer {other.hostname} ({other.id}), but peer {peer.hostname} ({peer.id}) answers there",
-                hint="are DNS and /etc/hosts right on this peer?",
+                f"{found.hostname} is a name of peer {other.hostname} ({other.id}), but peer "
+                f"{peer.hostname} ({peer.id}) answers there",
+                hint="check DNS and /etc/hosts on this peer",
                 code="address-taken",
             )
     _check_one_machine(view, peer, found.hostname)
@@ -82,8 +83,10 @@ def _check_one_machine(view: View, peer: model.Peer, name: str) -> None:
         other = view.find_peer(address) if identifies(address) else None
         if other is not None and other.id != peer.id:
             raise Conflict(
-                f"{name} stands for several peers, {peer.name} and {other.name}, so it can't be the name of one",
-                hint="clients can mount by it as it is; probe a peer by a name that only it has",
+                f"{name} resolves to several peers, {peer.name} and {other.name}, so it cannot be "
+                "the name of one peer",
+                hint="probe the peer by a name that is unique to it; clients can still mount by "
+                "the shared name",
                 code="address-taken",
             )
 

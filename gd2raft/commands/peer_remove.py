@@ -62,8 +62,9 @@ def dismissal(view: View, peer: model.Peer) -> plan.Barrier:
 def check_removable(view: View, peer: model.Peer, force: bool) -> None:
     if peer.id == view.initiator:
         raise Refused(
-            "a peer can't detach itself",
-            hint="ask another peer of the pool: gd2 --endpoints ... peer detach " + peer.hostname,
+            "a peer cannot detach itself",
+            hint="run the command on another peer of the pool: gd2 --endpoints ... peer detach "
+            + peer.hostname,
             code="is-self",
         )
     if claims := view.brick_claims(peer.id):
@@ -78,14 +79,16 @@ def check_removable(view: View, peer: model.Peer, force: bool) -> None:
     if not force and (found := devices.of_peer(view, peer.id)):
         raise Refused(
             f"peer {peer.hostname} has {counted(len(found), 'device')}, such as {found[0].path}",
-            hint="remove them first: gd2 device remove; or force: the pool forgets them with the peer",
+            hint="remove them first with `gd2 device remove`, or use force to drop them from the "
+            "pool with the peer",
             code="has-devices",
             http=403,
         )
     if peer.id not in view.online and not force:
         raise Refused(
             f"peer {peer.hostname} ({peer.id}) is down",
-            hint="start its daemon, or detach it with force: it learns of it when it returns",
+            hint="start its daemon, or detach it with force; the peer is then notified when it "
+            "returns",
             code="peer-offline",
             http=500,
         )
@@ -97,5 +100,5 @@ COMMAND = Command(
     role="admin",
     plan=plan_remove,
     route=Route("DELETE", "/v1/peers/{peer}", 204, "none"),
-    summary="Let a peer leave the pool.",
+    summary="Detach a peer from the pool.",
 )

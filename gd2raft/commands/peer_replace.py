@@ -58,7 +58,7 @@ class PeerReplace(Request, frozen=True, kw_only=True):
 
 def plan_replace(view: View, request: PeerReplace, ids: Ids) -> Plan:
     found = request.found
-    assert found is not None, "the daemon asks the address before it asks for a plan"
+    assert found is not None, "the initiator must probe the address before requesting a plan"
     old = lookup.peer(view, request.peer)
     check_lost(view, old)
     check_found(view, view.peers(), found, replaces=old.id)
@@ -112,12 +112,14 @@ def plan_replace(view: View, request: PeerReplace, ids: Ids) -> Plan:
 def check_lost(view: View, old: model.Peer) -> None:
     if old.id == view.initiator:
         raise Refused(
-            "a peer can't replace itself", hint="ask another peer of the pool", code="is-self"
+            "a peer cannot replace itself",
+            hint="run the command on another peer of the pool",
+            code="is-self",
         )
     if old.id in view.online:
         raise Refused(
-            f"peer {old.hostname} ({old.id}) is online: only a lost one can be replaced",
-            hint="stop its daemon first; to move single bricks: gd2 volume replace-brick",
+            f"peer {old.hostname} ({old.id}) is online, and only a lost peer can be replaced",
+            hint="stop its daemon first, or move individual bricks with `gd2 volume replace-brick`",
             code="peer-online",
         )
 
@@ -136,15 +138,17 @@ def check_volume(view: View, volume: model.Volume, old: model.Peer, force: bool)
     if volume.joining:
         raise Refused(
             f"volume {volume.name} is being changed",
-            hint="try again when that is over: gd2 transaction list",
+            hint="try again when the change has finished; `gd2 transaction list` shows it",
             code="volume-changes",
         )
     for position in brick_change.positions(volume, old):
         if position.brick.device:
             raise Refused(
-                f"volume {volume.name} has bricks on devices of peer {old.hostname}, which can't be handed over",
-                hint="gd2 device set DEVICE failed moves them to devices of other peers; gd2 device list shows the devices. "
-                "A distribute volume has no other copy: bring the peer back, or delete the volume with force",
+                f"volume {volume.name} has bricks on devices of peer {old.hostname}, which cannot "
+                "be transferred to a new peer",
+                hint="move the bricks to other peers with `gd2 device set DEVICE failed` (`gd2 "
+                "device list` shows the devices). A distribute volume has no other copy, so "
+                "bring the peer back or delete the volume with force",
                 code="has-devices",
             )
         if force and is_refillable(volume):
@@ -158,8 +162,10 @@ def check_not_all_lost(
     data = [b for b in position.others if b.type is model.BrickType.BRICK and b.peer_id != old.id]
     if len(data) < position.subvol.data_count:
         raise Refused(
-            f"brick {position.brick.path} of volume {volume.name} can't be filled: too much of its set was on peer {old.hostname}",
-            hint="mount its disks on the new machine and leave force out; if they are lost, stop the volume and delete it with force",
+            f"brick {position.brick.path} of volume {volume.name} cannot be healed, because too "
+            f"many bricks of its set were on peer {old.hostname}",
+            hint="mount the peer's disks on the new machine and omit force; if the disks are "
+            "lost, stop the volume and delete it with force",
             code="peer-offline",
         )
 
@@ -286,5 +292,5 @@ COMMAND = Command(
     role="admin",
     plan=plan_replace,
     route=Route("POST", "/v1/peers/{peer}/replace", 200, "peer", internal=("found", "invitation")),
-    summary="Let a fresh daemon take the place and the bricks of a lost peer.",
+    summary="Replace a lost peer with a newly installed daemon, which takes over its bricks.",
 )

@@ -42,12 +42,14 @@ class PeersAdd(Request, frozen=True, kw_only=True):
     def check_body(self) -> None:
         if not self.peers:
             raise Refused(
-                "no peer is given", hint="name them: HOST or HOST:PORT", code="no-address"
+                "no peers were specified",
+                hint="specify each peer as HOST or HOST:PORT",
+                code="no-address",
             )
         if len(self.peers) > AT_ONCE_MAX:
             raise Refused(
-                f"{len(self.peers)} peers, at most {AT_ONCE_MAX} can join at once",
-                hint="the next ones in another request",
+                f"too many peers: {len(self.peers)}, and at most {AT_ONCE_MAX} can join at once",
+                hint="add the remaining peers in another request",
                 code="too-many-peers",
             )
         for newcomer in self.peers:
@@ -57,7 +59,7 @@ class PeersAdd(Request, frozen=True, kw_only=True):
 
 def plan_add(view: View, request: PeersAdd, ids: Ids) -> Plan:
     assert len(request.found) == len(request.peers), (
-        "the daemon asks the addresses before it asks for a plan"
+        "the initiator must probe the addresses before requesting a plan"
     )
     request.check_body()
     peers = view.peers()
@@ -85,7 +87,7 @@ def plan_add(view: View, request: PeersAdd, ids: Ids) -> Plan:
         raise all_of(problems, len(request.peers))
     if len(peers) + len(joining) > PEERS_MAX:
         raise Refused(
-            f"with these, the pool would have more than {PEERS_MAX} peers", code="too-many-peers"
+            f"adding these peers would exceed the limit of {PEERS_MAX} peers", code="too-many-peers"
         )
     joined = plan_join(
         view,
@@ -109,10 +111,10 @@ def all_of(problems: Sequence[CommandError], count: int) -> CommandError:
         return first
     more = f"; and {len(problems) - PROBLEMS_SHOWN} more" if len(problems) > PROBLEMS_SHOWN else ""
     return type(first)(
-        f"{len(problems)} of {count} peers can't join, so none did: "
+        f"{len(problems)} of {count} peers cannot join, so none were added: "
         + "; ".join(p.message for p in problems[:PROBLEMS_SHOWN])
         + more,
-        hint="mend these, or leave them out" + (f". {first.hint}" if first.hint else ""),
+        hint="fix these peers, or leave them out" + (f". {first.hint}" if first.hint else ""),
         code=first.code,
         http=first.http,
     )
@@ -124,5 +126,5 @@ COMMAND = Command(
     role="admin",
     plan=plan_add,
     route=Route("POST", "/v1/cluster/peers", 200, "peers", internal=("found",)),
-    summary="Let many peers join the pool at once: all of them, or none.",
+    summary="Add several peers to the pool at once. Either all of them join or none does.",
 )

@@ -25,7 +25,7 @@ def quota_volume(view: View, name: str) -> model.Volume:
     volume = lookup.started_volume(view, name)
     if not quotas.is_on(volume):
         raise Refused(
-            f"quota of volume {volume.name} is disabled",
+            f"quota is disabled on volume {volume.name}",
             hint=f"gd2 volume quota {volume.name} enable",
             code="quota-disabled",
         )
@@ -42,7 +42,7 @@ def check_path(path: str) -> str:
     if not path.startswith("/") or "." in parts or ".." in parts or not path.isprintable():
         raise Refused(
             f"{path[:300]!r} is not an absolute path",
-            hint="the path in the volume: / is its root",
+            hint="specify the path within the volume, where / is the volume's root",
             code="bad-path",
         )
     if len(path.encode()) > quotas.PATH_BYTES_MAX:
@@ -60,14 +60,15 @@ def bytes_of(text: str) -> int:
         size = size_bytes(text)
     except ValueRefused:
         raise Refused(
-            f"size {text[:60]!r} is not a size",
-            hint=f"a number, and {', '.join(u.upper() for u in SIZE_UNITS if u)}",
+            f"invalid size {text[:60]!r}",
+            hint="use a number with an optional unit: "
+            f"{', '.join(u.upper() for u in SIZE_UNITS if u)}",
             code="bad-size",
         ) from None
     if not 1 <= size <= quotas.HARD_MAX:
         raise Refused(
             f"size {text[:60]!r} is out of range",
-            hint="1 byte or more, below 8 EB",
+            hint="use a size of at least 1 byte and less than 8 EB",
             code="bad-size",
         )
     return int(size)
@@ -77,12 +78,14 @@ def bound(hard: int, soft: int) -> Bound:
     """Return a validated limit, or raise Refused. `soft` is a percentage of `hard`."""
     if not 1 <= hard <= quotas.HARD_MAX:
         raise Refused(
-            f"{hard} is out of range", hint="1 or more, at most 15 digits", code="bad-size"
+            f"{hard} is out of range",
+            hint="use a number of at least 1, with at most 15 digits",
+            code="bad-size",
         )
     if not quotas.SOFT_DEFAULT <= soft <= 100:
         raise Refused(
-            f"{soft}% is not a soft limit",
-            hint="0 to 100 percent of the hard limit",
+            f"{soft}% is not a valid soft limit",
+            hint="use 0 to 100 percent of the hard limit",
             code="bad-soft-limit",
         )
     return Bound(hard=hard, soft=soft)

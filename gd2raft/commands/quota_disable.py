@@ -40,5 +40,5 @@ COMMAND = Command(
     role="operator",
     plan=plan_disable,
     route=Route("DELETE", "/v1/quota/{volume}", 200, "volume"),
-    summary="End quota of a volume; its limits are forgotten.",
+    summary="Disable quota on a volume and delete its limits.",
 )

@@ -34,8 +34,8 @@ def plan_edit(view: View, request: QuotaEdit, ids: Ids) -> Plan:
     wanted = {option: value for option, value in zip(quotas.SETTINGS, given, strict=True) if value}
     if not wanted:
         raise Refused(
-            "nothing is given to change",
-            hint="default-soft-limit, soft-timeout, hard-timeout, alert-time",
+            "no setting was specified",
+            hint="specify default-soft-limit, soft-timeout, hard-timeout or alert-time",
             code="bad-request",
         )
     changed = with_options(view, volume.options, wanted, volume.kind, replicas=volume.replicas)
@@ -48,5 +48,5 @@ COMMAND = Command(
     role="operator",
     plan=plan_edit,
     route=Route("POST", "/v1/quota/{volume}/settings", 200, "volume"),
-    summary="Change quota's settings of a volume.",
+    summary="Change the quota settings of a volume.",
 )

@@ -17,7 +17,7 @@ class QuotaEnable(Request, frozen=True, kw_only=True):
 def plan_enable(view: View, request: QuotaEnable, ids: Ids) -> Plan:
     volume = lookup.started_volume(view, request.volume)
     if quotas.is_on(volume):
-        raise refusals.already_so(f"quota of volume {volume.name} is already enabled")
+        raise refusals.already_so(f"quota is already enabled on volume {volume.name}")
     on = dict.fromkeys((quotas.ON, quotas.INODES_ON, quotas.DEEM_STATFS), "on")
     return change_volume(
         view,
@@ -34,5 +34,5 @@ COMMAND = Command(
     role="operator",
     plan=plan_enable,
     route=Route("POST", "/v1/quota/{volume}", 200, "volume"),
-    summary="Count what is below each directory, so that limits can be set.",
+    summary="Enable quota, which tracks usage per directory so that limits can be set.",
 )

@@ -18,7 +18,7 @@ class QuotaInodesEnable(Request, frozen=True, kw_only=True):
 def plan_enable(view: View, request: QuotaInodesEnable, ids: Ids) -> Plan:
     volume = quota.quota_volume(view, request.volume)
     if volume.options.get(quotas.INODES_ON) == "on":
-        raise refusals.already_so(f"inode quota of volume {volume.name} is already enabled")
+        raise refusals.already_so(f"inode quota is already enabled on volume {volume.name}")
     return change_volume(
         view,
         volume,
@@ -34,5 +34,5 @@ COMMAND = Command(
     role="operator",
     plan=plan_enable,
     route=Route("POST", "/v1/quota/{volume}/inodes", 200, "volume"),
-    summary="Count files and directories too (quota does by itself).",
+    summary="Enable counting of files and directories, which enabling quota normally includes.",
 )

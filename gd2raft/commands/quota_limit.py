@@ -38,7 +38,7 @@ class QuotaSetLimit(Request, frozen=True, kw_only=True):
         """Return the attribute name and the value of the requested limit, or raise Refused."""
         if bool(self.size) == bool(self.objects):
             raise Refused(
-                "a size or a number of objects is needed",
+                "specify either a size or a number of objects",
                 hint='{"path": "/dir", "size": "10GB"}',
                 code="bad-request",
             )
@@ -51,7 +51,7 @@ def plan_limit(view: View, request: QuotaSetLimit, ids: Ids) -> Plan:
     volume = quota.quota_volume(view, request.volume)
     path = quota.check_path(request.path)
     name, value = request.bound()
-    assert request.gfid, "the daemon looks the path up before it asks for a plan"
+    assert request.gfid, "the initiator must resolve the path before requesting a plan"
     old = quotas.find(view, volume.name, request.gfid)
     check_count(view, volume.name, request.gfid, old)
     limit = msgspec.structs.replace(old or QuotaLimit(id=request.gfid, path=path), path=path)
@@ -70,8 +70,11 @@ def plan_limit(view: View, request: QuotaSetLimit, ids: Ids) -> Plan:
 def check_count(view: View, volume: str, gfid: str, old: QuotaLimit | None) -> None:
     if old is None and len(bucket := quotas.bucket(view, volume, gfid)) >= quotas.BUCKET_MAX:
         raise Refused(
-            f"volume {volume} has too many directories with limits already: no room for this one",
-            hint=f"remove one of those that are stored with it, such as that of {bucket[0].path}; a limit of a directory above covers what is below",
+            f"cannot store this limit, because volume {volume} has too many directories with "
+            "limits",
+            hint="remove a limit that shares its storage bucket, such as the one on "
+            f"{bucket[0].path}, or set a limit on a parent directory, which also covers its "
+            "subdirectories",
             code="too-many-limits",
         )
 
@@ -82,5 +85,5 @@ COMMAND = Command(
     role="operator",
     plan=plan_limit,
     route=Route("POST", "/v1/quota/{volume}/limit", 200, "volume", internal=("gfid",)),
-    summary="Limit the size, or the number of files, of a directory.",
+    summary="Limit the size or the number of files of a directory tree.",
 )

@@ -35,7 +35,7 @@ def plan_remove(view: View, request: QuotaRemove, ids: Ids) -> Plan:
     )
     field = "objects" if request.objects else "usage"
     if limit is None or getattr(limit, field) is None:
-        what = "of objects " if request.objects else ""
+        what = "on objects " if request.objects else ""
         raise NotFound(
             f"{path} has no limit {what}in volume {volume.name}",
             hint=f"gd2 volume quota {volume.name} list" + ("-objects" if request.objects else ""),
@@ -64,5 +64,5 @@ COMMAND = Command(
     role="operator",
     plan=plan_remove,
     route=Route("DELETE", "/v1/quota/{volume}/limit", 200, "volume", internal=("gfid",)),
-    summary="Take the limit of a directory away.",
+    summary="Remove a limit from a directory.",
 )

@@ -32,8 +32,8 @@ def plan_rebalance(view: View, request: RebalanceStart, ids: Ids) -> Plan:
     how = HOW.get(request.option)
     if how is None:
         raise Refused(
-            f"rebalance option {request.option[:40]!r} is not known",
-            hint="fix-layout or force, or none",
+            f"unknown rebalance option {request.option[:40]!r}",
+            hint="use fix-layout or force, or omit the option",
             code="bad-option",
         )
     check_distributed(volume)
@@ -52,8 +52,8 @@ def plan_rebalance(view: View, request: RebalanceStart, ids: Ids) -> Plan:
 def check_distributed(volume: model.Volume) -> None:
     if distributed_over(volume) < 2:
         raise Refused(
-            f"volume {volume.name} is not distributed: there is nothing to balance",
-            hint="there is nothing to do: a thin-arbiter volume has one set"
+            f"volume {volume.name} is not distributed, so there is nothing to rebalance",
+            hint="there is nothing to do; a thin-arbiter volume always has a single set"
             if volume.subvols[0].thin_arbiter
             else "add bricks to it first",
             code="not-distributed",
@@ -66,5 +66,5 @@ COMMAND = Command(
     role="operator",
     plan=plan_rebalance,
     route=Route("POST", "/v1/volumes/{volume}/rebalance/start", 200, "job"),
-    summary="Start to move files to where the volume's layout wants them.",
+    summary="Start moving files to the bricks that the volume's layout assigns them to.",
 )

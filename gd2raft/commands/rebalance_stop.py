@@ -22,7 +22,8 @@ def plan_stop(view: View, request: RebalanceStop, ids: Ids) -> Plan:
             f"no rebalance of volume {volume.name} is in progress",
             hint="there is nothing to stop"
             if job is None
-            else f"files are moved for a remove-brick: gd2 volume remove-brick {volume.name} BRICK... stop",
+            else "the files are being moved by a remove-brick; stop it with `gd2 volume "
+            f"remove-brick {volume.name} BRICK... stop`",
             code="no-rebalance",
         )
     return Plan(
@@ -45,5 +46,5 @@ COMMAND = Command(
     role="operator",
     plan=plan_stop,
     route=Route("POST", "/v1/volumes/{volume}/rebalance/stop", 200, "job"),
-    summary="Stop a rebalance; files that were moved stay where they are now.",
+    summary="Stop a rebalance. Files that were already moved stay in their new location.",
 )

@@ -42,7 +42,8 @@ def commands() -> dict[str, Command[Any]]:
         if other != command.name:
             route = f"{command.route.method} {command.route.path}"
             raise BadExtension(
-                f"commands {other!r} and {command.name!r} have one route: {route}; change one, or uninstall its package"
+                f"commands {other!r} and {command.name!r} have the same route, {route}; change "
+                "one, or uninstall its package"
             )
         found[command.name] = command
     return found

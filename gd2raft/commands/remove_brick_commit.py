@@ -49,8 +49,8 @@ def plan_commit(view: View, request: RemoveBrickCommit, ids: Ids) -> Plan:
     else:
         if shrink.reduces(volume, request.replica):
             raise Refused(
-                "a reduced replica count needs force",
-                hint="no data has to be moved for it: use force",
+                "reducing the replica count requires force",
+                hint="use force; no data has to be migrated",
                 code="needs-force",
             )
         shrink.check_pending(view, volume, leaving)
@@ -111,7 +111,9 @@ def check_moved(view: View, job: jobs.Job | None) -> None:
         what = "is in progress" if status is jobs.Status.RUNNING else f"has {status.value}"
         raise Refused(
             f"the migration of data off these bricks {what}",
-            hint="wait for its end: remove-brick ... status; after a failure see the rebalance log of the peer, stop it, and start it again",
+            hint="wait until `remove-brick ... status` shows that it has completed; after a "
+            "failure, read the peer's rebalance log, then stop the remove-brick and start it "
+            "again",
             code="not-migrated",
             fields={"status": status.value},
         )
@@ -120,8 +122,10 @@ def check_moved(view: View, job: jobs.Job | None) -> None:
         count = sum(r.failures + r.skipped for r in missed.values())
         names = ", ".join(map(view.host, missed))
         raise Refused(
-            f"{counted(count, 'file')} failed to move or {'was' if count == 1 else 'were'} skipped on {names}",
-            hint="the rebalance log there names them; stop it and start it again (force would lose them)",
+            f"{counted(count, 'file')} failed to move or {'was' if count == 1 else 'were'} "
+            f"skipped on {names}",
+            hint="the rebalance log on those peers lists the files; stop the remove-brick and "
+            "start it again (force would lose them)",
             code="files-left",
         )
 
@@ -160,5 +164,6 @@ COMMAND = Command(
     role="admin",
     plan=plan_commit,
     route=Route("POST", "/v1/volumes/{volume}/remove-brick/commit", 200, "volume"),
-    summary="Remove bricks from a volume, once their files have moved (or with force: without moving them).",
+    summary="Remove bricks from a volume after their files were migrated, or with force without "
+    "migrating them.",
 )

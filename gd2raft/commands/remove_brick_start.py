@@ -71,5 +71,5 @@ COMMAND = Command(
     role="operator",
     plan=plan_start,
     route=Route("POST", "/v1/volumes/{volume}/remove-brick/start", 202, "job"),
-    summary="Start to move the files of some bricks to the others, so that they can be removed.",
+    summary="Start migrating files off some bricks so that they can be removed.",
 )

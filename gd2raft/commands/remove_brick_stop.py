@@ -54,5 +54,5 @@ COMMAND = Command(
     role="operator",
     plan=plan_stop,
     route=Route("POST", "/v1/volumes/{volume}/remove-brick/stop", 200, "job"),
-    summary="Keep the bricks whose removal was started.",
+    summary="Cancel the removal of bricks and keep them in the volume.",
 )

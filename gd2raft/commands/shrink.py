@@ -25,7 +25,9 @@ def chosen(view: model.View, volume: Volume, bricks: list[str]) -> list[Brick]:
     """Return the volume's bricks that the PEER:/path entries name, or raise Refused."""
     if not bricks:
         raise Refused(
-            "no bricks are given", hint="name those that are to go, PEER:/path", code="no-bricks"
+            "no bricks were specified",
+            hint="specify each brick to remove as PEER:/path",
+            code="no-bricks",
         )
     found = [_find(view, volume, text) for text in bricks]
     twice = [text for text, brick in zip(bricks, found, strict=True) if found.count(brick) > 1]
@@ -44,7 +46,7 @@ def _find(view: model.View, volume: Volume, text: str) -> Brick:
             return brick
     raise Refused(
         f"incorrect brick {text[:300]} for volume {volume.name}",
-        hint=f"gd2 volume info {volume.name}",
+        hint=f"list the volume's bricks with `gd2 volume info {volume.name}`",
         code="no-such-brick",
     )
 
@@ -62,11 +64,11 @@ def without(volume: Volume, leaving: list[Brick], replica: int) -> tuple[Subvolu
     if len(leaving) == sum(1 for _ in volume.bricks()):
         raise Refused(
             "deleting all the bricks of the volume is not possible",
-            hint="delete the volume",
+            hint="delete the volume instead",
             code="last-bricks",
         )
     if volume.subvols[0].thin_arbiter is not None:
-        raise Refused("bricks of a thin-arbiter volume can't be removed", code="bad-layout")
+        raise Refused("bricks of a thin-arbiter volume cannot be removed", code="bad-layout")
     ids = {b.id for b in leaving}
     if reduces(volume, replica):
         return _smaller_sets(volume, ids, replica)
@@ -79,7 +81,8 @@ def without(volume: Volume, leaving: list[Brick], replica: int) -> tuple[Subvolu
         gone = sum(b.id in ids for b in subvol.bricks)
         if gone not in (0, len(subvol.bricks)):
             raise Refused(
-                f"{gone} of the {len(subvol.bricks)} bricks of set {number} are named: a set goes as a whole",
+                f"the request names {gone} of the {len(subvol.bricks)} bricks of set {number}, "
+                "but a set can only be removed as a whole",
                 hint=_instead_of_a_part(volume),
                 code="bad-layout",
             )
@@ -88,12 +91,14 @@ def without(volume: Volume, leaving: list[Brick], replica: int) -> tuple[Subvolu
 
 def _instead_of_a_part(volume: Volume) -> str:
     other = (
-        "reduce the replica count: replica N ... force"
+        "reduce the replica count with `replica N ... force`"
         if volume.kind == "replicate"
-        else "replace-brick moves a single brick"
+        else "use replace-brick to move a single brick"
     )
     return (
-        f"name all its bricks, or {other}" if volume.subvols[1:] else f"it is the only set: {other}"
+        f"name all its bricks, or {other}"
+        if volume.subvols[1:]
+        else f"this is the only set, so {other}"
     )
 
 
@@ -101,13 +106,13 @@ def _smaller_sets(volume: Volume, ids: set[str], replica: int) -> tuple[Subvolum
     if volume.kind != "replicate":
         raise Refused(
             f"volume {volume.name} has no replicas to reduce",
-            hint="leave the replica count out",
+            hint="omit the replica count",
             code="bad-layout",
         )
     if replica > volume.replicas:
         raise Refused(
             f"replica count {replica} should be less than that of the volume, {volume.replicas}",
-            hint="leave it out to remove whole sets",
+            hint="omit the replica count to remove whole sets",
             code="bad-layout",
         )
     kept = []
@@ -122,7 +127,7 @@ def _smaller_sets(volume: Volume, ids: set[str], replica: int) -> tuple[Subvolum
         if subvol.arbiter_count and any(b.type is BrickType.ARBITER for b in bricks):
             raise Refused(
                 f"the arbiter of set {number} would stay without a third brick",
-                hint="name the arbiter instead; or name it too, with replica 1",
+                hint="remove the arbiter instead, or remove it as well and specify replica 1",
                 code="bad-layout",
             )
         kept.append(bricks)
@@ -203,8 +208,11 @@ def check_no_job(view: View, volume: Volume, refusal: type[Refused] = Conflict) 
 def wait_or_stop(volume: Volume) -> str:
     """Return the hint for a command that is blocked by the volume's running job."""
     if pending(volume):
-        return f"wait for its end, or stop it: gd2 volume remove-brick {volume.name} BRICK... status|stop"
-    return f"wait for its end, or stop it: gd2 volume rebalance {volume.name} status|stop"
+        return (
+            f"wait for it to finish, or stop it: gd2 volume remove-brick {volume.name} BRICK... "
+            "status|stop"
+        )
+    return f"wait for it to finish, or stop it: gd2 volume rebalance {volume.name} status|stop"
 
 
 def check_pending(view: View, volume: Volume, leaving: list[Brick]) -> None:
@@ -214,15 +222,18 @@ def check_pending(view: View, volume: Volume, leaving: list[Brick]) -> None:
     for brick in leaving:
         if brick.id not in waiting:
             raise Refused(
-                f"brick {brick_name(view, brick)} is not decommissioned: no remove-brick was started for it",
-                hint=f"name those that it was started for: {named}"
+                f"brick {brick_name(view, brick)} is not decommissioned: no remove-brick was "
+                "started for it",
+                hint=f"name the bricks that it was started for: {named}"
                 if waiting
-                else "use start (its files are moved away), or force (its files are lost to the volume)",
+                else "use start to migrate the brick's files first, or force to drop them from "
+                "the volume",
                 code="not-decommissioned",
             )
     if len(waiting) != len(leaving):
         raise Refused(
-            f"remove-brick was started for {counted(len(waiting), 'brick')}, the request names {len(leaving)}",
+            f"remove-brick was started for {counted(len(waiting), 'brick')}, but the request "
+            f"names {len(leaving)}",
             hint=f"name all of them: {named}",
             code="not-decommissioned",
         )

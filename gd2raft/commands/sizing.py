@@ -93,29 +93,31 @@ def ids_for(volume: str, ids: Ids) -> Callable[[], str]:
 def check(request: VolumeCreate) -> None:
     if request.bricks or request.subvols:
         raise Refused(
-            "both a size and bricks are given", hint="give one of them", code="bad-layout"
+            "both a size and bricks were specified",
+            hint="specify only one of them",
+            code="bad-layout",
         )
     if request.thin_arbiter:
         raise Refused(
-            "a thin-arbiter volume can't be made by size",
-            hint="name its bricks, or use replica 2 arbiter 1",
+            "a thin-arbiter volume cannot be created by size",
+            hint="specify its bricks, or use replica 2 arbiter 1",
             code="bad-layout",
         )
     if not 1.0 <= request.snapshot_reserve_factor <= FACTOR_MAX:
         raise Refused(
-            f"snapshot-reserve-factor {request.snapshot_reserve_factor:g} is not possible",
-            hint=f"1 to {FACTOR_MAX:g}",
+            f"snapshot-reserve-factor {request.snapshot_reserve_factor:g} is out of range",
+            hint=f"use a value from 1 to {FACTOR_MAX:g}",
             code="bad-size",
         )
     if request.provisioner not in PROVISIONERS:
         raise Refused(
-            f"provisioner {layout.shown(request.provisioner)!r} is not known",
-            hint="lvm or loop",
+            f"unknown provisioner {layout.shown(request.provisioner)!r}",
+            hint="use lvm or loop",
             code="bad-provisioner",
         )
     for name in ("size", "distribute", "max_brick_size", "average_file_size"):
         if getattr(request, name) < 0:
-            raise Refused(f"{name.replace('_', '-')} can't be negative", code="bad-size")
+            raise Refused(f"{name.replace('_', '-')} cannot be negative", code="bad-size")
 
 
 def shape_of(request: VolumeCreate) -> layout.Layout:
@@ -129,13 +131,14 @@ def shape_of(request: VolumeCreate) -> layout.Layout:
         )
         if not request.disperse and not (request.disperse_data and request.disperse_redundancy):
             raise Refused(
-                "how many bricks a disperse set has is not said",
-                hint="disperse 3, or disperse-data 4 and redundancy 2",
+                "the number of bricks in a disperse set was not specified",
+                hint="specify it, for example as disperse 3, or as disperse-data 4 and "
+                "redundancy 2",
                 code="bad-layout",
             )
     if not 0 <= count <= placement.BRICKS_MAX:
         raise Refused(
-            f"sets of {count} bricks are not possible, at most {placement.BRICKS_MAX}",
+            f"a set cannot have {count} bricks; the limit is {placement.BRICKS_MAX}",
             code="bad-layout",
         )
     stand_ins = [f"peer:/{i}" for i in range(max(1, count))]
@@ -187,7 +190,7 @@ def replacement(
         msgspec.structs.replace(
             c,
             rejected=c.rejected
-            or ("the brick is there now" if c.device.id == brick.device else ""),
+            or ("the brick to be replaced is on it" if c.device.id == brick.device else ""),
         )
         for c in candidates(view, sizing, Where())
     ]
@@ -250,7 +253,9 @@ def candidates(view: View, sizing: model.Sizing, where: Where) -> list[Candidate
         if peer is not None and peer.tags:
             device = msgspec.structs.replace(device, tags={**peer.tags, **device.tags})
         rejected = (
-            f"its peer is set {peer.state}" if peer is not None and peer.state != "online" else ""
+            f"its peer is marked {peer.state}"
+            if peer is not None and peer.state != "online"
+            else ""
         )
         rejected = (
             rejected
@@ -274,7 +279,7 @@ def unwanted(device: devices.Device, sizing: model.Sizing) -> str:
     if sizing.provisioner and device.provisioner != sizing.provisioner:
         return f"its provisioner is {device.provisioner}"
     if sizing.snapshot_factor > 1 and device.provisioner == "loop":
-        return "files on loop devices have no volume snapshots to keep space for"
+        return "loop devices do not support volume snapshots, so no space can be reserved for them"
     for name, value in sizing.device_tags.items():
         if device.tags.get(name) != value:
             return f"its tag {name} is not {value}"

@@ -295,7 +295,7 @@ PREPARE_BRICK = StepKind(
     PrepareBrick,
     undoable=True,
     timeout_s=30,
-    left="folder {path} stays marked as a brick of volume {volume}",
+    left="directory {path} is still marked as a brick of volume {volume}",
 )
 CHECK_BRICK = StepKind(
     "brick.check",
@@ -303,15 +303,15 @@ CHECK_BRICK = StepKind(
     undoable=True,
     timeout_s=30,
     traceless=True,
-    missed="brick {path} was not looked at before",
+    missed="brick {path} was not checked beforehand",
 )
 HOLD_BRICK = StepKind(
     "brick.hold",
     HoldBrick,
     undoable=True,
     timeout_s=40,
-    missed="the process of brick {path} was not ended before",
-    left="brick {path} may still be kept from running",
+    missed="the process of brick {path} was not stopped beforehand",
+    left="brick {path} may still be prevented from starting",
 )
 MARK_PENDING_HEAL = StepKind(
     # This is the wire name. In AFR, a copy with a pending mark "blames" another copy.
@@ -319,45 +319,49 @@ MARK_PENDING_HEAL = StepKind(
     MarkPendingHeal,
     undoable=True,
     timeout_s=60,
-    left="the other copies may still note that a brick of volume {volume} lacks everything",
+    left="the other copies may still have a full heal pending for a brick of volume {volume}",
 )
 KEEP_HEALING = StepKind(
     "volume.heal",
     KeepHealing,
     timeout_s=10,
-    missed="self-heal of volume {volume} was not kept going there; it looks by itself every ten minutes",
+    missed="self-heal of volume {volume} was not triggered on that peer; it runs automatically "
+    "every ten minutes",
 )
 FOLLOW_VOLUME = StepKind(
     "volume.follow",
     FollowVolume,
     timeout_s=40,
-    missed="not all of its processes and clients follow the change of volume {volume} yet; it sees to that by itself as soon as it can",
+    missed="some of its processes and clients have not applied the change to volume {volume} "
+    "yet; its daemon applies the change as soon as it can",
 )
 INVITE_PEER = StepKind(
     "peer.invite",
     InvitePeer,
     undoable=True,
     timeout_s=20,
-    left="{address} may still take itself for a member",
+    left="{address} may still consider itself a member of the pool",
 )
 ADMIT_PEER = StepKind(
     "peer.admit",
     InvitePeer,
     undoable=True,
     timeout_s=45,
-    left="{address} may still take itself for a member",
+    left="{address} may still consider itself a member of the pool",
 )
 WELCOME_PEER = StepKind(
     "peer.welcome",
     InvitePeer,
     timeout_s=30,
-    missed="{address} was not seen to follow the pool yet; it goes on trying",
+    missed="{address} has not confirmed that it has the pool's state yet; it keeps trying to "
+    "catch up",
 )
 DISMISS_PEER = StepKind(
     "peer.dismiss",
     DismissPeer,
     timeout_s=10,
-    missed="{address} was not told that it left the pool; it learns of it when it asks a peer",
+    missed="{address} was not notified that it left the pool; it finds out when it next contacts "
+    "a peer",
 )
 BRICK_ONLINE = StepKind("brick.online", BrickOnline, undoable=True, timeout_s=15, traceless=True)
 BRICK_PASSWORD = StepKind(
@@ -375,7 +379,7 @@ MARK_REPLICA = StepKind(
     MarkReplica,
     undoable=True,
     timeout_s=30,
-    left="brick {path} may still note that copies lack everything",
+    left="brick {path} may still have a full heal pending for other copies",
 )
 MARK_REPLACED = StepKind(
     "replica.mark-replaced", MarkReplaced, undoable=True, timeout_s=60, left=MARK_REPLICA.left
@@ -384,19 +388,22 @@ FILL_REPLICA = StepKind(
     "replica.fill",
     MarkReplica,
     timeout_s=50,
-    missed="the new copies of brick {path} are not being filled yet; self-heal looks by itself every ten minutes",
+    missed="healing of the new copies of brick {path} has not started yet; self-heal runs "
+    "automatically every ten minutes",
 )
 LEAVE_BRICK = StepKind(
     "brick.leave",
     LeaveBrick,
     timeout_s=40,
-    missed="brick {path}, which has left volume {volume}, may still be served; its daemon ends that when it runs",
+    missed="brick {path} was removed from volume {volume} but may still be running; its daemon "
+    "stops it as soon as it can",
 )
 STOP_JOB = StepKind(
     "job.stop",
     StopJob,
     timeout_s=40,
-    missed="the process of the job on volume {volume} was not seen to end; its daemon ends it when it runs",
+    missed="the process of the job on volume {volume} may still be running; its daemon stops it "
+    "as soon as it can",
 )
 SET_LIMIT = StepKind(
     "quota.limit",
@@ -409,7 +416,7 @@ LIMIT_ROOT = StepKind(
     "quota.root",
     LimitRoot,
     timeout_s=30,
-    missed="brick {path} has not got the limits of the volume's root",
+    missed="the quota limits of the volume's root were not applied to brick {path}",
 )
 RUN_HOOKS = StepKind(
     "hooks.run",
@@ -417,7 +424,7 @@ RUN_HOOKS = StepKind(
     undoable=True,
     timeout_s=60,
     traceless=True,
-    missed="the scripts for before {operation} were not run there",
+    missed="the pre-{operation} hook scripts were not run on that peer",
 )
 SET_UP_DEVICE = StepKind(
     "device.setup",
@@ -430,39 +437,43 @@ MEASURE_DEVICE = StepKind(
     "device.measure", MeasureDevice, undoable=True, timeout_s=60, traceless=True
 )
 DROP_DEVICE = StepKind(
-    "device.drop", DropDevice, timeout_s=60, missed="what is ours on {path} may still be there"
+    "device.drop",
+    DropDevice,
+    timeout_s=60,
+    missed="gd2raft's data on device {path} may not have been removed",
 )
 MAKE_STORAGE = StepKind(
     "storage.make",
     MakeStorage,
     undoable=True,
     timeout_s=60,
-    left="storage for a brick on {device_path} may still be there",
+    left="storage for a brick on {device_path} may still be allocated",
 )
 FREEZE_STORAGE = StepKind(
     "storage.freeze",
     FreezeStorage,
     undoable=True,
     timeout_s=40,
-    left="{mount} may stand still for some seconds more",
+    left="{mount} may stay frozen for a few more seconds",
 )
 COPY_STORAGE = StepKind(
     "storage.copy",
     CloneStorage,
     undoable=True,
     timeout_s=30,
-    left="storage for a brick on {device_path} may still be there",
+    left="storage for a brick on {device_path} may still be allocated",
 )
 THAW_STORAGE = StepKind(
     "storage.thaw",
     CloneStorage,
     undoable=True,
     timeout_s=60,
-    left="storage for a brick on {device_path} may still be there",
+    left="storage for a brick on {device_path} may still be allocated",
 )
 FREE_STORAGE = StepKind(
     "storage.free",
     FreeStorage,
     timeout_s=60,
-    missed="the space of removed bricks is not free yet; its daemon frees it when it runs",
+    missed="the space of the removed bricks has not been freed yet; its daemon frees it as soon "
+    "as it can",
 )

@@ -19,7 +19,7 @@ def plan_back(view: View, request: TakeoverBack, ids: Ids) -> Plan:
     found = takeover.of(view.reader)
     if found is None:
         raise Refused(
-            "this pool did not come from glusterd, or the way back was given up",
+            "this pool was not taken over from glusterd, or the takeover has been made final",
             hint="there is nothing to undo",
             code="no-way-back",
         )
@@ -27,8 +27,8 @@ def plan_back(view: View, request: TakeoverBack, ids: Ids) -> Plan:
         raise NotFound(f"the pool has no peer {request.peer!r}", code="no-such-peer")
     if not found.under_way and (obstacles := list(takeover.against_going_back(view))):
         raise Refused(
-            f"glusterd could not go on from here: {'; '.join(obstacles)}",
-            hint="see to that first, and repeat gd2 takeover undo",
+            f"glusterd could not run this pool in its current state: {'; '.join(obstacles)}",
+            hint="fix that first, then run `gd2 takeover undo` again",
             code="takeover",
         )
     others = tuple(p for p in found.glusterds if p != peer.id)
@@ -42,5 +42,5 @@ COMMAND = Command(
     role="admin",
     plan=plan_back,
     route=Route("POST", "/v1/takeover/back", 204, "none"),
-    summary="Keep the state as it is while peers go back to glusterd.",
+    summary="Freeze the pool's state while peers return to glusterd.",
 )

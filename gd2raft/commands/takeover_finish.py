@@ -15,7 +15,7 @@ def plan_finish(view: View, request: TakeoverFinish, ids: Ids) -> Plan:
     found = takeover.of(view.reader)
     if found is not None and found.under_way:
         raise Refused(
-            f"some peers are glusterd's{takeover.named(view, found)}",
+            f"some peers are still managed by glusterd{takeover.named(view, found)}",
             hint=takeover.way_on(found),
             code="takeover",
         )
@@ -30,5 +30,5 @@ COMMAND = Command(
     role="admin",
     plan=plan_finish,
     route=Route("POST", "/v1/takeover/finish", 204, "none"),
-    summary="Give up the way back to glusterd.",
+    summary="Make the takeover final, so that the pool cannot return to glusterd.",
 )

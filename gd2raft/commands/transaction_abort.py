@@ -43,5 +43,6 @@ COMMAND = Command(
     role="operator",
     plan=plan_abort,
     route=Route("POST", "/v1/transactions/{transaction}/abort", 202, "transaction"),
-    summary="Give up waiting for a command's peers: free its locks, leave to each peer what it has to undo.",
+    summary="Stop waiting for a command's peers, release its locks and leave any undo work to "
+    "each peer.",
 )

@@ -20,8 +20,9 @@ def plan_forget(view: View, request: TransactionForget, ids: Ids) -> Plan:
     if not keys:
         found = lookup.transaction(view, request.transaction)
         raise Refused(
-            f"transaction {found.id} has not ended, it is {found.phase.value}",
-            hint=f"gd2 transaction abort {found.id}: then it leaves to each peer what it has to undo",
+            f"transaction {found.id} has not ended; its phase is {found.phase.value}",
+            hint=f"run `gd2 transaction abort {found.id}` first, which leaves the undo work to "
+            "each peer",
             code="not-ended",
         )
     return Plan(
@@ -35,5 +36,5 @@ COMMAND = Command(
     role="admin",
     plan=plan_forget,
     route=Route("POST", "/v1/transactions/{transaction}/forget", 204, "none"),
-    summary="Give up what an ended command left for peers to undo.",
+    summary="Discard the undo work that a finished command left for peers.",
 )

@@ -21,9 +21,9 @@ def plan_resume(view: View, request: TransactionResume, ids: Ids) -> Plan:
     found = lookup.transaction(view, request.transaction)
     if found.phase is not Phase.STUCK:
         raise Refused(
-            f"transaction {found.id} is not stuck, it is {found.phase.value}",
-            hint="it is being worked on; when it hangs on a dead peer: gd2 transaction abort "
-            + found.id,
+            f"transaction {found.id} is not stuck; its phase is {found.phase.value}",
+            hint="the transaction is still running; if it is waiting for a dead peer, run: gd2 "
+            "transaction abort " + found.id,
             code="not-stuck",
         )
     again = msgspec.structs.replace(found, phase=Phase.UNDOING)
@@ -39,5 +39,5 @@ COMMAND = Command(
     role="operator",
     plan=plan_resume,
     route=Route("POST", "/v1/transactions/{transaction}/resume", 202, "transaction"),
-    summary="Try again to undo a command that is stuck.",
+    summary="Retry the undo of a stuck command.",
 )

@@ -31,22 +31,25 @@ def plan_add(view: View, request: UserAdd, ids: Ids) -> Plan:
     name = request.name
     if not NAME.fullmatch(name) or name in RESERVED:
         raise Refused(
-            f"{name[:80]!r} can't be the name of a user",
-            hint="1 to 64 of A-Z a-z 0-9 . _ @ -, the first one a letter or digit; not "
-            + ", ".join(RESERVED),
+            f"{name[:80]!r} is not a valid user name",
+            hint="use 1 to 64 characters from A-Z a-z 0-9 . _ @ -, starting with a letter or "
+            "digit; these names are reserved: " + ", ".join(RESERVED),
             code="bad-name",
         )
     feature_levels.require(
-        view, "users", "there can be no users yet: not all peers have a daemon that knows them"
+        view,
+        "users",
+        "cannot add users yet, because some peers run a daemon that does not support them",
     )
     if users.find(view, name) is not None:
         raise Conflict(
-            f"user {name} exists already",
-            hint=f"gd2 user renew {name} gives a new secret; for another role, remove the user first",
+            f"user {name} already exists",
+            hint=f"`gd2 user renew {name}` issues a new secret; to change the role, remove the "
+            "user first",
             code="user-exists",
         )
     if len(users.all_users(view.glance)) >= USERS_MAX:
-        raise Refused(f"there are {USERS_MAX} users, no more are possible", code="too-many")
+        raise Refused(f"the pool already has the maximum of {USERS_MAX} users", code="too-many")
     volume = lookup.volume(view, request.volume).id if request.volume else ""
     user = users.User(
         name=name,
@@ -65,5 +68,5 @@ COMMAND = Command(
     role="admin",
     plan=plan_add,
     route=Route("POST", "/v1/users", 201, "user", internal=("public_key", "wrapped")),
-    summary="Give somebody a secret of their own and a role. The secret is in this answer only.",
+    summary="Create a user with a role. The user's secret is returned only in this response.",
 )

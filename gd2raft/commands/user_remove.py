@@ -21,5 +21,5 @@ COMMAND = Command(
     role="admin",
     plan=plan_remove,
     route=Route("DELETE", "/v1/users/{name}", 204, "none"),
-    summary="A user may do nothing any more.",
+    summary="Remove a user and revoke the user's access.",
 )

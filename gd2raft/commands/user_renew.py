@@ -22,7 +22,7 @@ def user_named(view: View, name: str) -> users.User:
     if (user := users.find(view, name)) is None:
         raise NotFound(
             f"there is no user {name[:80]}",
-            hint="`gd2 user list` shows them",
+            hint="`gd2 user list` shows the users",
             code="no-such-user",
         )
     return user
@@ -45,5 +45,6 @@ COMMAND = Command(
     role="admin",
     plan=plan_renew,
     route=Route("POST", "/v1/users/{name}/renew", 200, "user", internal=("public_key", "wrapped")),
-    summary="Give a user another secret, which is in this answer only. The old one ends.",
+    summary="Issue a new secret for a user and revoke the old one. The secret is returned only "
+    "in this response.",
 )

@@ -30,5 +30,5 @@ COMMAND = Command(
     role="operator",
     plan=plan_barrier,
     route=Route("POST", "/v1/volumes/{volume}/barrier", 200, "volume"),
-    summary="Hold acknowledgements of the bricks back, or let them go.",
+    summary="Make the bricks of a volume hold back acknowledgements, or release them.",
 )

@@ -91,8 +91,8 @@ def plan_clone(view: View, request: VolumeClone, ids: Ids) -> Plan:
 def check_no_quota(source: model.Volume) -> None:
     if any(source.options.get(name, "off") not in ("off", "disable") for name in QUOTA):
         raise Refused(
-            f"volume {source.name} has quota: its limits and counts can't be cloned",
-            hint=f"gd2 volume quota {source.name} disable, if they aren't needed",
+            f"volume {source.name} has quota enabled, and quota limits and usage cannot be cloned",
+            hint=f"if quota is not needed, run `gd2 volume quota {source.name} disable`",
             code="quota",
         )
 
@@ -103,8 +103,9 @@ def check_source(view: View, source: model.Volume) -> None:
         where = f"brick {name} of volume {source.name}"
         if not brick.device:
             raise Refused(
-                f"{where} is not on a device: a clone needs a volume whose bricks were all placed by size",
-                hint="copy the files through mounts of both volumes",
+                f"{where} is not on a device; a volume can be cloned only if all its bricks were "
+                "placed by size",
+                hint="create another volume, mount both volumes and copy the files",
                 code="not-on-device",
             )
         if brick.reset:
@@ -115,7 +116,7 @@ def check_source(view: View, source: model.Volume) -> None:
             )
         if devices.is_filling(view, brick):
             raise Refused(
-                f"{where} has taken another's place and is not filled yet",
+                f"{where} replaced another brick and is not fully healed yet",
                 hint=f"wait until self-heal is done: gd2 volume heal {source.name} info",
                 code="filling",
             )
@@ -131,13 +132,15 @@ def copies_of(view: View, source: model.Volume, ids: Ids) -> Iterator[Copy]:
             )
         if device.provisioner != PROVISIONER:
             raise Refused(
-                f"device {view.host(brick.peer_id)}:{device.path} has provisioner {device.provisioner}, and clones are made of files on loop devices only",
-                hint="copy the files through mounts of both volumes",
+                f"device {view.host(brick.peer_id)}:{device.path} has provisioner "
+                f"{device.provisioner}, and only bricks on loop devices can be cloned",
+                hint="create another volume, mount both volumes and copy the files",
                 code="not-clonable",
             )
         if why := placement.usable(device, device.peer_id in view.online):
             raise Refused(
-                f"the copy of a brick has to be on the same device, and {view.host(device.peer_id)}:{device.path} gets no bricks: {why}",
+                "the copy of a brick has to be on the same device, but "
+                f"{view.host(device.peer_id)}:{device.path} cannot take new bricks: {why}",
                 hint="`gd2 peer status` and `gd2 device list` show what is online",
                 code="peer-offline" if device.peer_id not in view.online else "device-offline",
             )
@@ -167,7 +170,8 @@ def check_space(view: View, copies: tuple[Copy, ...]) -> None:
         told = "; ".join(f"{where}: {why}" for where, why in list(short.items())[:10])
         raise NoSpace(
             f"No space: the copy of a brick has to be on the same device. {told}",
-            hint="delete volumes that are on it; or add a larger device, and `gd2 device set DEVICE failed` moves the bricks with redundancy off the full one",
+            hint="delete other volumes on that device, or add a larger device and run `gd2 "
+            "device set DEVICE failed` to move the redundant bricks off the full one",
             fields={"devices": short},
         )
 
@@ -224,5 +228,5 @@ COMMAND = Command(
     scope="pool",
     plan=plan_clone,
     route=Route("POST", "/v1/volumes/{volume}/clone", 201, "volume", internal=("identity",)),
-    summary="Make a volume with what another one has at this moment, of bricks on loop devices.",
+    summary="Create a point-in-time copy of a volume whose bricks are on loop devices.",
 )

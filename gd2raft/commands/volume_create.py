@@ -169,12 +169,12 @@ def check_name(name: str) -> None:
     if not re.fullmatch(r"[a-zA-Z0-9_-]+", name) or name.startswith("-"):
         raise Refused(
             f"invalid volume name {name[:64]!r}",
-            hint="letters, digits, '_' and '-' are possible, not '-' at the start",
+            hint="use only letters, digits, '_' and '-', and do not start with '-'",
             code="bad-name",
         )
     if len(name) > NAME_MAX:
         raise Refused(
-            f"invalid volume name: {len(name)} characters, at most {NAME_MAX} are possible",
+            f"invalid volume name: it has {len(name)} characters, and the limit is {NAME_MAX}",
             code="bad-name",
         )
     if name in RESERVED:
@@ -188,7 +188,9 @@ def check_name(name: str) -> None:
 def check_request(request: VolumeCreate) -> None:
     if request.transport != "tcp":
         raise Refused(
-            f"transport {request.transport!r} is not supported", hint="tcp is", code="bad-transport"
+            f"transport {request.transport!r} is not supported",
+            hint="use tcp",
+            code="bad-transport",
         )
     check_metadata(request.metadata)
     check_flags(request.flags)
@@ -199,13 +201,13 @@ def check_metadata(metadata: dict[str, str]) -> None:
         if key.startswith("_"):
             raise Refused(
                 f"metadata key {key!r} is reserved",
-                hint="keys that start with '_' can't be used",
+                hint="use a key that does not start with '_'",
                 code="bad-metadata",
             )
     size = sum(len(k.encode()) + len(v.encode()) for k, v in metadata.items())
     if size > METADATA_BYTES_MAX:
         raise Refused(
-            f"metadata of {size} bytes, at most {METADATA_BYTES_MAX} are possible",
+            f"metadata is too large: {size} bytes, and the limit is {METADATA_BYTES_MAX}",
             code="bad-metadata",
         )
 
@@ -237,7 +239,8 @@ def build_volume(
 def check_size(volume: model.Volume) -> None:
     if (size := len(model.dump(volume))) > VALUE_BYTES_MAX:
         raise Refused(
-            f"the record of volume {volume.name} has {size} bytes, at most {VALUE_BYTES_MAX} are possible",
+            f"the record of volume {volume.name} is too large: {size} bytes, and the limit is "
+            f"{VALUE_BYTES_MAX}",
             hint="use fewer bricks, or shorter paths",
             code="bad-layout",
         )
@@ -257,7 +260,8 @@ def thin_arbiter(view: View, shape: layout.Layout) -> model.ThinArbiter | None:
         normalise(b.path) == path and view.find_peer(b.peer) == peer for b in shape.bricks
     ):
         raise Refused(
-            f"duplicate brick entry {peer.hostname}:{path}: a brick can't be the thin arbiter too",
+            f"duplicate brick entry {peer.hostname}:{path}: a brick cannot also be the thin "
+            "arbiter",
             hint="name each brick once",
             code="bad-brick",
         )

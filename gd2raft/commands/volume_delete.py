@@ -34,7 +34,10 @@ def plan_delete(view: View, request: VolumeDelete, ids: Ids) -> Plan:
             code="started",
         )
     if not request.force:
-        hint = "start their daemons, or delete with force: they forget the volume when they return"
+        hint = (
+            "start their daemons, or delete with force; those peers then apply the deletion when "
+            "they return"
+        )
         shrink.check_online(view, volume.peer_ids(), f"volume {volume.name} has bricks", hint)
     claims = tuple(plan.delete(model.brick_key(b.peer_id, b.path)) for b in volume.bricks())
     return Plan(
@@ -58,5 +61,6 @@ COMMAND = Command(
     role="admin",
     plan=plan_delete,
     route=Route("DELETE", "/v1/volumes/{volume}", 204, "none"),
-    summary="Delete a stopped volume; the files on its bricks stay, but not those of bricks on devices.",
+    summary="Delete a stopped volume. Its files stay on the bricks, except that bricks placed on "
+    "devices are destroyed.",
 )

@@ -108,8 +108,9 @@ def spots_of(view: View, volume: Volume, request: VolumeExpand, ids: Ids) -> tup
         or request.distribute < 0
     ):
         raise Refused(
-            "a size adds further sets like those that are there: without bricks and without a replica count",
-            hint="a size, or bricks; both above 0",
+            "expanding by size requires a positive size, and cannot be combined with bricks or a "
+            "replica or arbiter count",
+            hint="specify either a size greater than 0 or a list of bricks",
             code="bad-layout",
         )
     return sizing.further(view, volume, request.size, request.distribute, ids)
@@ -119,18 +120,21 @@ def shape_of(volume: Volume, request: VolumeExpand, count: int) -> Shape:
     """Determine how the new bricks extend the volume, or refuse the request as glusterd would."""
     if count == 0:
         raise Refused(
-            "no bricks are given", hint="name at least one brick, PEER:/path", code="no-bricks"
+            "no bricks were specified",
+            hint="specify at least one brick as PEER:/path",
+            code="no-bricks",
         )
     total = count + sum(1 for _ in volume.bricks())
     if total > layout.BRICKS_MAX:
         raise Refused(
-            f"{total} bricks, at most {layout.BRICKS_MAX} are possible in one volume",
+            f"too many bricks: {total}, and the limit is {layout.BRICKS_MAX} per volume",
             code="bad-layout",
         )
     if volume.subvols[0].thin_arbiter is not None:
         raise Refused(
-            "a thin-arbiter volume can't get more bricks",
-            hint="GlusterFS 10 fails there too: create a larger volume, and copy the files through mounts",
+            "bricks cannot be added to a thin-arbiter volume",
+            hint="create a larger volume, mount both volumes and copy the files; GlusterFS 10 "
+            "cannot expand such a volume either",
             code="bad-layout",
         )
     if (request.replica or request.arbiter) and not as_it_is(volume, request):
@@ -139,10 +143,11 @@ def shape_of(volume: Volume, request: VolumeExpand, count: int) -> Shape:
     if count % size:
         word = "replica" if volume.kind == "replicate" else "disperse"
         raise Refused(
-            f"incorrect number of bricks supplied {count} with count {size}: not a multiple of the {word} count",
-            hint=f"give {size} bricks for each new set"
+            f"incorrect number of bricks supplied {count} with count {size}: not a multiple of "
+            f"the {word} count",
+            hint=f"specify {size} bricks for each new set"
             + (
-                ", or raise the replica count: replica N"
+                ", or raise the replica count with `replica N`"
                 if volume.kind == "replicate" and not first.arbiter_count
                 else ""
             ),
@@ -166,7 +171,7 @@ def raise_of(volume: Volume, request: VolumeExpand, count: int) -> Shape:
     wanted = 3 if request.arbiter else request.replica
     if volume.kind == "disperse":
         raise Refused(
-            f"volume {volume.name} is dispersed: it has no replica count", code="bad-layout"
+            f"volume {volume.name} is dispersed, so it has no replica count", code="bad-layout"
         )
     if request.arbiter:
         check_arbiter(volume, request, now)
@@ -174,13 +179,14 @@ def raise_of(volume: Volume, request: VolumeExpand, count: int) -> Shape:
         same = "is the same as" if wanted == now else "is less than"
         raise Refused(
             f"incorrect replica count {wanted} supplied: it {same} that of the volume ({now})",
-            hint="leave it out to add further sets, or give a higher one",
+            hint="omit the replica count to add new sets, or specify a higher one",
             code="bad-layout",
         )
     if volume.subvols[0].arbiter_count:
         raise Refused(
-            "the replica count of an arbiter volume can't be raised",
-            hint=f"remove the arbiters first: gd2 volume remove-brick {volume.name} replica 2 BRICK... force",
+            "the replica count of an arbiter volume cannot be raised",
+            hint=f"remove the arbiters first: gd2 volume remove-brick {volume.name} replica 2 "
+            "BRICK... force",
             code="bad-layout",
         )
     if volume.state is VolumeState.STOPPED:
@@ -191,15 +197,16 @@ def raise_of(volume: Volume, request: VolumeExpand, count: int) -> Shape:
         )
     if shrink.pending(volume):
         raise Conflict(
-            "bricks of it are being removed",
-            hint="commit or stop that first",
+            "the replica count cannot be raised while bricks are being removed from the volume",
+            hint="commit or stop the remove-brick first",
             code="remove-brick-pending",
         )
     sets = len(volume.subvols) if volume.kind == "replicate" else len(volume.subvols[0].bricks)
     if count != sets * (wanted - now):
         raise Refused(
-            f"incorrect number of bricks supplied {count}: to go from {now} to {wanted} copies, it takes {sets * (wanted - now)} for {counted(sets, 'set')}",
-            hint=f"{wanted - now} for each set, in the order of the sets",
+            f"incorrect number of bricks supplied {count}: going from {now} to {wanted} copies "
+            f"requires {sets * (wanted - now)} for {counted(sets, 'set')}",
+            hint=f"specify {wanted - now} for each set, in the order of the sets",
             code="bad-layout",
         )
     return Shape(wanted - now, bool(request.arbiter))
@@ -213,16 +220,19 @@ def check_arbiter(volume: Volume, request: VolumeExpand, now: int) -> None:
     """
     if now > 2 or volume.subvols[0].arbiter_count:
         raise Refused(
-            "an arbiter can be added to distributed bricks and to sets of two replicas only",
-            hint=f"remove copies first: gd2 volume remove-brick {volume.name} replica 2 BRICK... force"
+            "an arbiter can be added only to a distribute volume or to sets of two replicas",
+            hint=f"remove copies first: gd2 volume remove-brick {volume.name} replica 2 BRICK... "
+            "force"
             if now > 2 and not volume.subvols[0].arbiter_count
             else "",
             code="bad-layout",
         )
     if request.arbiter != 1 or (request.replica != 3 and not request.replica == now == 2):
         raise Refused(
-            "with an arbiter, the replica count is 3 and the arbiter count 1: the third brick of each set is the arbiter",
-            hint=f"replica 3 arbiter 1, with {3 - now} brick{'s' if now == 1 else ''} for each set",
+            "with an arbiter, the replica count must be 3 and the arbiter count 1; the third "
+            "brick of each set is the arbiter",
+            hint=f"use replica 3 arbiter 1, with {3 - now} brick{'s' if now == 1 else ''} for "
+            "each set",
             code="bad-layout",
         )
 
@@ -390,5 +400,6 @@ COMMAND = Command(
     scope="pool",
     plan=plan_expand,
     route=Route("POST", "/v1/volumes/{volume}/expand", 200, "volume"),
-    summary="Add bricks to a volume, as further subvolumes (named, or by size) or as further copies.",
+    summary="Add bricks to a volume, either as new subvolumes (by name or by size) or as "
+    "additional replicas.",
 )

@@ -29,5 +29,5 @@ COMMAND = Command(
     role="operator",
     plan=plan_start,
     route=Route("POST", "/v1/volumes/{volume}/profile/start", 200, "volume"),
-    summary="Count calls and latencies on every brick.",
+    summary="Start recording call counts and latencies on every brick.",
 )

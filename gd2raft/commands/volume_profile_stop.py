@@ -30,5 +30,5 @@ COMMAND = Command(
     role="operator",
     plan=plan_stop,
     route=Route("POST", "/v1/volumes/{volume}/profile/stop", 200, "volume"),
-    summary="Count calls and latencies no more.",
+    summary="Stop recording call counts and latencies.",
 )

@@ -41,8 +41,9 @@ def plan_rekey(view: View, request: VolumeRekey, ids: Ids) -> Plan:
     check_all_follow(view)
     if (job := jobs.under_way(view, volume)) is not None:
         raise Refused(
-            f"a {job.kind.value} of volume {volume.name} is in progress, and needs its password",
-            hint="wait for its end, or stop it first",
+            f"a {job.kind.value} of volume {volume.name} is in progress and needs the current "
+            "password",
+            hint="wait for it to finish, or stop it first",
             code="job-under-way",
         )
     unneeded = tuple(
@@ -60,7 +61,9 @@ def plan_rekey(view: View, request: VolumeRekey, ids: Ids) -> Plan:
 def check_all_follow(view: View) -> None:
     """Raise Refused unless every daemon supports rotating keys while volumes are running."""
     feature_levels.require(
-        view, "live-keys", "not all peers have a daemon that can change keys while volumes run"
+        view,
+        "live-keys",
+        "some peers run a daemon that cannot rotate keys while volumes are running",
     )
 
 
@@ -71,5 +74,5 @@ COMMAND = Command(
     scope="pool",
     plan=plan_rekey,
     route=Route("POST", "/v1/volumes/{volume}/rekey", 200, "volume"),
-    summary="Give a volume a password that no former peer knows.",
+    summary="Rotate the volume's internal password.",
 )

@@ -122,8 +122,9 @@ def spots_of(
         return ()
     if not position.brick.device:
         raise Refused(
-            "where the new brick is to be is not said",
-            hint="only for a brick on a device another device is found",
+            "the new brick was not specified",
+            hint="specify the new brick; a location is chosen automatically only for a brick "
+            "that is on a device",
             code="no-bricks",
         )
     check_filled(view, volume, position)
@@ -141,9 +142,11 @@ def check_filled(view: View, volume: model.Volume, position: brick_change.Positi
     ]
     if len(whole) < position.subvol.data_count:
         raise Refused(
-            f"brick {position.brick.path} of volume {volume.name} can't be moved: its set has {counted(len(whole), 'other brick')} whole and online, "
-            f"it takes {position.subvol.data_count}",
-            hint=f"wait until those that were moved before are filled: gd2 volume heal {volume.name} info"
+            f"brick {position.brick.path} of volume {volume.name} cannot be moved: its set has "
+            f"{counted(len(whole), 'other brick')} online and fully healed, and healing requires "
+            f"{position.subvol.data_count}",
+            hint="wait until the bricks that were moved earlier are healed: gd2 volume heal "
+            f"{volume.name} info"
             if any(devices.is_filling(view, b) for b in position.others)
             else brick_change.regain_sources(view, volume, position),
             code="not-filled",
@@ -165,7 +168,9 @@ def check_place(
     where = f"{place.peer.hostname}:{place.path}"
     if (place.peer.id, place.path) == (position.brick.peer_id, position.brick.path):
         raise Refused(
-            f"brick {where} can't replace itself", hint="reset-brick is for that", code="same-brick"
+            f"brick {where} cannot replace itself",
+            hint="use reset-brick to keep the same path",
+            code="same-brick",
         )
     check_claims(view, place)
     check_no_device(view, [place])
@@ -175,7 +180,8 @@ def check_place(
     if not request.force and any(b.peer_id == place.peer.id for b in position.others):
         raise Refused(
             f"brick {where}: another copy of the same data is on that peer",
-            hint="one machine down would take both; choose another peer, or add force",
+            hint="losing that machine would take down both copies; choose another peer, or add "
+            "force",
             code="same-peer",
         )
 
@@ -187,5 +193,5 @@ COMMAND = Command(
     scope="pool",
     plan=plan_replace,
     route=Route("POST", "/v1/volumes/{volume}/replacebrick", 200, "volume"),
-    summary="Put an empty brick in the place of another; self-heal fills it.",
+    summary="Replace a brick with an empty one, which self-heal then fills.",
 )

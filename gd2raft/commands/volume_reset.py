@@ -44,11 +44,15 @@ def plan_reset(view: View, request: VolumeReset, ids: Ids) -> Plan:
 def check_chosen(names: list[str], everything: bool) -> None:
     """Raise Refused unless the request selects options. An empty list never means all."""
     if names and everything:
-        raise Refused("both options and all are given", hint="give one of them", code="bad-option")
+        raise Refused(
+            "both options and all were specified",
+            hint="specify only one of them",
+            code="bad-option",
+        )
     if not names and not everything:
         raise Refused(
-            "no option is named",
-            hint='give "options", or "all": true to reset every one',
+            "no options were specified",
+            hint='specify "options", or "all": true to reset every option',
             code="bad-option",
         )
 
@@ -84,14 +88,14 @@ def named(view: View, volume: model.Volume, name: str, request: VolumeReset) -> 
     if option.scope != "volume":
         raise Refused(
             f"option {option.name} is not valid for a single volume",
-            hint="gd2 volume reset all OPTION",
+            hint="reset it for the whole pool with `gd2 volume reset all OPTION`",
             code="bad-option",
         )
     is_set = option.name in volume.options
     if not is_set and not request.if_set:
         raise not_set(volume, option.name)
     if option.never_reset:
-        raise Refused(f"option {option.name} can't be reset", code="never-reset")
+        raise Refused(f"option {option.name} cannot be reset", code="never-reset")
     if is_set and options.reset_keeps(option, request.force):
         raise Refused(
             f"option {option.name} is protected", hint="reset it with force", code="needs-force"

@@ -40,8 +40,9 @@ def new_host(view: View, brick: model.Brick, hostname: str) -> str:
     placed = resolve(view, BrickPlace(hostname, brick.path))
     if placed.peer.id != brick.peer_id:
         raise Refused(
-            f"{hostname} is not peer {view.host(brick.peer_id)}: a brick is reset where it is",
-            hint="replace-brick puts another one in its place",
+            f"{hostname} is not peer {view.host(brick.peer_id)}, and reset-brick cannot move a "
+            "brick to another peer",
+            hint="use replace-brick to move the brick",
             code="bad-brick",
         )
     return placed.host
@@ -54,7 +55,8 @@ def plan_commit(view: View, request: VolumeResetBrickCommit, ids: Ids) -> Plan:
     if not brick.reset:
         raise Refused(
             f"brick {brick.path} is not reset",
-            hint=f"start first: gd2 volume reset-brick {volume.name} {brick_name(view, brick)} start",
+            hint=f"start the reset first: gd2 volume reset-brick {volume.name} "
+            f"{brick_name(view, brick)} start",
             code="not-reset",
         )
     refusals.check_online(view, brick.peer_id, f"the peer of brick {brick.path}")
@@ -103,5 +105,5 @@ COMMAND = Command(
     role="operator",
     plan=plan_commit,
     route=Route("POST", "/v1/volumes/{volume}/resetbrick/commit", 200, "volume"),
-    summary="Bring a reset brick back; self-heal brings what it lacks.",
+    summary="Bring a reset brick back into service. Self-heal copies any data that it lacks.",
 )

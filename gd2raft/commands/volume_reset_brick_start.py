@@ -35,15 +35,17 @@ def plan_start(view: View, request: VolumeResetBrickStart, ids: Ids) -> Plan:
     brick = position.brick
     if brick.reset:
         raise Refused(
-            f"brick {brick.path} is reset already",
-            hint=f"gd2 volume reset-brick {volume.name} ... commit ends it; with force if it keeps its data",
+            f"brick {brick.path} is already being reset",
+            hint=f"finish the reset with `gd2 volume reset-brick {volume.name} ... commit`; add "
+            "force if the brick keeps its data",
             code="already-reset",
         )
     if redundant and len(brick_change.sources(position)) < position.subvol.data_count:
         raise Refused(
-            f"brick {brick.path} can't be reset: too few other bricks of its set would serve",
-            hint="other bricks of the set are reset: commit those first, then "
-            f"wait until `gd2 volume heal {volume.name} info` lists nothing",
+            f"brick {brick.path} cannot be reset, because too few other bricks of its set would "
+            "stay online",
+            hint="other bricks of the set are being reset; commit those first, then wait until "
+            f"`gd2 volume heal {volume.name} info` lists nothing",
             code="not-redundant",
         )
     shrink.check_not_migrating(view, volume, brick)
@@ -64,5 +66,5 @@ COMMAND = Command(
     role="operator",
     plan=plan_start,
     route=Route("POST", "/v1/volumes/{volume}/resetbrick/start", 200, "volume"),
-    summary="Take a brick's process away, so that its disk can be worked on.",
+    summary="Stop a brick and keep it stopped, so that its disk can be serviced.",
 )

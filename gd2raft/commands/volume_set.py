@@ -33,7 +33,7 @@ def plan_set(view: View, request: VolumeSet, ids: Ids) -> Plan:
     wanted = {**group_options(view, request.group), **request.options}
     if not wanted:
         raise Refused(
-            "no options are given",
+            "no options were specified",
             hint='{"options": {"performance.io-cache": "on"}}',
             code="bad-option",
         )
@@ -60,8 +60,9 @@ def group_options(view: View, name: str) -> dict[str, str]:
     if group is None:
         known = ", ".join(sorted(view.options.groups))
         raise NotFound(
-            f"there is no group of options {name[:80]!r}",
-            hint=f"GlusterFS brings {known}; one of your own is a file in /var/lib/glusterd/groups (beside hooksdir) on the peer that is asked",
+            f"there is no option group {name[:80]!r}",
+            hint=f"the built-in groups are {known}; to define your own, put a file in "
+            "/var/lib/glusterd/groups (next to hooksdir) on the peer that receives the request",
             code="group-not-found",
         )
     return group.options

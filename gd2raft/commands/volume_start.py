@@ -24,7 +24,7 @@ def plan_start(view: View, request: VolumeStart, ids: Ids) -> Plan:
     if volume.state is model.VolumeState.STARTED and not request.force_start_bricks:
         raise Refused(
             f"volume {volume.name} is already started",
-            hint="force starts bricks that are down",
+            hint="add force to restart bricks that are down",
             code="already-started",
         )
     check = tuple(

@@ -44,5 +44,5 @@ COMMAND = Command(
     role="operator",
     plan=plan_stop,
     route=Route("POST", "/v1/volumes/{volume}/stop", 200, "volume"),
-    summary="Stop the bricks of a volume; clients lose it.",
+    summary="Stop the bricks of a volume. Clients lose access to it.",
 )

@@ -94,32 +94,37 @@ def authority_change(
 
 
 def check(view: View, volume: model.Volume, wanted: Spoken) -> None:
-    """Raises Refused."""
-    feature_levels.require(view, "volume-tls", "not all peers have a daemon that can do this")
+    """Raise Refused if the pool or the volume does not allow this TLS change."""
+    feature_levels.require(
+        view, "volume-tls", "some peers run a daemon that does not support `volume tls`"
+    )
     settled = not (volume.running_tls or any(brick.tls for brick in volume.bricks()))
     if wanted == "on" and settled and has_own_certificates(volume):
         raise Refused(
-            f"volume {volume.name} talks TLS already, with certificates of your own",
-            hint=f"to have the pool's: gd2 volume tls {volume.name} off, then on",
+            f"volume {volume.name} already uses TLS with your own certificates",
+            hint=f"to switch to the pool's certificates, run `gd2 volume tls {volume.name} off` "
+            "and then turn TLS on again",
             code="own-certificates",
         )
     if any(subvol.thin_arbiter for subvol in volume.subvols):
-        raise Refused("a thin arbiter talks no TLS", code="not-possible")
+        raise Refused("a thin arbiter does not support TLS", code="not-possible")
 
 
 def check_can_change_over(view: View, volume: model.Volume, bricks: list[model.Brick]) -> None:
     """Raise Refused unless the bricks can be restarted while the volume stays available."""
     if volume.kind == "distribute":
         raise Refused(
-            f"volume {volume.name} has no copies that would serve meanwhile",
-            hint=f"stop it first (gd2 volume stop {volume.name}), repeat this command, then start it again",
+            f"volume {volume.name} has no redundant copies, so it cannot stay available while its "
+            "bricks restart",
+            hint=f"stop it first (gd2 volume stop {volume.name}), repeat this command, then start "
+            "it again",
             code="not-redundant",
         )
     for brick in bricks:
         shrink.check_not_migrating(view, volume, brick)
     if away := [b for b in volume.bricks() if b.reset]:
         raise Refused(
-            f"brick {away[0].path} is reset",
+            f"brick {away[0].path} is being reset",
             hint=f"commit that first: {brick_change.reset_commit(view, volume, away[0])}",
             code="not-redundant",
         )
@@ -157,5 +162,6 @@ COMMAND = Command(
     role="operator",
     plan=plan_tls,
     route=Route("POST", "/v1/volumes/{volume}/tls", 200, "volume"),
-    summary="Bring the next brick of each set to TLS, or back; the last time, the volume itself.",
+    summary="Switch TLS on or off for the next brick of each set. The final request switches the "
+    "volume itself.",
 )

@@ -27,7 +27,8 @@ class WebhookAdd(Request, frozen=True, kw_only=True):
         for value in (self.token, self.secret):
             if len(value) > SECRET_CHARS_MAX or not value.isprintable() or not value.isascii():
                 raise Refused(
-                    f"token and secret have at most {SECRET_CHARS_MAX} printable ASCII characters",
+                    f"token and secret must each consist of at most {SECRET_CHARS_MAX} printable "
+                    "ASCII characters",
                     code="bad-secret",
                 )
 
@@ -40,8 +41,10 @@ def check_url(url: str) -> None:
     if not URL.fullmatch(url) or len(url) > URL_CHARS_MAX or not url.isprintable():
         url = re.sub(r"(?<=//)[^/]*@", "USER:PASSWORD@", url[:URL_CHARS_MAX])
         raise Refused(
-            f"{url[:200]!r} is not a URL that events can be sent to" if url else "no url is given",
-            hint="for example https://alerts.example.com/gluster",
+            f"{url[:200]!r} is not a URL that events can be sent to"
+            if url
+            else "no url was specified",
+            hint="use a URL such as https://alerts.example.com/gluster",
             code="bad-url",
         )
 
@@ -51,10 +54,12 @@ def plan_add(view: View, request: WebhookAdd, ids: Ids) -> Plan:
     key = WEBHOOKS + request.url
     if view.reader.get(key) is not None:
         raise Conflict(
-            f"webhook {request.url} exists already", hint="remove it first", code="webhook-exists"
+            f"webhook {request.url} already exists", hint="remove it first", code="webhook-exists"
         )
     if len(view.glance.reader.list(WEBHOOKS)) >= WEBHOOKS_MAX:
-        raise Refused(f"there are {WEBHOOKS_MAX} webhooks, no more are possible", code="too-many")
+        raise Refused(
+            f"the pool already has the maximum of {WEBHOOKS_MAX} webhooks", code="too-many"
+        )
     webhook = Webhook(url=request.url, token=request.token, secret=request.secret)
     return Plan(changes=(plan.put(view, key, webhook),))
 

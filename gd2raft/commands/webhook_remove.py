@@ -17,7 +17,7 @@ def plan_remove(view: View, request: WebhookRemove, ids: Ids) -> Plan:
     if view.reader.get(WEBHOOKS + request.url) is None:
         raise Conflict(
             f"there is no webhook {request.url}",
-            hint="`gd2 webhook list` shows them",
+            hint="`gd2 webhook list` shows the webhooks",
             code="no-such-webhook",
         )
     return Plan(changes=(plan.delete(WEBHOOKS + request.url), plan.delete(REACHED + request.url)))
@@ -29,5 +29,5 @@ COMMAND = Command(
     role="admin",
     plan=plan_remove,
     route=Route("DELETE", "/v1/events/webhook", 204, "none"),
-    summary="Send nothing to a URL any more.",
+    summary="Stop sending events to a URL.",
 )

@@ -160,7 +160,7 @@ def test_a_peer_that_would_give_clients_the_wrong_names_of_bricks_has_to_be_upgr
     why = refused(pool, "volume-clone", volume="v", name="c")
     assert (
         why.code == "old-peer"
-        and f"peer node{number} runs a daemon that doesn't know clones" in why.message
+        and f"peer node{number} runs a daemon that does not support clones" in why.message
     )
     pool.store(model.peer_key(peer_id(number)), peer_record(number, steps=("storage.copy",)))
     assert pool.do("volume-clone", None, volume="v", name="c").outcome == "done"
@@ -184,7 +184,7 @@ def test_no_clone_begins_while_a_peer_that_does_not_know_clones_joins_and_the_ot
     why = refused(pool, "peer-add", **joining)
     assert (
         why.code == "old-peer"
-        and "doesn't know clones, and a volume of this pool is being cloned" in why.message
+        and "does not support clones, and a volume of this pool is being cloned" in why.message
     )
 
     pool, _ = given()
@@ -193,7 +193,7 @@ def test_no_clone_begins_while_a_peer_that_does_not_know_clones_joins_and_the_ot
     why = refused(pool, "volume-clone", **cloning)
     assert (
         why.code == "old-peer"
-        and "a peer is joining whose daemon doesn't know clones" in why.message
+        and "a peer whose daemon does not support clones is joining" in why.message
     )
 
 
@@ -210,13 +210,14 @@ def test_a_peer_that_is_down_or_a_device_that_takes_no_bricks_is_named() -> None
     why = refused(pool, "volume-clone", volume="v", name="c")
     assert (
         why.code == "peer-offline"
-        and "node2:/disk gets no bricks: its peer is not online" in why.message
+        and "node2:/disk cannot take new bricks: its peer is not online" in why.message
     )
     pool.online.add(peer_id(2))
     pool.store(devices.device_key(device(3).id), device(3, state=State.OFFLINE))
     why = refused(pool, "volume-clone", volume="v", name="c")
     assert (
-        why.code == "device-offline" and "node3:/disk gets no bricks: it is offline" in why.message
+        why.code == "device-offline"
+        and "node3:/disk cannot take new bricks: it is offline" in why.message
     )
 
 

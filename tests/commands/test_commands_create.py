@@ -31,7 +31,7 @@ def test_a_name_with_other_than_letters_digits_dash_and_underscore_is_refused(na
 
 @pytest.mark.parametrize("length", [256, 300, 100_000])
 def test_a_name_of_more_than_255_characters_is_refused(length: int) -> None:
-    assert f"{length} characters, at most 255" in refused(name="v" * length).message
+    assert f"{length} characters, and the limit is 255" in refused(name="v" * length).message
 
 
 def test_a_name_of_200_characters_is_possible_when_its_volfile_names_fit() -> None:
@@ -129,7 +129,7 @@ def test_a_brick_within_another_brick_of_the_request_is_refused_in_any_order(
     order: tuple[str, ...],
 ) -> None:
     assert (
-        "is contained by another brick of this request"
+        "is inside another brick of this request"
         in refused(bricks=[f"node1:{p}" for p in order], force=True).message
     )
 
@@ -144,7 +144,7 @@ def test_paths_are_compared_by_components_not_by_letters() -> None:
     "brick", ["", "node1", "node1:", "node1:b", ":/b", "/b", "node1 /b", "node1:~/b"]
 )
 def test_what_is_no_peer_and_path_is_no_brick(brick: str) -> None:
-    assert "is not PEER:/path" in refused(bricks=[brick]).message
+    assert "is not of the form PEER:/path" in refused(bricks=[brick]).message
 
 
 @pytest.mark.parametrize("path", ["", "b/1", "./b"])
@@ -161,11 +161,11 @@ def test_a_path_that_is_not_absolute_is_refused(path: str) -> None:
     ["/b/../c", "/b/./c", "/..", "/b c", "/b\tc", "/b\nc", "/b`reboot`", '/b"c', "/b\\c", "/b\x01"],
 )
 def test_a_path_that_a_volfile_or_a_reader_would_take_for_another_is_refused(path: str) -> None:
-    assert "volfiles can't carry" in refused(bricks=[f"node1:{path}"]).message
+    assert "not allowed in volfiles" in refused(bricks=[f"node1:{path}"]).message
 
 
 def test_the_root_folder_is_no_brick() -> None:
-    assert "brick path / is not possible" in refused(bricks=["node1:/"]).message
+    assert "the root directory / cannot be a brick" in refused(bricks=["node1:/"]).message
 
 
 @pytest.mark.parametrize("component", ["x" * 256, "ü" * 128])
@@ -177,7 +177,7 @@ def test_a_component_of_more_than_255_bytes_is_refused(component: str) -> None:
 def test_a_path_of_more_than_4095_bytes_is_refused_in_few_words(length: int) -> None:
     path = "/" + "/".join(["abcdefghi"] * (length // 10))
     error = refused(bricks=[f"node1:{path}"])
-    assert "at most 4095 are possible" in error.message or "too long together" in error.message
+    assert "the limit is 4095" in error.message or "too long together" in error.message
 
 
 def test_volume_host_and_path_must_fit_into_the_name_of_a_volfile() -> None:
@@ -191,12 +191,12 @@ def test_a_brick_is_stored_without_double_and_trailing_slashes() -> None:
 
 
 def test_more_bricks_than_a_volume_can_have_are_refused() -> None:
-    assert f"at most {BRICKS_MAX} are possible" in refused(bricks=spread(BRICKS_MAX + 1)).message
+    assert f"the limit is {BRICKS_MAX}" in refused(bricks=spread(BRICKS_MAX + 1)).message
 
 
 @pytest.mark.parametrize("bricks", [[], None])
 def test_a_volume_without_bricks_is_refused(bricks: Any) -> None:
-    assert "no bricks are given" in refused(bricks=[], subvols=[]).message
+    assert "no bricks were specified" in refused(bricks=[], subvols=[]).message
     assert (
         "a subvolume has no bricks"
         in refused(bricks=[], subvols=[{"type": "replicate", "bricks": []}]).message
@@ -345,7 +345,7 @@ def test_metadata_keys_with_an_underscore_in_front_are_refused() -> None:
     "metadata", [{"k": "v" * 4096}, {f"k{i:04}": "v" * 5 for i in range(500)}, {"k": "ü" * 2048}]
 )
 def test_metadata_of_more_than_4096_bytes_is_refused(metadata: dict[str, str]) -> None:
-    assert "at most 4096 are possible" in refused(metadata=metadata).message
+    assert "the limit is 4096" in refused(metadata=metadata).message
 
 
 def test_metadata_of_exactly_4096_bytes_is_possible() -> None:

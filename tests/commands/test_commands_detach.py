@@ -27,7 +27,7 @@ def test_a_peer_leaves_by_any_of_its_names(name: str) -> None:
 @pytest.mark.parametrize("force", [False, True])
 def test_a_peer_cant_detach_itself(force: bool) -> None:
     error = refused(Pool(), "peer-remove", peer="node1", force=force)
-    assert "can't detach itself" in error.message and error.http == 400
+    assert "cannot detach itself" in error.message and error.http == 400
 
 
 @pytest.mark.parametrize("force", [False, True])

@@ -128,7 +128,7 @@ def test_a_brick_in_or_around_a_device_is_refused_even_with_force(path: str) -> 
     )
     peer = host(2 if path == "/srv" else 1)
     why = refused(pool, "volume-create", name="w", bricks=[f"{peer}:{path}"], force=True)
-    assert why.code == "device-in-use" and "let the brick be placed there" in why.hint
+    assert why.code == "device-in-use" and "have the brick placed on the device" in why.hint
     pool.volume("v", "node1:/b", "node2:/b", replica=2)
     pool.do("volume-start", None, volume="v")
     fields = {
@@ -149,7 +149,7 @@ def test_a_brick_in_or_around_a_device_is_refused_even_with_force(path: str) -> 
 
 def test_the_root_of_all_is_told_to_be_no_device() -> None:
     assert (
-        "the root of all is no device"
+        "the root directory cannot be a device"
         in refused(Pool(1), "device-add", peer=host(1), device="/").hint
     )
     assert "an absolute path" in refused(Pool(1), "device-add", peer=host(1), device="sdb").hint
@@ -315,7 +315,7 @@ def test_a_device_with_bricks_is_not_removed() -> None:
     assert why.code == "has-bricks" and "1 brick, of v" in why.message
     assert pool.do("volume-delete", None, volume=volume.name).outcome == "done"
     assert (
-        "still being taken off"
+        "still being removed from"
         in refused(pool, "device-remove", peer=host(1), device=device(1).id).message
     )
     assert (
@@ -534,7 +534,7 @@ def test_where_a_brick_goes_that_nobody_placed_must_be_said() -> None:
     pool.volume("v", "node1:/b", "node2:/b", replica=2, force=True)
     pool.do("volume-start", None, volume="v")
     why = refused(pool, "volume-replace-brick", volume="v", src_peerid=host(1), src_brickpath="/b")
-    assert "where the new brick is to be is not said" in why.message
+    assert "the new brick was not specified" in why.message
 
 
 @pytest.mark.parametrize(

@@ -228,7 +228,7 @@ def test_a_distribute_volume_is_arbitrated_as_replica_3_arbiter_1_only(
     pool: Pool, counts: dict[str, int], more: list[str]
 ) -> None:
     started(pool, *bricks(1))
-    with pytest.raises(Refused, match="replica count is 3 and the arbiter count 1"):
+    with pytest.raises(Refused, match="replica count must be 3 and the arbiter count 1"):
         pool.plan("volume-expand", volume="v", bricks=more, **counts)
 
 
@@ -240,7 +240,7 @@ def test_a_distribute_volume_is_arbitrated_with_two_bricks_for_each_of_its_own(p
 
 def test_a_third_copy_does_not_become_an_arbiter(pool: Pool) -> None:
     started(pool, *bricks(1, 2, 3), replica=3)
-    with pytest.raises(Refused, match="sets of two replicas only"):
+    with pytest.raises(Refused, match="or to sets of two replicas"):
         pool.plan("volume-expand", volume="v", bricks=bricks(4), replica=3, arbiter=1)
 
 

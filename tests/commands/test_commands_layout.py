@@ -110,7 +110,8 @@ def test_an_arbiter_subvolume_without_exactly_one_brick_of_type_arbiter_is_refus
 ) -> None:
     error = refused(bricks=[], subvols=[subvol(types, replica=2, arbiter=1)])
     assert error.http == 400 and (
-        "exactly one brick of type arbiter" in error.message or "is not known" in error.message
+        "exactly one brick of type arbiter" in error.message
+        or "unknown brick type" in error.message
     )
 
 
@@ -139,7 +140,7 @@ def test_subvolumes_of_different_shapes_are_refused() -> None:
         "bricks": [{"peerid": host(n), "path": "/b/2"} for n in (1, 2, 3)],
     }
     assert (
-        "subvolume 2 has another shape than the first"
+        "subvolume 2 has a different shape from the first"
         in refused(bricks=[], subvols=[one, other]).message
     )
 
@@ -182,12 +183,13 @@ def test_counts_that_a_disperse_subvolume_cant_have_are_refused(more: dict[str, 
 @pytest.mark.parametrize("kind", ["mirror", "replicate2", "thin-arbiter"])
 def test_a_subvolume_of_an_unknown_type_is_refused(kind: str) -> None:
     assert (
-        "is not known" in refused(bricks=[], subvols=[{**subvol(["", ""]), "type": kind}]).message
+        "unknown subvolume type"
+        in refused(bricks=[], subvols=[{**subvol(["", ""]), "type": kind}]).message
     )
 
 
 def test_a_brick_is_not_its_own_thin_arbiter() -> None:
-    with pytest.raises(Refused, match="can't be the thin arbiter too"):
+    with pytest.raises(Refused, match="cannot also be the thin arbiter"):
         created(replica=2, thin_arbiter=1, bricks=[*spread(2), spread(2)[0]])
 
 
@@ -205,7 +207,7 @@ def test_a_thin_arbiter_volume_has_two_bricks_and_a_host_that_needs_no_daemon() 
 @pytest.mark.parametrize("bricks", [5, 7])
 def test_a_distributed_thin_arbiter_volume_is_refused_clearly(bricks: int) -> None:
     assert (
-        "distributed volume can't have a thin arbiter"
+        "distributed volume cannot have a thin arbiter"
         in refused(replica=2, thin_arbiter=1, bricks=spread(bricks)).message
     )
 
@@ -232,7 +234,7 @@ def test_the_host_of_a_thin_arbiter_is_one_that_clients_can_reach_and_a_volfile_
 
 def test_arbiter_and_thin_arbiter_exclude_each_other() -> None:
     assert (
-        "can't be combined"
+        "cannot be combined"
         in refused(replica=2, arbiter=1, thin_arbiter=1, bricks=spread(3)).message
     )
 
@@ -326,7 +328,7 @@ def test_data_alone_must_be_more_than_half(count: int, data: int) -> None:
     "words", [{"disperse": -3}, {"disperse_data": -2}, {"disperse_redundancy": -1}]
 )
 def test_negative_disperse_counts_are_refused(words: dict[str, int]) -> None:
-    assert "can't be negative" in refused(bricks=spread(3), **words).message
+    assert "cannot be negative" in refused(bricks=spread(3), **words).message
 
 
 @pytest.mark.parametrize(("disperse", "bricks"), [(3, 4), (3, 5), (6, 3)])
@@ -350,6 +352,6 @@ def test_a_distributed_disperse_volume() -> None:
 @pytest.mark.parametrize("word", ["replica", "arbiter", "thin_arbiter"])
 def test_disperse_and_replica_exclude_each_other(word: str) -> None:
     assert (
-        "replica and disperse can't be combined"
+        "replica and disperse cannot be combined"
         in refused(disperse=3, bricks=spread(3), **{word: 3}).message
     )

@@ -234,7 +234,7 @@ def test_reserved_metadata_is_refused_in_an_edit_too(delete: bool) -> None:
 
 def test_metadata_that_grows_too_large_by_an_edit_is_refused() -> None:
     pool = pool_with_volume(metadata={"a": "x" * 3000})
-    assert "at most 4096" in refused(pool, "volume-edit", metadata={"b": "x" * 2000}).message
+    assert "the limit is 4096" in refused(pool, "volume-edit", metadata={"b": "x" * 2000}).message
 
 
 def test_metadata_that_is_too_large_can_be_taken_away_whatever_comes_with_the_key() -> None:
@@ -294,8 +294,10 @@ def test_one_bad_option_leaves_all_as_they_were(bad: dict[str, str]) -> None:
 
 
 def test_no_options_at_all_are_refused() -> None:
-    assert "no options are given" in refused(pool_with_volume(), "volume-set", options={}).message
-    with pytest.raises(Refused, match="no options are given"):
+    assert (
+        "no options were specified" in refused(pool_with_volume(), "volume-set", options={}).message
+    )
+    with pytest.raises(Refused, match="no options were specified"):
         Pool().plan("cluster-set", options={})
 
 
@@ -448,7 +450,7 @@ def test_what_create_stored_comes_back(name: str) -> None:
     ("name", "says"),
     [
         ("performance.quick-read", "is not set"),
-        ("features.quota", "can't be reset"),
+        ("features.quota", "cannot be reset"),
         ("features.bitrot", "is protected"),
         ("no.such", "does not exist"),
         ("user.y", "is not set"),
@@ -473,11 +475,11 @@ def test_an_option_that_is_not_set_may_be_reset_when_the_request_says_so(name: s
 @pytest.mark.parametrize(
     ("name", "says"),
     [
-        ("features.quota", "can't be reset"),
+        ("features.quota", "cannot be reset"),
         ("no.such", "does not exist"),
         ("user.y", "is not set"),
         ("cluster.brick-multiplex", "not valid for a single volume"),
-        ("feature.simple-quota.use-backend", "needs op-version 110000, the pool has 100000"),
+        ("feature.simple-quota.use-backend", "needs op-version 110000, but the pool is at 100000"),
     ],
 )
 def test_what_glusterd_refuses_to_reset_is_refused_also_where_unset_options_may_be_named(
@@ -518,11 +520,11 @@ def test_a_reset_that_names_nothing_is_refused_it_does_not_mean_everything() -> 
     error = refused(reset_pool(), "volume-reset", force=True)
     assert (error.http, error.message) == (
         400,
-        "no option is named",
+        "no options were specified",
     ) and '"all": true' in error.hint
     pool = Pool()
     pool.do("cluster-set", None, options={"cluster.server-quorum-ratio": "60"})
-    with pytest.raises(Refused, match="no option is named"):
+    with pytest.raises(Refused, match="no options were specified"):
         pool.plan("cluster-reset")
 
 

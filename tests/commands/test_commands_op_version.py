@@ -43,7 +43,7 @@ def test_lowering_the_op_version_is_refused_and_so_is_setting_it_to_what_it_is(v
 def test_an_op_version_that_one_peer_cannot_follow_is_refused() -> None:
     said = refusal(upgraded(1, 2), NEWER)
     assert (
-        f"more than every peer can follow, {model.OP_VERSION}: peer node3 goes to {model.OP_VERSION}"
+        f"higher than {model.OP_VERSION}, the highest that all peers support: peer node3 supports up to {model.OP_VERSION}"
         in said
     )
 
@@ -116,7 +116,7 @@ def test_a_peer_of_glusterfs_10_joins_a_pool_of_11_only_while_that_has_no_volume
     assert empty.do("peer-add", None, **joining).outcome == "done"
     assert op_version(empty) == 100000
     used.volume("v", "node1:/b/v")
-    with pytest.raises(Refused, match=r"node9 .* \(GlusterFS 10\), the pool runs at 110000"):
+    with pytest.raises(Refused, match=r"node9 .* \(GlusterFS 10\), but the pool runs at 110000"):
         used.plan("peer-add", **joining)
 
 
@@ -124,7 +124,9 @@ def test_an_option_of_glusterfs_11_is_refused_with_the_peer_that_has_10() -> Non
     pool = Pool(2)
     pool.store(model.peer_key(peer_id(1)), peer_record(1, op_version_max=110000))
     pool.volume("v", "node1:/b/v")
-    with pytest.raises(Refused, match=r"has 100000: peer node2 goes to 100000 \(GlusterFS 10\)"):
+    with pytest.raises(
+        Refused, match=r"is at 100000: peer node2 supports up to 100000 \(GlusterFS 10\)"
+    ):
         pool.plan("volume-set", volume="v", options={"rmdir-optimize": "off"})
 
 

@@ -95,7 +95,7 @@ def test_a_name_of_round_robin_dns_is_given_to_no_member() -> None:
     request = pool.request("peer-add", **add(pool, number=2, hostname="All"))
     view = pool.view()
     view.resolved = {"all": ("10.0.0.2", "10.0.0.3")}
-    with pytest.raises(Conflict, match=r"All stands for several peers, 10\.8\.0\.2 and node3"):
+    with pytest.raises(Conflict, match=r"All resolves to several peers, 10\.8\.0\.2 and node3"):
         plan_add(view, request, pool.ids())
     view.resolved = {"all": ("10.0.0.2", "127.0.1.1", "10.9.9.9")}
     assert plan_add(view, request, pool.ids()).result == {"peer": peer_id(2)}
@@ -147,7 +147,7 @@ def test_a_peer_that_would_give_clients_the_wrong_names_of_a_clones_bricks_is_re
     pool.online.discard(peer_id(3))
     error = refused(pool, command, **fields(pool, steps=OLD))
     assert (
-        "peer node9 runs a daemon that doesn't know clones, and volume v1 of this pool is one"
+        "peer node9 runs a daemon that does not support clones, and volume v1 of this pool is a clone"
         in error.message
     )
     assert error.code == "old-peer" and "upgrade its daemon first" in error.hint
@@ -257,9 +257,11 @@ def test_one_that_cant_join_keeps_all_out_and_every_reason_is_told() -> None:
         "peers-add",
         **add_many(found(7), found(8, refusal="it has 2 volumes"), found(9, op_version_max=1)),
     )
-    assert error.http == 409 and error.message.startswith("2 of 3 peers can't join, so none did: ")
+    assert error.http == 409 and error.message.startswith(
+        "2 of 3 peers cannot join, so none were added: "
+    )
     assert (
-        "node8 does not join: it has 2 volumes" in error.message
+        "node8 refused to join: it has 2 volumes" in error.message
         and "node9 supports op-versions" in error.message
     )
     assert "leave them out" in error.hint

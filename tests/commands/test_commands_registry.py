@@ -107,11 +107,11 @@ KIND = StepKind(
 @pytest.mark.parametrize(
     ("wrong", "why"),
     [
-        ({"name": "their word"}, "a name has small letters"),
-        ({"name": "x" * 300_000}, "a name has small letters"),
-        ({"request": dict}, "derived from gd2raft.core.plan.Request"),
-        ({"request": TheirArguments}, "derived from gd2raft.core.plan.Request"),
-        ({"request": OpaqueRequest}, "can't be read from JSON"),
+        ({"name": "their word"}, "consist of lowercase letters"),
+        ({"name": "x" * 300_000}, "consist of lowercase letters"),
+        ({"request": dict}, "a subclass of gd2raft.core.plan.Request"),
+        ({"request": TheirArguments}, "a subclass of gd2raft.core.plan.Request"),
+        ({"request": OpaqueRequest}, "cannot be decoded from JSON"),
         ({"plan": async_plan}, "is not a plain function"),
         ({"route": Route("post", "/v1/theirs")}, "'post' is not one of POST, DELETE"),
         ({"route": Route("GET", "/v1/theirs")}, "'GET' is not one of POST, DELETE"),
@@ -139,11 +139,11 @@ def test_a_command_of_a_package_that_cannot_work_is_refused_at_the_start(
 @pytest.mark.parametrize(
     ("wrong", "code", "why"),
     [
-        ({"name": "Their Step"}, {}, "a name has small letters"),
-        ({"arguments": dict}, {}, "derived from gd2raft.core.plan.Arguments"),
+        ({"name": "Their Step"}, {}, "consist of lowercase letters"),
+        ({"arguments": dict}, {}, "a subclass of gd2raft.core.plan.Arguments"),
         ({"timeout_s": -1}, {}, "timeout_s -1"),
         ({"left": "{where} is left"}, {}, "its 'left' wants {where}"),
-        ({"missed": "{path is bare"}, {}, "its 'missed' can't be filled in"),
+        ({"missed": "{path is bare"}, {}, "its 'missed' is not a valid format string"),
         ({}, {"do": sync_do}, "its do is not an async function"),
         ({}, {"do": None}, "its do is not an async function"),
         ({}, {"undo": sync_do}, "its undo is not an async function"),

@@ -50,7 +50,7 @@ def test_what_an_ended_one_left_is_forgotten_and_nothing_of_another() -> None:
 def test_one_that_has_not_ended_is_not_forgotten() -> None:
     pool = Pool()
     error = refused(pool, "transaction-forget", transaction=stuck(pool))
-    assert "has not ended, it is stuck" in error.message and "abort" in error.hint
+    assert "has not ended; its phase is stuck" in error.message and "abort" in error.hint
 
 
 def test_a_stuck_one_can_be_resumed() -> None:
@@ -66,4 +66,4 @@ def test_one_that_is_being_worked_on_is_not_resumed() -> None:
     life = pool.life("volume-create", "t", name="v", bricks=["node2:/b/1"])
     pool.commit(life.start().commit)  # type: ignore[union-attr]
     error = refused(pool, "transaction-resume", transaction="t")
-    assert "is not stuck, it is preparing" in error.message and "abort" in error.hint
+    assert "is not stuck; its phase is preparing" in error.message and "abort" in error.hint

@@ -43,7 +43,7 @@ def test_from_the_first_that_goes_back_on_the_state_stays_as_it_is() -> None:
 
 
 def test_the_way_back_can_not_be_given_up_half_way() -> None:
-    with pytest.raises(Refused, match="some peers are glusterd's: node2"):
+    with pytest.raises(Refused, match="some peers are still managed by glusterd: node2"):
         going(peer_id(2)).plan("takeover-finish")
 
 
@@ -55,5 +55,5 @@ def test_a_quorum_that_is_lost_on_the_way_back_is_explained_by_the_undo() -> Non
 
 
 def test_without_a_takeover_there_is_no_way_back() -> None:
-    with pytest.raises(Refused, match="did not come from glusterd"):
+    with pytest.raises(Refused, match="was not taken over from glusterd"):
         Pool().plan("takeover-back", peer="node1")

@@ -56,7 +56,7 @@ def test_half_way_there_is_a_way_back() -> None:
 
 
 def test_without_copies_a_volume_is_stopped_first() -> None:
-    with pytest.raises(Refused, match="no copies"):
+    with pytest.raises(Refused, match="no redundant copies"):
         made(replica=0).plan("volume-tls", volume="v", tls="on")
     assert change(made(replica=0, started=False), "on") == "nnnnnn"
 
@@ -65,12 +65,12 @@ def test_certificates_of_ones_own_are_left_alone() -> None:
     pool = made(replica=3, started=False)
     own = {"client.ssl": "on", "server.ssl": "on"}
     assert pool.do("volume-set", None, volume="v", options=own).outcome == "done"
-    with pytest.raises(Refused, match="certificates of your own"):
+    with pytest.raises(Refused, match="your own certificates"):
         pool.plan("volume-tls", volume="v", tls="on")
 
 
 def test_old_daemons_in_the_pool_keep_it_away() -> None:
-    with pytest.raises(Refused, match="not all peers"):
+    with pytest.raises(Refused, match="some peers run a daemon"):
         made(replica=3, feature_level=1).plan("volume-tls", volume="v", tls="on")
 
 

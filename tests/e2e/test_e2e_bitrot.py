@@ -41,7 +41,7 @@ def nothing_can_be_asked_of_bitrot_before_it_is_enabled(pool: Pool) -> None:
     for words in ("disable", "signing-time 10", "scrub pause", "scrub status", "scrub ondemand"):
         ran = pool[0].gd2("volume", "bitrot", "v1", *words.split())
         assert ran.code == 1, words
-        assert "bitrot of volume v1 is disabled" in ran.err
+        assert "bitrot detection is disabled on volume v1" in ran.err
 
 
 def both_daemons_run_on_every_peer_with_bricks_once_it_is_enabled(pool: Pool) -> None:

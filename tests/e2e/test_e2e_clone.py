@@ -313,7 +313,7 @@ def test_a_daemon_from_before_there_were_clones_does_not_join_a_pool_with_one_un
     said = member.gd2("peer", "probe", old.address)
     assert (
         said.code == 1
-        and f"peer {old.address} runs a daemon that doesn't know clones, and volume c1 of this pool is one"
+        and f"peer {old.address} runs a daemon that does not support clones, and volume c1 of this pool is a clone"
         in said.err
     )
     assert "upgrade its daemon first" in said.err and len(member.get("/v1/peers")) == 1
@@ -322,7 +322,8 @@ def test_a_daemon_from_before_there_were_clones_does_not_join_a_pool_with_one_un
     pool.whole()
     said = member.gd2("volume", "clone", "v1", "c1")
     assert (
-        said.code == 1 and f"peer {old.address} runs a daemon that doesn't know clones" in said.err
+        said.code == 1
+        and f"peer {old.address} runs a daemon that does not support clones" in said.err
     )
     old.kill()
     old.altered("")

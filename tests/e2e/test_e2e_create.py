@@ -141,7 +141,7 @@ def test_shapes_that_do_not_fit_are_refused(pool: Pool) -> None:
         "thin arbiter",
     )
     refused(
-        pool, pool.create("v", peers=(0, 1, 2), replica=2, disperse=3), 400, "can't be combined"
+        pool, pool.create("v", peers=(0, 1, 2), replica=2, disperse=3), 400, "cannot be combined"
     )
     refused(pool, pool.create("v", peers=(0, 1), disperse=2), 400, "disperse")
     refused(pool, pool.create("v", peers=(0, 1, 2), arbiter=1), 400, "arbiter")

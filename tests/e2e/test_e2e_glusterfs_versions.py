@@ -128,7 +128,7 @@ def test_a_pool_goes_from_glusterfs_10_to_11_under_an_old_client(make_pool: Make
     assert (old.brick_folder("v") / "by-11").read_text() == "new client"
     (path / "by-11").unlink()
     for refusal in (switch_on(new, OPTION_OF_11), raise_to_11(new)):
-        assert f"peer {old.address} goes to 100000 (GlusterFS 10)" in refusal.message
+        assert f"peer {old.address} supports up to 100000 (GlusterFS 10)" in refusal.message
     answer = switch_on(old, OPTION_OF_10)
     assert too_old in answer.message if nine else answer.status == 200
 

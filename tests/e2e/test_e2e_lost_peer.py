@@ -160,5 +160,5 @@ def test_a_peer_that_is_online_is_not_replaced(make_pool: MakePool) -> None:
     pool = make_pool(3).start()
     pool[0].gd2_done("peer", "probe", pool[1].address)
     refused = pool[0].gd2("peer", "replace", pool[1].address, pool[2].address)
-    assert refused.code == 1 and "is online: only a lost one can be replaced" in refused.err
+    assert refused.code == 1 and "is online, and only a lost peer can be replaced" in refused.err
     assert len(pool[0].peers()) == 2 and len(pool[2].peers()) == 1

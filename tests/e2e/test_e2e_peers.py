@@ -82,13 +82,13 @@ def test_many_join_at_once_and_one_that_cant_keeps_all_of_them_out(make_pool: Ma
     ran = first.gd2("peer", "probe", *newcomers, precious.address)
     assert (
         ran.code == 5
-        and "1 of 4 peers can't join, so none did" in ran.err
+        and "1 of 4 peers cannot join, so none were added" in ran.err
         and "it has 1 volume (precious)" in ran.err
     )
     ran = first.gd2("peer", "probe", *newcomers, free, f"{first.address}:24007")
     assert (
         ran.code == 1
-        and "2 of 5 peers can't join, so none did" in ran.err
+        and "2 of 5 peers cannot join, so none were added" in ran.err
         and free in ran.err
         and "answers the REST" in ran.err
     )

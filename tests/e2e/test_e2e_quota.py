@@ -65,7 +65,7 @@ def nothing_can_be_limited_before_quota_is_enabled(pool: Pool) -> None:
     ):
         ran = pool[0].gd2("volume", "quota", "v1", *words)
         assert ran.code == 1, words
-        assert "quota of volume v1 is disabled" in ran.err
+        assert "quota is disabled on volume v1" in ran.err
     assert "enable" in pool[0].gd2("volume", "set", "v1", "features.quota-deem-statfs", "on").err
     assert pool[0].gd2("volume", "set", "v1", "features.quota", "on").code == 1
 
@@ -97,9 +97,9 @@ def bad_limits_are_refused_and_say_why(pool: Pool) -> None:
         (("limit-usage", "/nothing", "1MB"), 4, "no directory /nothing"),
         (("limit-usage", "/d/before", "1MB"), 4, "no directory /d/before"),
         (("limit-usage", "/d/../e", "1MB"), 1, "not an absolute path"),
-        (("limit-usage", "/d", "ten"), 1, "not a size"),
+        (("limit-usage", "/d", "ten"), 1, "invalid size"),
         (("limit-usage", "/d", "0"), 1, "out of range"),
-        (("limit-usage", "/d", "1MB", "101%"), 1, "not a soft limit"),
+        (("limit-usage", "/d", "1MB", "101%"), 1, "not a valid soft limit"),
         (("limit-usage", "d", "1MB"), 2, "not an absolute path"),
         (("limit-objects", "/d", "many"), 2, "not a number"),
         (("remove", "/e"), 4, "/e has no limit"),

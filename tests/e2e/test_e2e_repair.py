@@ -218,7 +218,7 @@ def a_brick_is_not_replaced_when_no_other_copy_serves(pool: Pool, mount: Mount) 
         "force",
     )
     assert refused.code == 1, refused.out
-    assert "can't be filled" in refused.err
+    assert "cannot be healed" in refused.err
     last = pool[0].call(
         "POST",
         "/v1/volumes/v1/resetbrick/start",

@@ -180,7 +180,7 @@ def test_an_aborted_stuck_command_frees_its_locks_and_its_peer_undoes_its_part_w
     cast.slow.start().ready()
     aborted = cast.asked.gd2_done("transaction", "abort", identity)
     assert "failed" in aborted.out
-    left = f"{cast.dead.address}: folder {cast.dead.brick_folder('v1')} stays marked as a brick of volume v1"
+    left = f"{cast.dead.address}: directory {cast.dead.brick_folder('v1')} is still marked as a brick of volume v1"
     assert left in aborted.out, "what is left where is not said"
     status = cast.asked.status
     assert (status["locks"], status["transactions"]) == ([], [])

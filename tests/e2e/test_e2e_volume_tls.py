@@ -176,7 +176,7 @@ def test_bricks_and_clients_with_secure_access_and_certificates_of_ones_own(
         peer.gd2_done(
             "volume", "reset-brick", "v", f"{peer.address}:{brick['path']}", "start", "accept-loss"
         )
-        assert "is reset" in peer.gd2("volume", "tls", "v", "off").err
+        assert "is being reset" in peer.gd2("volume", "tls", "v", "off").err
 
 
 def test_files_that_are_being_written_do_not_hold_a_dispersed_volume_back(

@@ -166,7 +166,7 @@ def test_a_node_that_is_set_offline_gets_no_bricks(rest: Rest) -> None:
         and text.startswith("Failed to allocate new volume: No space")
         and "node2:/srv/bricks" in text
     )
-    assert "its peer is set offline" in text
+    assert "its peer is marked offline" in text
     assert (
         waited(rest, ask(rest, "POST", f"/nodes/{OTHER_NODE}/state", {"state": "online"})).status
         == 204

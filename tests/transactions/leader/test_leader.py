@@ -223,7 +223,7 @@ async def test_a_plan_for_a_peer_that_lacks_one_of_its_steps_is_refused(pool: En
     from pool_kit import peer_record
 
     pool.records.store(model.peer_key(peer_id(2)), peer_record(2, steps=("brick.check",)))
-    with pytest.raises(Refused, match=r"node2 can't do brick\.prepare yet"):
+    with pytest.raises(Refused, match=r"node2 does not support step brick\.prepare"):
         await pool.run("volume-create", **CREATE)
 
 
