@@ -226,15 +226,15 @@ def check_no_device(view: View, bricks: list[Placed]) -> None:
 
     A device's free space is reserved for bricks that are placed by size.
     """
-    folders: dict[str, list[str]] = {}
+    directories: dict[str, list[str]] = {}
     for device in devices.all_devices(view.glance):  # The peer repeats this check.
-        folders.setdefault(device.peer_id, []).append(device.path)
+        directories.setdefault(device.peer_id, []).append(device.path)
     for brick in bricks:
-        for folder in folders.get(brick.peer.id, ()):
-            if overlap(brick.path, folder):
+        for directory in directories.get(brick.peer.id, ()):
+            if overlap(brick.path, directory):
                 raise Refused(
                     f"brick {brick.peer.hostname}:{shown(brick.path)} is inside or contains "
-                    f"device {folder} of that peer",
+                    f"device {directory} of that peer",
                     hint="use a directory outside that device, or have the brick placed on the "
                     "device: gd2 volume create NAME --size SIZE",
                     code="device-in-use",
