@@ -5,6 +5,21 @@ package knows nothing of volumes' records, the store or the wire. The processes 
 """
 
 from gd2raft.process.manager import ProcessManager
-from gd2raft.process.specs import BrickSpec, Problem, ProcessStatus, ServiceSpec, Timing
+from gd2raft.process.specs import (
+    BrickSpec,
+    Problem,
+    ProcessStatus,
+    ProgramSpec,
+    ServiceSpec,
+    Timing,
+)
 
-__all__ = ["BrickSpec", "Problem", "ProcessManager", "ProcessStatus", "ServiceSpec", "Timing"]
+__all__ = [
+    "BrickSpec",
+    "Problem",
+    "ProcessManager",
+    "ProcessStatus",
+    "ProgramSpec",
+    "ServiceSpec",
+    "Timing",
+]

@@ -14,7 +14,7 @@ from pathlib import PurePosixPath
 
 import msgspec
 
-from gd2raft.process.specs import BrickSpec, ServiceSpec
+from gd2raft.process.specs import BrickSpec, ProgramSpec, ServiceSpec
 
 SOCKET_PATH_BYTES_MAX = 107
 GLUSTER_RUN = "/var/run/gluster"
@@ -37,6 +37,11 @@ class Places(msgspec.Struct, frozen=True):
     logdir: str
     short_rundir: str
     glusterd_run: str = GLUSTER_RUN
+
+    @property
+    def program_notes(self) -> str:
+        """The directory with the notes that identify running programs (see programs.py)."""
+        return f"{self.rundir}/programs"
 
     def socket(self, key: str) -> str:
         name = f"{_digest(key, 16)}.socket"
@@ -68,7 +73,7 @@ class Places(msgspec.Struct, frozen=True):
         kind, _, of = spec.name.partition("/")
         return f"{self.rundir}/{kind}/{_file_name(of)}/{_file_name(of)}-{kind}.pid"
 
-    def log_file(self, spec: BrickSpec | ServiceSpec) -> str:
+    def log_file(self, spec: BrickSpec | ServiceSpec | ProgramSpec) -> str:
         if isinstance(spec, BrickSpec):
             return f"{self.logdir}/bricks/{_file_name(spec.brick_path)}.log"
         return f"{self.logdir}/{spec.log_file}"
@@ -95,6 +100,8 @@ class Launch(msgspec.Struct, frozen=True):
     once: bool
     volfile_ids: tuple[str, ...] = ()
     """Of a brick: the one that it is started with, then those that it may run under as well."""
+    foreign: bool = False
+    """Whether the program is not part of GlusterFS. `pid_file` then names its note."""
 
     def command_line(self, port: int, *, logs: bool = True) -> list[str]:
         """`logs` False: its log can't be opened, without which it would not start."""
@@ -103,8 +110,10 @@ class Launch(msgspec.Struct, frozen=True):
 
 
 @functools.lru_cache(maxsize=4096)
-def launch_of(spec: BrickSpec | ServiceSpec, places: Places) -> Launch:
+def launch_of(spec: BrickSpec | ServiceSpec | ProgramSpec, places: Places) -> Launch:
     """(Asked for everything that runs, at each change of a volume here.)"""
+    if isinstance(spec, ProgramSpec):
+        return _program(spec, places)
     return _brick(spec, places) if isinstance(spec, BrickSpec) else _service(spec, places)
 
 
@@ -178,6 +187,22 @@ def _service(spec: ServiceSpec, places: Places) -> Launch:
     )
 
 
+def _program(spec: ProgramSpec, places: Places) -> Launch:
+    return Launch(
+        key=spec.name,
+        program=spec.command[0],
+        sign_in_name="",
+        bind_address="",
+        pid_file=f"{places.program_notes}/{_file_name(spec.name, always_digest=True)}.json",
+        socket="",
+        log_file=places.log_file(spec),
+        arguments=spec.command,
+        identity=spec.command,
+        once=False,
+        foreign=True,
+    )
+
+
 class CommandLine(msgspec.Struct, frozen=True):
     """What a running glusterfs or glusterfsd says of itself, from /proc/<pid>/cmdline."""
 
@@ -188,6 +213,7 @@ class CommandLine(msgspec.Struct, frozen=True):
     log_file: str = ""
     port: int = 0
     words: tuple[str, ...] = ()
+    foreign: bool = False
 
     @property
     def key(self) -> str:

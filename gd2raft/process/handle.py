@@ -35,9 +35,13 @@ class Handle:
         self._loop.add_reader(pidfd, self._readable)
 
     def signal(self, number: signal.Signals) -> None:
-        """To this process and no other; nothing when it has ended."""
-        if not self.ended:
-            with contextlib.suppress(ProcessLookupError):
+        """Signal the process, or the whole group of a foreign program, unless it has exited."""
+        if self.ended:
+            return
+        with contextlib.suppress(ProcessLookupError):
+            if self.line.foreign:
+                os.killpg(self.pid, number)
+            else:
                 pidfd_send_signal(self._pidfd, number)
 
     def release(self) -> None:
@@ -48,6 +52,8 @@ class Handle:
             os.close(self._pidfd)
 
     def _readable(self) -> None:
+        if self.line.foreign:  # its children would otherwise compete with its successor's
+            self.signal(signal.SIGKILL)
         with contextlib.suppress(ChildProcessError):
             if result := os.waitid(P_PIDFD, self._pidfd, os.WEXITED | os.WNOHANG):
                 self.exit_code = (

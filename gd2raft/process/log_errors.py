@@ -38,16 +38,24 @@ def size_of(path: str) -> int:
 
 
 def errors_since(path: str, offset: int) -> str:
-    """The first distinct errors after `offset` (from the start, if the log was rotated), joined by
-    '; '. Empty when there are none.
-    """
+    """Return the first distinct errors after `offset`, joined by '; ', or "" if there are none."""
+    return first_errors(_text_since(path, offset if offset <= size_of(path) else 0))
+
+
+def last_line_since(path: str, offset: int) -> str:
+    """Return the last line after `offset` of a log whose format is unknown."""
+    size = size_of(path)
+    text = _text_since(path, max(offset if offset <= size else 0, size - _BYTES_MAX))
+    return text.strip().rpartition("\n")[2][:_TEXT_MAX]
+
+
+def _text_since(path: str, offset: int) -> str:
     try:
         with Path(path).open("rb") as file:
-            file.seek(offset if offset <= size_of(path) else 0)
-            text = file.read(_BYTES_MAX).decode(errors="replace")
+            file.seek(offset)
+            return file.read(_BYTES_MAX).decode(errors="replace")
     except OSError:
         return ""
-    return first_errors(text)
 
 
 def first_errors(text: str) -> str:

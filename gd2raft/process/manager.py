@@ -19,13 +19,20 @@ from pathlib import Path
 
 from structlog.typing import FilteringBoundLogger as Log
 
-from gd2raft.process import procfs
+from gd2raft.process import procfs, programs
 from gd2raft.process.command_line import CommandLine, Launch, Places, launch_of
 from gd2raft.process.handle import open_verified
 from gd2raft.process.inherited import Inherited
 from gd2raft.process.ports import PortRange
 from gd2raft.process.spawn import Spawned, adopted
-from gd2raft.process.specs import BrickSpec, Problem, ProcessStatus, ServiceSpec, Timing
+from gd2raft.process.specs import (
+    BrickSpec,
+    Problem,
+    ProcessStatus,
+    ProgramSpec,
+    ServiceSpec,
+    Timing,
+)
 from gd2raft.process.supervisor import Shared, Supervisor, Terminate
 from gd2raft.tasks import wait_until
 
@@ -116,7 +123,7 @@ class ProcessManager:
     async def follow(
         self,
         bricks: Collection[BrickSpec],
-        services: Collection[ServiceSpec],
+        services: Collection[ServiceSpec | ProgramSpec],
         *,
         stop_others: bool = True,
         stop: Collection[str] = (),
@@ -127,7 +134,7 @@ class ProcessManager:
         what is wanted), but for the keys `stop`.
         """
         assert self._executor is not None, "start() comes first"
-        specs: list[BrickSpec | ServiceSpec] = [*bricks, *services]
+        specs: list[BrickSpec | ServiceSpec | ProgramSpec] = [*bricks, *services]
         launches = {
             launch.key: launch for launch in (launch_of(spec, self._places) for spec in specs)
         }
@@ -332,7 +339,7 @@ def _find_all(places: Places, inherited: Inherited) -> list[tuple[Spawned, bool]
     """
     if not any(path.is_dir() for path in Path(places.rundir).glob("*")):
         return []
-    found = []
+    found = [(adopted(*program), False) for program in programs.find_all(places)]
     for pid in procfs.pids_where(lambda line: places.owns(line.pid_file)):
         if held := open_verified(pid, lambda line: places.owns(line.pid_file)):
             found.append((adopted(pid, *held), procfs.listens(pid, held[1].port)))

@@ -10,14 +10,16 @@ import contextlib
 import os
 import shutil
 import signal
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from pathlib import Path
+from typing import Any
 
 import msgspec
 
-from gd2raft.process import log_errors, procfs
+from gd2raft.process import log_errors, procfs, programs
 from gd2raft.process.command_line import (
     GLUSTER_RUN,
+    NO_LOG,
     SOCKET_PATH_BYTES_MAX,
     CommandLine,
     Launch,
@@ -55,6 +57,8 @@ def spawn(
     """Raises Refusal, or OSError of the file system or of the exec."""
     if (running := find_running(launch)) is not None:
         return running
+    if launch.foreign:
+        return _spawn_program(launch)
     if launch.sign_in_name:
         _check_brick(launch.sign_in_name)
     program = find_program(launch.program)
@@ -69,8 +73,22 @@ def spawn(
     return Spawned(pid, pidfd_open(pid), line, offset)
 
 
+def _spawn_program(launch: Launch) -> Spawned:
+    line = CommandLine(
+        pid_file=launch.pid_file,
+        volfile_id=launch.key,
+        log_file=launch.log_file if log_errors.can_log(launch.log_file) else NO_LOG,
+        words=(find_program(launch.program), *launch.arguments),
+        foreign=True,
+    )
+    offset = log_errors.size_of(launch.log_file)
+    return Spawned(*programs.start(launch, line, _execute), offset)
+
+
 def find_running(launch: Launch) -> Spawned | None:
     """The process that a daemon before us started, or that we started and lost track of."""
+    if launch.foreign:
+        return adopted(*program) if (program := programs.find(launch.pid_file)) else None
     for pid in procfs.pids_of_pid_file(launch.pid_file):
         if (held := open_verified(pid, lambda line: line.pid_file == launch.pid_file)) is not None:
             return adopted(pid, *held)
@@ -95,18 +113,20 @@ def forget_files(line: CommandLine) -> None:
         Path(line.socket).unlink(missing_ok=True)
 
 
-def _execute(words: list[str]) -> int:
+def _execute(words: list[str], files: Sequence[Any] = ()) -> int:
     """In a session of its own, so that no signal for the daemon's group reaches it; without the
     daemon's files.
     """
-    null = [(os.POSIX_SPAWN_OPEN, number, os.devnull, os.O_RDWR, 0) for number in (0, 1, 2)]
+    files = files or [
+        (os.POSIX_SPAWN_OPEN, number, os.devnull, os.O_RDWR, 0) for number in (0, 1, 2)
+    ]
     try:
         try:
             return os.posix_spawn(
                 words[0],
                 words,
                 os.environ,
-                file_actions=null,
+                file_actions=files,
                 setsid=True,
                 setsigmask=(),
                 setsigdef=_SIGNALS,
@@ -114,7 +134,7 @@ def _execute(words: list[str]) -> int:
         except NotImplementedError:  # Python was built for an old C library, as conda-forge's is; setsid(1) becomes the program itself
             words = [find_program("setsid"), *words]
             return os.posix_spawn(
-                words[0], words, os.environ, file_actions=null, setsigmask=(), setsigdef=_SIGNALS
+                words[0], words, os.environ, file_actions=files, setsigmask=(), setsigdef=_SIGNALS
             )
     except ValueError as error:
         raise Refusal(
@@ -127,7 +147,7 @@ def find_program(name: str) -> str:
         return found
     raise Refusal(
         f"{name} is not in PATH nor in {_SYSTEM_PATH}",
-        f"install it (Debian: apt install {_PACKAGE[name]})",
+        f"install it (Debian: apt install {_PACKAGE[name]})" if name in _PACKAGE else "install it",
     )
 
 

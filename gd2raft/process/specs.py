@@ -58,6 +58,21 @@ class ServiceSpec(msgspec.Struct, frozen=True, kw_only=True):
     """True for work that ends (rebalance): not started again when it ended with 0."""
 
 
+class ProgramSpec(msgspec.Struct, frozen=True, kw_only=True):
+    """A service that runs a program other than glusterfs.
+
+    The program must stay in the foreground. It leads a process group, and signals go to the whole
+    group. A running program is replaced when any field changes.
+    """
+
+    name: str
+    """The key of the process, such as "georep/v1". It must not start with a slash."""
+    command: tuple[str, ...]
+    """The program and its arguments. Start with `env NAME=VALUE` to set variables."""
+    log_file: str
+    """The file in the log directory that receives the program's output."""
+
+
 class ProcessStatus(msgspec.Struct, frozen=True, kw_only=True):
     """How one process goes. `since` is when it came online (seconds since 1970), 0 if it isn't."""
 

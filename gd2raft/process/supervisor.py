@@ -413,7 +413,8 @@ class Supervisor:
             self._port = 0  # its port may be why
         errors = ""
         if handle.exit_code != -signal.SIGKILL or self._online_at is None:
-            errors = log_errors.errors_since(handle.line.log_file, self._log_offset)
+            read = log_errors.last_line_since if handle.line.foreign else log_errors.errors_since
+            errors = read(handle.line.log_file, self._log_offset)
         self._fail(
             f"{describe_exit(handle.exit_code)}{': ' if errors else ''}{errors}", pid=handle.pid
         )
