@@ -17,11 +17,12 @@ Keys:
     txn/ID                      transactions.phases.Transaction
     results/KEY                 transactions.phases.Remembered (Idempotency-Key)
     leftovers/PEER-ID/TXN-ID    transactions.phases.Leftover; guard key: leftovers/PEER-ID
-    quota/VOLUME/XX             quotas.QuotaLimits; guard key: quota
+    quota/VOLUME/XX             features.quota.records.QuotaLimits; guard key: quota
     heketi/...                  storage.heketi (used only by the heketi endpoints)
     devices/ID                  storage.devices.Device; guard key: devices
     space/DEVICE-ID/BRICK-ID    storage.devices.Space; guard key: space/DEVICE-ID
     events/KEY                  events.Event
+    features/NAME/...           the records of a feature (keyspace.py); guard key: features/NAME
 
 Every change under a prefix also writes the prefix's guard key. A commit can therefore require that
 nothing under the prefix has changed by checking one key.
@@ -46,11 +47,13 @@ from gd2raft.core.records import Brick as Brick
 from gd2raft.core.records import BrickClaim as BrickClaim
 from gd2raft.core.records import BrickType as BrickType
 from gd2raft.core.records import Cluster as Cluster
+from gd2raft.core.records import GeneratedSecret as GeneratedSecret
 from gd2raft.core.records import GlobalOptions as GlobalOptions
 from gd2raft.core.records import Lock as Lock
 from gd2raft.core.records import OptionGroup as OptionGroup
 from gd2raft.core.records import Peer as Peer
 from gd2raft.core.records import Record as Record
+from gd2raft.core.records import Secret as Secret
 from gd2raft.core.records import Sizing as Sizing
 from gd2raft.core.records import Subvolume as Subvolume
 from gd2raft.core.records import SubvolumeType as SubvolumeType
@@ -81,6 +84,7 @@ QUOTAS = "quota/"
 DEVICES = "devices/"
 SPACES = "space/"
 EVENTS = "events/"
+FEATURES = "features/"
 
 
 def peer_key(peer_id: str) -> str:
@@ -125,7 +129,7 @@ def guard_of(key: str) -> str | None:
         return "quota"
     if key.startswith(DEVICES):
         return "devices"
-    if key.startswith((BRICKS, LEFTOVERS, SPACES)) and key.count("/") >= 2:
+    if key.startswith((BRICKS, LEFTOVERS, SPACES, FEATURES)) and key.count("/") >= 2:
         return "/".join(key.split("/", 2)[:2])
     return None
 

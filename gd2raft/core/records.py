@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import enum
 from collections.abc import Callable, Iterator
-from typing import Literal
+from typing import Annotated, Literal
 
 import msgspec
 
@@ -22,6 +22,14 @@ Stored data depends on this value, so it must never change, even when OP_VERSION
 
 FIRST_FEATURE_LEVEL = 1
 """The feature level of pools and daemons that do not report one, which is that of release 0.1.0."""
+
+Secret = Annotated[str, "secret"]
+"""A field that an export without secrets leaves empty."""
+
+GeneratedSecret = Annotated[str, "generated secret"]
+"""A random UUID or hex string. An export without secrets replaces it with another one, so that the
+restored record stays usable. Fields that were equal remain equal.
+"""
 
 
 class VolumeState(enum.Enum):
@@ -183,8 +191,8 @@ class Volume(Record, frozen=True, kw_only=True, omit_defaults=True):
     id: str
     name: str
     state: VolumeState
-    username: str
-    password: str
+    username: GeneratedSecret
+    password: GeneratedSecret
     subvols: tuple[Subvolume, ...]
     transport: str = "tcp"
     options: dict[str, str] = {}
@@ -197,7 +205,7 @@ class Volume(Record, frozen=True, kw_only=True, omit_defaults=True):
     capacity: int = 0
     sizing: Sizing | None = None
     origin: str = ""
-    tls: str = ""
+    tls: GeneratedSecret = ""
     # The revision of the latest rotation of the pool's secret that preceded the current password.
     rekeyed: int = 0
     # The number of password changes while the volume was started. Each one restarts its services.

@@ -26,8 +26,8 @@ class Webhook(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     """`token`: sent as it is; `secret`: signs a token for each event, and goes before `token`."""
 
     url: str
-    token: str = ""
-    secret: str = ""
+    token: model.Secret = ""
+    secret: model.Secret = ""
 
 
 class Reached(model.Record, frozen=True, kw_only=True, omit_defaults=True):

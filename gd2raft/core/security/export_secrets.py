@@ -1,17 +1,27 @@
-"""An export that others may read on its way: whole and restorable, but with other secrets. PURE."""
+"""Removes the secrets from an export, so that it can travel over an unencrypted connection.
+
+The result can still be restored. Records and the arguments of steps declare their secret fields
+(keyspace.py). A feature's record that no installed feature declares is left out, because nothing is
+known about its fields.
+"""
 
 from __future__ import annotations
 
 import hmac
-import re
 import uuid
+from collections.abc import Iterable
+from typing import Any
 
 import msgspec
+from msgspec.structs import replace
 
 from gd2raft.core import model
+from gd2raft.core.keyspace import KeySpace, hide_secrets
 from gd2raft.core.kv import Frozen, Versioned
 from gd2raft.core.monitoring import webhooks
+from gd2raft.core.plan import Barrier, Change, StepKind
 from gd2raft.core.security import invitations, secret_rotation, volume_authority
+from gd2raft.core.transactions.phases import Leftover, Transaction, plan_fields
 
 MARK = "export-without-secrets"
 WARNING = (
@@ -20,35 +30,99 @@ WARNING = (
     "and add webhooks that have a token again"
 )
 _LEFT_OUT = (invitations.INVITATIONS, secret_rotation.CHANGES, volume_authority.CLIENTS)
-_FIELDS = rb"username|password|tls|root|signer|secret"
-_KEY = rb'("(?:%s)": ?")([0-9a-f-]{32,})(?=")'
+_BUILT_IN = (
+    KeySpace(model.VOLUMES, model.Volume),
+    KeySpace(webhooks.WEBHOOKS, webhooks.Webhook),
+    KeySpace(volume_authority.KEY, volume_authority.Authority),
+)
 
 
-def without_secrets(frozen: Frozen, salt: bytes) -> Frozen:
-    """`salt`: random, and not kept."""
-
-    def other(found: re.Match[bytes]) -> bytes:
-        made = uuid.UUID(bytes=hmac.digest(salt, found[2], "sha256")[:16], version=4)
-        return found[1] + (str(made) if b"-" in found[2] else made.hex).encode()
-
-    def shown(key: str, value: bytes) -> bytes:
-        if key.startswith(webhooks.WEBHOOKS):
-            return model.dump(webhooks.Webhook(url=model.load(key, value, webhooks.Webhook).url))
-        if key.startswith((model.VOLUMES, model.TRANSACTIONS)):
-            return re.sub(_KEY % _FIELDS, other, value)
-        if key == volume_authority.KEY:
-            return re.sub(_KEY % (_FIELDS + b"|name"), other, value)
-        return value
-
+def without_secrets(
+    frozen: Frozen,
+    salt: bytes,
+    keyspaces: Iterable[KeySpace] = (),
+    steps: Iterable[StepKind[Any]] = (),
+) -> Frozen:
+    """Return the state without its secrets. `salt` must be random, and must not be kept."""
+    redactor = _Redactor(salt, keyspaces, steps)
     items = {
-        key: Versioned(shown(key, item.value), item.created, item.modified)
+        key: Versioned(value, item.created, item.modified)
         for key, item in frozen.items.items()
-        if not key.startswith(_LEFT_OUT)
+        if (value := redactor.value(key, item.value)) is not None
     }
     items[MARK] = Versioned(b"{}", frozen.revision, frozen.revision)
-    return msgspec.structs.replace(frozen, items=items)
+    return replace(frozen, items=items)
 
 
 def lacks_secrets(frozen: Frozen) -> bool:
     """A pool that was restored from such an export keeps the mark, at an earlier revision."""
     return MARK in frozen.items and frozen.items[MARK].modified == frozen.revision
+
+
+class _Redactor:
+    def __init__(
+        self, salt: bytes, keyspaces: Iterable[KeySpace], steps: Iterable[StepKind[Any]]
+    ) -> None:
+        self._salt = salt
+        self._keyspaces = (*_BUILT_IN, *keyspaces)
+        self._arguments = {kind.name: kind.arguments for kind in steps}
+
+    def value(self, key: str, value: bytes) -> bytes | None:
+        """Return what the export holds under a key, or None to leave the key out."""
+        if key.startswith(_LEFT_OUT):
+            return None
+        if key.startswith(model.TRANSACTIONS):
+            return model.dump(self._transaction(model.load(key, value, Transaction)), value)
+        if key.count("/") < 2 and key.startswith((model.LEFTOVERS, model.FEATURES)):
+            return value  # a guard key
+        if key.startswith(model.LEFTOVERS):
+            left = model.load(key, value, Leftover)
+            return model.dump(replace(left, undo=tuple(map(self._step, left.undo))), value)
+        of_feature = key.startswith(model.FEATURES)
+        keyspace = next((each for each in self._keyspaces if key.startswith(each.prefix)), None)
+        if keyspace is None:
+            return None if of_feature else value
+        try:
+            record = hide_secrets(model.load(key, value, keyspace.record), self._regenerate)
+        except model.BadRecord:
+            return None
+        # A field that a newer version of the feature added may be a secret.
+        return model.dump(record, None if of_feature else value)
+
+    def _transaction(self, transaction: Transaction) -> Transaction:
+        plan = transaction.decoded_plan()
+        plan = replace(
+            plan,
+            claims=self._changes(plan.claims),
+            before=self._barriers(plan.before),
+            changes=self._changes(plan.changes),
+            after=self._barriers(plan.after),
+            last=self._changes(plan.last),
+        )
+        return replace(transaction, **{"plan": {}, "packed": "", **plan_fields(plan)})
+
+    def _changes(self, changes: tuple[Change, ...]) -> tuple[Change, ...]:
+        kept = []
+        for change in changes:
+            if change.record is None:
+                kept.append(change)
+            elif value := self.value(change.key, msgspec.json.encode(change.record)):
+                kept.append(replace(change, record=msgspec.json.decode(value)))
+        return tuple(kept)
+
+    def _barriers(self, barriers: tuple[Barrier, ...]) -> tuple[Barrier, ...]:
+        return tuple(tuple(map(self._step, barrier)) for barrier in barriers)
+
+    def _step(self, step: Any) -> Any:
+        """Hide the secret arguments of a step or an undo, and all arguments of an unknown kind."""
+        if step.kind not in self._arguments:
+            return replace(step, arguments={})
+        arguments = msgspec.convert(step.arguments, self._arguments[step.kind])
+        hidden = hide_secrets(arguments, self._regenerate)
+        if hidden == arguments:
+            return step
+        return replace(step, arguments=msgspec.to_builtins(hidden))
+
+    def _regenerate(self, secret: str) -> str:
+        made = uuid.UUID(bytes=hmac.digest(self._salt, secret.encode(), "sha256")[:16], version=4)
+        return str(made) if "-" in secret else made.hex

@@ -36,10 +36,10 @@ class Authority(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     `forced`: the latest generation that was begun by force, which ends connections too.
     """
 
-    name: str
+    name: model.GeneratedSecret
     pool: str = ""
-    root: str = ""
-    signer: str = ""
+    root: model.GeneratedSecret = ""
+    signer: model.GeneratedSecret = ""
     generation: int = 0
     renewing: bool = False
     signer_known: bool = False
