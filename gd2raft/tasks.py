@@ -1,12 +1,32 @@
-"""What every part with work in the background needs and asyncio lacks."""
+"""Background tasks: supervision, cancellation and waits with a deadline.
+
+Long-running work runs under `supervised`, directly or as a `Worker`, so that it cannot die silently.
+"""
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Coroutine
-from typing import Any, TypeVar
+from collections.abc import Awaitable, Callable, Coroutine
+from typing import Any, NamedTuple, TypeVar
 
 T = TypeVar("T")
+
+RESTART_FIRST_S, RESTART_MAX_S = 1.0, 15.0
+RECOVERED_AFTER_S = 300.0
+"""Work that has run this long since its last restart is no longer reported as failing."""
+
+
+class Failure(NamedTuple):
+    """The latest failure of supervised work. `error` is only the name of the exception's type,
+    because its message may contain a secret. `at` is on the event loop's clock.
+    """
+
+    task: str
+    error: str
+    at: float
+
+
+_failures: dict[object, Failure] = {}
 
 
 async def cancel_tasks(*tasks: asyncio.Future[Any] | None) -> None:
@@ -45,15 +65,58 @@ def loop_time() -> float:
     return asyncio.get_running_loop().time()
 
 
-class Worker:
-    """A part whose own work, `_run`, is one task from start() until close()."""
+async def supervised(name: str, work: Callable[[], Awaitable[T]]) -> T:
+    """Call `work` until it returns, and return its result.
 
+    Each exception is logged and listed by `failures`. The pause before the next call doubles.
+    """
+    key, pause_s = object(), RESTART_FIRST_S
+    try:
+        while True:
+            began = loop_time()
+            try:
+                return await work()
+            except (Exception, asyncio.CancelledError) as error:
+                # CancelledError also comes from awaiting a future that someone else cancelled.
+                if (task := asyncio.current_task()) and task.cancelling():
+                    raise
+                if loop_time() - began >= RECOVERED_AFTER_S:
+                    pause_s = RESTART_FIRST_S
+                _failures[key] = Failure(name, type(error).__name__, loop_time())
+                message = f"background task '{name}' failed and restarts in {pause_s:g} s"
+                asyncio.get_running_loop().call_exception_handler(
+                    {"message": message, "exception": error}
+                )
+            await asyncio.sleep(pause_s)
+            pause_s = min(2 * pause_s, RESTART_MAX_S)
+    finally:
+        _failures.pop(key, None)
+
+
+def failures() -> list[Failure]:
+    """Return the supervised work of this process that has failed and not yet recovered."""
+    return sorted(f for f in _failures.values() if loop_time() - f.at < RECOVERED_AFTER_S)
+
+
+def start_supervised(name: str, work: Callable[[], Awaitable[T]]) -> asyncio.Task[T]:
+    """Run `work` under `supervised` in a new task. The caller must keep and cancel the task."""
+    return asyncio.create_task(supervised(name, work), name=name)
+
+
+class Worker:
+    """A part that runs `_run` in one supervised task, from `start` until `close`.
+
+    `_run` is called again after an exception, so it must begin by picking up unfinished work.
+    """
+
+    task_name = ""
+    """Names the task in the log and in `gd2 health`. The default is the name of the class."""
     _task: asyncio.Task[None] | None = None
 
     def start(self) -> asyncio.Task[None]:
-        """Unless it runs: work that ends by itself can be started whenever there is some."""
+        """Start the task unless it is running. A `_run` that returns can be started again."""
         if self._task is None or self._task.done():
-            self._task = asyncio.create_task(self._run(), name=type(self).__name__)
+            self._task = start_supervised(self.task_name or type(self).__name__, self._run)
         return self._task
 
     async def close(self) -> None:

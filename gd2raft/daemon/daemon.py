@@ -8,7 +8,7 @@ import gc
 import os
 import signal
 import socket
-from collections.abc import Coroutine
+from collections.abc import Awaitable, Callable, Coroutine
 from pathlib import Path
 from typing import Any
 
@@ -32,7 +32,7 @@ from gd2raft.process.mount import forget_mounts
 from gd2raft.rpc.errors import RpcError
 from gd2raft.store.interface import StoreError
 from gd2raft.store.raft.errors import StorageError
-from gd2raft.tasks import Tasks, cancel_tasks, loop_time, wait_event
+from gd2raft.tasks import Tasks, cancel_tasks, loop_time, supervised, wait_event
 
 log = structlog.get_logger("daemon")
 
@@ -105,14 +105,14 @@ class Daemon:
         await parts.rpc.start()
         if not is_loopback(self.config.peer_host):  # else it is one of several on this machine
             await parts.names.look()
-            self._spawn(parts.names.watch(lambda: self.pool.member.renew()))
+            self._supervise("host name watch", lambda: parts.names.watch(self._renew_record))
         await parts.switch.start()
         await parts.rest.start()
         gc.freeze()  # code and the loaded state stay: no collection needs to look through them
         gc.enable()  # main.py
         for listener in listeners:
             self._spawn(self._accept(listener, parts))
-        self._spawn(parts.service_tls.run())
+        self._supervise("HTTPS certificate renewal", parts.service_tls.run)
         self._spawn(
             glusterd_socket.serve(
                 self.config,
@@ -129,8 +129,11 @@ class Daemon:
         await parts.storage.start()
         for worker in parts.workers:
             worker.start()
-        self._spawn(parts.mover.run())
-        self._spawn(parts.recovery_notifier.run())
+        self._supervise("address change", parts.mover.run)
+        self._supervise("recovery notification", parts.recovery_notifier.run)
+
+    def _renew_record(self) -> None:
+        self.pool.member.renew()
 
     def _stop_at_signal(self, number: signal.Signals) -> None:
         log.info("the daemon shuts down on a signal", signal=number.name)
@@ -165,7 +168,11 @@ class Daemon:
         if self._lock_file is not None:
             os.close(self._lock_file)
 
+    def _supervise(self, name: str, work: Callable[[], Awaitable[None]]) -> None:
+        self._tasks.spawn(supervised(name, work), name)
+
     def _spawn(self, work: Coroutine[Any, Any, None]) -> None:
+        """Run work that cannot be restarted. If it raises, the daemon exits with an error."""
         self._tasks.spawn(work).add_done_callback(self._ended)
 
     def _ended(self, task: asyncio.Task[None]) -> None:

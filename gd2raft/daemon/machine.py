@@ -1,5 +1,5 @@
-"""What this peer tells others of its machine (gluster/machine_notices.py), within a moment: a disk that
-hangs is told of as well.
+"""The problems that this peer reports about itself: its machine (gluster/machine_notices.py) and its
+failing background tasks. A disk that hangs is reported too, and does not delay the answer.
 """
 
 from __future__ import annotations
@@ -7,6 +7,7 @@ from __future__ import annotations
 import asyncio
 from pathlib import Path
 
+from gd2raft import tasks
 from gd2raft.config import Config
 from gd2raft.gluster import machine_notices as machine
 from gd2raft.peers.pool_membership import PoolMembership
@@ -15,6 +16,7 @@ from gd2raft.rpc import methods
 from gd2raft.rpc.fields import cut
 
 LOOK_S = 0.5
+TASK_FAILING = "TASK_FAILING"
 
 
 class Machine:
@@ -42,6 +44,7 @@ class Machine:
         except TimeoutError:
             text = f"a disk of peer {peer.name if peer else me} does not answer: one of {', '.join(folders.values())}"
             found = [machine.MachineNotice(machine.FOLDER_UNWRITABLE, text)]
+        found = [*found, *_failing_tasks(peer.name if peer else me)]
         return [methods.Notice(notice.code, me, cut(notice.what)) for notice in found]
 
     def _serving(self) -> list[machine.Serving]:
@@ -53,3 +56,11 @@ class Machine:
             and not status.key.startswith("rebalance")
             and (socket := self._processes.socket_of(status.key))
         ]
+
+
+def _failing_tasks(peer_name: str) -> list[machine.MachineNotice]:
+    failing = dict.fromkeys(f"{failure.task} ({failure.error})" for failure in tasks.failures())
+    text = (
+        f"a background task failed on peer {peer_name} and is being retried: {', '.join(failing)}"
+    )
+    return [machine.MachineNotice(TASK_FAILING, text)] if failing else []

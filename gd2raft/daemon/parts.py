@@ -9,7 +9,7 @@ from __future__ import annotations
 import random
 import secrets
 import socket
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Coroutine, Sequence
 from pathlib import Path
 from typing import Any, Protocol
 
@@ -29,7 +29,9 @@ from gd2raft.daemon import glusterd_socket, heap
 from gd2raft.daemon.admission.request_facts import RequestFacts
 from gd2raft.daemon.controllers import key_rotation, stale_volfiles
 from gd2raft.daemon.controllers.device_evacuation import Evacuation
-from gd2raft.daemon.controllers.heal_after_restart import MissedWrites
+from gd2raft.daemon.controllers.heal_after_restart import HealAfterRestart
+from gd2raft.daemon.controllers.runner import ControllerRunner
+from gd2raft.daemon.feature_context import DaemonFeatureContext
 from gd2raft.daemon.machine import Machine
 from gd2raft.daemon.metrics import DaemonMetrics
 from gd2raft.daemon.network_checks import NetworkChecks
@@ -96,7 +98,7 @@ class Parts:
         self,
         config: Config,
         pool: PoolMembership,
-        spawn: key_rotation.Spawn,
+        spawn: Callable[[Coroutine[Any, Any, None]], None],
         stop: Callable[..., None],
     ) -> None:
         self.config = config
@@ -120,6 +122,7 @@ class Parts:
         self._make_steps(config, pool)
         self._make_pool_switch(config, pool)
         self._make_servers(config, pool)
+        self._make_controllers()
         self._connect(config, pool)
 
     def _make_peer_rpc(self, config: Config, pool: PoolMembership) -> None:
@@ -220,6 +223,9 @@ class Parts:
         )
         self.healing = HealTrigger(pool, self.processes)
         self.queries = VolumeQueries(pool, self.peers, self.gluster, self.processes, self.mounts)
+        self.context = DaemonFeatureContext(
+            pool, self.queries, processes=self.processes, mounts=self.mounts, state_dir=config.state
+        )
 
     def _make_steps(self, config: Config, pool: PoolMembership) -> None:
         """What runs the steps of transactions, and the devices that they work on."""
@@ -228,12 +234,6 @@ class Parts:
             folder=config.state / MOUNTS,
             forbidden=(config.state, Path(config.rundir)),
             on_mounted=lambda: self.gluster.changed(None),
-        )
-        self.evacuation = Evacuation(
-            membership=pool,
-            run=pool.run,
-            pending=self.queries.pending_heals,
-            heal=self.queries.launch_heal,
         )
         world = StepWorld(
             config=config,
@@ -317,7 +317,9 @@ class Parts:
             self.gluster.volfiles, log=structlog.get_logger("sunrpc"), programs=[cli]
         )
         self.gluster.server = self.sunrpc
-        self.stale = stale_volfiles.StaleVolfiles(pool, self.peers, self.sunrpc)
+        self.stale = stale_volfiles.StaleVolfiles(
+            pool, self.peers, self.sunrpc, lambda: self.controllers.wake(stale_volfiles.NAME)
+        )
         self.sunrpc.withhold(self.stale.withholds)
         self.queries.asks[stale_volfiles.ASK] = self.stale.answer
         self.observer = Observer(
@@ -331,6 +333,17 @@ class Parts:
             ask_clients=self.network.reports,
         )
         self.queries.asks[throughput.ASK] = self.observer.history.answer
+
+    def _make_controllers(self) -> None:
+        evacuation = Evacuation(pending=self.queries.pending_heals, heal=self.queries.launch_heal)
+        built_in = (
+            evacuation.controller(),
+            HealAfterRestart(self.queries).controller(),
+            key_rotation.PasswordRotation().controller(),
+            key_rotation.certificate_renewal(self.gluster.certificates),
+            self.stale.controller(),
+        )
+        self.controllers = ControllerRunner(self.context, built_in)
 
     def _connect(self, config: Config, pool: PoolMembership) -> None:
         """Which parts answer peers, follow the state, have work of their own, and are closed."""
@@ -346,15 +359,11 @@ class Parts:
             self.rpc.serve(part.handlers())
             self.connections.serve(part.handlers())
         secret_change = SecretChange(pool, self.service_tls.wake, self._spawn)
-        self.passwords = key_rotation.Passwords(pool, self._spawn)
-        certificates = key_rotation.Certificates(pool, self.gluster.certificates, self._spawn)
         self._listeners = [
-            Listener.of(self.passwords.on_events, *self.passwords.about),
-            Listener.of(certificates.on_events, *certificates.about),
+            *self.controllers.listeners(),
             Listener.of(secret_change.on_events, secret_rotation.CHANGES, secret_rotation.DUE),
             Listener.of(self.undo_worker.on_events, model.LEFTOVERS, model.TRANSACTIONS),
             Listener.of(self.storage.on_events, model.DEVICES, model.SPACES),
-            Listener.of(self.evacuation.on_events, model.DEVICES, model.SPACES),
             Listener.of(self.rest.on_events, heketi.OPERATIONS),
             Listener.of(self.glusterd_info.on_events, model.CLUSTER),
             Listener.of(self.hooks.on_events, model.RESULTS),
@@ -367,8 +376,7 @@ class Parts:
             self.hooks,
             self.quorum,
             self.undo_worker,
-            self.evacuation,
-            MissedWrites(pool, self.processes, self.queries),
+            self.controllers,
             self.observer,
         ]
         self.to_close: list[Any] = [
@@ -378,7 +386,6 @@ class Parts:
                 self.step_runner,
                 *self.workers,
                 self.healing,
-                self.stale,
                 self.sunrpc,
                 self.rest,
             ),
@@ -388,7 +395,7 @@ class Parts:
 
     def _pool_changed(self) -> None:
         self.observer.pool_changed()
-        self.passwords.pool_changed()
+        self.controllers.role_changed()
 
     def _process_changed(self, key: str) -> None:
         self.gluster.rebalances.process_changed(key)

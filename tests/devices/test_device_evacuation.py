@@ -15,6 +15,7 @@ from waiting import until
 
 from gd2raft.commands.volume_replace_brick import VolumeReplaceBrick
 from gd2raft.core import model
+from gd2raft.core.changes import Changes, tell
 from gd2raft.core.kv import Commit, Event
 from gd2raft.core.model import Brick, Subvolume, SubvolumeType, Volume, VolumeState
 from gd2raft.core.plan import Refused, delete, make_commit, put
@@ -22,6 +23,7 @@ from gd2raft.core.storage import devices
 from gd2raft.core.storage.devices import Device, Space, State
 from gd2raft.daemon.controllers import device_evacuation
 from gd2raft.daemon.controllers.device_evacuation import Evacuation, is_whole
+from gd2raft.daemon.controllers.runner import ControllerRunner
 from gd2raft.store.memory import MemoryStore
 
 pytestmark = pytest.mark.fast
@@ -40,12 +42,9 @@ class World:
         self.healed: list[tuple[int, tuple[str, ...]]] = []
         self.waiting: dict[str, int] = {}
         self.known = KnownPool("p1", self.store)
-        self.evacuation = Evacuation(
-            membership=self.known,
-            run=self.run,
-            pending=self.pending,
-            heal=self.heal,
-        )
+        self.known.run_command = self.run  # type: ignore[attr-defined]
+        evacuation = Evacuation(pending=self.pending, heal=self.heal)
+        self.runner = ControllerRunner(self.known, [evacuation.controller()])  # type: ignore[arg-type]
 
     async def run(self, command: str, request: Any, timeout_s: float) -> None:
         assert command == "volume-replace-brick" and isinstance(request, VolumeReplaceBrick)
@@ -68,7 +67,8 @@ class World:
     async def commit(self, commit: Commit) -> None:
         result = await self.store.commit(commit, timeout_s=1)
         items = [(p.key, p.value) for p in commit.put] + [(key, None) for key in commit.delete]
-        self.evacuation.on_events([Event(result.revision, key, value) for key, value in items])
+        events = [Event(result.revision, key, value) for key, value in items]
+        tell(self.runner.listeners(), Changes(events))
 
     async def store_record(self, key: str, record: model.Record) -> None:
         await self.commit(make_commit(self.store, (), (put(model.View(self.store), key, record),)))
@@ -93,15 +93,15 @@ class World:
 def with_world(test: Callable[[World], Awaitable[None]]) -> Callable[[pytest.MonkeyPatch], None]:
     def run(monkeypatch: pytest.MonkeyPatch) -> None:
         monkeypatch.setattr(device_evacuation, "EVERY_S", 0.01)
-        monkeypatch.setattr(device_evacuation, "TELL_EVERY_S", 0.02)
+        monkeypatch.setattr(device_evacuation, "HEAL_EVERY_S", 0.02)
 
         async def body() -> None:
             world = World()
-            world.evacuation.start()
+            world.runner.start()
             try:
                 await test(world)
             finally:
-                await world.evacuation.close()
+                await world.runner.close()
 
         asyncio.run(body())
 
@@ -133,6 +133,7 @@ async def test_only_the_peer_that_leads_moves_bricks_and_it_begins_when_it_leads
     await asyncio.sleep(0.05)  # several rounds
     assert world.moved == []
     world.known.leader = True
+    world.runner.role_changed()
     await until(lambda: world.moved == ["/a"])
 
 

@@ -1,1 +1,1 @@
-"""Background loops that bring the pool to the state it should have."""
+"""The built-in controllers, and the runner for all controllers."""

@@ -1,17 +1,14 @@
-"""Moves bricks off failed devices, one after the other, by replace-brick; the peer that leads does
-it.
+"""Moves bricks off failed devices with replace-brick, one at a time, on the leader.
 
-Nothing of it is remembered but in the state: a device is `failed`, a new brick is `filling` until
-self-heal has nothing left to do for it. So the next leader goes on where the last one died. A brick
-is moved only while enough others of its set are whole (commands/volume_replace_brick.py): what
-can't be moved yet stays, its reason stands in the device's note, and it is tried again.
+All progress is in the state, so a new leader continues the work. A device is `failed`, and a new
+brick is `filling` until self-heal has finished. A brick is moved only while enough other bricks of
+its subvolume are intact (commands/volume_replace_brick.py). If a brick cannot be moved yet, the
+reason is stored in the device's note and the move is retried.
 """
 
 from __future__ import annotations
 
-import asyncio
-from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
-from typing import Protocol, TypeVar
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 
 import msgspec
 import structlog
@@ -19,217 +16,142 @@ import structlog
 from gd2raft.commands.volume_replace_brick import VolumeReplaceBrick
 from gd2raft.core import model
 from gd2raft.core.kv import Event, Expect
-from gd2raft.core.plan import CommandError, Request, make_commit, put
+from gd2raft.core.plan import CommandError, make_commit, put
 from gd2raft.core.storage import devices
 from gd2raft.core.storage.devices import Device, Space, State
-from gd2raft.membership import Membership
-from gd2raft.store.interface import StoreError
-from gd2raft.tasks import Worker, loop_time, wait_event
+from gd2raft.extension.controller import Controller
+from gd2raft.feature_context import FeatureContext
+from gd2raft.tasks import loop_time
 
 EVERY_S = 5.0
-TELL_EVERY_S = 30.0
-"""Self-heal is told again so often while a new brick isn't filled: a daemon that was restarted
-doesn't do it by itself (gluster/heal_trigger.py).
+HEAL_EVERY_S = 30.0
+"""Interval between launches of self-heal while a new brick is filling. A restarted daemon does not
+launch it again by itself (gluster/heal_trigger.py).
 """
 MOVE_S = 180.0
 COMMIT_S = 10.0
 NOTED_MAX = 3
 
-
-class Run(Protocol):
-    """Runs a command. Raises CommandError."""
-
-    async def __call__(self, command: str, request: Request, timeout_s: float) -> None: ...
-
-
 Pending = Callable[[model.Volume, Sequence[str]], Awaitable[dict[str, int]]]
-"""(volume, peer ids) -> entries that wait for self-heal, by brick id; without those that can't be
-asked.
-"""
+"""(volume, peer ids) -> entries that wait for self-heal, for each brick id that answered."""
 Heal = Callable[[model.Volume, int, Sequence[str]], Awaitable[None]]
-"""(volume, number of a set, peer ids): let their self-heal daemons look at the set now."""
-R = TypeVar("R", bound=model.Record)
+"""(volume, subvolume number, peer ids): launch self-heal of the subvolume on these peers."""
 
 log = structlog.get_logger("evacuation")
 
 
-class Evacuation(Worker):
-    def __init__(
-        self,
-        *,
-        membership: Membership,
-        run: Run,
-        pending: Pending,
-        heal: Heal,
-    ) -> None:
-        self._membership = membership
-        self._run_command = run
+class Evacuation:
+    def __init__(self, *, pending: Pending, heal: Heal) -> None:
         self._pending = pending
         self._heal = heal
-        self._told: dict[str, float] = {}  # key of a space -> when self-heal was told
-        self._failed: set[str] = set()  # ids of devices
-        self._filling: set[str] = set()  # keys of spaces
-        self._wake = asyncio.Event()
+        self._launched_at: dict[str, float] = {}  # by key of a filling space
+        self._polling = False
 
-    def start(self) -> asyncio.Task[None]:
-        self.on_events(None)
-        return super().start()
+    def controller(self) -> Controller:
+        return Controller(
+            name="device evacuation",
+            reconcile=self._reconcile,
+            watches=(model.DEVICES, model.SPACES),
+            is_relevant=self._starts_work,
+            leader_only=True,
+        )
 
-    def on_events(self, events: Sequence[Event] | None) -> None:
-        """The state changed (None: anything may have).
+    def _starts_work(self, _: FeatureContext, event: Event) -> bool:
+        """Ignore changes while polling, so that this controller's own commits do not wake it."""
+        if self._polling or event.value is None:
+            return False
+        return _is_failed(event.key, event.value) or _is_filling(event.key, event.value)
 
-        Costs a pool without failed devices nothing.
-        """
-        if events is None:
-            view = self._membership.view()
-            self._failed.clear()
-            self._filling.clear()
-            changed = [
-                (key, item.value)
-                for prefix in (model.DEVICES, model.SPACES)
-                for key, item in view.reader.list(prefix)
-            ]
-        else:
-            changed = [
-                (e.key, e.value or b"")
-                for e in events
-                if e.key.startswith((model.DEVICES, model.SPACES))
-            ]
-        for key, value in changed:
-            self._learn(key, value)
-        if changed and (self._failed or self._filling):
-            self._wake.set()
+    async def _reconcile(self, context: FeatureContext) -> float | None:
+        store = context.store
+        filling = [key for key, item in store.list(model.SPACES) if _is_filling(key, item.value)]
+        failed = [key for key, item in store.list(model.DEVICES) if _is_failed(key, item.value)]
+        self._polling = bool(filling or failed)
+        self._launched_at = {key: self._launched_at.get(key, loop_time()) for key in filling}
+        for key in filling:
+            await self._follow_heal(context, key)
+        for key in failed:
+            await _evacuate(context, key.removeprefix(model.DEVICES))
+        return EVERY_S if self._polling else None
 
-    def _learn(self, key: str, value: bytes) -> None:
-        if key.startswith(model.DEVICES):
-            identity = key.removeprefix(model.DEVICES)
-            failed = bool(value) and model.load(key, value, Device).state is State.FAILED
-            (self._failed.add if failed else self._failed.discard)(identity)
-        elif key.count("/") == 2:
-            filling = b'"filling"' in value and model.load(key, value, Space).filling
-            (self._filling.add if filling else self._filling.discard)(key)
-
-    async def _run(self) -> None:
-        while True:
-            await wait_event(self._wake, EVERY_S if self._failed or self._filling else None)
-            self._wake.clear()
-            if not self._membership.leads():
-                continue
-            try:
-                for key in sorted(self._filling):
-                    await self._look_at(key)
-                for identity in sorted(self._failed):
-                    await self._empty(identity)
-            except StoreError as error:
-                log.info(
-                    "the store is not available: failed devices are evacuated later", why=str(error)
-                )
-            except Exception:
-                log.exception("replacing bricks of failed devices raised an error, trying again")
-            await asyncio.sleep(EVERY_S if self._failed or self._filling else 0)
-
-    # new bricks
-
-    async def _look_at(self, key: str) -> None:
-        """Is it filled?
-
-        When nothing waits on any brick of its set, and those that it is filled from can be asked.
-        """
-        view = self._membership.view()
-        if (item := view.reader.get(key)) is None:
+    async def _follow_heal(self, context: FeatureContext, key: str) -> None:
+        """Clear the `filling` mark of a new brick once it is healed, or keep self-heal going."""
+        if (item := context.store.get(key)) is None:
             return
         space = model.load(key, item.value, Space)
-        volume = view.volume(space.volume)
+        volume = context.view().volume(space.volume)
         if volume is None or volume.state is not model.VolumeState.STARTED:
             return
-        found = [
-            (n, s)
-            for n, s in enumerate(volume.subvols)
-            if any(b.id == space.brick for b in s.bricks)
-        ]
-        for number, subvol in found:
-            peers = tuple(dict.fromkeys(b.peer_id for b in subvol.bricks))
+        for number, subvol in enumerate(volume.subvols):
+            if all(brick.id != space.brick for brick in subvol.bricks):
+                continue
+            peers = tuple(dict.fromkeys(brick.peer_id for brick in subvol.bricks))
             if is_whole(subvol, space.brick, await self._pending(volume, peers)):
-                await self._commit(view, key, space, msgspec.structs.replace(space, filling=False))
+                healed = msgspec.structs.replace(space, filling=False)
+                await _update(context, key, item.modified, healed)
                 log.info(
                     "self-heal of a replaced brick is complete",
                     volume=volume.name,
                     brick=space.brick,
                 )
-            else:
-                await self._tell(key, volume, number, peers)
+            elif loop_time() - self._launched_at[key] >= HEAL_EVERY_S:
+                self._launched_at[key] = loop_time()
+                await self._heal(volume, number, peers)
 
-    async def _tell(
-        self, key: str, volume: model.Volume, number: int, peers: Sequence[str]
-    ) -> None:
-        now = loop_time()
-        if now - self._told.setdefault(key, now) >= TELL_EVERY_S:
-            self._told = {k: at for k, at in self._told.items() if k in self._filling} | {key: now}
-            await self._heal(volume, number, peers)
 
-    # failed devices
+def _is_failed(key: str, value: bytes) -> bool:
+    return key.startswith(model.DEVICES) and model.load(key, value, Device).state is State.FAILED
 
-    async def _empty(self, identity: str) -> None:
-        problems = []
-        for space in devices.spaces(self._membership.view(), identity):
-            device = devices.find(self._membership.view(), identity)
-            if device is None or device.state is not State.FAILED or not self._membership.leads():
-                return
-            if not space.leaving and (problem := await self._move(device, space)):
-                problems.append(problem)
-        await self._note(identity, problems)
 
-    async def _move(self, device: Device, space: Space) -> str:
-        """Why not, "" when it was."""
-        try:
-            request = VolumeReplaceBrick(
-                volume=space.volume, src_peerid=device.peer_id, src_brickpath=space.path
-            )
-            await self._run_command("volume-replace-brick", request, timeout_s=MOVE_S)
-        except CommandError as error:
-            log.info(
-                "a brick of a failed device can't be replaced yet",
-                device=device.id,
-                volume=space.volume,
-                why=error.message,
-            )
-            return f"brick {space.brick} of {space.volume}: {error.message}"
-        log.info(
-            "replaced a brick of a failed device",
-            device=device.id,
-            volume=space.volume,
-            brick=space.brick,
-        )
-        return ""
+def _is_filling(key: str, value: bytes) -> bool:
+    # The search for the field's name avoids decoding the spaces of all other bricks.
+    is_space = key.startswith(model.SPACES) and key.count("/") == 2
+    return is_space and b'"filling"' in value and model.load(key, value, Space).filling
 
-    async def _note(self, identity: str, problems: Iterable[str]) -> None:
-        view = self._membership.view()
-        device, note = devices.find(view, identity), "; ".join(list(problems)[:NOTED_MAX])
-        if device is not None and device.note != note:
-            await self._commit(
-                view,
-                devices.device_key(identity),
-                device,
-                msgspec.structs.replace(device, note=note),
-            )
 
-    async def _commit(self, view: model.View, key: str, before: R, after: R) -> None:
-        """Put a record that is still as it was; a conflict means that it will be looked at again.
+async def _evacuate(context: FeatureContext, device_id: str) -> None:
+    problems = []
+    for space in devices.spaces(context.view(), device_id):
+        device = devices.find(context.view(), device_id)
+        if device is None or device.state is not State.FAILED:
+            return
+        if not space.leaving and (problem := await _move(context, device, space)):
+            problems.append(problem)
+    await _set_note(context, devices.device_key(device_id), "; ".join(problems[:NOTED_MAX]))
 
-        Raises StoreError.
-        """
-        item = view.reader.get(key)
-        assert item is not None and before != after
-        await self._membership.store.commit(
-            make_commit(view.reader, (Expect(key, item.modified),), (put(view, key, after),)),
-            timeout_s=COMMIT_S,
-        )
+
+async def _move(context: FeatureContext, device: Device, space: Space) -> str:
+    """Replace one brick. Return the reason if that is not possible yet, or else ""."""
+    request = VolumeReplaceBrick(
+        volume=space.volume, src_peerid=device.peer_id, src_brickpath=space.path
+    )
+    about = {"device": device.id, "volume": space.volume, "brick": space.brick}
+    try:
+        await context.run_command("volume-replace-brick", request, MOVE_S)
+    except CommandError as error:
+        log.info("cannot replace a brick of a failed device yet", why=error.message, **about)
+        return f"brick {space.brick} of {space.volume}: {error.message}"
+    log.info("replaced a brick of a failed device", **about)
+    return ""
+
+
+async def _set_note(context: FeatureContext, key: str, note: str) -> None:
+    item = context.store.get(key)
+    if item is not None and (device := model.load(key, item.value, Device)).note != note:
+        await _update(context, key, item.modified, msgspec.structs.replace(device, note=note))
+
+
+async def _update(context: FeatureContext, key: str, revision: int, record: model.Record) -> None:
+    """Store a record unless it has changed since `revision`. The next poll handles a conflict."""
+    view = context.view()
+    commit = make_commit(view.reader, (Expect(key, revision),), (put(view, key, record),))
+    await context.store.commit(commit, timeout_s=COMMIT_S)
 
 
 def is_whole(subvol: model.Subvolume, brick_id: str, waiting: Mapping[str, int]) -> bool:
-    """Whether the brick has all that the others of its set have.
+    """Return whether the brick has all the data of its subvolume.
 
-    `waiting`: entries by brick, of those that could be asked.
+    `waiting` holds the number of entries that wait for self-heal, for each brick that answered.
     """
     others = [b.id for b in subvol.bricks if b.id != brick_id]
     enough = subvol.data_count

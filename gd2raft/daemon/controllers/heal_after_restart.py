@@ -1,8 +1,8 @@
 """Starts self-heal for the writes that this peer's bricks missed while its daemon was down.
 
-A client that mounted or got a new graph meanwhile could not ask for their ports, and wrote without
-them. The self-heal daemons never lost their connections, so they would look only at their next
-round (cluster.heal-timeout, ten minutes).
+A client that mounted or switched graphs in that time could not look up the ports of these bricks,
+and wrote without them. The self-heal daemons never lost their connections, so they would not notice
+before their next periodic crawl (cluster.heal-timeout, ten minutes).
 """
 
 from __future__ import annotations
@@ -12,37 +12,43 @@ from collections.abc import Iterator
 
 from gd2raft.core import model
 from gd2raft.daemon.volume_queries import VolumeQueries
-from gd2raft.membership import Membership
-from gd2raft.process import ProcessManager
-from gd2raft.tasks import Worker
+from gd2raft.extension.controller import Controller
+from gd2raft.feature_context import FeatureContext
 
 CLIENTS_BACK_S = 5.0
-"""A client asks for a port every 3 s."""
+"""How long clients get to reconnect. A client looks up a missing port every 3 s."""
 
 
-class MissedWrites(Worker):
-    def __init__(
-        self, membership: Membership, processes: ProcessManager, queries: VolumeQueries
-    ) -> None:
-        self._processes = processes
-        self._membership = membership
+class HealAfterRestart:
+    def __init__(self, queries: VolumeQueries) -> None:
         self._queries = queries
+        self._done = False
 
-    async def _run(self) -> None:
-        if not self._processes.keys():  # none was adopted; self-heal sees a brick that starts
-            return
+    def controller(self) -> Controller:
+        # It starts at once, while the only processes are those adopted from the previous daemon.
+        return Controller(
+            name="self-heal after restart", reconcile=self._reconcile, needs_current_state=False
+        )
+
+    async def _reconcile(self, context: FeatureContext) -> float | None:
+        if self._done or not context.processes.keys():
+            self._done = True  # Self-heal notices a newly started brick by itself.
+            return None
         await asyncio.sleep(CLIENTS_BACK_S)
-        while not self._membership.current:  # noqa: ASYNC110  (until then nobody is seen online)
-            await asyncio.sleep(CLIENTS_BACK_S)
-        for volume, number, peers in self._own_sets():
+        if not context.current:  # No other peer is known to be online yet.
+            return 0.0
+        for volume, number, peers in _local_subvolumes(context):
             await self._queries.launch_heal(volume, number, peers)
+        self._done = True
+        return None
 
-    def _own_sets(self) -> Iterator[tuple[model.Volume, int, list[str]]]:
-        """Those with a brick here that can be healed: volume, number of the set, its peers."""
-        view, me = self._membership.view(), self._membership.peer_id
-        for volume in filter(None, map(view.volume, sorted(view.bricks_of(me).volumes))):
-            if volume.state is not model.VolumeState.STARTED or volume.kind == "distribute":
-                continue
-            for number, subvol in enumerate(volume.subvols):
-                if me in (peers := {brick.peer_id for brick in subvol.bricks}):
-                    yield volume, number, sorted(peers)
+
+def _local_subvolumes(context: FeatureContext) -> Iterator[tuple[model.Volume, int, list[str]]]:
+    """Yield the volume, number and peers of each redundant subvolume with a brick on this peer."""
+    view, me = context.view(), context.peer_id
+    for volume in filter(None, map(view.volume, sorted(view.bricks_of(me).volumes))):
+        if volume.state is not model.VolumeState.STARTED or volume.kind == "distribute":
+            continue
+        for number, subvol in enumerate(volume.subvols):
+            if me in (peers := {brick.peer_id for brick in subvol.bricks}):
+                yield volume, number, sorted(peers)

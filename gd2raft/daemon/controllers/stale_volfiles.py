@@ -1,59 +1,74 @@
-"""Keeps mounts from the volfiles of a peer that can't follow the pool, because the disk of its
-state is full or read-only.
+"""Keeps mounts from using outdated volfiles while this peer's state disk is full or read-only.
 
-A client that lacks a new brick misses the files that were moved there, and makes them a second
-time. So it is hung up on: a mount that runs goes to its next volfile server, a new one fails.
-Volumes that have not changed are served on, and so are all while no leader answers.
+A client that does not know a new brick misses the files that were moved there, and creates them a
+second time. This peer therefore disconnects such clients. A running mount fails over to its next
+volfile server, and a new mount fails. Unchanged volumes are still served, and so are all volumes
+while no leader answers.
 """
 
 from __future__ import annotations
 
-import asyncio
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Any
 
 import structlog
 
 from gd2raft.core import model
+from gd2raft.extension.controller import Controller
+from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.volfile_server import is_of_mount, volume_of
 from gd2raft.membership import Membership
 from gd2raft.peers.peer_client import PeerClient
 from gd2raft.sunrpc.backend import CLIENT_GROUP
 from gd2raft.sunrpc.server import SunRpcServer
-from gd2raft.tasks import Worker
 
+NAME = "stale volfile check"
 ASK = "revision"
 ASK_S, LOOK_EVERY_S = 2.0, 2.0
 
 log = structlog.get_logger("gluster")
 
 
-class StaleVolfiles(Worker):
-    def __init__(self, membership: Membership, peers: PeerClient, server: SunRpcServer) -> None:
+class StaleVolfiles:
+    """`wake` schedules a call of this controller."""
+
+    def __init__(
+        self,
+        membership: Membership,
+        peers: PeerClient,
+        server: SunRpcServer,
+        wake: Callable[[], None],
+    ) -> None:
+        self._wake = wake
         self._membership = membership
         self._peers = peers
         self._server = server
         self._logged: set[str] = set()
+        self._polling = False
+
+    def controller(self) -> Controller:
+        return Controller(name=NAME, reconcile=self._reconcile, needs_current_state=False)
 
     async def answer(
         self, _here: object, volume: model.Volume, _: Mapping[str, Any]
     ) -> dict[str, Any]:
-        """The ask: when the volume changed last."""
+        """Answer the query for the revision at which the volume last changed."""
         return {ASK: self._revision(volume.name)}
 
     async def withholds(self, key: str) -> bool:
-        """Whether who asks for this volfile has to be hung up on."""
+        """Return whether a client that requests this volfile must be disconnected."""
         if not is_of_mount(key):
             return False
-        self.start()
+        if not self._polling:
+            self._wake()
         return await self._is_stale(volume_of(key))
 
-    async def _run(self) -> None:
-        """As long as anything is connected: a peer at rest is not woken for it."""
-        while self._server.connected:
-            await asyncio.sleep(LOOK_EVERY_S)
-            if self._membership.store.status().disk_full:
-                await self._hang_up()
+    async def _reconcile(self, context: FeatureContext) -> float | None:
+        """Poll only while clients are connected, so that an idle peer is not woken."""
+        self._polling = bool(self._server.connected)
+        if self._polling and context.store.status().disk_full:
+            await self._hang_up()
+        return LOOK_EVERY_S if self._polling else None
 
     async def _hang_up(self) -> None:
         groups = {client.group for client in self._server.clients()}
@@ -72,7 +87,7 @@ class StaleVolfiles(Worker):
         if name not in self._logged:
             self._logged.add(name)
             log.warning(
-                "the volume has changed, and the disk of this peer's state can't take that: its clients have to use another volfile server",
+                "cannot store volume change: state disk is full, so clients must use another volfile server",
                 volume=name,
             )
         return True

@@ -1,0 +1,118 @@
+"""Runs the controllers: wake-up, leadership, back-off and shutdown.
+
+extension/controller.py states what a controller can rely on.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterable, Sequence
+
+import structlog
+
+from gd2raft.core.changes import Listener
+from gd2raft.core.kv import Event
+from gd2raft.core.plan import BadExtension, OutcomeUnknown, Unavailable
+from gd2raft.extension.controller import Controller
+from gd2raft.feature_context import FeatureContext
+from gd2raft.store.interface import StoreError
+from gd2raft.tasks import Worker, cancel_tasks, supervised, wait_event, wait_until
+
+UNAVAILABLE_RETRY_S = 2.0
+
+log = structlog.get_logger("controller")
+
+
+class ControllerRunner:
+    """Runs each controller in its own task. Raises BadExtension if two have the same name."""
+
+    def __init__(self, context: FeatureContext, controllers: Iterable[Controller]) -> None:
+        self._loops: dict[str, _Loop] = {}
+        for controller in controllers:
+            if controller.name in self._loops:
+                raise BadExtension(
+                    f"two controllers are named {controller.name!r}. Rename one, or uninstall its package."
+                )
+            self._loops[controller.name] = _Loop(context, controller)
+
+    def listeners(self) -> list[Listener]:
+        """Return the listeners that must be notified of changes of the state."""
+        return [Listener.of(loop.on_events, *loop.watches) for loop in self._loops.values()]
+
+    def role_changed(self) -> None:
+        """Start or cancel the controllers that only run on the leader."""
+        for loop in self._loops.values():
+            loop.role_changed.set()
+
+    def wake(self, name: str) -> None:
+        """Call a controller soon, for a reason that is not in the state."""
+        self._loops[name].due.set()
+
+    def start(self) -> None:
+        for loop in self._loops.values():
+            loop.start()
+
+    async def close(self) -> None:
+        await asyncio.gather(*(loop.close() for loop in self._loops.values()))
+
+
+class _Loop(Worker):
+    def __init__(self, context: FeatureContext, controller: Controller) -> None:
+        self.task_name = controller.name
+        self.watches = controller.watches
+        self.due = asyncio.Event()
+        self.role_changed = asyncio.Event()
+        self._context = context
+        self._controller = controller
+        self._active = False
+
+    def on_events(self, events: Sequence[Event] | None) -> None:
+        if events is None:
+            self.role_changed.set()  # This peer may have caught up, or joined another pool.
+            self.due.set()
+        elif self._active and not self.due.is_set() and self._any_relevant(events):
+            self.due.set()
+
+    def _any_relevant(self, events: Sequence[Event]) -> bool:
+        is_relevant = self._controller.is_relevant
+        try:
+            return is_relevant is None or any(is_relevant(self._context, e) for e in events)
+        except Exception:
+            # The listeners after this one must still be notified.
+            log.exception("the filter of a controller failed", controller=self.task_name)
+            return True
+
+    def _may_run(self) -> bool:
+        if self._controller.needs_current_state and not self._context.current:
+            return False
+        return not self._controller.leader_only or self._context.leads()
+
+    async def _run(self) -> None:
+        while True:
+            await wait_until(self._may_run, self.role_changed, None)
+            self._active = True
+            reconciling = asyncio.create_task(self._keep_reconciling(), name=self.task_name)
+            try:
+                await wait_until(lambda: not self._may_run(), self.role_changed, None)
+            finally:
+                self._active = False
+                await cancel_tasks(reconciling)
+                if self._controller.stop is not None:
+                    await self._controller.stop()
+
+    async def _keep_reconciling(self) -> None:
+        while True:
+            await wait_event(self.due, await supervised(self.task_name, self._reconcile))
+            await asyncio.sleep(0)  # A controller that wakes itself must not block the event loop.
+
+    async def _reconcile(self) -> float | None:
+        self.due.clear()
+        try:
+            delay_s = await self._controller.reconcile(self._context)
+        except (StoreError, Unavailable, OutcomeUnknown) as error:
+            log.info(
+                "a controller is waiting for the store", controller=self.task_name, why=str(error)
+            )
+            return UNAVAILABLE_RETRY_S
+        # A wrong return value must fail here, where the failure is reported.
+        return None if delay_s is None else float(delay_s)

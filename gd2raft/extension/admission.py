@@ -1,0 +1,48 @@
+"""Admission is the work that the initiator does around a command, outside its pure plan."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Iterable, Sequence
+from typing import Any
+
+import msgspec
+
+from gd2raft.core.plan import Failed, Request
+from gd2raft.feature_context import FeatureContext
+
+
+class Admission(msgspec.Struct, frozen=True, kw_only=True):
+    """Attaches checks, look-ups and warnings to the commands with these request types.
+
+    Every hook is optional and receives the context and the request. The hooks run in the order of
+    the fields below. When several entries apply to a request, each hook runs for all of them, in
+    the order of registration, before the next hook starts.
+
+    Admission runs on the peer that received the request, and the state may change before the leader
+    plans the command. A rule that must always hold therefore belongs in the plan.
+    """
+
+    requests: tuple[type[Request], ...]
+    prepare: Callable[[FeatureContext, Any], Awaitable[Request | None]] | None = None
+    """Checks the request, and raises CommandError to refuse it. Returns a copy of the request with
+    the facts that it looked up, or None to leave the request unchanged.
+    """
+    wait: Callable[[FeatureContext, Any, float], Awaitable[Iterable[str]]] | None = None
+    """Delays the command until it is safe, and returns warnings if it gave up. The third argument
+    is the timeout of the whole command in seconds.
+    """
+    host_names: Callable[[FeatureContext, Any], Sequence[str]] | None = None
+    """Returns the host names to resolve for the plan. By default these are the hosts in the request
+    that do not identify exactly one peer.
+    """
+    explain: Callable[[FeatureContext, Any, Failed], Awaitable[None]] | None = None
+    """Runs after the command has failed, and may improve the hint of the error."""
+    finish: Callable[[FeatureContext, Any], Awaitable[None]] | None = None
+    """Runs after the command has succeeded, before the client gets its answer."""
+    warnings: Callable[[FeatureContext, Any], Awaitable[Iterable[str]]] | None = None
+    """Returns warnings about a command that has succeeded. Empty strings are dropped. The hook is
+    skipped for clients that cannot show warnings, such as `gluster`.
+    """
+
+    def applies_to(self, request: Request) -> bool:
+        return isinstance(request, self.requests)

@@ -1,0 +1,79 @@
+"""Supervised work is restarted, logged and reported when it fails."""
+
+from __future__ import annotations
+
+import asyncio
+
+import pytest
+from waiting import until
+
+from gd2raft import tasks
+
+pytestmark = pytest.mark.fast
+
+
+class Flaky(tasks.Worker):
+    task_name = "flaky"
+
+    def __init__(self, *errors: BaseException) -> None:
+        self.errors = list(errors)
+        self.running = False
+
+    async def _run(self) -> None:
+        if self.errors:
+            raise self.errors.pop(0)
+        self.running = True
+        await asyncio.Event().wait()
+
+
+@pytest.fixture(autouse=True)
+def short_pauses(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(tasks, "RESTART_FIRST_S", 0.001)
+    monkeypatch.setattr(tasks, "RESTART_MAX_S", 0.004)
+
+
+def reported() -> list[tuple[str, str]]:
+    return [(failure.task, failure.error) for failure in tasks.failures()]
+
+
+def test_a_worker_that_raises_is_restarted_with_growing_pauses_and_reported(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    async def body() -> None:
+        worker = Flaky(*(KeyError("a password") for _ in range(4)))
+        worker.start()
+        await until(lambda: worker.running)
+        assert reported() == [("flaky", "KeyError")]
+        await worker.close()
+        assert reported() == []
+
+    asyncio.run(body())
+    assert [record.getMessage() for record in caplog.records if record.exc_info] == [
+        f"background task 'flaky' failed and restarts in {pause} s"
+        for pause in (0.001, 0.002, 0.004, 0.004)
+    ]
+
+
+def test_a_cancellation_that_was_meant_for_another_future_counts_as_a_failure() -> None:
+    async def body() -> None:
+        worker = Flaky(asyncio.CancelledError())
+        task = worker.start()
+        await until(lambda: worker.running)
+        assert reported() == [("flaky", "CancelledError")]
+        await worker.close()
+        assert task.cancelled()
+
+    asyncio.run(body())
+
+
+def test_a_worker_that_keeps_running_is_no_longer_reported(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def body() -> None:
+        worker = Flaky(ValueError())
+        worker.start()
+        await until(lambda: worker.running)
+        assert reported()
+        monkeypatch.setattr(tasks, "RECOVERED_AFTER_S", 0.01)
+        await until(lambda: not reported())
+        await worker.close()
+
+    asyncio.run(body())
