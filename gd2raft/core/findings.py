@@ -212,6 +212,15 @@ CODES = (
         "ssh {peer} df -h",
     ),
     Code(
+        "TASK_FAILING",
+        Severity.WARNING,
+        "A background task of a peer's daemon raised an unexpected error. The daemon restarts the "
+        "task with growing pauses, and its work is delayed until it succeeds. The finding clears "
+        "when the task succeeds or has run for five minutes without an error.",
+        "Search the daemon's log on that peer for `background task`. The entry has a traceback. "
+        "If the cause is not a problem of that machine, report the traceback as a bug.",
+    ),
+    Code(
         "BRICK_OFFLINE",
         Severity.WARNING,
         "A brick of a started volume is not running. The finding shows how the process exited and "

@@ -40,13 +40,14 @@ from gd2raft.devices.run_command import DeviceAway, ProvisionFailed
 from gd2raft.membership import Membership
 from gd2raft.mount_table import is_mounted
 from gd2raft.store.interface import StoreError
-from gd2raft.tasks import cancel_tasks, wait_event
+from gd2raft.tasks import cancel_tasks, start_supervised, supervised, wait_event
 
 MOUNTS = "mounts"
 START_S = 60.0
 """The start waits so long for mounts; bricks whose file system comes later are started later."""
 GATHER_S = 3.0
 """So long a command has to free what it has taken out of the state, before the supervisor does it."""
+MOUNT_TASK = "mounting of device bricks"
 RETRY_S = 10.0
 COMMIT_S = 10.0
 AT_ONCE_MAX = 4
@@ -127,8 +128,8 @@ class Storage:
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(START_S):
                 await self._mount_missing()
-        self._task = asyncio.create_task(self._run(), name="storage follows the state")
-        self._watcher = asyncio.create_task(self._watch(), name="storage looks at its devices")
+        self._task = start_supervised(MOUNT_TASK, self._run)
+        self._watcher = start_supervised("device check", self._watch)
         self._wake.set()
 
     async def close(self) -> None:
@@ -165,19 +166,18 @@ class Storage:
         pause: float | None = None
         while True:
             await wait_event(self._wake, pause)
-            self._wake.clear()
-            try:
-                missing = await self._mount_missing()
-                if self._leaving():
-                    await asyncio.sleep(GATHER_S)
-                problems = await self._free(self._leaving()) if self._membership.current else []
-            except Exception:
-                log.exception("mounting or freeing bricks of devices raised an error, trying again")
-                pause = RETRY_S
-                continue
-            for problem in problems:
-                log.warning("the space of a brick can't be freed yet", cause=problem)
-            pause = RETRY_S if missing or problems or self._leaving() else None
+            pause = await supervised(MOUNT_TASK, self._mount_and_free)
+
+    async def _mount_and_free(self) -> float | None:
+        """Return the pause before the next attempt, or None if nothing is left to do."""
+        self._wake.clear()
+        missing = await self._mount_missing()
+        if self._leaving():
+            await asyncio.sleep(GATHER_S)
+        problems = await self._free(self._leaving()) if self._membership.current else []
+        for problem in problems:
+            log.warning("cannot free the space of a brick yet", cause=problem)
+        return RETRY_S if missing or problems or self._leaving() else None
 
     # what steps do
 

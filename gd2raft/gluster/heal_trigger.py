@@ -19,7 +19,7 @@ from gd2raft.gluster.diagnostics.self_heal import indexed
 from gd2raft.membership import Membership
 from gd2raft.process import ProcessManager
 from gd2raft.sunrpc.brickop import BrickOpClient, BrickOpFailed, HealOp
-from gd2raft.tasks import cancel_tasks, loop_time
+from gd2raft.tasks import cancel_tasks, loop_time, start_supervised
 
 FIRST_S, MOST_S = 2.0, 60.0
 EMPTY_ROUNDS = 3
@@ -38,7 +38,7 @@ class HealTrigger:
         """Keep the volume's self-heal going from now on; starts anew when it was going already."""
         if (task := self._tasks.pop(name, None)) is not None:
             task.cancel()
-        self._tasks[name] = asyncio.create_task(self._keep(name), name=f"heal {name}")
+        self._tasks[name] = start_supervised("self-heal of new bricks", lambda: self._keep(name))
 
     async def close(self) -> None:
         await cancel_tasks(*self._tasks.values())

@@ -30,7 +30,7 @@ from gd2raft.core.transactions.phases import Remembered
 from gd2raft.membership import Membership
 from gd2raft.process.file_watch import FolderWatch
 from gd2raft.process.script_runner import Scripts, may_be_script, trouble
-from gd2raft.tasks import cancel_tasks, wait_event
+from gd2raft.tasks import cancel_tasks, start_supervised, wait_event
 
 BEFORE_SCRIPT_S, BEFORE_ALL_S = 20.0, 45.0
 """A command waits for the scripts before it for no longer than that, on all its peers at the same
@@ -89,8 +89,8 @@ class Hooks:
 
     def start(self) -> None:
         self._tasks = [
-            asyncio.create_task(self._run_queue(), name="hooks after commands"),
-            asyncio.create_task(self._watch(), name="hooks are watched"),
+            start_supervised("hook script queue", self._run_queue),
+            start_supervised("hook script watch", self._watch),
         ]
 
     async def close(self) -> None:

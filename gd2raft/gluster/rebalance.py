@@ -36,7 +36,7 @@ from gd2raft.gluster.rebalance_process import (
 from gd2raft.membership import Membership
 from gd2raft.process import ProcessManager, ServiceSpec, log_errors
 from gd2raft.sunrpc.brickop import BrickOpFailed
-from gd2raft.tasks import cancel_tasks, wait_event
+from gd2raft.tasks import cancel_tasks, start_supervised, wait_event
 
 STOP, ASK = "2", "3"
 """glusterfs's rebalance commands for a running process."""
@@ -249,9 +249,7 @@ class Rebalances:
     def _look_after(self, job: Job) -> None:
         if job.id not in self._tasks:
             self._wakes[job.id] = asyncio.Event()
-            task = asyncio.create_task(
-                self._follow(job.id, job.volume), name=f"rebalance of {job.volume}"
-            )
+            task = start_supervised("rebalance tracking", lambda: self._follow(job.id, job.volume))
             self._tasks[job.id] = task
             task.add_done_callback(lambda _: self._forget(job.id))
 

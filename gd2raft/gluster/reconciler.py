@@ -31,7 +31,7 @@ from gd2raft.process import BrickSpec, ProcessManager, ServiceSpec
 from gd2raft.process.mount import MountPlace
 from gd2raft.sunrpc.brickop import BrickOpClient, BrickOpFailed, StatusOf
 from gd2raft.sunrpc.server import SunRpcServer
-from gd2raft.tasks import Worker, loop_time
+from gd2raft.tasks import Worker, loop_time, supervised
 
 BREATH_S = 0.01
 """The answer to the client goes first, and changes that come together are followed together.
@@ -54,6 +54,8 @@ class Reconciler(Worker):
     `host`: the address that bricks and services reach this daemon at and listen on. `misplaced`: no
     brick may run here for now, since clients would take it for another peer's.
     """
+
+    task_name = "brick and service management"
 
     def __init__(
         self,
@@ -160,24 +162,22 @@ class Reconciler(Worker):
         while True:
             await self._wake.wait()
             await asyncio.sleep(BREATH_S)
-            self._wake.clear()
-            names, everything = self._dirty, self._everything
-            self._dirty = set()
-            self._everything = False
-            try:
-                await self.follow()
-                await self._refresh(names, everything)
-                await self._former.end(self._membership.view(), self._desired.started())
-                if self.server is not None and never_had_volumes(self._membership):
-                    self.server.hang_up(is_of_mount)
-                self._was_idle = self._nothing_here() and not self._claims()
-            except Exception:
-                log.exception(
-                    "applying the volumes' state to this peer's processes raised an error, trying again"
-                )
-                self._everything = True
-                await asyncio.sleep(1.0)
-                self._wake.set()
+            await supervised(self.task_name, self._apply_changes)
+
+    async def _apply_changes(self) -> None:
+        self._wake.clear()
+        names, everything = self._dirty, self._everything
+        self._dirty, self._everything = set(), False
+        try:
+            await self.follow()
+            await self._refresh(names, everything)
+            await self._former.end(self._membership.view(), self._desired.started())
+        except Exception:
+            self._everything = True  # The retry cannot know which volumes were finished.
+            raise
+        if self.server is not None and never_had_volumes(self._membership):
+            self.server.hang_up(is_of_mount)
+        self._was_idle = self._nothing_here() and not self._claims()
 
     def cares(self, changes: Changes) -> bool:
         """False: nothing of GlusterFS runs here, nobody is connected, and these changes bring no

@@ -28,6 +28,8 @@ class ServerQuorum(Worker):
     is online here; `on_change`: bricks may have to stop or start.
     """
 
+    task_name = "server quorum"
+
     def __init__(
         self,
         *,

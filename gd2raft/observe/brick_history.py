@@ -40,6 +40,8 @@ class _Brick:
 class BrickHistory(Worker):
     """start(), then changed() when a volume may have."""
 
+    task_name = "brick throughput history"
+
     def __init__(self, membership: Membership, ask: AskHere) -> None:
         self._membership = membership
         self._ask = ask

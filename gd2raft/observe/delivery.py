@@ -36,6 +36,8 @@ log = structlog.get_logger("webhooks")
 class Delivery(Worker):
     """start(), then wake() when events or webhooks changed, or who leads."""
 
+    task_name = "webhook management"
+
     def __init__(self, membership: Membership) -> None:
         self._membership = membership
         self._receivers: dict[Webhook, _Receiver] = {}
@@ -116,6 +118,8 @@ async def back_off(webhook: Webhook, error: NotTaken, pause_s: float) -> float:
 
 class _Receiver(Worker):
     """One webhook, sent to by a task of its own: whoever is slow or dead keeps nobody else waiting."""
+
+    task_name = "webhook delivery"
 
     def __init__(self, membership: Membership, hook: Hook) -> None:
         self._membership = membership

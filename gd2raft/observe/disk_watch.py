@@ -19,7 +19,7 @@ from gd2raft.observe.brick_disk import Disk, WatchedBrick, look_at, percent_if_f
 from gd2raft.observe.brick_pulse import Pulse, pulse_of
 from gd2raft.process.file_watch import FolderWatch, WriteWatch
 from gd2raft.rpc.methods import Notice
-from gd2raft.tasks import cancel_tasks, wait_event
+from gd2raft.tasks import cancel_tasks, start_supervised, wait_event
 
 POLL_S = 20.0
 PAUSE_S = 0.2
@@ -58,9 +58,10 @@ class DiskWatch:
             self._written.set()
 
     async def run(self) -> None:
-        await self._wake.wait()
+        if not self._bricks:
+            await self._wake.wait()
         files, poll_at = FolderWatch(self._wake.set), 0.0
-        space = asyncio.create_task(self._watch_space(), name="space of bricks")
+        space = start_supervised("disk space watch", self._watch_space)
         try:
             while True:
                 self._wake.clear()

@@ -45,6 +45,8 @@ log = structlog.get_logger("events")
 
 
 class GlusterEvents(Worker, asyncio.DatagramProtocol):
+    task_name = "GlusterFS event listener"
+
     def __init__(
         self,
         membership: Membership,

@@ -21,7 +21,7 @@ from gd2raft.observe.brick_pulse import Pulse
 from gd2raft.observe.disk_watch import CertificateEnds, DiskWatch, Notices
 from gd2raft.observe.notebook import Notebook
 from gd2raft.process import ProcessManager
-from gd2raft.tasks import cancel_tasks, loop_time, wait_event
+from gd2raft.tasks import cancel_tasks, loop_time, start_supervised, wait_event
 
 SHARE_MAX = 0.05
 """Of the daemon's time: a look goes through all its volumes, and each change asks for one."""
@@ -56,7 +56,10 @@ class LocalWatch:
         self._tasks: list[asyncio.Task[None]] = []
 
     def start(self) -> None:
-        self._tasks = [asyncio.create_task(work) for work in (self._run(), self._files.run())]
+        self._tasks = [
+            start_supervised("process watch", self._run),
+            start_supervised("disk watch", self._files.run),
+        ]
 
     async def close(self) -> None:
         await cancel_tasks(*self._tasks)

@@ -36,6 +36,8 @@ log = structlog.get_logger("events")
 
 
 class Notebook(Worker):
+    task_name = "event recording"
+
     def __init__(self, membership: Membership) -> None:
         self._membership = membership
         self._waiting: list[Event] = []
@@ -74,6 +76,8 @@ class Notebook(Worker):
 
     async def _run(self) -> None:
         due = 0.0  # when the commits so far would have ended at that rate
+        if self._waiting or self._found or self._once:  # left over from a run that failed
+            self._wake.set()
         while True:
             await self._wake.wait()
             self._wake.clear()

@@ -31,6 +31,8 @@ AskClients = Callable[[Sequence[str], model.Volume], Awaitable[Mapping[str, Volu
 class OutageCheck(Worker):
     """`confirmed` is called for a subject that has too few bricks."""
 
+    task_name = "client outage check"
+
     def __init__(
         self, membership: Membership, ask: AskClients, confirmed: Callable[[Subject], None]
     ) -> None:

@@ -17,7 +17,7 @@ from gd2raft.core.volumes import jobs
 from gd2raft.membership import Membership
 from gd2raft.observe.notebook import Notebook
 from gd2raft.observe.quorum_alarm import raise_alarm
-from gd2raft.tasks import Worker, cancel_tasks, wait_event
+from gd2raft.tasks import Worker, cancel_tasks, start_supervised, wait_event
 
 OFFLINE_MAX = 2000
 """So many are noted with their time and an event: more would not fit into a value of the store."""
@@ -46,6 +46,8 @@ def nobody_led(listed: Sequence[events.Listed], since: float) -> bool:
 
 class PoolWatch(Worker):
     """`leads_now`: called when this peer begins to lead, or ends to."""
+
+    task_name = "pool watch"
 
     def __init__(
         self, membership: Membership, notebook: Notebook, leads_now: Callable[[], None]
@@ -102,7 +104,9 @@ class PoolWatch(Worker):
                 self._gap = self.lost_since, time.time()
             self.lost_since = 0.0
         if self.lost_since and self._alarm is None:
-            self._alarm = asyncio.create_task(raise_alarm(pool, self.lost_since, ELECTION_S))
+            self._alarm = start_supervised(
+                "quorum alarm", lambda: raise_alarm(pool, self.lost_since, ELECTION_S)
+            )
         elif not self.lost_since and self._alarm is not None:
             self._alarm.cancel()
             self._alarm = None

@@ -25,6 +25,8 @@ log = structlog.get_logger("missed")
 
 
 class Missed(Worker):
+    task_name = "log catch-up"
+
     def __init__(self, sink: Sink, membership: Membership, connections: ConnectionPool) -> None:
         self._sink = sink
         self._membership = membership

@@ -114,6 +114,8 @@ class Member(Membership, Protocol):
 class Feed(Worker):
     """Sends entries and soft state to followers. A new feed is created for each pool joined."""
 
+    task_name = "feed heartbeat"
+
     def __init__(self, member: Member, source: Source, liveness: Liveness) -> None:
         self._member = member
         self._source = source

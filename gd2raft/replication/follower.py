@@ -111,6 +111,8 @@ class Guide(Protocol):
 
 
 class Follower(Worker):
+    task_name = "log follower"
+
     def __init__(
         self,
         sink: Sink,

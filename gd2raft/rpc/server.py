@@ -28,7 +28,7 @@ from gd2raft.rpc.limits import RpcLimits
 from gd2raft.rpc.link import ListenerTls
 from gd2raft.rpc.opening import Opening, tls_refused
 from gd2raft.rpc.traffic import Traffic
-from gd2raft.tasks import cancel_tasks, loop_time
+from gd2raft.tasks import cancel_tasks, loop_time, start_supervised
 
 log = structlog.get_logger("gd2raft.rpc")
 
@@ -126,7 +126,7 @@ class RpcServer:
                 undecided_max=self._endpoint.limits.handshakes_max,
             )
             self._muxes.append(mux)
-            self._accepting.append(asyncio.create_task(mux.run(), name="rpc accepts"))
+            self._accepting.append(start_supervised("peer RPC listener", mux.run))
 
     async def close(self) -> None:
         """Stop listening and close every connection, within close_timeout_s."""

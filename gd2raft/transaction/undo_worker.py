@@ -22,7 +22,7 @@ from gd2raft.core.plan import Change, StepKind, make_commit
 from gd2raft.core.transactions.phases import Leftover, Transaction, Undo, held_on
 from gd2raft.membership import Membership
 from gd2raft.store.interface import StoreError
-from gd2raft.tasks import cancel_tasks, wait_event
+from gd2raft.tasks import Worker, supervised, wait_event
 from gd2raft.transaction.step_locks import StepLocks
 from gd2raft.transaction.step_runner import Do, StepError
 
@@ -45,8 +45,10 @@ class Notes(Protocol):
     async def remove(self, names: Sequence[str]) -> None: ...
 
 
-class UndoWorker:
+class UndoWorker(Worker):
     """See the module's docstring."""
+
+    task_name = "undo of interrupted commands"
 
     def __init__(
         self,
@@ -65,13 +67,6 @@ class UndoWorker:
         self._told: dict[str, tuple[str, str]] = {}
         self._wake = asyncio.Event()
         self._busy = asyncio.Lock()
-        self._task: asyncio.Task[None] | None = None
-
-    def start(self) -> None:
-        self._task = asyncio.create_task(self._run(), name="undo-worker")
-
-    async def close(self) -> None:
-        await cancel_tasks(self._task)
 
     def on_events(self, events: Sequence[Event] | None) -> None:
         """The state changed (None: anything may have)."""
@@ -92,15 +87,18 @@ class UndoWorker:
             # current
             if not self._membership.current:
                 continue
-            try:
-                await self.tidy()
-                if self._notes.list():  # of a thousand peers, three have written one
-                    await asyncio.sleep(SWEEP_AFTER_S)
-                    await self._sweep_notes()
-            except Exception:
-                log.exception("undoing an interrupted command raised an error, trying again")
-                await asyncio.sleep(RETRY_S)
-                self._wake.set()
+            await supervised(self.task_name, self._tidy_and_sweep)
+
+    async def _tidy_and_sweep(self) -> None:
+        try:
+            await self.tidy()
+            if self._notes.list():  # Most peers of a large pool never write a note.
+                await asyncio.sleep(SWEEP_AFTER_S)
+                await self._sweep_notes()
+        except StoreError as error:
+            log.info("the undo of an interrupted command is waiting for the store", why=str(error))
+            await asyncio.sleep(RETRY_S)
+            self._wake.set()
 
     # leftovers
 

@@ -35,6 +35,8 @@ class Election(Worker):
     `on_change`: called when it may be told.
     """
 
+    task_name = "etcd leader election"
+
     def __init__(
         self,
         gateway: Gateway,

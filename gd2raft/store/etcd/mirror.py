@@ -57,6 +57,8 @@ class Mirror(Worker):
     `on_lost`: what etcd holds can't be followed (Replaced); `on_leader`: another one leads.
     """
 
+    task_name = "etcd mirror"
+
     def __init__(
         self,
         gateway: Gateway,

@@ -143,7 +143,9 @@ class EtcdStore:
             asyncio.create_task(store._look_after(), name="etcd health"),
             asyncio.create_task(store._keep_copy(), name="etcd copy"),
         ]
-        for task in (store._mirror.start(), store._election.start(), *store._tasks):
+        store._mirror.start()
+        store._election.start()
+        for task in store._tasks:
             task.add_done_callback(store._ended)
         return store
 
