@@ -1,4 +1,5 @@
-"""REST /v1: GlusterD2's routes and shapes over HTTP.
+"""The REST API under /v1, which follows GlusterD2's routes and JSON formats.
 
-It knows commands and records; the rest of the daemon is handed in as an Api (backend.py).
+This package depends on commands and records. It reaches the rest of the daemon only through the
+`Api` interface in backend.py.
 """

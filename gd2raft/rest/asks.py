@@ -1,4 +1,4 @@
-"""How routes ask the peers of a volume (gluster/diagnostics), and sort the answers by brick."""
+"""Helpers that query a volume's peers (see gluster/diagnostics) and group the replies by brick."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ async def ask(
     arguments: Mapping[str, Any],
     timeout_s: float = ASK_S,
 ) -> Mapping[str, Answered]:
-    """The answers of all peers of the volume, by their ids."""
+    """Query every peer of the volume and return the replies by peer id."""
     return await call.api.ask(volume, name, arguments, peers=volume.peer_ids(), timeout_s=timeout_s)
 
 
@@ -33,7 +33,7 @@ async def ask_here(
     timeout_s: float,
     code: str,
 ) -> dict[str, Any]:
-    """What this peer itself answers. Raises Failed with this code."""
+    """Query only this peer and return its result. Raise Failed with `code` on an error."""
     me = call.api.peer_id
     answered = (await call.api.ask(volume, name, arguments, peers=(me,), timeout_s=timeout_s))[me]
     if answered.error:
@@ -55,13 +55,16 @@ def of_brick(found: Mapping[str, Answered], brick: model.Brick) -> dict[str, Any
 def by_brick(
     call: Call, volume: model.Volume, found: Mapping[str, Answered], bricks: Iterable[model.Brick]
 ) -> list[tuple[schemas.BrickInfo, dict[str, Any]]]:
-    """Each of these bricks as REST shows it, with what was answered about it."""
+    """Pair the REST representation of each brick with its query result."""
     hosts = schemas.hosts_of_volume(call.view(), volume)
     return [(schemas.brick_info(volume, b, hosts), of_brick(found, b)) for b in bricks]
 
 
 def chosen_bricks(call: Call, volume: model.Volume, only: str) -> list[model.Brick]:
-    """All bricks, or `only` the one that is PEER:/path. Raises Refused."""
+    """Return the brick that `only` names as PEER:/path, or all bricks if `only` is empty.
+
+    Raises Refused if the volume has no such brick.
+    """
     if not only:
         return list(volume.bricks())
     host, _, path = only.partition(":/")

@@ -1,11 +1,17 @@
-"""Who may ask: a JWT, signed with the pool's secret, bound to one method and path. As GlusterD2's
-clients make it.
+"""Verification of the JSON Web Tokens (JWTs) that authenticate REST requests.
 
-`Authorization: Bearer TOKEN`; HMAC-SHA256/384/512; claims `iss` (gd2 or glustercli), `exp` (epoch
-seconds), `qsh` = hex(sha256(METHOD + "&" + path)), the path without its query. Clocks may differ by
-LEEWAY_S. Users with a key sign with EdDSA. Two claims are optional, for tokens that others can read:
-`rsh` binds the rest of the request (`request_hash`), `plain` says that it was sent without TLS.
-It must not know routes.
+Tokens have the format that GlusterD2's clients use. A client sends `Authorization: Bearer TOKEN`
+and signs the token with the pool's secret, using HMAC-SHA256, 384 or 512. A user who has a key
+signs with EdDSA. The clocks of client and peer may differ by LEEWAY_S.
+
+Three claims are required. `iss` is the user (gd2 or glustercli for the pool's secret). `exp` is the
+expiry time in seconds since the epoch. `qsh` binds the token to one method and path. Its value is
+hex(sha256(METHOD + "&" + path)), where the path excludes the query string.
+
+Two optional claims protect tokens that others may be able to read. `rsh` binds the token to the
+rest of the request (see `request_hash`). `plain` states that the token was sent without TLS.
+
+This module must not depend on routes.
 """
 
 from __future__ import annotations
@@ -26,16 +32,16 @@ from gd2raft.core.plan import CommandError
 ALGORITHMS = ("HS256", "HS384", "HS512")
 USERS = ("gd2", "glustercli")
 ANYBODY = "anonymous"
-"""The user where the daemon asks nobody who they are."""
+"""The user name of every request when authentication is disabled."""
 LEEWAY_S = 10
 LIFE_S_MAX = 24 * 3600
-"""A token that somebody has seen is of no use for longer."""
+"""Maximum lifetime of a token. It limits how long a leaked token can be used."""
 KNOWN_MAX = 256
 CLAIMS_CHARS_MAX = 8192
 
 
 class Unauthorized(CommandError):
-    """`fields` has `reason`."""
+    """Authentication failed. `fields["reason"]` gives the cause."""
 
     http = 401
     code = "unauthorized"
@@ -55,7 +61,7 @@ def request_hash(query: str, idempotency_key: str, body: bytes) -> str:
 
 
 class PublicKey(NamedTuple):
-    """Of Ed25519. A type of its own, so that it is never taken for a secret of HMAC."""
+    """An Ed25519 public key. The separate type prevents its use as an HMAC secret."""
 
     digits: str
 
@@ -69,8 +75,9 @@ class _Claimed(msgspec.Struct):
 
 
 def claimed_user(header: str | None) -> str:
-    """Who the token says it is from, to find the secret that must have signed it; "" if it can't be
-    read: `authenticate` says why.
+    """Return the token's unverified issuer, so that the caller can look up the signing key.
+
+    Returns "" if the token cannot be parsed. `authenticate` reports the reason.
     """
     return _claimed(header, 1).iss
 
@@ -96,9 +103,10 @@ def authenticate(
     raw_path: str,
     users: Sequence[str] = USERS,
 ) -> dict[str, Any]:
-    """The token's claims; raises Unauthorized with what is wrong.
+    """Verify the token and return its claims. Raise Unauthorized if it is not valid.
 
-    `raw_path`: as on the wire, without the query. `users`: whose secret it is.
+    `raw_path` is the path as the client sent it, without the query string. `users` lists the users
+    who may sign with `secret`.
     """
     token = _token(header)
     claims = _claims(token, secret)
@@ -128,11 +136,14 @@ def _token(header: str | None) -> str:
 
 
 def _claims(token: str, secret: Key) -> dict[str, Any]:
-    """What a token says that is signed with the secret and valid now. One that was found good a
-    moment ago is only looked at for its end: reading a token costs more than most requests, and
-    clients use it again (who asks for the same within a second makes the same one)."""
+    """Return the claims of a token that is signed with `secret` and is currently valid.
+
+    Verified tokens are cached, and only their expiry is checked again. Verifying a token costs more
+    than most requests do, and tokens are often reused: identical requests within one second produce
+    the same token.
+    """
     claims, end = _known.get((token, secret), ({}, 0))
-    if time.time() >= end:  # in the seconds that are forgiven, too, it is read again
+    if time.time() >= end:  # Within the leeway after expiry, the token is verified in full.
         claims = _read(token, secret)
         if len(_known) >= KNOWN_MAX:
             _known.clear()
@@ -175,7 +186,8 @@ def _read(token: str, secret: Key) -> dict[str, Any]:
     except jwt.MissingRequiredClaimError as error:
         raise refusal(f"the token has no {error.claim}", "iss, exp and qsh are needed") from None
     except Exception as error:
-        # of PyJWT, or of what it calls on hostile bytes (recursion, overflow, ...)
+        # PyJWT and the code it calls can raise almost anything on malformed input, such as
+        # RecursionError or OverflowError.
         raise refusal(
             f"the token is not valid: {type(error).__name__}",
             "iss, exp and qsh are needed, signed with the pool's secret",
@@ -189,7 +201,7 @@ def _read(token: str, secret: Key) -> dict[str, Any]:
 
 
 def _verify(token: str, key: PublicKey) -> None:
-    """The daemon's PyJWT is loaded without cryptography, and so without EdDSA."""
+    """Verify an EdDSA signature, which PyJWT cannot do because it is loaded without cryptography."""
     from gd2raft.rest import user_keys
 
     signed, _, signature = token.rpartition(".")
@@ -203,7 +215,10 @@ def _clocks() -> str:
 
 
 def qsh_fits(qsh: str, method: str, raw_path: str) -> bool:
-    """GlusterD2 hashes the decoded path, some clients the encoded one: both name the same thing."""
+    """Return whether `qsh` matches the request.
+
+    GlusterD2 hashes the decoded path and some clients hash the encoded path. Both are accepted.
+    """
     spellings = {raw_path, unquote(raw_path)}
     return any(
         hmac.compare_digest(qsh.lower(), query_string_hash(method, path)) for path in spellings

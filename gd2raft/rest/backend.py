@@ -1,8 +1,7 @@
-"""What REST needs of the daemon: the Api that is handed in, the context of a request, and the
-limits.
+"""The interface between the REST server and the daemon: `Api`, request context and limits.
 
-REST must not know the store, the engine, or how peers are asked: only these calls. All of them run
-on the server's event loop.
+The REST package uses only these calls. It must not depend on the store, the transaction engine or
+the peer RPC. All calls run on the server's event loop.
 """
 
 from __future__ import annotations
@@ -24,19 +23,22 @@ Builtins = Mapping[str, Any]
 
 
 class Compacted(CommandError):
-    """A watch from a revision whose changes are not remembered any more."""
+    """A watch asked to start at a revision whose changes are no longer retained."""
 
     http = 410
     code = "compacted"
 
 
 class RequestContext(msgspec.Struct, frozen=True, kw_only=True):
-    """Who asks for a command, and how.
+    """The user and the request parameters with which a command runs.
 
-    `received`: event loop time. `timeout_s`: how long the client's answer may take, from `received`
-    on. `expect` (If-Match): keys that must still be at these revisions when the plan is made, every
-    time it is made; else the engine raises plan.Moved. `shows_warnings` False: the answer does not
-    wait for checks that can only add a warning.
+    `received` is the event loop time at which the request arrived. `timeout_s` is how long the
+    client waits for the response, measured from `received`.
+
+    `expect` comes from If-Match. It lists keys that must still have the given revisions each time
+    the command is planned. Otherwise the engine raises plan.Moved.
+
+    If `shows_warnings` is False, the response does not wait for checks that can only add a warning.
     """
 
     request_id: str
@@ -49,9 +51,9 @@ class RequestContext(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Done(Protocol):
-    """A command did what it should.
+    """The result of a successful command.
 
-    `revision`: the state has it from there on. `result`: Plan.result.
+    `revision` is the first revision that contains the change. `result` is Plan.result.
     """
 
     @property
@@ -65,7 +67,7 @@ class Done(Protocol):
 
 
 class SizeInfo(msgspec.Struct, frozen=True, kw_only=True):
-    """Bytes."""
+    """Sizes in bytes."""
 
     capacity: int = 0
     used: int = 0
@@ -73,9 +75,10 @@ class SizeInfo(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class BrickFacts(msgspec.Struct, frozen=True, kw_only=True):
-    """What a peer says of one of its bricks.
+    """The status of a brick, as reported by its peer.
 
-    The default: nothing is known (the peer can't be reached), so it is offline. `error`: why it is.
+    The defaults describe a brick whose peer is unreachable, which is treated as offline. `error`
+    explains why a brick is offline.
     """
 
     online: bool = False
@@ -92,20 +95,21 @@ class BrickFacts(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Answered(msgspec.Struct, frozen=True, kw_only=True):
-    """What a peer answered when it was asked about a volume, or why it did not."""
+    """A peer's reply to a query about a volume, or the reason why there was no reply."""
 
     value: dict[str, Any] = {}
     error: str = ""
 
     def hint(self, volume: str) -> str:
-        """What to do about `error`: what the peer advises, else to look at the bricks."""
+        """Return the peer's advice for `error`, or by default the command that shows the bricks."""
         return str(self.value.get("hint") or f"gd2 volume status {volume}")
 
 
 class Watch(Protocol):
-    """Batches of changes in revision order.
+    """A stream of batches of changes, in revision order.
 
-    A batch holds whole revisions. Raises Compacted when the reader is too slow.
+    A batch contains only whole revisions. Iteration raises Compacted if the reader falls too far
+    behind.
     """
 
     def __aiter__(self) -> AsyncIterator[Sequence[Event]]: ...
@@ -116,160 +120,166 @@ class Watch(Protocol):
 
 
 class Api(Protocol):
-    """The daemon, as REST sees it."""
+    """The daemon's services that the REST server uses."""
 
     @property
     def peer_id(self) -> str: ...
 
     @property
     def version(self) -> str:
-        """Of the daemon."""
+        """The daemon's version."""
         ...
 
     @property
     def log_level(self) -> str:
-        """Of the daemon's log: DEBUG, INFO, WARNING or ERROR."""
+        """The daemon's log level: DEBUG, INFO, WARNING or ERROR."""
         ...
 
     @property
     def option_table(self) -> OptionTable: ...
 
     async def option_group_files(self) -> Mapping[str, Mapping[str, str]]:
-        """Groups of options that are files of this machine, by name. One that can't be read is left
-        out.
-        """
+        """Return the option groups in this machine's group files by name. Skip unreadable files."""
         ...
 
     def cluster_id(self) -> str: ...
 
     def secret(self) -> bytes:
-        """The pool's secret for JWTs, as it stands in the file `auth` (without white space around
-        it). Read at every request.
+        """Return the pool's JWT secret: the content of the file `auth` without outer white space.
+
+        The server calls this for every request.
         """
         ...
 
     def other_secrets(self) -> Sequence[bytes]:
-        """Taken too, for some seconds while the secret changes."""
+        """Return the secrets that are also accepted for a few seconds during a secret rotation."""
         ...
 
     def authority(self) -> str:
-        """Fingerprint of the pool's certificate authority for peers: SHA-256 of its public key."""
+        """Return the fingerprint of the pool's peer authority: the SHA-256 of its public key."""
         ...
 
     async def join(self, token: str) -> None:
-        """Join the pool that made the token. Raises CommandError."""
+        """Join the pool that issued the token. Raises CommandError."""
         ...
 
     def view(self) -> model.View:
-        """This peer's own state, now. Used without awaiting in between."""
+        """Return this peer's current state. Do not use the view across an await."""
         ...
 
     def revision(self) -> int:
-        """Of this peer's own state."""
+        """Return the revision of this peer's state."""
         ...
 
     def stale(self) -> bool:
-        """Whether this peer sees no quorum, or was started just now and has not learnt yet what it
-        missed: its answers may be old.
+        """Return whether this peer's state may be out of date.
+
+        That is the case when the peer sees no quorum, or has just started and has not caught up
+        yet.
         """
         ...
 
     async def settled(self) -> None:
-        """Give a peer that was started just now a moment to learn what it missed.
+        """Wait briefly for a peer that has just started to catch up.
 
-        Without a quorum, no later one is given.
+        If there is no quorum, later calls do not wait again.
         """
         ...
 
     def online(self) -> Mapping[str, int]:
-        """Peers online, this one too: id -> pid of its daemon (0 when not known)."""
+        """Map the id of each online peer, including this one, to its daemon's pid (0 if unknown)."""
         ...
 
     def cluster_status(self) -> Builtins:
-        """Body of GET /v1/cluster/status: leader, term, quorum, voters, learners, log-index,
-        applied, revision, and more.
+        """Return the body of GET /v1/cluster/status.
+
+        It includes leader, term, quorum, voters, learners, log-index, applied and revision.
         """
         ...
 
     async def full_disks(self) -> frozenset[str]:
-        """Ids of this peer and of the voters online whose logs' disks are full, asked now.
+        """Query this peer and the online voters, and return the ids of those with a full log disk.
 
-        Never raises; one that is slow to answer counts as having space.
+        Never raises. A peer that replies too slowly is assumed to have space.
         """
         ...
 
     async def notices(self) -> Sequence[Mapping[str, str]]:
-        """What peers say of their machines, and the leader of other peers, that an administrator
-        should know: code (of `gd2 health`), peer, what. Never raises; none from a peer that is slow
-        to answer.
+        """Collect the problems that peers report about their machines and the leader about peers.
+
+        Each notice has the keys `code` (as in `gd2 health`), `peer` and `what`. Peers that reply
+        too slowly are skipped. Never raises.
         """
         ...
 
     async def unreachable(self) -> Sequence[Finding]:
-        """Peers and bricks that other peers or clients don't reach, tried now. Never raises."""
+        """Probe for peers and bricks that other peers or clients cannot reach. Never raises."""
         ...
 
     async def look_up(self, hosts: Sequence[str]) -> Mapping[str, Sequence[str]]:
-        """Addresses of those names by which no single peer is known (`resolved` of model.View)."""
+        """Resolve the host names that do not identify exactly one peer (see model.View.resolved)."""
         ...
 
     def https_authority(self) -> str:
-        """PEM. Raises CommandError."""
+        """Return the certificate of the HTTPS authority in PEM format. Raises CommandError."""
         ...
 
     def export(self, *, with_secrets: bool) -> Iterator[bytes]:
-        """This peer's state, now, as the pieces of a log snapshot file. Raises CommandError."""
+        """Return this peer's current state as chunks of a log snapshot. Raises CommandError."""
         ...
 
     async def wait_revision(self, revision: int, timeout_s: float) -> None:
-        """Wait until this peer's state has the revision; raises TimeoutError."""
+        """Wait until this peer's state reaches the revision. Raises TimeoutError."""
         ...
 
     async def linearizable(self, timeout_s: float) -> int:
-        """Wait until this peer's state has everything acknowledged before the call: its revision.
+        """Wait until this peer has every change acknowledged before the call.
 
-        Raises CommandError (503).
+        Returns the revision of the peer's state. Raises CommandError (503).
         """
         ...
 
     async def run(self, command: str, request: Request, context: RequestContext) -> Done:
-        """Run a command to its end; this peer's own state then holds the result. Raises
-        CommandError.
+        """Run a command and wait until this peer's state contains the result.
 
-        The command goes on when this call is cancelled.
+        Cancelling this call does not stop the command. Raises CommandError.
         """
         ...
 
     async def keep(self, key: str, record: model.Record | None, revision: int) -> None:
-        """Write (None: delete) one record without a command, if its key was last changed at the
-        revision (0: it is absent): what only REST reads (core.heketi), or the pool's own. Raises Moved; Unavailable or OutcomeUnknown.
+        """Write one record without running a command, or delete it if `record` is None.
+
+        The write succeeds only if the key was last changed at `revision` (0 means that the key must
+        not exist). Use it only for records that REST alone reads (core.heketi) and for the pool's
+        own record. Raises Moved, Unavailable or OutcomeUnknown.
         """
         ...
 
     async def brick_facts(
         self, volume: model.Volume, *, own_only: bool = False
     ) -> Mapping[str, BrickFacts]:
-        """Brick id -> facts.
+        """Return the status of the volume's bricks by brick id.
 
-        Asks only the peers of the bricks, with `own_only` no other peer; bricks of peers that don't
-        answer are left out. Never raises.
+        Queries only the peers that have bricks, or only this peer if `own_only` is set. Bricks
+        whose peer does not reply are omitted. Never raises.
         """
         ...
 
     async def job_progress(self, job: jobs.Job) -> Mapping[str, jobs.Progress]:
-        """Peer id -> how far it is, for every peer of the job.
+        """Return the progress of each peer of the job by peer id.
 
-        Asks those that haven't ended. Never raises.
+        Queries the peers that have not finished. Never raises.
         """
         ...
 
     def volume_size(self, volume: model.Volume, facts: Mapping[str, BrickFacts]) -> SizeInfo:
-        """What a client would see with df; zeros when that can't be known. Never raises."""
+        """Return the sizes that `df` shows on a client, or zeros if unknown. Never raises."""
         ...
 
     def describe(self, volume: model.Volume) -> Builtins:
-        """VOLUME.json of gd2volgen: what this peer's volfiles of the volume are made from, with
-        placeholders for its credentials.
+        """Return the gd2volgen input (VOLUME.json) for this peer's volfiles of the volume.
+
+        The volume's credentials are replaced by placeholders.
         """
         ...
 
@@ -282,49 +292,52 @@ class Api(Protocol):
         peers: Sequence[str],
         timeout_s: float,
     ) -> Mapping[str, Answered]:
-        """Peer id -> answer of these peers to an ask of gluster/diagnostics.
+        """Send a query (see gluster/diagnostics) to the peers and return the replies by peer id.
 
-        Never raises for what the world does.
+        Failures of a peer or of the network are reported in the replies and are not raised.
         """
         ...
 
     async def client_certificate(
         self, name: str, authority: Authority
     ) -> tuple[tuple[str, str, str], str]:
-        """Key, certificate and authority, and its own issuer, in PEM. Raises CommandError."""
+        """Issue a client certificate. Raises CommandError.
+
+        Returns ((key, certificate, authority), the certificate's own issuer), all in PEM format.
+        """
         ...
 
     def watch(self, prefix: str, from_revision: int) -> Watch:
-        """Changes under the prefix after the revision. Raises Compacted."""
+        """Watch the changes under `prefix` that follow `from_revision`. Raises Compacted."""
         ...
 
 
 class Limits(msgspec.Struct, frozen=True, kw_only=True):
-    """Bounds of the server. Times in seconds, sizes in bytes."""
+    """Limits of the REST server. Times are in seconds and sizes are in bytes."""
 
     connections_max: int = 1024
     header_bytes_max: int = 8190
-    """For the request line, and for each header."""
+    """Maximum size of the request line and of each header."""
     headers_max: int = 64
     body_bytes_max: int = 1 << 20
     head_s: float = 10.0
-    """From the first byte of a request to the end of its headers."""
+    """Time allowed from the first byte of a request to the end of its headers."""
     body_s: float = 10.0
-    """From the end of the headers to the end of the body."""
+    """Time allowed from the end of the headers to the end of the body."""
     idle_s: float = 60.0
-    """Between two requests of a connection."""
+    """Time that a connection may stay idle between two requests."""
     unread_s: float = 30.0
-    """For a client to take bytes that were sent to it."""
+    """Time allowed for a client to read the data that was sent to it."""
     command_s: float = 120.0
-    """For a command, when the client doesn't say ?timeout=."""
+    """Timeout of a command if the client does not pass ?timeout=."""
     command_s_max: float = 600.0
     wait_s_max: float = 300.0
     read_s: float = 30.0
-    """For anything but a command."""
+    """Timeout of every request that is not a command."""
     catch_up_s: float = 5.0
-    """For ?min-revision= and ?consistency=linearizable."""
+    """Time allowed to catch up for ?min-revision= and ?consistency=linearizable."""
     close_s: float = 5.0
-    """For requests that are being answered when the server closes."""
+    """Time allowed for requests in progress to finish when the server shuts down."""
     page_max: int = 1000
     watches_max: int = 64
     watch_s_max: float = 3600.0

@@ -1,6 +1,6 @@
-"""Scrubbing over REST: what the scrub daemons have found, and telling them to begin.
+"""Routes that report the results of bitrot scrubbing and start a scrub on demand.
 
-Nothing here changes the state.
+These routes do not change the pool's state.
 """
 
 from __future__ import annotations
@@ -20,7 +20,10 @@ ROUTES = Routes()
 
 
 class BadFile(schemas.Shape, frozen=True, kw_only=True):
-    """A copy that is not what was signed. `path`: in the volume, "" when it isn't known."""
+    """A copy of a file that does not match its signature.
+
+    `path` is the path within the volume, or "" if it is unknown.
+    """
 
     gfid: str
     brick: str
@@ -28,11 +31,13 @@ class BadFile(schemas.Shape, frozen=True, kw_only=True):
 
 
 class ScrubNode(schemas.Shape, frozen=True, kw_only=True):
-    """One peer's bricks. Counts are of the last scrub (or the one that runs); null when the peer
-    can't be asked, `error` says why.
+    """The scrub status of one peer's bricks.
 
-    `num_skipped_files`: those that were not signed yet. `last_scrub_duration`: seconds.
-    `error_count`: bad files so far.
+    The counts refer to the running scrub, or to the last one. They are null if the peer could not
+    be queried, and `error` then gives the reason.
+
+    `num-skipped-files` counts files that were not signed yet. `last-scrub-duration` is in seconds.
+    `error-count` is the number of corrupted files found so far.
     """
 
     node: str
@@ -48,7 +53,7 @@ class ScrubNode(schemas.Shape, frozen=True, kw_only=True):
 
 
 class ScrubStatus(schemas.Shape, frozen=True, kw_only=True):
-    """`state`: Active or pause."""
+    """The scrub status of a volume. `state` is `Active` or `pause`."""
 
     volume: str
     state: str
@@ -58,7 +63,11 @@ class ScrubStatus(schemas.Shape, frozen=True, kw_only=True):
 
 
 class ScrubBegun(schemas.Shape, frozen=True, kw_only=True):
-    """Peer ids whose scrub daemon has begun, and why others have not."""
+    """The result of starting a scrub.
+
+    `begun` lists the ids of the peers that started scrubbing. `problems` gives the reason for each
+    peer that did not.
+    """
 
     begun: list[str]
     problems: dict[str, str] = {}
@@ -72,7 +81,7 @@ class ScrubBegun(schemas.Shape, frozen=True, kw_only=True):
     errors=(400, 404),
 )
 async def get_status(call: Call) -> Reply:
-    """What the last scrub has found, peer by peer."""
+    """Show the results of the last scrub for each peer."""
     view = call.view()
     volume = bitrot.bitrot_volume(View(view.reader), call.fields["volume"])
     found = await ask(call, volume, "scrub-status", {})
@@ -119,7 +128,7 @@ def node_of(peer_id: str, host: str, answered: Answered) -> ScrubNode:
     errors=(400, 404, 500),
 )
 async def launch(call: Call) -> Reply:
-    """Scrub a volume now."""
+    """Start a scrub of a volume now."""
     await call.body()
     volume = bitrot.bitrot_volume(View(call.view().reader), call.fields["volume"])
     found = await ask(call, volume, "scrub-ondemand", {})

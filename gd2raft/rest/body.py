@@ -1,6 +1,6 @@
-"""JSON bodies into requests: decoded once, everything doubtful refused with the place where it is.
+"""Strict decoding of JSON request bodies. Errors identify the position or field at fault.
 
-No I/O.
+This module performs no I/O.
 """
 
 from __future__ import annotations
@@ -14,26 +14,27 @@ import msgspec
 from gd2raft.core.plan import Refused
 
 INTEGER_DIGITS_MAX = 15
-"""More can't be counts or sizes, and would not survive other JSON readers."""
+"""No count or size needs more digits, and other JSON parsers would lose precision."""
 
 Q = TypeVar("Q")
 
 
 class BadBody(Refused):
-    """The body (or what the path adds to it) isn't a request of this kind."""
+    """The body, combined with the fields of the path, is not a valid request for this route."""
 
     code = "bad-request"
 
 
 def decode_object(body: bytes) -> dict[str, Any]:
-    """A JSON object; an empty body is {}.
+    """Decode a JSON object. An empty body decodes to {}.
 
-    Raises BadBody: not JSON, not UTF-8, too deep, a name twice, a huge number.
+    Raises BadBody for invalid JSON or UTF-8, excessive nesting, a duplicate field or a number that
+    is too large.
     """
     if not body.strip():
         return {}
     try:
-        value = msgspec.json.decode(body)  # strict, and says the byte
+        value = msgspec.json.decode(body)  # msgspec is strict and reports the byte offset.
         value = json.loads(body, object_pairs_hook=_pairs, parse_int=_integer, parse_float=_number)
     except msgspec.ValidationError:
         raise BadBody("unable to parse the request: a number is too large") from None
@@ -56,7 +57,7 @@ def decode_object(body: bytes) -> dict[str, Any]:
 
 
 def to_request(type_: type[Q], given: Mapping[str, Any]) -> Q:
-    """Raises BadBody that names the field: unknown, missing, or of a wrong type."""
+    """Convert a JSON object to a request. Raise BadBody for an unknown, missing or invalid field."""
     try:
         return msgspec.convert(given, type_)
     except msgspec.ValidationError as error:
@@ -88,7 +89,7 @@ def _integer(digits: str) -> int:
 
 
 def _number(text: str) -> int | float:
-    """3.0 is a whole number, as JSON Schema has it, which the API is described in.
+    """Parse a JSON number. As in JSON Schema, which describes the API, 3.0 is an integer.
 
     >>> _number("3.0"), _number("2.5"), _number("1e30")
     (3, 2.5, 1e+30)

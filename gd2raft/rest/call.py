@@ -1,8 +1,7 @@
-"""One request on its way through the server: what was asked, by whom, and how fresh the answer must
-be.
+"""`Call`: one request, with its user, its parameters and the consistency that it requires.
 
-Handlers get a Call and give a Reply, which is labelled with the revision of the state that the
-handler saw. It must not know aiohttp.
+A handler receives a Call and returns a Reply. The server labels the reply with the revision of the
+state that the handler read. This module must not depend on aiohttp.
 """
 
 from __future__ import annotations
@@ -27,8 +26,10 @@ QUERY_FIELDS_MAX = 32
 
 
 class Call:
-    """`target`: path and query, percent-encoded. Where it came from, and how its body is read, is
-    for the subclasses: http_call.py and local.py."""
+    """A request in progress. `target` is the percent-encoded path and query string.
+
+    The subclasses in http_call.py and local.py supply the request's origin and read its body.
+    """
 
     shows_warnings = True
 
@@ -52,29 +53,28 @@ class Call:
         self.received = loop_time()
         self.user = ""
         self.access = EVERYTHING
-        """What the user may; nobody else reads it than rest/v1/accounts.py, and lists that leave out what isn't
-        the user's."""
-        self.claims: Mapping[str, object] = {}  # of its token
-        self.token_key: object = None  # what verified the token
-        self.new_secret = ""  # of a user, for the answer only
-        self.refusal = ""  # why the user was not let in, for the log
+        """The user's permissions. Only rest/v1/accounts.py and lists filtered by user read them."""
+        self.claims: Mapping[str, object] = {}  # The claims of the request's token.
+        self.token_key: object = None  # The key that verified the token.
+        self.new_secret = ""  # A user's new secret, kept only for the response.
+        self.refusal = ""  # Why access was denied, for the log.
         self.endpoint: Endpoint | None = None
         self.fields: dict[str, str] = {}
         self.query: dict[str, str] = {}
         self._revision: int | None = None
         self._resolved: Mapping[str, Sequence[str]] = {}
 
-    # the state
+    # Reading the state
 
     def view(self) -> model.View:
-        """This peer's state; the reply is labelled with its revision."""
+        """Return this peer's state and record its revision for the reply."""
         self._revision = self.api.revision()
         view = self.api.view()
         view.resolved = self._resolved
         return view
 
     async def look_up(self, *hosts: str) -> None:
-        """From now on the view finds peers by these names too, where only DNS knows them."""
+        """Resolve host names in DNS, so that later views also find peers by these names."""
         self._resolved = {**self._resolved, **await self.api.look_up(hosts)}
 
     @property
@@ -82,8 +82,10 @@ class Call:
         return self.api.revision() if self._revision is None else self._revision
 
     async def catch_up(self) -> None:
-        """What ?min-revision= and ?consistency= ask for; and a peer that was started just now
-        doesn't tell what was true before. A host in the path or the query is looked up.
+        """Wait until this peer's state is as recent as the request requires.
+
+        This applies ?min-revision= and ?consistency=, and lets a peer that has just started catch
+        up. It also resolves a host name that appears in the path or the query string.
         """
         consistency = self.query.get("consistency", "local")
         if consistency not in ("local", "linearizable"):
@@ -101,7 +103,7 @@ class Call:
             await self.look_up(host)
 
     async def reach(self, revision: int) -> None:
-        """Wait until this peer's state has the revision; raises Late."""
+        """Wait until this peer's state reaches the revision. Raises Late."""
         if self.api.revision() >= revision:
             return
         try:
@@ -113,12 +115,10 @@ class Call:
                 code="revision-not-reached",
             ) from None
 
-    # the query
+    # The query string
 
     def read_query(self, endpoint: Endpoint) -> None:
-        """Raises Refused for parameters that the route doesn't have: a misspelt one must not be
-        passed over.
-        """
+        """Parse the query string. Refuse unknown parameters so that a typo is not silently ignored."""
         known = [p.name for p in endpoint.parameters]
         try:
             pairs = parse_qsl(
@@ -152,17 +152,17 @@ class Call:
         )
 
     def truth(self, name: str) -> bool | None:
-        """A parameter that is true or false; None when it isn't given."""
+        """Return the value of a boolean parameter, or None if it is absent."""
         if (text := self.query.get(name)) in (None, "true", "false"):
             return None if text is None else text == "true"
         raise Refused(f"{name} {text[:40]!r} is neither true nor false", code="bad-parameter")
 
     def timeout_s(self) -> float:
-        """How long the client's answer may take."""
+        """Return how long the client waits for the response."""
         return self._seconds("timeout", self.limits.command_s, 1, self.limits.command_s_max)
 
     def wait_s(self) -> float:
-        """How long the client wants to wait for long work to end."""
+        """Return how long the client wants to wait for a job to finish."""
         return self._seconds("wait", 0.0, 0, self.limits.wait_s_max)
 
     def _seconds(self, name: str, default: float, least: int, most: float) -> float:
@@ -178,28 +178,34 @@ class Call:
 
     @property
     def private(self) -> bool:
-        """Whether nobody on the network can read the answer."""
+        """Whether the response is safe from eavesdropping on the network."""
         return True
 
     @property
     def encrypted(self) -> bool:
-        """Whether it came over TLS, or from within this daemon."""
+        """Whether the request arrived over TLS or came from within this daemon."""
         return True
 
-    # the body
+    # The body
 
     def check(self) -> None:
-        """Before anything else. Raises Refused for what isn't a request that can be answered."""
+        """Raise Refused if the request is malformed. The server calls this first."""
 
     async def body(self, *, any_type: bool = False) -> bytes:
-        """`any_type`: whatever the client calls it. Raises WrongMediaType, TooBig, TooSlow."""
+        """Read the body, ignoring its Content-Type if `any_type` is set.
+
+        Raises WrongMediaType, TooBig or TooSlow.
+        """
         raise NotImplementedError
 
     async def parsed(self, type_: type[Q]) -> Q:
-        """The JSON body with the path's fields, as this type. Raises BadBody, and as `body`."""
+        """Convert the JSON body and the fields of the path to `type_`.
+
+        Raises BadBody and the errors of `body`.
+        """
         return to_request(type_, decode_object(await self.body()) | self.fields)
 
-    # other headers
+    # Other headers
 
     def idempotency_key(self) -> str:
         key = self.headers.get("Idempotency-Key", "")
@@ -213,7 +219,7 @@ class Call:
 
 
 def base_headers(api: Api, request_id: str, revision: int) -> dict[str, str]:
-    """On every reply, whatever it is."""
+    """Return the headers that every reply carries."""
     return {
         "X-Request-Id": request_id,
         "X-Gluster-Peer-Id": api.peer_id,
@@ -226,7 +232,7 @@ def base_headers(api: Api, request_id: str, revision: int) -> dict[str, str]:
 
 
 def request_id(given: str | None) -> str:
-    """The client's own when it is sane (it goes into logs), else a new one."""
+    """Return the client's request id if it is safe to log, or else a new id."""
     return given if given is not None and _SANE_ID.fullmatch(given) else str(uuid.uuid4())
 
 
@@ -241,7 +247,7 @@ def origin_form(target: str) -> str:
 
 
 def link_next(call: Call, cursor: str) -> dict[str, str]:
-    """Headers that say where the next page starts."""
+    """Return the headers that point to the next page."""
     query = {**call.query, "cursor": cursor}
     return {
         "X-Gluster-Next-Cursor": cursor,

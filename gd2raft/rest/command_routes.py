@@ -1,6 +1,4 @@
-"""Routes of the commands, built from what each command says of itself: a new command needs no
-change here.
-"""
+"""Routes generated from the commands' declarations. A new command needs no change here."""
 
 from __future__ import annotations
 
@@ -28,8 +26,10 @@ T = TypeVar("T")
 
 
 class Gone(CommandError):
-    """The command was done, but what it was about is gone again (its answer was remembered, or
-    someone was quick).
+    """The command succeeded, but its object no longer exists.
+
+    This happens when a stored result is replayed, or when another request deleted the object
+    immediately.
     """
 
     http = 410
@@ -70,7 +70,7 @@ def endpoint_of(command: Command[Any]) -> Endpoint:
 
 
 def encoded_name(command: Command[Any], field: str) -> str:
-    """Name in JSON of a field of the request; BadExtension when the request has no such field."""
+    """Return the JSON name of a request field. Raise BadExtension if there is no such field."""
     names: tuple[str, ...] = command.request.__struct_encode_fields__
     for name, encoded in zip(command.request.__struct_fields__, names, strict=True):
         if field in (name, encoded):
@@ -111,8 +111,10 @@ async def run(
 
 
 async def reply_with_job(call: Call, command: Command[Any], done: Done) -> Reply:
-    """Long work: 200 once it has ended; until then what the route says, but 202 to a client that
-    asked to wait.
+    """Build the reply for a command that starts a job.
+
+    The status is 200 if the job has finished. While the job runs, the status is 202 if the client
+    passed ?wait=, and otherwise the status that the route declares.
     """
     try:
         job = await jobs.ended(call, str(done.result.get("job", "")))
@@ -137,7 +139,7 @@ def reply_to(call: Call, command: Command[Any], done: Done) -> Reply:
     return Reply(status=route.status, body=thing, headers=headers, warnings=done.warnings)
 
 
-# what commands reply with: (body, name in the Location, revision for the ETag)
+# Reply builders. Each returns (body, name for the Location header, revision for the ETag).
 
 
 def _still(found: T | None, what: str, done: Done) -> T:
@@ -159,7 +161,7 @@ def _peer(call: Call, view: model.View, done: Done) -> tuple[Any, str, int]:
 
 
 def _peers(call: Call, view: model.View, done: Done) -> tuple[Any, str, int]:
-    """Those of them that are still there."""
+    """Describe the peers in the command's result that still exist."""
     online = call.api.online()
     found = [peer for peer in map(view.peer, done.result.get("peers", ())) if peer is not None]
     return [schemas.peer_info(peer, online) for peer in found], "", 0
@@ -186,7 +188,7 @@ def _voters(call: Call, view: model.View, done: Done) -> tuple[Any, str, int]:
 _Make = Callable[[Call, model.View, Done], tuple[Any, str, int]]
 _REPLIES: dict[str, tuple[Any, _Make | None]] = {
     "volume": (schemas.VolumeInfo, _volume),
-    "job": (jobs.JobInfo, None),  # reply_with_job
+    "job": (jobs.JobInfo, None),  # Built by reply_with_job.
     "peer": (schemas.PeerInfo, _peer),
     "peers": (list[schemas.PeerInfo], _peers),
     "options": (list[schemas.GlobalOptionInfo], _options),
@@ -196,7 +198,7 @@ _REPLIES: dict[str, tuple[Any, _Make | None]] = {
     "user": (accounts.UserInfo, accounts.with_secret),
     "none": (None, None),
 }
-"""`reply` of a route -> the type of its body, and what makes it."""
+"""Maps a route's `reply` to the type of the body and the function that builds the body."""
 
 
 # If-Match
@@ -206,22 +208,23 @@ THINGS: dict[str, Callable[[model.View, str], str]] = {
     "volume": lambda view, name: model.volume_key(lookup.volume(view, name).name),
     "peer": lambda view, text: model.peer_key(lookup.peer(view, text).id),
 }
-"""Path field -> key of the record that an ETag is about."""
+"""Maps a path field to a function that returns the key of the record that the ETag refers to."""
 
 
 def thing_of(fields: Iterable[str]) -> str:
-    """The path field whose thing If-Match is about; "" for none: a device is known by two fields,
-    and has no ETag.
+    """Return the path field that names the object of If-Match, or "" if there is none.
+
+    A device is identified by two fields and has no ETag.
     """
     return "" if "device" in fields else next((name for name in fields if name in THINGS), "")
 
 
 async def expected(call: Call) -> tuple[Expect, ...]:
-    """What If-Match expects. Raises Moved when it can't hold any more; what this peer doesn't know
-    yet is waited for.
+    """Translate If-Match into the revisions that the command must find.
 
-    With an Idempotency-Key it is the leader who says so: the change that we see may be what an
-    earlier try of this request did.
+    Waits for revisions that this peer does not have yet. Raises Moved if the condition can no
+    longer be met. With an Idempotency-Key that decision is left to the leader, because an earlier
+    attempt of the same request may have made the change.
     """
     header = call.headers.get("If-Match")
     if header is None:
@@ -251,7 +254,7 @@ async def expected(call: Call) -> tuple[Expect, ...]:
 
 
 def parse_etags(header: str) -> list[int]:
-    """Revisions of a list of ETags; [] for `*`.
+    """Return the revisions in a list of ETags, or [] for `*`.
 
     >>> parse_etags('"12", "13"'), parse_etags("*")
     ([12, 13], [])

@@ -1,4 +1,4 @@
-"""A request that came over HTTP: its body is read here, bounded in size and time."""
+"""A request received over HTTP. Its body is read with limits on size and time."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from gd2raft.rest.reply import TooBig, TooOld, TooSlow, WrongMediaType
 class HttpCall(Call):
     def __init__(self, request: web.BaseRequest, api: Api, limits: Limits) -> None:
         target = request.raw_path.encode("utf-8", "replace").decode()
-        # aiohttp gives bytes that aren't UTF-8 as lone surrogates
+        # aiohttp represents bytes that are not valid UTF-8 as lone surrogates.
         self._target_is_text = target == request.raw_path
         super().__init__(
             api,
@@ -32,7 +32,7 @@ class HttpCall(Call):
 
     @property
     def private(self) -> bool:
-        """Over TLS, or from this machine."""
+        """Whether the request arrived over TLS or came from this machine."""
         here = self.request.get_extra_info("sockname")
         own = here[0] if isinstance(here, tuple) else ""
         return self.request.secure or self.remote == own or is_loopback(self.remote or "")
@@ -42,7 +42,7 @@ class HttpCall(Call):
         return self.request.secure
 
     def check(self) -> None:
-        """Before anything else: the target is text; a body that is too large is not read."""
+        """Refuse an obsolete HTTP version, a target that is not UTF-8, and an oversized body."""
         if self.request.version < HttpVersion10:
             raise TooOld("HTTP before 1.0 is not answered")
         if not self._target_is_text:
@@ -51,7 +51,6 @@ class HttpCall(Call):
             raise self._too_big()
 
     async def body(self, *, any_type: bool = False) -> bytes:
-        """`any_type`: whatever the client calls it. Raises WrongMediaType, TooBig, TooSlow."""
         if not self.request.body_exists:
             return b""
         if not any_type:
@@ -90,7 +89,7 @@ class HttpCall(Call):
             raise WrongMediaType("only UTF-8 is accepted", hint="Content-Type: application/json")
 
     async def _continue(self) -> None:
-        """curl asks before it sends a large body."""
+        """Answer `Expect: 100-continue`, which curl sends before a large body."""
         if self.request.headers.get("Expect", "").lower() == "100-continue":
             await self.request.writer.write(b"HTTP/1.1 100 Continue\r\n\r\n")
             self.request.writer.output_size = 0

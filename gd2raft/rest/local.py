@@ -1,5 +1,6 @@
-"""A request that another part of this daemon makes, for a user of another protocol: the same routes,
-checks and log lines as over HTTP, without a socket and a token.
+"""Requests that another part of this daemon makes on behalf of a client of another protocol.
+
+They use the same routes, checks and log lines as HTTP requests, but need no socket or token.
 """
 
 from __future__ import annotations
@@ -15,8 +16,10 @@ from gd2raft.rest.call import Call
 
 
 class LocalRequest(msgspec.Struct, frozen=True, kw_only=True):
-    """`path`: as the route has it, and `fields` the values of its fields. `user`: who asks, for the
-    log; the part that makes the request has made sure that they may.
+    """A request from within the daemon.
+
+    `path` is the route's path template and `fields` holds the values of its fields. `user` is
+    recorded in the log. The caller is responsible for authorizing that user.
     """
 
     method: str
@@ -29,7 +32,7 @@ class LocalRequest(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class LocalCall(Call):
-    shows_warnings = False  # `gluster` has no place for them
+    shows_warnings = False  # The `gluster` command cannot display warnings.
 
     def __init__(self, request: LocalRequest, api: Api, limits: Limits) -> None:
         values = {name: quote(value, safe="") for name, value in request.fields.items()}

@@ -1,7 +1,7 @@
-"""The body of GET /metrics: counters of the REST server, and what other parts add.
+"""The body of GET /metrics: the REST server's counters and the metrics of the other components.
 
-Labels are routes, never names of volumes or peers. Scrapes are not counted: Prometheus counts and
-times them itself, and they would hide the latency of all other requests.
+The server's counters are labelled by route, never by volume or peer name. Scrapes are not counted.
+Prometheus counts and times them itself, and they would hide the latency of all other requests.
 """
 
 from __future__ import annotations
@@ -20,22 +20,22 @@ BUCKETS_S = (0.001, 0.005, 0.02, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 30.0
 
 
 class OfDaemon(Protocol):
-    """The metrics of the daemon's other parts."""
+    """The metrics of the daemon's other components."""
 
     counters: Callable[[], bytes]
-    """What changes at rest too."""
+    """Renders the metrics that change even while the daemon is idle."""
 
     def state(self) -> object:
-        """Equal while the gauges are, and the pool, its revision and whether that is stale."""
+        """Return a value that changes when the gauges, pool, revision or staleness change."""
 
     def gauges(self) -> str: ...
 
     def validity(self) -> Validity:
-        """Of what state() says now."""
+        """Return how long the current result of state() remains valid."""
 
 
 class Metrics:
-    """`connections`: how many are open."""
+    """Counts requests and renders the metrics. `connections` returns the number of open ones."""
 
     def __init__(self, api: Api, connections: Callable[[], int], daemon: OfDaemon | None) -> None:
         self.refused = 0
@@ -58,7 +58,7 @@ class Metrics:
         self._seconds[route] += seconds
 
     def steady(self) -> bytes:
-        """What comes before counters(): it changes with the state, requests and connections."""
+        """Render the part before counters(), which changes with state, requests and connections."""
         return "".join(self._of_server()).encode() + self._state.text(self.state())
 
     def _of_state(self) -> str:

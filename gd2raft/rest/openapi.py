@@ -1,4 +1,4 @@
-"""The OpenAPI 3.1 document, made of the routes and the types that they really use. Pure."""
+"""Generation of the OpenAPI 3.1 document from the routes and their types. It performs no I/O."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ ALWAYS = {
     "X-Gluster-Revision": "Revision of the state that the answer was made from.",
 }
 NAME: Json = {"type": "string", "pattern": r"^[ -~]+$"}
-"""What may stand in a path (percent-encoded)."""
+"""Schema of a path field. Clients percent-encode the value."""
 INTEGER_MAX = 10**INTEGER_DIGITS_MAX - 1
 ETAGS = r'^(\*|"[0-9]{1,18}"(, *"[0-9]{1,18}")*)$'
 EVERY_ROUTE_ERRORS = (400, 408, 413, 431, 500)
@@ -61,14 +61,15 @@ def security_schemes(description: str) -> Json:
 
 
 def _used(paths: Json, components: Json) -> Json:
-    """The components that the paths lead to: requests are written out where they are used, less
-    what is in the path.
+    """Return the components that the paths refer to, directly or indirectly.
+
+    Request types are not among them. They are inlined, without the fields that are in the path.
     """
     return {name: components[name] for name in sorted(_reached(paths, components))}
 
 
 def _of_requests(paths: Json, components: Json) -> Json:
-    """Those that requests lead to, with the limits of bodies."""
+    """Return the components that request bodies refer to, with the integer limits added."""
     bodies = [
         operation["requestBody"]
         for methods in paths.values()
@@ -134,7 +135,7 @@ def _operation(endpoint: Endpoint, schema_of: Json, components: Json) -> Json:
 
 
 def errors_of(endpoint: Endpoint) -> list[int]:
-    """All statuses of errors that the route may answer with."""
+    """Return every error status that the route can respond with."""
     found = {*EVERY_ROUTE_ERRORS, *endpoint.errors}
     if not endpoint.public:
         found.add(401)
@@ -237,7 +238,7 @@ def _plain_header(text: str) -> Json:
 
 
 def _request_schema(endpoint: Endpoint, schema_of: Json, components: Json) -> Json | None:
-    """The request without the fields that aren't in the body; None when none is left."""
+    """Return the schema of the request's body fields, or None if it has no such fields."""
     schema: Json = copy.deepcopy(
         components[schema_of[repr(endpoint.request)]["$ref"].rpartition("/")[2]]
     )
@@ -250,7 +251,7 @@ def _request_schema(endpoint: Endpoint, schema_of: Json, components: Json) -> Js
 
 
 def _with_limits(schema: Any) -> Any:
-    """Whole numbers as body.decode_object takes them."""
+    """Add the limits that body.decode_object enforces to every integer in the schema."""
     if isinstance(schema, list):
         return [_with_limits(each) for each in schema]
     if not isinstance(schema, dict):

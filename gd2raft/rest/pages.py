@@ -1,5 +1,8 @@
-"""Lists in pages: ?limit= and ?cursor=. In lists that grow with the pool the cursor names the last
-item, so a page starts right whatever was added or removed before it. In the others it is a position.
+"""Pagination of lists with ?limit= and ?cursor=.
+
+In lists that grow with the pool, the cursor names the last item of the previous page. The next page
+then starts at the right item even if earlier items were added or removed. In other lists the cursor
+is a position.
 """
 
 from __future__ import annotations
@@ -23,8 +26,9 @@ KEYS_AT_ONCE = 64
 def paged(
     call: Call, items: Iterable[T], name: Callable[[T], str]
 ) -> tuple[list[T], dict[str, str]]:
-    """The page that is asked for, and headers for the next one. `items`: in the order of their
-    names; no more of them are taken than the page needs.
+    """Return the requested page and the headers that point to the next one.
+
+    `items` must be sorted by name. Only as many items as the page needs are consumed.
     """
     if (cursor := call.query.get("cursor")) is not None:
         items = itertools.dropwhile(lambda item: name(item) <= cursor, items)
@@ -36,8 +40,9 @@ def paged(
 
 
 def from_cursor(call: Call, prefix: str, record: Callable[[str], T | None]) -> Iterator[T]:
-    """The records below a prefix of the store, each read by its name when it is wanted: a page
-    costs the same however many there are.
+    """Yield the records under a store prefix, starting after the cursor.
+
+    Records are read lazily, so the cost of a page does not depend on the total number of records.
     """
     reader, after = call.view().reader, prefix + call.query.get("cursor", "")
     while items := reader.list(prefix, after=after, limit=KEYS_AT_ONCE):
@@ -52,8 +57,9 @@ def wants_page(call: Call) -> bool:
 def paged_in_groups(
     call: Call, items: list[T], place: Callable[[T], tuple[int, str]]
 ) -> tuple[list[T], dict[str, str]]:
-    """As `paged`, for items whose names don't fit into a header, such as paths. `place`: the number
-    of an item's group, and its name. Pages keep the order of the groups.
+    """Paginate like `paged` when the items' names, such as paths, do not fit in a header.
+
+    `place` returns an item's group number and its name. Pages preserve the order of the groups.
     """
     if not wants_page(call):
         return items, {}
@@ -61,7 +67,7 @@ def paged_in_groups(
     for item in items:
         group, name = place(item)
         cursor = f"{group:06}-{hashlib.sha256(ascii(name).encode()).hexdigest()[:24]}"
-        while cursor in by_cursor:  # names may repeat
+        while cursor in by_cursor:  # Names are not necessarily unique.
             cursor += "-"
         by_cursor[cursor] = item
     page, headers = paged(call, sorted(by_cursor), str)
@@ -69,7 +75,7 @@ def paged_in_groups(
 
 
 def with_pages(endpoint: Endpoint) -> Endpoint:
-    """A route that reads a list and has no pages of its own gets them by position."""
+    """Add pagination by position to a GET route that returns a list and has no pagination."""
     reads_list = endpoint.method == "GET" and get_origin(endpoint.reply) is list
     if not reads_list or any(p.name == LIMIT.name for p in endpoint.parameters):
         return endpoint

@@ -1,6 +1,4 @@
-"""Requests without TLS are answered as far as the pool's option rest.plain-http says; and how
-a client gets from there to HTTPS.
-"""
+"""Enforcement of the pool option rest.plain-http, and the route that lets clients adopt HTTPS."""
 
 from __future__ import annotations
 
@@ -17,9 +15,12 @@ ROUTES = Routes()
 
 
 class AuthorityInfo(Shape, frozen=True, kw_only=True):
-    """`certificate`: PEM. `proofs`: HMAC-SHA256 in hex, by the pool's secret (several while that
-    changes), of: `gd2raft authority`, the request's Authorization header and the certificate, with
-    newlines between them.
+    """The certificate authority for HTTPS, with proof that it belongs to this pool.
+
+    `certificate` is in PEM format. Each entry of `proofs` is a hexadecimal HMAC-SHA256, keyed with
+    the pool's secret, of three values joined by newlines: the text `gd2raft authority`, the
+    request's Authorization header and the certificate. There are several proofs while the secret is
+    being rotated.
     """
 
     certificate: str
@@ -30,7 +31,7 @@ class AuthorityInfo(Shape, frozen=True, kw_only=True):
     "GET /v1/cluster/authority", "cluster-authority", AuthorityInfo, role="admin", errors=(503,)
 )
 async def get_authority(call: Call) -> Reply:
-    """The certificate authority of HTTPS, proved by the pool's secret."""
+    """Get the certificate authority for HTTPS, authenticated with the pool's secret."""
     certificate = call.api.https_authority()
     proved = f"gd2raft authority\n{call.headers.get('Authorization', '')}\n{certificate}"
     secrets = (call.api.secret(), *call.api.other_secrets())
@@ -39,12 +40,15 @@ async def get_authority(call: Call) -> Reply:
 
 
 def may_be_overheard(call: Call) -> bool:
-    """Also over TLS, with a token that anybody may have read on the network."""
+    """Return whether someone on the network may have read the request or its token.
+
+    This includes a request over TLS whose token was created for plain HTTP.
+    """
     return not call.private or (call.encrypted and bool(call.claims.get("plain")))
 
 
 def check(call: Call) -> None:
-    """Raises CommandError."""
+    """Raise CommandError if the request uses plain HTTP and rest.plain-http forbids that."""
     if call.encrypted or (allowed := plain_http(call.api.view())) == "on":
         return
     if allowed == "off" or not call.private:

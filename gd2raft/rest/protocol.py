@@ -1,8 +1,7 @@
-"""aiohttp's HTTP protocol with our limits and our errors: what can go wrong before there is a
-request.
+"""aiohttp's HTTP protocol, extended with our limits and error format.
 
-The names of aiohttp that are not public (`_waiter`, `_current_request`, ...) are touched in this
-file only; aiohttp's version is locked.
+It handles the failures that occur before a complete request exists. This is the only file that uses
+aiohttp's private names (`_waiter`, `_current_request` and others), and aiohttp's version is pinned.
 """
 
 from __future__ import annotations
@@ -29,7 +28,7 @@ HALF_CLOSED_POLL_S = 0.05
 
 
 class Protocol(RequestHandler):
-    """One connection."""
+    """Handles one HTTP connection."""
 
     def __init__(
         self, manager: HttpServer, limits: Limits, broken: RespondBroken, **options: Any
@@ -38,34 +37,35 @@ class Protocol(RequestHandler):
         self._limits = limits
         self._broken = broken
         self._head_timer: asyncio.TimerHandle | None = None
-        self._body: StreamReader | None = None  # of the newest request
+        self._body: StreamReader | None = None  # The body of the most recent request.
         self.gone = asyncio.Event()
         """Set when the connection is lost."""
         self.streaming = False
-        """A reply without end is being sent: when the client says it is done, so are we."""
-        self._head = b""  # what came last, if that was one whole request without a body
+        """Whether an endless reply is being streamed. If so, EOF from the client ends the reply."""
+        self._head = b""  # The last data received, if it was one whole request without a body.
         self._repeat: Callable[[], bytes | None] | None = None
 
     def on_repeat(self, reply: Callable[[], bytes | None]) -> None:
-        """While the request that is being answered comes again byte for byte, send what `reply`
-        gives, without parsing it. When that is None, the request takes the usual way.
+        """Answer byte-identical repeats of the current request with `reply()`, without parsing.
 
-        Such a connection has no idle timer, whose wake-ups would cost as much as a reply: TCP's
-        keep-alive ends it, or `make_room`.
+        If `reply` returns None, the request is handled normally.
+
+        Such a connection has no idle timer, because the timer's wake-ups would cost as much as a
+        reply. TCP keep-alive or `make_room` closes it.
         """
         self._repeat = reply if self._head else None
 
     @property
     def idle(self) -> bool:
-        """Whether it waits for a request. (Not yet, before its task has begun.)"""
+        """Whether the connection is waiting for a request. It is False until its task starts."""
         return self._waiter is not None and not self._waiter.done()
 
     def data_received(self, data: bytes) -> None:
-        """Also: the head of a request must not trickle in for ever.
+        """Process incoming data and enforce the deadline for a request's headers.
 
-        (Bodies have their own deadline, in http_call.py.)
+        Bodies have their own deadline in http_call.py.
         """
-        # `_repeat` is set only while nothing else has come, so a waiter means that it is idle
+        # `_repeat` is cleared when other data arrives, so a waiter means an idle connection.
         repeated = data == self._head and self._waiter and not (self._paused or self._close)
         if repeated and self._repeat and self.transport and (reply := self._repeat()):
             self.transport.write(reply)
@@ -91,7 +91,7 @@ class Protocol(RequestHandler):
         self._head_timer = None
         if self.idle:
             self.force_close()
-        else:  # what was asked before is still being answered
+        else:  # An earlier request is still being answered.
             self._head_timer = self._loop.call_later(self._limits.head_s, self._head_too_slow)
 
     def _stop_head_timer(self) -> None:
@@ -100,9 +100,7 @@ class Protocol(RequestHandler):
             self._head_timer = None
 
     def eof_received(self) -> bool:  # type: ignore[override]
-        """A client may end its side once it has asked: what it has asked is answered before the
-        connection is closed.
-        """
+        """Keep a half-closed connection open until its pending requests have been answered."""
         if self.streaming or self.idle:
             return False
         self._end_bodies()
@@ -119,7 +117,7 @@ class Protocol(RequestHandler):
             self._loop.call_later(HALF_CLOSED_POLL_S, self._close_when_answered)
 
     def _end_bodies(self) -> None:
-        """What didn't come until the client's end won't come."""
+        """Fail the bodies that are still incomplete after the client's EOF."""
         current = [] if self._current_request is None else [self._current_request.content]
         for content in (*current, *[payload for _, payload in self._messages]):
             if not content.is_eof():
@@ -138,7 +136,7 @@ class Protocol(RequestHandler):
         exc: BaseException | None = None,
         message: str | None = None,
     ) -> web.StreamResponse:
-        """What isn't HTTP gets our error body too."""
+        """Answer invalid HTTP with the API's usual error body."""
         if request.writer.output_size > 0:
             raise ConnectionResetError("an error after the reply had begun")
         return self._broken(request, _as_error(status, exc))
@@ -153,7 +151,7 @@ def _as_error(status: int, exc: BaseException | None) -> CommandError:
 
 
 class HttpServer(Server):
-    """Makes a Protocol for each connection, and knows them all."""
+    """Creates a Protocol for each connection and tracks all connections."""
 
     def __init__(self, respond: Respond, limits: Limits, broken: RespondBroken) -> None:
         super().__init__(respond)
@@ -178,8 +176,9 @@ class HttpServer(Server):
         )
 
     def make_room(self) -> bool:
-        """Below the limit of connections, if need be by closing the one that is idle for longest;
-        False when all are busy.
+        """Make room for a new connection, closing the oldest idle one if the limit is reached.
+
+        Returns False if the limit is reached and every connection is busy.
         """
         connections = self.connections
         if len(connections) < self._limits.connections_max:

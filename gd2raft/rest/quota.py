@@ -1,7 +1,4 @@
-"""Limits of directories over REST: which there are, and how much of each is used.
-
-Nothing here changes the state.
-"""
+"""The route that lists directory quotas and their usage. It does not change the pool's state."""
 
 from __future__ import annotations
 
@@ -27,8 +24,11 @@ ROUTES = Routes()
 
 
 class LimitInfo(schemas.Shape, frozen=True, kw_only=True):
-    """Bytes, or files and directories. `soft`: that many are `soft_percent` of `hard`. What depends
-    on what is used is null while that isn't known."""
+    """A limit in bytes, or in number of files and directories.
+
+    `soft` is `soft-percent` percent of `hard`. The fields that depend on usage are null while the
+    usage is unknown.
+    """
 
     hard: int
     soft: int
@@ -39,11 +39,13 @@ class LimitInfo(schemas.Shape, frozen=True, kw_only=True):
 
 
 class QuotaInfo(schemas.Shape, frozen=True, kw_only=True):
-    """A directory. `usage`: its limit of bytes, `objects`: that of files and directories; null
-    where it has none.
+    """The limits and usage of a directory.
 
-    `used_bytes`, `files`, `directories` (itself included): null while they are not known, `error`
-    says why.
+    `usage` is the limit in bytes and `objects` is the limit on the number of files and directories.
+    Each is null if it is not set.
+
+    `used-bytes`, `files` and `directories` are null while they are unknown, and `error` then gives
+    the reason. `directories` includes the directory itself.
     """
 
     path: str
@@ -64,7 +66,7 @@ class QuotaInfo(schemas.Shape, frozen=True, kw_only=True):
     errors=(400, 404, 500),
 )
 async def get_limits(call: Call) -> Reply:
-    """Directories with limits, and how much of them is used."""
+    """List the directories that have limits, with their usage."""
     view = call.view()
     volume = quota.quota_volume(View(view.reader), call.fields["volume"])
     limits = {limit.id: limit for limit in quotas.limits(view, volume.name)}
@@ -89,7 +91,7 @@ async def get_limits(call: Call) -> Reply:
 
 
 async def not_counted(call: Call, volume: model.Volume) -> list[str]:
-    """Bricks whose files are not all counted yet, in words."""
+    """Return a warning that names the bricks whose files are not all counted yet, if any."""
     hosts = schemas.hosts_of_volume(call.view(), volume)
     answers = await ask(call, volume, "quota-counting", {}, COUNTING_S)
     left = [
@@ -104,7 +106,7 @@ async def not_counted(call: Call, volume: model.Volume) -> list[str]:
 
 
 def info_of(volume: model.Volume, found: Mapping[str, Any], limit: QuotaLimit | None) -> QuotaInfo:
-    """Where the directory is now; where it was, when it is gone."""
+    """Describe a directory under its current path, or under its last known path if it is gone."""
     used = found["used"] or {"bytes": None, "files": None, "directories": None}
     objects = None if used["files"] is None else used["files"] + used["directories"]
     return QuotaInfo(
@@ -120,7 +122,7 @@ def info_of(volume: model.Volume, found: Mapping[str, Any], limit: QuotaLimit | 
 
 
 def limit_info(volume: model.Volume, bound: Bound, used: int | None) -> LimitInfo:
-    """As `gluster` counts it: the soft limit is exceeded once it is reached."""
+    """Describe a limit. As in `gluster`, a limit is reported as exceeded once it is reached."""
     percent = (
         quota.default_soft_limit(volume) if bound.soft == quotas.SOFT_DEFAULT else float(bound.soft)
     )

@@ -1,4 +1,4 @@
-"""What a handler answers, and how errors look. It must not know sockets or aiohttp."""
+"""Handler replies and the format of errors. This module must not depend on sockets or aiohttp."""
 
 from __future__ import annotations
 
@@ -16,7 +16,10 @@ RETRY_AFTER_S = 2
 
 
 class Sink(Protocol):
-    """A streaming reply. The first write sends the head. `gone`: set when the client is."""
+    """The destination of a streamed reply.
+
+    The first write sends the headers. `gone` is set when the client disconnects.
+    """
 
     @property
     def gone(self) -> asyncio.Event: ...
@@ -25,8 +28,10 @@ class Sink(Protocol):
 
 
 class Reply(msgspec.Struct, frozen=True, kw_only=True):
-    """`body`: anything that msgspec makes JSON of, None for no body, bytes for `content_type` as
-    they are. `stream` writes it bit by bit.
+    """A handler's response.
+
+    `body` is any value that msgspec can encode as JSON, None for no body, or bytes that are sent
+    unchanged as `content_type`. If `stream` is set, it writes the body incrementally.
     """
 
     status: int = 200
@@ -49,7 +54,7 @@ class NotAllowed(Refused):
 
 
 class TooBig(Refused):
-    """The rest of the request is not read: the connection is closed."""
+    """The request is too large. The server closes the connection without reading the rest."""
 
     http = 413
     code = "too-large"
@@ -70,14 +75,14 @@ class WrongMediaType(Refused):
 
 
 class Late(CommandError):
-    """A read that did not end in time. Nothing was changed."""
+    """A read timed out. Nothing was changed."""
 
     http = 504
     code = "too-late"
 
 
 class Internal(CommandError):
-    """Our bug. The log has the traceback under the request id."""
+    """A bug in gd2raft. The log has the traceback under the request id."""
 
     http = 500
     code = "internal"
@@ -120,9 +125,7 @@ def error_body(error: CommandError, request_id: str) -> ErrorBody:
 
 
 def clean(text: str) -> str:
-    """Text that can be sent, whatever the client wrote that is quoted in it (headers may bring lone
-    surrogates).
-    """
+    """Replace the lone surrogates that text quoted from a client's headers may contain."""
     return text.encode("utf-8", "replace").decode()
 
 

@@ -1,6 +1,6 @@
-"""Routes as data, and the way from (method, path) to one of them.
+"""Route declarations, and the router that finds the route for a method and path.
 
-Pure: it must not know what a route does.
+This module performs no I/O and must not depend on what any route does.
 """
 
 from __future__ import annotations
@@ -31,8 +31,8 @@ _BAD_ESCAPE = re.compile(r"%(?![0-9A-Fa-f]{2})")
 class Parameter(msgspec.Struct, frozen=True):
     """A query parameter.
 
-    `type`: of OpenAPI; `bounds`: more words of JSON Schema, for the description: whoever reads the
-    value checks it.
+    `type` is an OpenAPI type and `bounds` holds further JSON Schema keywords. Both serve only as
+    documentation. The code that reads the value validates it.
     """
 
     name: str
@@ -46,7 +46,7 @@ _SECONDS_TO_600, _SECONDS_TO_300 = (
     r"^0{0,3}([1-9][0-9]?|[1-5][0-9]{2}|600)s?$",
     r"^0{0,3}([1-2]?[0-9]{1,2}|300)s?$",
 )
-"""The defaults of backend.Limits in a pattern (a test compares them)."""
+"""The default maximums of backend.Limits as patterns. A test checks that they agree."""
 
 MIN_REVISION = Parameter(
     "min-revision",
@@ -91,19 +91,19 @@ PAGED = (*READ, LIMIT, CURSOR)
 
 
 class Endpoint(msgspec.Struct, frozen=True, kw_only=True):
-    """A route.
+    """The declaration of a route.
 
-    public       no token needed
-    reply        type of the body (None: no body)
-    request      type of the JSON body, without `not_in_body`
-    path_values  path field -> all that may stand there, for the description
-    statuses     other statuses of success, with the same body
-    media        content type of a body that isn't JSON
-    etag         whether the reply has one
-    if_match     path field whose thing If-Match is about
-    command      it changes the state by this command
-    errors       statuses besides those that every route has
-    role         what it takes, see `least_role`
+    public       True if the route needs no token
+    reply        type of the response body, or None for no body
+    request      type of the JSON body, which excludes the fields in `not_in_body`
+    path_values  the valid values of each path field, for the OpenAPI document
+    statuses     additional success statuses that have the same body
+    media        content type of a response body that is not JSON
+    etag         True if the response has an ETag
+    if_match     the path field that names the object of If-Match
+    command      name of the command through which the route changes the state
+    errors       error statuses in addition to those that every route has
+    role         the required role (see `least_role`)
     scope        see core.users
     """
 
@@ -130,7 +130,7 @@ class Endpoint(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def least_role(self) -> Role:
-        """Where the route says nothing: a viewer reads, an admin changes."""
+        """The required role. The default is viewer for GET and admin for other methods."""
         return self.role or ("viewer" if self.method == "GET" else "admin")
 
     @property
@@ -144,8 +144,10 @@ class Endpoint(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Routes(list[Endpoint]):
-    """The routes of one file, each declared at its handler. The first paragraph of the handler's
-    docstring is the route's summary; `defaults` and `more` are fields of Endpoint.
+    """The routes of one module, each declared by a decorator on its handler.
+
+    The first paragraph of the handler's docstring becomes the route's summary. `defaults` and
+    `more` are fields of Endpoint.
 
     >>> routes = Routes()
     >>> @routes.add("GET /ping", "ping", public=True)
@@ -173,7 +175,7 @@ class Routes(list[Endpoint]):
         return declare
 
     def of(self, owner: object) -> list[Endpoint]:
-        """Where the handlers are methods: bound to this object."""
+        """Return the routes with their handlers bound as methods of `owner`."""
         return [replace(e, handler=MethodType(e.handler, owner)) for e in self]
 
 
@@ -192,7 +194,7 @@ class _Node:
 
 
 class Router:
-    """A tree of path segments; a fixed segment goes before a field."""
+    """A tree of path segments. A fixed segment takes precedence over a field."""
 
     def __init__(self, endpoints: Iterable[Endpoint]) -> None:
         self.endpoints = tuple(endpoints)
@@ -212,9 +214,9 @@ class Router:
             node.methods[endpoint.method] = endpoint
 
     def find(self, method: str, raw_path: str) -> tuple[Endpoint, dict[str, str]]:
-        """The route and the values of its path's fields.
+        """Return the matching route and the values of its path fields.
 
-        Raises NotFound, NotAllowed, Refused. HEAD is a GET.
+        HEAD is treated as GET. Raises NotFound, NotAllowed or Refused.
         """
         node, values = self._find(raw_path)
         endpoint = node.methods.get("GET" if method == "HEAD" else method)
@@ -228,7 +230,7 @@ class Router:
         return endpoint, dict(zip(endpoint.path_fields, values, strict=True))
 
     def allow(self, raw_path: str) -> str:
-        """Value of the Allow header of a path; raises NotFound."""
+        """Return the value of the Allow header for a path. Raises NotFound."""
         return _allow(self._find(raw_path)[0])
 
     def _find(self, raw_path: str) -> tuple[_Node, list[str]]:
@@ -266,9 +268,7 @@ def _search(node: _Node, segments: list[str], at: int) -> tuple[_Node, list[str]
 
 
 def decode_segment(raw: str) -> str:
-    """Percent-decode one segment; raises Refused for what can't be a name: bad escapes, not UTF-8,
-    control characters.
-    """
+    """Percent-decode a path segment. Refuse bad escapes, invalid UTF-8 and control characters."""
     if "%" not in raw and raw.isascii() and raw.isprintable():
         return raw
     if _BAD_ESCAPE.search(raw):

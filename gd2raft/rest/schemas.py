@@ -1,6 +1,6 @@
-"""The bodies of replies: GlusterD2's shapes, made from our records.
+"""Response bodies in GlusterD2's format, and the functions that build them from our records.
 
-Secrets of a volume never get in here.
+A volume's secrets are never included.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ VolumeTypeName = Literal["Distribute", "Replicate", "Disperse", "Dist-Replicate"
 
 
 class Shape(msgspec.Struct, frozen=True, kw_only=True, rename="kebab"):
-    """Base of reply bodies."""
+    """Base class of response bodies."""
 
 
 class VersionInfo(Shape, frozen=True, kw_only=True):
@@ -41,8 +41,11 @@ class EndpointInfo(Shape, frozen=True, kw_only=True):
 
 
 class ErrorItem(Shape, frozen=True, kw_only=True):
-    """`code`: GlusterD2's, 1 or 2 (a step failed). `fields`: strings; `code` in them is our stable
-    word, `hint` what to do.
+    """One error.
+
+    `code` is GlusterD2's numeric code: 2 if a step failed, and 1 otherwise. `fields` holds details
+    as strings. Among them, `code` is a stable identifier of the error and `hint` suggests what to
+    do.
     """
 
     code: int
@@ -55,9 +58,10 @@ class ErrorBody(Shape, frozen=True, kw_only=True):
 
 
 class PeerInfo(Shape, frozen=True, kw_only=True):
-    """`metadata` has the failure zone as `_zone`. `state`, `tags`: of all its devices.
+    """A peer of the pool.
 
-    `fingerprint`: SHA-256 of its public key, by which the other peers know it.
+    `metadata` includes the failure zone as `_zone`. `state` and `tags` apply to all of the peer's
+    devices. `fingerprint` is the SHA-256 of the public key by which other peers identify the peer.
     """
 
     id: str
@@ -83,10 +87,13 @@ class BrickInfo(Shape, frozen=True, kw_only=True):
 
 
 class BrickStatus(Shape, frozen=True, kw_only=True):
-    """`known` False: the brick's peer didn't answer; the brick may well run, its processes outlive
-    the daemon.
+    """The status of a brick.
 
-    `error`: why one that should run doesn't: how it ended, and the first errors of its log.
+    `known` is false if the brick's peer did not reply. The brick may still be running, because
+    brick processes outlive the daemon.
+
+    `error` explains why a brick that should be running is not. It contains the way the process
+    exited and the first errors in its log.
     """
 
     info: BrickInfo
@@ -105,7 +112,7 @@ class BrickStatus(Shape, frozen=True, kw_only=True):
 
 
 class SubvolumeInfo(Shape, frozen=True, kw_only=True):
-    """`thin_arbiter`: "HOST:/path", "" when there is none."""
+    """A subvolume. `thin-arbiter` is "HOST:/path", or "" if there is no thin arbiter."""
 
     name: str
     type: Literal["Distribute", "Replicate", "Disperse"]
@@ -119,7 +126,7 @@ class SubvolumeInfo(Shape, frozen=True, kw_only=True):
 
 
 class VolumeInfo(Shape, frozen=True, kw_only=True):
-    """`capacity`: what the volume was asked to have, 0 when bricks were given."""
+    """A volume. `capacity` is the requested size, or 0 if the bricks were given explicitly."""
 
     id: str
     name: str
@@ -156,7 +163,8 @@ class OptionInfo(Shape, frozen=True, kw_only=True):
 class OptionHelp(Shape, frozen=True, kw_only=True):
     """An option that can be set.
 
-    `scope`: volume or pool; `documented`: whether `gluster volume set help` would show it.
+    `scope` is `volume` or `pool`. `documented` is true if `gluster volume set help` lists the
+    option.
     """
 
     name: str
@@ -174,7 +182,10 @@ class GroupOptionInfo(Shape, frozen=True, kw_only=True):
 
 
 class OptionGroupInfo(Shape, frozen=True, kw_only=True):
-    """`builtin`: comes with GlusterFS, or is a file of the machine that was asked."""
+    """A group of options.
+
+    `builtin` is true if the group ships with GlusterFS or is a file on the peer that answered.
+    """
 
     name: str
     options: list[GroupOptionInfo]
@@ -197,9 +208,13 @@ class GlobalOptionInfo(Shape, frozen=True, kw_only=True):
 
 
 class ClusterStatus(Shape, frozen=True, kw_only=True):
-    """At least this; ids are peer ids, "" when unknown. Also `locks`, `transactions` (ids) and
-    `leftovers`: what isn't finished; and `notices`: what peers say of their machines, and the leader of other peers, each with
-    `code` (of `gd2 health`), `peer` (its id) and `what`."""
+    """The consensus status of the pool. Peers are given by id, or as "" if unknown.
+
+    The response has more fields than are listed here. `locks`, `transactions` (ids) and `leftovers`
+    describe unfinished work. `notices` lists the problems that peers report about their machines
+    and that the leader reports about other peers. Each notice has a `code` (as in `gd2 health`), a
+    `peer` (its id) and a description in `what`.
+    """
 
     leader: str
     term: int
@@ -212,9 +227,10 @@ class ClusterStatus(Shape, frozen=True, kw_only=True):
 
 
 class VotersInfo(Shape, frozen=True, kw_only=True):
-    """`set`: how many were asked for, 0: by the size of the pool.
+    """The voters of the pool.
 
-    `wanted`: what that means for this pool now. `voters`: ids.
+    `set` is the configured number of voters, or 0 if the number follows the size of the pool.
+    `wanted` is the resulting target for the current pool. `voters` lists the voters' ids.
     """
 
     set: int
@@ -224,7 +240,7 @@ class VotersInfo(Shape, frozen=True, kw_only=True):
 
 
 class Statedump(Shape, frozen=True, kw_only=True):
-    """`keys`: how many of each kind the state holds."""
+    """A summary of the daemon's state. `keys` counts the stored keys of each kind."""
 
     peer_id: str
     cluster_id: str
@@ -251,7 +267,7 @@ def voters_info(view: model.View, status: Mapping[str, Any]) -> VotersInfo:
 
 
 def peer_metadata(peer: model.Peer) -> dict[str, str]:
-    """With the failure zone, as GlusterD2 has it."""
+    """Return the peer's metadata, including the failure zone as GlusterD2 does."""
     return {**peer.metadata, "_zone": peer.zone or peer.id}
 
 
@@ -271,7 +287,10 @@ def peer_info(peer: model.Peer, online: Mapping[str, int]) -> PeerInfo:
 
 
 def hosts_of_volume(view: model.View, volume: model.Volume) -> dict[str, str]:
-    """Names by id: of the volume's peers, and the hosts of its bricks as clients are told."""
+    """Map the ids of the volume's peers and bricks to host names.
+
+    A brick's host name is the one that clients use.
+    """
     thin = (s.thin_arbiter.peer_id for s in volume.subvols if s.thin_arbiter is not None)
     found = {peer_id: view.peer(peer_id) for peer_id in (*volume.peer_ids(), *thin)}
     names = {peer_id: peer.hostname for peer_id, peer in found.items() if peer is not None}
@@ -346,6 +365,6 @@ def _subvolume_info(
 
 
 def serves(volume: model.Volume, facts: Mapping[str, BrickFacts]) -> bool:
-    """Whether clients can use the volume, as far as its bricks' peers say so."""
+    """Return whether clients can use the volume, judging by the reported status of its bricks."""
     lost = {b.id for b in volume.bricks() if b.id not in facts or not facts[b.id].online}
     return usable(volume, lost)

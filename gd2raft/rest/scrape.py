@@ -1,10 +1,12 @@
-"""The short way of a scrape.
+"""The fast path for Prometheus scrapes.
 
-Prometheus keeps its connection and sends the same bytes every time. The first request goes through
-all checks of the server. What they decide depends only on those bytes, the connection and the pool's
-state, so while the state stays the same the next ones are answered straight from the socket's
-callback: no parser, no task, no router. A daemon at rest wakes up with cold caches, where every
-function call costs microseconds: this path has as few as it can.
+Prometheus keeps its connection open and sends the same bytes every time. The first request passes
+through all of the server's checks. Their outcome depends only on those bytes, the connection and
+the pool's state. While the state is unchanged, later requests are therefore answered directly from
+the socket callback, without a parser, a task or the router.
+
+An idle daemon wakes up with cold CPU caches, so every function call costs microseconds. This path
+makes as few calls as possible.
 """
 
 from __future__ import annotations
@@ -18,21 +20,24 @@ from gd2raft.rest.reply import Reply
 
 
 def is_scrape(call: Call, reply: Reply) -> bool:
-    """Who gives an id to a request wants to find it in the log."""
+    """Return whether the request is a scrape that may use the fast path.
+
+    A request with its own id does not qualify, because its sender expects to find it in the log.
+    """
     asked = (call.method, call.raw_path, reply.status)
     return asked == ("GET", "/metrics", 200) and "X-Request-Id" not in call.headers
 
 
 class Scrape:
-    """One that was answered. Those that repeat it have its request id, with a number."""
+    """Answers the repeats of a scrape. Each gets the first request's id with a counter appended."""
 
     def __init__(self, call: Call, metrics: Metrics) -> None:
         self._metrics = metrics
         self._state, self._validity = metrics.state(), metrics.validity()
-        self._seen = self._confirmed = -1  # changes of that validity
+        self._seen = self._confirmed = -1  # Values of validity.changes.
         self._connections, self._counters = metrics.connections, metrics.counters
         self._steady = b""
-        self._served = self._open = -1  # when that was made
+        self._served = self._open = -1  # The counts at the time `_steady` was rendered.
         self._repeats = 0
         headers = base_headers(call.api, f"{call.request_id}.%d", call.revision)
         headers |= {"Connection": "keep-alive", "Content-Type": TEXT_TYPE, "Content-Length": "%d"}
@@ -40,12 +45,12 @@ class Scrape:
         self._template = f"HTTP/1.1 200 OK\r\n{lines}\r\n%b%b".encode()
 
     def again(self) -> bytes | None:
-        """The whole HTTP reply; None when the request has to be checked anew."""
+        """Return the complete HTTP reply, or None if the request must be checked again."""
         validity, now = self._validity, monotonic()
         if validity.changes != self._confirmed or now > validity.until:
             if self._metrics.state() != self._state:
                 return None
-            # only at the second look: what follows from a change may take a moment
+            # Confirm only on the second check, because the effects of a change can lag behind.
             settled = validity.changes == self._seen and now <= validity.until
             self._confirmed, self._seen = validity.changes if settled else -1, validity.changes
         self._repeats += 1

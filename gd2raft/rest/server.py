@@ -1,9 +1,10 @@
-"""The REST server: sockets in, replies out. It joins the routes, the checks that every request goes
-through, and the log.
+"""The REST server, which combines the routes, the checks for every request and the request log.
 
-The daemon accepts, looks at the first bytes and hands the socket to `adopt`; nothing listens here.
-Every request: length, token, route, query, freshness, handler; every reply, errors too, has the
-headers of call.base_headers.
+The server does not listen. The daemon accepts each connection, inspects its first bytes and passes
+the socket to `adopt`.
+
+Every request passes the checks for length, token, route, query string and consistency before it
+reaches its handler. Every reply, including an error, carries the headers of call.base_headers.
 """
 
 from __future__ import annotations
@@ -59,17 +60,21 @@ from gd2raft.rest.v1 import (
 from gd2raft.tasks import loop_time
 
 HANDLER_GRACE_S = 5.0
-"""What a handler may take beyond the client's time-out before it is cut off: by then its own
-deadlines should have ended it.
+"""How long a handler may run past the client's timeout before it is cancelled.
+
+The handler's own deadlines should have stopped it by then.
 """
 WARNING_CHARS_MAX = 1000
 WARNINGS_MAX = 20
 
 
 class RestServer:
-    """start(), then adopt() sockets, then close(). `auth_required` False (restauth = false):
-    everybody may do everything. `heketi_keys`: of the roles of heketi's clients. `metrics`: those
-    of the daemon's other parts."""
+    """Serves the REST API. Call start(), then adopt() for each socket, and finally close().
+
+    If `auth_required` is False (restauth = false), every client has full access. `heketi_keys`
+    holds the keys of heketi's roles. `metrics` supplies the metrics of the daemon's other
+    components.
+    """
 
     def __init__(
         self,
@@ -131,8 +136,8 @@ class RestServer:
         self._heketi.queue.start()
 
     def on_events(self, events: Sequence[Event] | None) -> None:
-        """The state changed (None: anything may have)."""
-        if hasattr(self, "_heketi"):  # it was started
+        """Handle changes of the state. None means that anything may have changed."""
+        if hasattr(self, "_heketi"):  # The attribute exists once start() has run.
             self._heketi.queue.on_events(events)
 
     @property
@@ -140,12 +145,12 @@ class RestServer:
         return self._router.endpoints
 
     async def adopt(self, sock: socket.socket) -> None:
-        """Take over a connected, non-blocking stream socket, of which nothing was read."""
+        """Take over a connected, non-blocking stream socket from which nothing has been read."""
         if self._closing or not self._http.make_room():
             self.metrics.refused += 1
             self._turn_away(sock)
             return
-        with contextlib.suppress(OSError):  # not TCP, or gone already
+        with contextlib.suppress(OSError):  # The socket is not TCP or is already closed.
             sock.setsockopt(
                 socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, int(self.limits.unread_s * 1000)
             )
@@ -155,19 +160,17 @@ class RestServer:
             sock.close()
 
     def protocol(self) -> asyncio.Protocol:
-        """For a connection that somebody else has accepted and decrypted."""
+        """Return a protocol for a connection that the caller has accepted and decrypts."""
         self._http.make_room()
         return self._http()
 
     async def close(self) -> None:
-        """Take no more requests, let those that are being answered end (up to close_s), close all
-        connections.
-        """
+        """Stop accepting requests, wait up to close_s for running ones, and close connections."""
         self._closing = True
         self._watches.end()
         await self._heketi.queue.close()
         self._http.pre_shutdown()
-        # aiohttp waits so long twice: before and after it ends the reading of bodies
+        # aiohttp applies this timeout twice: before and after it cancels the reading of bodies.
         await self._http.shutdown(self.limits.close_s / 2)
 
     def _turn_away(self, sock: socket.socket) -> None:
@@ -185,18 +188,18 @@ class RestServer:
         sock.close()
 
     def _without_request(self, error: CommandError) -> tuple[Reply, dict[str, str]]:
-        """An error for a connection of which no request was read, and all its headers."""
+        """Build an error reply and all its headers for a connection without a parsed request."""
         identity = request_id(None)
         reply = error_reply(error, identity)
         headers = base_headers(self.api, identity, self.api.revision())
         return reply, {**headers, **reply.headers, "Content-Type": reply.content_type}
 
-    # a request
+    # Handling a request
 
     async def _respond(self, request: web.BaseRequest) -> web.StreamResponse:
         call = HttpCall(request, self.api, self.limits)
         reply = await self._reply(call)
-        if is_scrape(call, reply):  # neither logged nor counted
+        if is_scrape(call, reply):  # Scrapes are neither logged nor counted.
             cast(Protocol, request.protocol).on_repeat(Scrape(call, self.metrics).again)
             return await self._send(call, reply)
         try:
@@ -205,7 +208,7 @@ class RestServer:
             self._note(call, reply)
 
     async def ask(self, request: LocalRequest) -> Reply:
-        """Answer a request of another part of this daemon. Errors are replies, as for everybody."""
+        """Answer a request from another part of this daemon. Errors are returned as replies."""
         call = LocalCall(request, self.api, self.limits)
         reply = await self._reply(call)
         self._note(call, reply)
@@ -288,7 +291,7 @@ class RestServer:
         if not sessions.authenticate(call):
             accounts.authenticate(call)
 
-    # the reply
+    # Sending the reply
 
     async def _send(self, call: HttpCall, reply: Reply) -> web.StreamResponse:
         headers = base_headers(self.api, call.request_id, call.revision) | dict(reply.headers)
@@ -321,7 +324,7 @@ class RestServer:
         return response
 
     def _respond_broken(self, request: web.BaseRequest, error: CommandError) -> web.StreamResponse:
-        """For what wasn't even a request."""
+        """Answer and log data that could not be parsed as an HTTP request."""
         reply, headers = self._without_request(error)
         self.log.info(
             "request",
@@ -341,7 +344,7 @@ class RestServer:
     def _note(self, call: Call, reply: Reply) -> None:
         seconds = loop_time() - call.received
         route = call.endpoint.path if call.endpoint is not None else "?"
-        # labels of metrics must not be made up by clients
+        # Clients must not be able to create arbitrary metric labels.
         method = call.method if call.endpoint is not None else "?"
         self.metrics.answered(method, route, reply.status, seconds)
         self.log.info(
@@ -358,7 +361,7 @@ class RestServer:
 
 
 class _TimedSink:
-    """A client that doesn't read is not waited for longer than `seconds`."""
+    """A Sink whose writes time out after `seconds` if the client does not read."""
 
     def __init__(
         self, request: web.BaseRequest, response: web.StreamResponse, seconds: float

@@ -1,14 +1,15 @@
-"""A user's secret, and what the pool keeps of it: nothing that a detached peer could sign with.
+"""User secrets, stored in a form that a detached peer cannot use to sign tokens.
 
-The secret is PREFIX and an Ed25519 private key in hex. The pool keeps the public key, which checks
-tokens signed with EdDSA (RFC 8037), whoever has left.
+A secret is PREFIX followed by an Ed25519 private key in hex. The pool stores the public key and
+uses it to verify tokens signed with EdDSA (RFC 8037). That remains safe after any peer leaves.
 
-Programs may also sign with HS256 and the secret as it is written. It is longer than a block of
-SHA-256, so HMAC uses its digest as the key (RFC 2104, 2), and the digest doesn't give the private
-key away. The pool keeps that wrapped (RFC 3394) under its own secret: every peer can read it, so it
-ends when that secret changes.
+Programs may also sign with HS256, using the text of the secret as the key. The text is longer than
+a SHA-256 block, so HMAC uses its digest as the key (RFC 2104, section 2), and the digest does not
+reveal the private key. The pool stores the digest wrapped (RFC 3394) with the pool's secret. Every
+peer can unwrap it, so it stops working when the pool's secret is rotated.
 
-Loads cryptography: import it where it is needed, so that a pool without users never does.
+This module loads the cryptography package. Import it lazily, so that a pool without users never
+loads that package.
 """
 
 from __future__ import annotations
@@ -31,7 +32,7 @@ def new_secret() -> str:
 
 
 def public_key(secret: str) -> str:
-    """In hex; "" for a text that is no such secret."""
+    """Return the secret's public key in hex, or "" if the text is not a user secret."""
     if (found := _SECRET.fullmatch(secret)) is None:
         return ""
     key = Ed25519PrivateKey.from_private_bytes(bytes.fromhex(found[1]))
@@ -51,7 +52,7 @@ def wrap(pool_secret: bytes, secret: str) -> str:
 
 
 def unwrap(pool_secret: bytes, wrapped: str) -> bytes | None:
-    """The key of HS256; None once the pool has another secret."""
+    """Return the user's HS256 key, or None if the pool's secret has been rotated since."""
     try:
         return aes_key_unwrap(_wrapping(pool_secret), bytes.fromhex(wrapped))
     except InvalidUnwrap:

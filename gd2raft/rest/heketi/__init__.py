@@ -1,3 +1,4 @@
-"""heketi v10's endpoints at the root paths: its clients use the same commands as those of /v1.
-docs/design/heketi.md.
+"""The heketi v10 API, served at the root paths.
+
+Its requests run the same commands as those of /v1. See docs/design/heketi.md.
 """

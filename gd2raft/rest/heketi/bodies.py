@@ -1,8 +1,8 @@
-"""What heketi's clients send: JSON whatever its type is called, decoded as Go does it (unknown
-fields passed over, null is nothing), checked as heketi does it.
+"""Decoding of the request bodies that heketi's clients send.
 
-Kinder than Go in one thing: 3.0 is a whole number, as JSON Schema has it, which the description is
-written in.
+A body is parsed as JSON regardless of its Content-Type and validated as heketi validates it. As in
+Go, unknown fields are ignored and null is the same as an absent field. Unlike in Go, 3.0 is
+accepted as an integer, because JSON Schema, which describes the API, treats it as one.
 """
 
 from __future__ import annotations
@@ -19,13 +19,16 @@ Q = TypeVar("Q")
 
 
 def told(**schema: Any) -> msgspec.Meta:
-    """Words of JSON Schema for the description."""
+    """Attach JSON Schema keywords to a field for the OpenAPI document."""
     return msgspec.Meta(extra_json_schema=schema)
 
 
 class Body(msgspec.Struct, frozen=True, kw_only=True):
-    """Base of requests: what is missing is zero, then checked. Bounds of a field, and which are
-    `needed`, are for the description only: what is beyond them is 400, not 422."""
+    """Base class of request bodies. A missing field gets its zero value and is validated later.
+
+    Field bounds and the list of `needed` fields serve only as documentation. They are not enforced
+    during decoding, because a violation must result in 400 and not in 422.
+    """
 
     needed: ClassVar[tuple[str, ...]] = ()
 
@@ -36,8 +39,10 @@ class ClusterFlags(Body, frozen=True, kw_only=True):
 
 
 class ClusterCreate(Body, frozen=True, kw_only=True):
-    """Without `file` there may be volumes, as heketi's documentation has it: its daemon makes a
-    cluster of no use of that.
+    """A request to create a cluster.
+
+    `file` defaults to true, as heketi's documentation states. heketi's own daemon creates an
+    unusable cluster if the field is omitted.
     """
 
     file: bool = True
@@ -50,9 +55,9 @@ class ModeRequest(Body, frozen=True, kw_only=True):
 
 
 def parse(type_: type[Q], data: bytes) -> Q:
-    """Raises Unparsable: no JSON object, or a field of a wrong type."""
+    """Decode a body. Raise Unparsable if it is not a JSON object or a field has the wrong type."""
     try:
-        msgspec.json.decode(data)  # strict, bounded in depth
+        msgspec.json.decode(data)  # msgspec is strict and limits the nesting depth.
         value = plain(json.loads(data))
         if not isinstance(value, dict):
             raise Unparsable("request unable to be parsed: a JSON object is expected")

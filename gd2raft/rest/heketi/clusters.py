@@ -1,6 +1,6 @@
-"""heketi's clusters: there is one, the pool.
+"""heketi's cluster routes. There is exactly one cluster, which is the pool.
 
-Its flags are kept and shown; a client that makes a cluster is given the pool.
+The cluster's flags are stored and reported. A client that creates a cluster receives the pool.
 """
 
 from __future__ import annotations
@@ -27,9 +27,9 @@ ROUTES = Routes()
     errors=(422, 503),
 )
 async def create(call: Call) -> Reply:
-    """The pool, with these flags.
+    """Set the pool's flags and return the pool as the new cluster.
 
-    Adopt the pool: 201, however often.
+    The status is 201 every time.
     """
     flags = parse(ClusterCreate, await call.body(any_type=True))
     await change_settings(call, file=flags.file, block=flags.block)
@@ -40,7 +40,7 @@ async def create(call: Call) -> Reply:
     "POST /clusters/{id}/flags", "cluster-flags", request=ClusterFlags, errors=(404, 422, 503)
 )
 async def set_flags(call: Call) -> Reply:
-    """Change the flags."""
+    """Change the cluster's flags."""
     check_cluster(call)
     flags = parse(ClusterFlags, await call.body(any_type=True))
     await change_settings(call, file=flags.file, block=flags.block)
@@ -49,9 +49,9 @@ async def set_flags(call: Call) -> Reply:
 
 @ROUTES.add("DELETE /clusters/{id}", "cluster-delete", errors=(404, 409, 503))
 async def delete(call: Call) -> Reply:
-    """A pool without nodes forgets its flags.
+    """Reset the flags of a cluster that has no nodes.
 
-    A pool without nodes forgets its flags; it stays, for it is this daemon's.
+    The cluster itself remains, because it is this daemon's pool.
     """
     check_cluster(call)
     view = call.view()

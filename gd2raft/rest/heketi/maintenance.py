@@ -1,5 +1,7 @@
-"""heketi's endpoints for its supervisors: the dump, check and copy of its data base (ours is the pool's
-state), modes, log levels; and what is not offered.
+"""heketi's administrative routes, and the routes that gd2raft does not support.
+
+These cover the database dump, check and backup, the read-only mode and the log level. The pool's
+state takes the place of heketi's database.
 """
 
 from __future__ import annotations
@@ -25,18 +27,18 @@ from gd2raft.rest.v1.exports import FILE_TYPE, Exports
 NO_BLOCK = "block volumes are not offered: gluster-block is no part of this daemon"
 KINDS = ("clusters", "nodes", "devices", "volumes", "bricks", "blockvolumes", "pendingoperations")
 TOLD_MAX = 1000
-"""Inconsistencies that are written out."""
+"""Maximum number of inconsistencies of one kind in a response."""
 ROUTES = Routes()
 
 
 @ROUTES.add("GET /db/dump", "db-dump", dict[str, Any])
 async def dump(call: Call) -> Reply:
-    """The state as heketi's tables."""
+    """Dump the pool's state in the format of heketi's database tables."""
     return json_reply(tables(call))
 
 
 def tables(call: Call) -> dict[str, Any]:
-    """The state as heketi's tables have it. Never passwords of volumes."""
+    """Return the state in the format of heketi's tables, without the volumes' passwords."""
     view, cluster_id = call.view(), call.api.cluster_id()
     volumes = [schemas.volume(view, volume, cluster_id) for volume in view.volumes()]
     found = devices.all_devices(view)
@@ -64,9 +66,9 @@ def tables(call: Call) -> dict[str, Any]:
 
 @ROUTES.add("GET /internal/state/examine/gluster", "examine", dict[str, Any])
 async def examine(call: Call) -> Reply:
-    """The state against what runs.
+    """Compare the stored state with what is running.
 
-    The state against what runs: `report` has every difference, in words.
+    `report` describes each difference.
     """
     view = call.view()
     drift = [text for _, text in inconsistencies(view)]
@@ -93,10 +95,10 @@ async def offline(call: Call, view: model.View, volume: model.Volume) -> AsyncIt
 
 @ROUTES.add("GET /db/check", "db-check", dict[str, Any])
 async def check(call: Call) -> Reply:
-    """Whether the allocation records of devices and volumes agree.
+    """Check that the allocation records of devices and volumes agree.
 
-    Whether the allocation records agree: every placed brick has its space, every space its brick,
-    and no device is given away twice.
+    Every placed brick must have an allocation, every allocation must have a brick, and no device
+    may be overcommitted.
     """
     view = call.view()
     problems = inconsistencies(view)
@@ -123,7 +125,7 @@ async def check(call: Call) -> Reply:
 
 
 def inconsistencies(view: model.View) -> list[tuple[str, str]]:
-    """(kind, what is wrong)."""
+    """Return the inconsistencies as pairs of a record kind and a description."""
     found: list[tuple[str, str]] = []
     placed = {
         (b.device, hex_of(b.id)): v.name
@@ -143,7 +145,7 @@ def inconsistencies(view: model.View) -> list[tuple[str, str]]:
                 ("bricks", f"brick {brick} of volume {volume} has no space of device {device}")
             )
     for (device, brick), space in held.items():
-        # else a command may be about to use it
+        # While a transaction runs, its command may be about to use the space.
         if not space.leaving and (device, brick) not in placed and not working:
             found.append(
                 ("devices", f"space of brick {brick} on device {device} belongs to no volume")
@@ -165,13 +167,13 @@ def inconsistencies(view: model.View) -> list[tuple[str, str]]:
 
 @ROUTES.add("GET /admin", "mode", schemas.ModeBody)
 async def get_mode(call: Call) -> Reply:
-    """normal or read-only."""
+    """Show the mode of the heketi API: normal or read-only."""
     return json_reply(schemas.ModeBody(state=heketi.settings(call.view()).mode))
 
 
 @ROUTES.add("POST /admin", "mode-set", status=204, request=ModeRequest, errors=(409, 501))
 async def set_mode(call: Call) -> Reply:
-    """Let heketi's endpoints change nothing, or let them again."""
+    """Make the heketi API read-only, or return it to normal mode."""
     wanted = parse(ModeRequest, await call.body(any_type=True)).state
     if wanted == "local-client":
         raise NotOffered(
@@ -191,7 +193,7 @@ async def change_settings(call: Call, **changes: Any) -> None:
 
 @ROUTES.add("GET /internal/logging", "logging", schemas.LogLevels)
 async def get_logging(call: Call) -> Reply:
-    """Level of the daemon's log."""
+    """Show the daemon's log level."""
     return json_reply(schemas.LogLevels(loglevel={"glusterfs": call.api.log_level.lower()}))
 
 
@@ -217,7 +219,7 @@ def backup_route(exports: Exports) -> Routes:
 
     @routes.add("GET /backup/db", "db-backup", media=FILE_TYPE, errors=(429,))
     async def backup(call: Call) -> Reply:
-        """The pool's whole state, for gd2 cluster restore."""
+        """Export the pool's entire state for `gd2 cluster restore`."""
         reply = await exports.export(call)
         named = {"Content-Disposition": "attachment; filename=heketi.db"}
         return msgspec.structs.replace(reply, headers={**reply.headers, **named})

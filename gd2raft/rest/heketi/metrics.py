@@ -1,9 +1,9 @@
-"""heketi's metrics under its own names, for dashboards that were made for it. They stand in
-/metrics beside ours.
+"""heketi's metrics under their original names, for dashboards that were built for heketi.
 
-heketi tells of all devices; here each peer tells of its own, so that a pool of a thousand peers
-doesn't have a thousand series a peer, and sums over all peers are right. Counts of the cluster are
-told by every peer. Bytes, as heketi since its version 9.
+They appear in /metrics next to gd2raft's own. heketi reports all devices, but here each peer
+reports only its own. That keeps the number of series per peer small in a large pool and makes sums
+over all peers correct. Every peer reports the cluster-wide counts. Sizes are in bytes, as in heketi
+9 and later.
 """
 
 from __future__ import annotations

@@ -1,6 +1,4 @@
-"""The OpenAPI 3.1 document of heketi's endpoints, made of its routes as rest/openapi.py makes that
-of /v1. Pure.
-"""
+"""Generation of the OpenAPI 3.1 document for the heketi API, like rest/openapi.py for /v1."""
 
 from __future__ import annotations
 
@@ -90,7 +88,7 @@ def _operation(endpoint: Endpoint, schema_of: Json) -> Json:
 
 
 def _as_sent(schema: Json, needed: Sequence[str]) -> Json:
-    """A request: what is not needed may be null, as nothing; so may a value of a map."""
+    """Adjust a request's schema so that optional fields and their map values may be null."""
     fields: Json = {
         name: field if name in needed else _or_null(field)
         for name, field in schema["properties"].items()

@@ -1,8 +1,8 @@
-"""What heketi's operations do: which commands of the pool they need, in which order. What may be
-done is decided by those, not here.
+"""heketi's operations, each implemented as a sequence of the pool's commands.
 
-Each can be begun anew after it was interrupted anywhere: commands are repeated under the same keys
-(work.py), and what is found done is not asked for.
+The commands decide what is allowed. An operation can be restarted after an interruption at any
+point. Its commands are repeated with the same idempotency keys (see work.py), and work that is
+already done is skipped.
 """
 
 from __future__ import annotations
@@ -39,25 +39,28 @@ from gd2raft.rest.heketi.work import Operate, Work
 from gd2raft.tasks import loop_time
 
 EMPTY_S = 60.0
-"""So long a device that is removed may still hold what its peer takes apart."""
+"""How long the removal of a device waits for its peer to finish deleting the bricks on it."""
 ONLINE_S = 30.0
-"""So long a new node is waited for: clients add devices to it next.
+"""How long to wait for a new node to come online, because clients add devices to it next.
 
-Then it is told as made, for it is in the pool.
+After this time the operation succeeds anyway, because the node is in the pool.
 """
 NO_PROGRESS_S = 120.0
-"""When for so long no brick was moved off a failed device, its client is told why; the pool goes on
-trying.
+"""How long the evacuation of a failed device may stall before the operation fails.
+
+The client receives the reason, and the pool keeps trying to move the bricks.
 """
 LOOK_EVERY_S = 0.5
 
 
-# nodes
+# Nodes
 
 
 async def node_add(work: Work) -> str:
-    """`add`: a PeerAdd; `peer`: id of a peer that is in the pool already; `edit`: what heketi says
-    of it.
+    """Add a peer, or adopt an existing one, and apply heketi's settings to it.
+
+    In the request, `add` is a PeerAdd, `peer` is the id of a peer that is already in the pool, and
+    `edit` is a PeerEdit with the settings.
     """
     identity = work.text("peer") or await _joined(work)
     edit = msgspec.convert(work.request["edit"], PeerEdit)
@@ -68,8 +71,10 @@ async def node_add(work: Work) -> str:
 
 
 async def _check_storage(work: Work, identity: str, storage: str) -> None:
-    """Refuse an address that the machine doesn't have. If it has just joined, it leaves again:
-    `topology load` would pass over it the next time.
+    """Refuse a storage address that the machine does not have.
+
+    A machine that has just joined is detached again. Otherwise the next `topology load` would skip
+    it.
     """
 
     def has_told() -> bool:
@@ -95,7 +100,7 @@ async def _joined(work: Work) -> str:
     request = msgspec.convert(work.request["add"], PeerAdd)
     known = list(filter(None, map(work.view().find_peer, request.addresses)))
     if known:
-        return known[0].id  # it has joined before this was interrupted
+        return known[0].id  # It joined before this operation was interrupted.
     try:
         done = await work.run("peer-add", request)
     except Refused as error:
@@ -106,21 +111,21 @@ async def _joined(work: Work) -> str:
 
 
 async def node_delete(work: Work) -> str:
-    """The only peer stays, for it is its own pool; without its name it is no node."""
+    """Detach a peer. The last peer stays in its pool, but loses the name that makes it a node."""
     peers = [peer.id for peer in work.view().peers()]
     if peers == [work.text("peer")]:
         await work.run(
             "peer-edit", PeerEdit(peer=peers[0], metadata={MANAGE: ""}, state=State.ONLINE, tags={})
         )
     elif work.text("peer") in peers:
-        # heketi's clients sign with the secret, and have no way to learn another one
+        # heketi's clients sign with the secret and have no way to learn a new one.
         gone = PeerRemove(peer=work.text("peer"), keep_secret=True)
         await work.run("peer-remove", gone)
     return ""
 
 
 async def node_state(work: Work) -> str:
-    """A failed peer's devices are failed too, and emptied."""
+    """Set a peer's state. If it is `failed`, also fail the peer's devices and evacuate them."""
     peer, state = work.text("peer"), State(work.text("state"))
     await work.run("peer-edit", PeerEdit(peer=peer, state=state))
     if state is State.FAILED:
@@ -136,7 +141,7 @@ async def node_state(work: Work) -> str:
     return ""
 
 
-# devices
+# Devices
 
 
 async def device_add(work: Work) -> str:
@@ -172,7 +177,7 @@ async def device_resync(work: Work) -> str:
 async def _emptied(work: Work, identity: str) -> None:
     """Wait until no brick is left on a failed device.
 
-    Raises Failed with the reason when none was moved for a while.
+    Raises Failed, with the reason, if no brick has been moved for NO_PROGRESS_S.
     """
     left, since = -1, loop_time()
     while True:
@@ -196,7 +201,7 @@ async def brick_evict(work: Work) -> str:
     return ""
 
 
-# volumes
+# Volumes
 
 
 async def volume_create(work: Work) -> str:
@@ -211,7 +216,7 @@ async def volume_clone(work: Work) -> str:
 
 async def _made(work: Work, command: str, request: VolumeCreate | VolumeClone, which: str) -> str:
     made = work.view().volume(request.name)
-    # else it was made before this was interrupted, however long ago
+    # If the ids match, the volume was created before this operation was interrupted.
     if made is None or made.id != request.identity:
         await _allocate(work, command, request, f"{which} volume")
     await _started_or_gone(work, request.name)
@@ -228,7 +233,7 @@ async def _allocate(work: Work, command: str, request: Request, what: str) -> No
 
 
 async def _started_or_gone(work: Work, name: str) -> None:
-    """A new volume is started; where that can't be, nothing is left of it."""
+    """Start a new volume, or delete it if it cannot be started."""
     try:
         await work.run("volume-start", VolumeStart(volume=name))
     except Refused as error:
@@ -237,7 +242,7 @@ async def _started_or_gone(work: Work, name: str) -> None:
             raise
     except Failed:
         if started(work.view(), name):
-            raise  # it is committed: the peers go on with what is missing of its effect
+            raise  # The start is committed, and the peers will complete it.
         await work.run("volume-delete", VolumeDelete(volume=name), about="undo")
         raise
 
@@ -257,15 +262,15 @@ async def volume_delete(work: Work) -> str:
     name, identity = work.text("name"), work.text("volume")
     volume = work.view().volume(name)
     if volume is None or volume.id != identity:
-        return ""  # another one may have its name by now
-    with contextlib.suppress(NotFound):  # another request was quicker
+        return ""  # Another volume may have taken its name.
+    with contextlib.suppress(NotFound):  # Another request may have deleted it first.
         await work.run("volume-stop", VolumeStop(volume=name, force=True))
         await work.run("volume-delete", VolumeDelete(volume=name))
     return ""
 
 
 async def cleanup(work: Work) -> str:
-    """Operations of peers that are away are taken over by themselves (queue.py)."""
+    """Do nothing, because the operations of offline peers are taken over automatically."""
     return ""
 
 

@@ -1,9 +1,11 @@
-"""/queue: operations that outlive their requests. Their records are in the state: any peer answers,
-and whoever asks twice is told twice.
+"""/queue: heketi's asynchronous operations, which outlive their requests.
 
-Each peer works at the operations that it took. Those of a peer that is gone (or was started anew)
-are taken over: by the leader, or by that peer itself when it is back. Two that work at one
-operation do no harm (work.py); the first one writes how it ended.
+Operations are stored in the pool's state. Any peer can report on them, and a result can be read
+more than once.
+
+Each peer runs the operations that it accepted. If that peer goes offline, the leader takes them
+over. If it restarts, it resumes them. It is harmless for two peers to run the same operation (see
+work.py). The first one to finish records the outcome.
 """
 
 from __future__ import annotations
@@ -30,15 +32,15 @@ from gd2raft.rest.reply import Reply
 from gd2raft.tasks import Worker, cancel_tasks
 
 WAITING_MAX = 64
-"""Operations of one peer that haven't ended; more are refused."""
+"""Maximum number of unfinished operations per peer. Further ones are refused."""
 AT_ONCE_MAX = 8
-"""Of them, those that are worked at; the others wait for their turn."""
+"""Maximum number of operations that a peer runs concurrently. The others wait."""
 LOOK_EVERY_S = 2.0
 FORGET_AT_ONCE_MAX = 20
 
 
 class Queue(Worker):
-    """`kinds`: name -> what brings an operation of that kind to its end."""
+    """Runs operations. `kinds` maps each kind of operation to the function that performs it."""
 
     def __init__(self, api: Api, log: Log, kinds: Mapping[str, Operate]) -> None:
         self._api = api
@@ -46,24 +48,25 @@ class Queue(Worker):
         self._kinds = kinds
         self._working: dict[str, asyncio.Task[None]] = {}
         self._slots = asyncio.Semaphore(AT_ONCE_MAX)
-        self._there = asyncio.Event()  # operations may be in the state
+        self._there = asyncio.Event()  # Set while the state may contain operations.
         self._there.set()
 
     async def close(self) -> None:
-        """What isn't at its end is gone on with by whoever finds it in the state."""
+        """Stop working. Unfinished operations stay in the state and are resumed from there."""
         await cancel_tasks(*self._working.values(), self._task)
 
     def on_events(self, events: Sequence[Event] | None) -> None:
-        """The state changed (None: anything may have)."""
+        """Handle changes of the state. None means that anything may have changed."""
         if events is None or any(e.key.startswith(heketi.OPERATIONS) for e in events):
             self._there.set()
 
-    # for clients
+    # Client requests
 
     async def submit(self, call: Call, kind: str, request: dict[str, Any]) -> Reply:
-        """202, once the operation is in the state.
+        """Store an operation, start it and return 202.
 
-        The same Idempotency-Key means the same operation. Raises Refused (429), Conflict, Unavailable.
+        The same Idempotency-Key identifies the same operation. Raises Refused (429), Conflict or
+        Unavailable.
         """
         if len(self._working) >= WAITING_MAX:
             raise Refused("Server busy. Retry operation later.", code="busy", http=429)
@@ -91,7 +94,7 @@ class Queue(Worker):
 
     @staticmethod
     def new_uuid(call: Call) -> str:
-        """Another one each time, but the same for the same Idempotency-Key."""
+        """Return a random UUID, or one derived from the Idempotency-Key if there is one."""
         key = call.idempotency_key()
         return str(
             uuid.uuid5(
@@ -104,7 +107,7 @@ class Queue(Worker):
     async def answer(self, call: Call) -> Reply:
         operation_id = call.fields["id"].lower()
         operation = heketi.operation(call.view(), operation_id)
-        if operation is None:  # another peer may have taken it a moment ago
+        if operation is None:  # Another peer may have just accepted it.
             await call.api.linearizable(call.limits.catch_up_s)
             operation = heketi.operation(call.view(), operation_id)
         if operation is None:
@@ -117,7 +120,7 @@ class Queue(Worker):
             return Reply(status=303, headers={"Location": operation.location})
         return Reply(status=204)
 
-    # at work
+    # Running operations
 
     def _take_up(self, operation: Operation) -> None:
         task = asyncio.create_task(self._bring_to_end(operation), name=f"heketi {operation.kind}")
@@ -138,7 +141,7 @@ class Queue(Worker):
                     kind=operation.kind,
                     cause=error.message,
                 )
-                return  # it stays in the state, and is taken up again
+                return  # The operation stays in the state and is resumed later.
             except CommandError as error:
                 ended = msgspec.structs.replace(
                     operation, outcome=Outcome.FAILED, error=told(error)[: heketi.ERROR_CHARS_MAX]
@@ -171,11 +174,11 @@ class Queue(Worker):
                 cause=error.message,
             )
 
-    # keeping order
+    # Resuming and expiring operations
 
     async def _run(self) -> None:
         while True:
-            await self._there.wait()  # most pools never see one
+            await self._there.wait()  # Most pools never have an operation.
             await asyncio.sleep(LOOK_EVERY_S)
             try:
                 await self._look()
@@ -187,7 +190,7 @@ class Queue(Worker):
                 )
 
     async def _look(self) -> None:
-        """Take up what nobody works at, forget what ended long ago."""
+        """Resume the operations that no peer is running, and delete long-finished ones."""
         found = heketi.operations(self._api.view())
         if not found:
             self._there.clear()
@@ -221,7 +224,7 @@ class Queue(Worker):
         self._take_up(mine)
 
     async def _change(self, operation: Operation, to: Operation | None) -> None:
-        """Raises Moved when it has changed since."""
+        """Replace or delete an operation's record. Raise Moved if it is changed concurrently."""
         key = heketi.operation_key(operation.id)
         item = self._api.view().reader.get(key)
         if item is not None:

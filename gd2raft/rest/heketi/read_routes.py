@@ -1,6 +1,6 @@
-"""What heketi's clients read: clusters, nodes, devices, volumes, operations.
+"""heketi's routes that read clusters, nodes, devices, volumes and operations.
 
-From this peer's own state.
+They read this peer's copy of the state.
 """
 
 from __future__ import annotations
@@ -26,19 +26,19 @@ ROUTES = Routes()
 
 @ROUTES.add("GET /hello", "hello", public=True, media=TEXT_TYPE)
 async def hello(call: Call) -> Reply:
-    """Whether the daemon answers."""
+    """Check that the daemon responds."""
     return Reply(body=b"Hello from Heketi", content_type=TEXT_TYPE)
 
 
 @ROUTES.add("GET /clusters", "cluster-list", schemas.Clusters)
 async def list_clusters(call: Call) -> Reply:
-    """The pool: there is one."""
+    """List the clusters. The pool is the only one."""
     return json_reply(schemas.Clusters(clusters=[hex_of(call.api.cluster_id())]))
 
 
 @ROUTES.add("GET /clusters/{id}", "cluster-info", schemas.Cluster, errors=(404, 503))
 async def get_cluster(call: Call) -> Reply:
-    """The pool, with its nodes and volumes."""
+    """Get the pool with its nodes and volumes."""
     check_cluster(call)
     return json_reply(schemas.cluster(call.view(), call.api.cluster_id(), call.api.peer_id))
 
@@ -50,50 +50,50 @@ def check_cluster(call: Call) -> None:
 
 @ROUTES.add("GET /nodes", "node-list", schemas.Nodes)
 async def list_nodes(call: Call) -> Reply:
-    """Ids of the pool's peers."""
+    """List the ids of the pool's peers."""
     return json_reply(schemas.Nodes(nodes=schemas.node_ids(call.view(), call.api.peer_id)))
 
 
 @ROUTES.add("GET /nodes/{id}", "node-info", schemas.Node, errors=(404, 503))
 async def get_node(call: Call) -> Reply:
-    """A peer with its devices."""
+    """Get a peer with its devices."""
     peer = await node_of(call)
     return json_reply(schemas.node(call.view(), peer, call.api.cluster_id()))
 
 
 @ROUTES.add("GET /devices/{id}", "device-info", schemas.Device, errors=(404, 503))
 async def get_device(call: Call) -> Reply:
-    """A device with its bricks."""
+    """Get a device with its bricks."""
     return json_reply(schemas.device(call.view(), await device_of(call)))
 
 
 @ROUTES.add("GET /volumes", "volume-list", schemas.Volumes)
 async def list_volumes(call: Call) -> Reply:
-    """Ids of all volumes."""
+    """List the ids of all volumes."""
     return json_reply(schemas.Volumes(volumes=schemas.volume_ids(call.view())))
 
 
 @ROUTES.add("GET /volumes/{id}", "volume-info", schemas.Volume, errors=(404, 503))
 async def get_volume(call: Call) -> Reply:
-    """A volume."""
+    """Get a volume."""
     return json_reply(schemas.volume(call.view(), await volume_of(call), call.api.cluster_id()))
 
 
 @ROUTES.add("GET /blockvolumes", "blockvolume-list", schemas.BlockVolumes)
 async def list_blockvolumes(call: Call) -> Reply:
-    """Empty: there are no block volumes."""
+    """Return an empty list, because block volumes are not supported."""
     return json_reply(schemas.BlockVolumes())
 
 
 @ROUTES.add("GET /blockvolumes/{id}", "blockvolume-info", errors=(404,))
 async def no_blockvolume(call: Call) -> Reply:
-    """404: there are no block volumes."""
+    """Return 404, because block volumes are not supported."""
     raise id_not_found()
 
 
 @ROUTES.add("GET /operations", "operations", schemas.OperationCounts)
 async def get_operations(call: Call) -> Reply:
-    """How many operations there are."""
+    """Count the unfinished operations."""
     going, online = schemas.going(call.view()), call.api.online()
     stale = sum(1 for o in going if o.driver not in online)
     return json_reply(
@@ -105,7 +105,7 @@ async def get_operations(call: Call) -> Reply:
 
 @ROUTES.add("GET /operations/pending", "operation-list", schemas.PendingOperations)
 async def list_pending(call: Call) -> Reply:
-    """Operations that haven't ended."""
+    """List the unfinished operations."""
     going, online = schemas.going(call.view()), call.api.online()
     return json_reply(
         schemas.PendingOperations(pendingoperations=[schemas.pending(o, online) for o in going])
@@ -114,7 +114,7 @@ async def list_pending(call: Call) -> Reply:
 
 @ROUTES.add("GET /operations/pending/{id}", "operation-info", schemas.PendingDetails, errors=(404,))
 async def get_pending(call: Call) -> Reply:
-    """One of them."""
+    """Get an unfinished operation."""
     found = heketi.operation(call.view(), call.fields["id"].lower())
     if found is None or found.outcome is not Outcome.PENDING:
         raise id_not_found()
@@ -122,7 +122,7 @@ async def get_pending(call: Call) -> Reply:
     return json_reply(schemas.PendingDetails(**base, changes=schemas.changes(found)))
 
 
-# finding
+# Lookups
 
 
 async def node_of(call: Call) -> model.Peer:
@@ -150,8 +150,11 @@ def volume_by_id(view: model.View, text: str) -> model.Volume | None:
 
 
 async def found_in(call: Call, find: Callable[[model.View], T | None]) -> T:
-    """What isn't in this peer's state is looked for once more when that has all that was
-    acknowledged: another peer may have named it to the client a moment ago. Raises NotFound."""
+    """Return what `find` finds in the state, or raise NotFound.
+
+    After a miss, this peer catches up and looks again, because another peer may have just given the
+    id to the client.
+    """
     if (found := find(call.view())) is not None:
         return found
     await call.api.linearizable(call.limits.catch_up_s)

@@ -1,6 +1,6 @@
-"""heketi's way to answer: JSON with a newline at its end; errors as a line of text.
+"""Replies in heketi's format: JSON with a trailing newline, and errors as one line of text.
 
-It must not know what is asked.
+This module must not depend on any particular route.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ ID_NOT_FOUND = "Id not found"
 
 
 class Invalid(Refused):
-    """A body that is JSON, but makes no sense."""
+    """The body is valid JSON but fails validation."""
 
     http = 400
     code = "bad-request"
@@ -34,7 +34,7 @@ class Unparsable(Refused):
 
 
 class NotOffered(Refused):
-    """heketi has it, a daemon that is the cluster has not."""
+    """A heketi feature that gd2raft does not provide."""
 
     http = 501
     code = "not-offered"
@@ -62,7 +62,7 @@ def text_reply(status: int, text: str, headers: Mapping[str, str] | None = None)
 
 
 def error_reply(error: CommandError) -> Reply:
-    """Clients print the text: it says what to do, too."""
+    """Build a text reply for an error. It includes the hint, because clients print only the text."""
     if isinstance(error, NotAllowed):
         return Reply(status=405, headers={"Allow": str(error.fields.get("allow", ""))})
     headers: dict[str, str] = {}

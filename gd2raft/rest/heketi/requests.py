@@ -1,5 +1,6 @@
-"""The bodies that heketi's clients change things with, and what they mean as requests of our
-commands. Raises Invalid, which is 400.
+"""The bodies of heketi's write requests, their validation, and their translation into commands.
+
+Validation raises Invalid, which results in status 400.
 """
 
 from __future__ import annotations
@@ -63,8 +64,10 @@ class NodeAdd(Body, frozen=True, kw_only=True):
 
 
 class StateChange(Body, frozen=True, kw_only=True):
-    """`healcheck` is understood: bricks are only ever moved while enough others of their set are
-    whole.
+    """A request to change the state of a node or device.
+
+    `healcheck` is accepted but has no effect. A brick is always moved only while enough other
+    bricks of its subvolume are intact.
     """
 
     needed = ("state",)
@@ -114,7 +117,10 @@ class Snapshot(Body, frozen=True, kw_only=True):
 
 
 class VolumeCreateBody(Body, frozen=True, kw_only=True):
-    """`size`: GiB. `glustervolumeoptions`: "NAME VALUE" each."""
+    """A request to create a volume.
+
+    `size` is in GiB. Each entry of `glustervolumeoptions` has the form "NAME VALUE".
+    """
 
     needed = ("size",)
 
@@ -129,7 +135,7 @@ class VolumeCreateBody(Body, frozen=True, kw_only=True):
 
 
 class VolumeExpandBody(Body, frozen=True, kw_only=True):
-    """GiB."""
+    """A request to expand a volume. `expand_size` is in GiB."""
 
     needed = ("expand_size",)
 
@@ -144,7 +150,7 @@ class Cleanup(Body, frozen=True, kw_only=True):
     operations: list[str] = []
 
 
-# checks
+# Validation
 
 
 def check_node(body: NodeAdd) -> None:
@@ -169,7 +175,7 @@ def check_node(body: NodeAdd) -> None:
 
 
 def check_size(name: str, size: int) -> None:
-    """GiB."""
+    """Validate a size in GiB."""
     if size < 1:
         raise Invalid(f"{name}: must be no less than 1")
     if size > SIZE_GIB_MAX:
@@ -182,9 +188,7 @@ def check_id(name: str, text: str) -> None:
 
 
 def check_tags(tags: dict[str, str]) -> None:
-    """The bounds are those of device-tags; told here already, since the operation would tell them
-    later.
-    """
+    """Apply the limits of the device-tags command now, so that the operation does not fail later."""
     if len(tags) > TAGS_MAX:
         raise Invalid(f"tags: too many, up to {TAGS_MAX} are possible")
     for name, value in tags.items():
@@ -225,11 +229,14 @@ def check_device(body: DeviceAddBody) -> None:
         )
 
 
-# volumes
+# Volumes
 
 
 def volume_create(body: VolumeCreateBody, identity: str, cluster: str) -> VolumeCreate:
-    """`identity`: UUID that the volume gets; `cluster`: the pool's id as heketi writes it."""
+    """Translate the body into a volume-create request.
+
+    `identity` is the new volume's UUID. `cluster` is the pool's id in heketi's format.
+    """
     check_size("size", body.size)
     check_name(body.name)
     if body.block:
@@ -298,7 +305,7 @@ def snapshot_words(snapshot: Snapshot) -> dict[str, Any]:
 
 
 def placement_words(options: dict[str, str]) -> dict[str, Any]:
-    """What heketi's own options of a volume say of the places of its bricks."""
+    """Translate heketi's own volume options into the placement fields of a create request."""
     words: dict[str, Any] = {}
     if text := options.get(FILE_SIZE):
         if not re.fullmatch(r"[1-9][0-9]{0,11}", text):

@@ -1,6 +1,7 @@
-"""The bodies of heketi's replies, made from our records.
+"""Response bodies in heketi's format, and the functions that build them from our records.
 
-Its names, its ids (32 hex digits), its units: GiB for volumes, KiB for all else.
+They use heketi's field names, ids (32 hexadecimal digits) and units. Volume sizes are in GiB and
+all other sizes are in KiB.
 """
 
 from __future__ import annotations
@@ -15,14 +16,12 @@ from gd2raft.core.storage.devices import hex_of
 
 KIB, GIB = 1 << 10, 1 << 30
 MANAGE = "heketi.manage"
-"""Metadata of a peer: the name that a client of heketi gave it for management, which may be another
-than the one for storage.
-"""
+"""The peer metadata key for the management host name, which may differ from the storage name."""
 SNAPSHOT_FACTOR = 1.0
 
 
 class Shape(msgspec.Struct, frozen=True, kw_only=True):
-    """Base of bodies."""
+    """Base class of response bodies."""
 
 
 class Clusters(Shape, frozen=True, kw_only=True):
@@ -39,7 +38,7 @@ class Cluster(Shape, frozen=True, kw_only=True):
 
 
 class Storage(Shape, frozen=True, kw_only=True):
-    """KiB."""
+    """Sizes in KiB."""
 
     total: int
     free: int
@@ -47,7 +46,7 @@ class Storage(Shape, frozen=True, kw_only=True):
 
 
 class Brick(Shape, frozen=True, kw_only=True):
-    """`size`: KiB. `device` "": the brick is a folder that somebody named."""
+    """A brick. `size` is in KiB. `device` is "" if the brick's directory was given explicitly."""
 
     id: str
     path: str
@@ -106,7 +105,7 @@ class Snapshot(Shape, frozen=True, kw_only=True):
 
 
 class GlusterMount(Shape, frozen=True, kw_only=True):
-    """`device`: HOST:VOLUME, what mount -t glusterfs wants."""
+    """How to mount a volume. `device` is HOST:VOLUME, as `mount -t glusterfs` expects it."""
 
     hosts: list[str]
     device: str
@@ -118,7 +117,7 @@ class Mount(Shape, frozen=True, kw_only=True):
 
 
 class Volume(Shape, frozen=True, kw_only=True):
-    """`size`: GiB, 0 when it was made of named bricks."""
+    """A volume. `size` is in GiB, or 0 if the bricks were given explicitly."""
 
     size: int
     name: str
@@ -142,9 +141,12 @@ class BlockVolumes(Shape, frozen=True, kw_only=True):
 
 
 class OperationCounts(Shape, frozen=True, kw_only=True):
-    """`stale`: whose peer is away, so that another takes them over; `new`: not stale. `failed`:
-    that left something to clean up, as heketi counts them: none, since commands that fail are
-    undone."""
+    """The number of unfinished operations.
+
+    `stale` counts those whose peer is offline and that another peer will take over. `new` counts
+    the others. In heketi, `failed` counts operations that left something to clean up. It is always
+    0 here, because failed commands are undone.
+    """
 
     total: int
     in_flight: int
@@ -194,9 +196,11 @@ def cluster(view: model.View, cluster_id: str, asked: str) -> Cluster:
 
 
 def nodes(view: model.View) -> list[model.Peer]:
-    """All peers, but not the one of a new pool before a client of heketi has named it: heketi-cli
-    passes over nodes that are there already, so that one would never get the zone that its topology
-    file says."""
+    """Return the peers that count as heketi nodes.
+
+    The only peer of a new pool is hidden until a heketi client adds it. heketi-cli skips existing
+    nodes, so that peer would otherwise never get the zone from the topology file.
+    """
     peers = view.peers()
     new = (
         len(peers) == 1
@@ -208,13 +212,15 @@ def nodes(view: model.View) -> list[model.Peer]:
 
 
 def managed(peer: model.Peer) -> str:
-    """The name for management that a client of heketi gave this peer; "" for none."""
+    """Return the management host name that a heketi client gave the peer, or "" if none did."""
     return peer.metadata.get(MANAGE, "")
 
 
 def node_ids(view: model.View, asked: str) -> list[str]:
-    """`asked`, the peer that answers, comes last: clients that delete all nodes do it in this
-    order, and it can't leave while others are there.
+    """Return the node ids with `asked`, the responding peer, in last place.
+
+    Clients that delete all nodes do so in this order, and the responding peer cannot leave while
+    others remain.
     """
     return [hex_of(peer.id) for peer in sorted(nodes(view), key=lambda peer: peer.id == asked)]
 
@@ -257,7 +263,7 @@ def device(view: model.View, found: devices.Device) -> Device:
 def bricks_of_device(
     view: model.View, found: devices.Device, held: Iterable[devices.Space]
 ) -> Iterable[Brick]:
-    """Those that are in use: a space that its peer still takes apart belongs to no volume."""
+    """Yield the device's bricks that belong to a volume, omitting those being deleted."""
     for space in held:
         volume = None if space.leaving else view.volume(space.volume)
         if volume is not None:
@@ -327,7 +333,7 @@ def pending(operation: heketi.Operation, online: Mapping[str, int]) -> PendingOp
 
 
 def going(view: model.View) -> list[heketi.Operation]:
-    """Those that haven't ended."""
+    """Return the unfinished operations."""
     return [o for o in heketi.operations(view) if o.outcome is heketi.Outcome.PENDING]
 
 

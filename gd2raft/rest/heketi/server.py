@@ -1,6 +1,4 @@
-"""The server for heketi's clients: which paths are theirs, who may come in, and the rules of its
-protocol around every handler.
-"""
+"""The server for heketi's clients: its paths, authentication and the rules for every request."""
 
 from __future__ import annotations
 
@@ -47,14 +45,14 @@ ROOTS = frozenset(
 )
 DOCUMENT = "/openapi-heketi.json"
 _SLASHES = re.compile(r"/+")
-"""A server that is given to heketi's clients with a slash at its end makes two of the first one."""
+"""A client whose server URL ends in a slash sends paths that begin with two slashes."""
 _ID = re.compile(r"[A-Fa-f0-9]+")
 
 
 class HeketiServer:
-    """answer() calls for paths that it owns, while its `queue` is started.
+    """Answers the requests for heketi's paths. Start `queue` before calling answer().
 
-    `keys` None: everybody may do everything.
+    If `keys` is None, every client has full access.
     """
 
     def __init__(self, api: Api, log: Log, exports: Exports, keys: Keys | None) -> None:
@@ -66,7 +64,7 @@ class HeketiServer:
 
     @functools.cached_property
     def _router(self) -> Router:
-        """Most peers are never asked in heketi's API."""
+        """The router, built on first use because most peers never receive a heketi request."""
         asked = Endpoint(
             method="GET",
             path="/queue/{id}",
@@ -96,7 +94,7 @@ class HeketiServer:
         return raw_path.lstrip("/").partition("/")[0] in ROOTS
 
     async def answer(self, call: Call) -> Reply:
-        """Raises CommandError, for replies.error_reply."""
+        """Answer a request. The caller passes a raised CommandError to replies.error_reply."""
         call.user = self._authenticated(call)
         path = _SLASHES.sub("/", call.raw_path).rstrip("/")
         try:
@@ -133,7 +131,7 @@ class HeketiServer:
                 "heketi's endpoints are read-only", hint='POST {"state": "normal"} to /admin'
             )
 
-    # its description
+    # The OpenAPI document
 
     async def describe(self, call: Call) -> Reply:
         self._document = self._document or msgspec.json.encode(

@@ -1,10 +1,14 @@
-"""Who may ask heketi's endpoints: its JWTs, exactly. Pure: the clock is an argument.
+"""Authentication of heketi's clients, which follows heketi's rules for JWTs.
 
-`Authorization: Bearer TOKEN` (the scheme in any case); HMAC-SHA256/384/512; `iss` is the role,
-admin or user, and says which key; `exp` must be there and has no leeway (heketi's Python client
-makes tokens for one second); `iat` may be IAT_LEEWAY_S ahead of our clock; `qsh` as in /v1
-(auth.py). A `user` may use /volumes and what is below it, and /queue: heketi documents it so, and
-lets it no further than /volumes itself.
+A client sends `Authorization: Bearer TOKEN` (the scheme is case-insensitive), signed with
+HMAC-SHA256, 384 or 512. `iss` is the role, admin or user, and selects the key. `exp` is required
+and has no leeway. heketi's Python client creates tokens that are valid for one second. `iat` may be
+up to IAT_LEEWAY_S ahead of our clock. `qsh` is the same as in /v1 (see auth.py).
+
+The role `user` may access /volumes, everything below it, and /queue. That is what heketi documents,
+although heketi itself allows only /volumes.
+
+This module performs no I/O. The current time is an argument.
 """
 
 from __future__ import annotations
@@ -24,7 +28,10 @@ USER_PATHS = ("/volumes", "/queue")
 
 
 class Keys(msgspec.Struct, frozen=True, kw_only=True):
-    """`admin` "": the pool's secret, as in /v1. `user` "": nobody has that role."""
+    """The keys of heketi's roles.
+
+    An empty `admin` key stands for the pool's secret. An empty `user` key disables that role.
+    """
 
     admin: str = ""
     user: str = ""
@@ -38,7 +45,7 @@ class BadHeader(Refused):
 def authenticate(
     header: str | None, keys: Keys, secret: bytes, method: str, raw_path: str, now: float
 ) -> str:
-    """The role; raises Unauthorized, BadHeader."""
+    """Verify the token and return its role. Raises Unauthorized or BadHeader."""
     if not header:
         raise Unauthorized("Required authorization token not found")
     scheme, _, token = header.strip().partition(" ")
@@ -83,7 +90,8 @@ def _claims(token: str, keys: Keys, secret: bytes) -> dict[str, Any]:
             hint="is the key that of this pool? It is heketi-admin-key (default: the pool's secret) or heketi-user-key in this peer's configuration",
         ) from None
     except Exception as error:
-        # of PyJWT, or of what it calls on hostile bytes (recursion, overflow, ...)
+        # PyJWT and the code it calls can raise almost anything on malformed input, such as
+        # RecursionError or OverflowError.
         raise Unauthorized(f"the token is malformed: {type(error).__name__}") from None
     return claims
 
@@ -97,8 +105,9 @@ def _key(issuer: Any, keys: Keys, secret: bytes) -> bytes:
 
 
 def _check_times(claims: dict[str, Any], now: float) -> None:
-    """In whole seconds, as heketi counts: a token of exp = now + 1 whose maker has cut off the
-    fraction is good for more than a second.
+    """Check the time claims in whole seconds, as heketi does.
+
+    A token whose `exp` is now + 1 with the fraction cut off is then valid for at least a second.
     """
     second = int(now)
     expires, issued, begins = (_seconds(claims, name) for name in ("exp", "iat", "nbf"))

@@ -1,9 +1,9 @@
-"""An operation of heketi's at work: runs commands, each under a key made of the operation's id, so
-that a repetition is done once.
+"""The context in which a heketi operation runs its commands.
 
-What it was asked and where it stands is the record's (core.heketi.Operation): a peer that takes an
-operation over begins it anew, and gets for the commands that were done already the answers that
-they had.
+Each command gets an idempotency key derived from the operation's id, so a repeated command runs
+only once. The operation's request and status are stored in its record (heketi.Operation). A peer
+that takes over an operation starts it from the beginning and receives the stored results of the
+commands that have already run.
 """
 
 from __future__ import annotations
@@ -17,17 +17,17 @@ from gd2raft.rest.backend import Api, Done, RequestContext
 from gd2raft.tasks import loop_time
 
 USER = "heketi"
-"""Whoever drives it: with another user a key would be another one."""
+"""The user of every command. It is fixed because idempotency keys are scoped by user."""
 COMMAND_S = 600.0
 RETRY_FOR_S = 120.0
 RETRY_EVERY_S = 1.0
 
 Operate = Callable[["Work"], Awaitable[str]]
-"""Brings an operation to its end: path of what it has made, "" for nothing. Raises CommandError."""
+"""Runs an operation and returns the path of what it created, or "". Raises CommandError."""
 
 
 class Work:
-    """`request`: of the operation."""
+    """One run of an operation. `request` is the operation's request."""
 
     def __init__(self, api: Api, operation_id: str, request: dict[str, object]) -> None:
         self.api = api
@@ -41,9 +41,9 @@ class Work:
         return str(self.request.get(name, ""))
 
     async def run(self, command: str, request: Request, about: str = "") -> Done:
-        """`about` tells several of one command apart.
+        """Run a command, retrying while the pool has no leader or quorum. Raises CommandError.
 
-        A pool without a leader or quorum is waited for. Raises CommandError.
+        `about` distinguishes several runs of the same command within one operation.
         """
         until = loop_time() + RETRY_FOR_S
         while True:

@@ -1,6 +1,6 @@
-"""What heketi's clients change: nodes, devices, volumes.
+"""heketi's routes that change nodes, devices and volumes.
 
-A handler checks what can be told at once, and makes an operation of the rest.
+A handler performs the checks that it can make immediately and queues an operation for the rest.
 """
 
 from __future__ import annotations
@@ -42,14 +42,14 @@ class Writes:
     def __init__(self, queue: Queue) -> None:
         self._queue = queue
 
-    # nodes
+    # Nodes
 
     @ROUTES.add("POST /nodes", "node-add", request=requests.NodeAdd)
     async def add_node(self, call: Call) -> Reply:
-        """Let a peer join the pool, or name one that is in it.
+        """Add a peer to the pool, or register a peer that is already in it.
 
-        A peer of the pool that heketi's clients never added (the first one, at least) is adopted:
-        it gets zone and names.
+        A peer that no heketi client has added, such as the pool's first, is adopted. It receives
+        the zone and the host names.
         """
         body = parse(requests.NodeAdd, await call.body(any_type=True))
         requests.check_node(body)
@@ -81,7 +81,7 @@ class Writes:
 
     @ROUTES.add("DELETE /nodes/{id}", "node-delete")
     async def delete_node(self, call: Call) -> Reply:
-        """Let a peer without devices leave the pool; the only one forgets its name."""
+        """Detach a peer that has no devices. The pool's last peer only loses its heketi name."""
         peer = await node_of(call)
         if found := devices.of_peer(call.view(), peer.id):
             raise Conflict(
@@ -94,7 +94,7 @@ class Writes:
 
     @ROUTES.add("POST /nodes/{id}/state", "node-state", request=requests.StateChange)
     async def set_node_state(self, call: Call) -> Reply:
-        """failed: the bricks of its devices are moved away."""
+        """Set the state of a node. `failed` moves the bricks off its devices."""
         peer = await node_of(call)
         state = requests.check_state(parse(requests.StateChange, await call.body(any_type=True)))
         check_offline_first(State(peer.state), state, f"node {hex_of(peer.id)}")
@@ -109,7 +109,7 @@ class Writes:
         errors=(409, 422),
     )
     async def tag_node(self, call: Call) -> Reply:
-        """The tags of a node hold for its devices."""
+        """Change the tags of a node, which also apply to its devices."""
         peer = await node_of(call)
         body = parse(requests.TagsChange, await call.body(any_type=True))
         requests.check_tags_change(body)
@@ -124,14 +124,14 @@ class Writes:
         )
         return json_reply(tags)
 
-    # devices
+    # Devices
 
     @ROUTES.add("POST /devices", "device-add", request=requests.DeviceAddBody)
     async def add_device(self, call: Call) -> Reply:
-        """A disk (/dev/NAME), or a folder for files on loop devices.
+        """Add a disk (/dev/NAME), or a directory that will hold files for loop devices.
 
-        /dev/NAME is a disk for LVM; another path, and what is in /dev/shm, a folder for files on
-        loop devices.
+        A path under /dev is a disk for LVM, unless it is under /dev/shm. Any other path is a
+        directory.
         """
         body = parse(requests.DeviceAddBody, await call.body(any_type=True))
         requests.check_device(body)
@@ -152,7 +152,7 @@ class Writes:
 
     @ROUTES.add("DELETE /devices/{id}", "device-delete")
     async def delete_device(self, call: Call) -> Reply:
-        """Remove a failed device without bricks."""
+        """Remove a failed device that has no bricks."""
         device = await device_of(call)
         data = await call.body(any_type=True)
         force = parse(requests.DeviceDelete, data).forceforget if data.strip() else False
@@ -171,7 +171,7 @@ class Writes:
 
     @ROUTES.add("POST /devices/{id}/state", "device-state", request=requests.StateChange)
     async def set_device_state(self, call: Call) -> Reply:
-        """failed: its bricks are moved away."""
+        """Set the state of a device. `failed` moves its bricks to other devices."""
         device = await device_of(call)
         state = requests.check_state(parse(requests.StateChange, await call.body(any_type=True)))
         check_offline_first(device.state, state, f"device {device.id}")
@@ -183,9 +183,9 @@ class Writes:
 
     @ROUTES.add("GET /devices/{id}/resync", "device-resync")
     async def resync_device(self, call: Call) -> Reply:
-        """Look again how large a device is.
+        """Read the size of a device again.
 
-        The one GET that begins an operation.
+        This is the only GET that starts an operation.
         """
         device = await device_of(call)
         return await self._queue.submit(
@@ -201,7 +201,7 @@ class Writes:
         errors=(409, 422),
     )
     async def tag_device(self, call: Call) -> Reply:
-        """Tags by which volumes ask for devices."""
+        """Change the tags by which volumes select a device."""
         device = await device_of(call)
         body = parse(requests.TagsChange, await call.body(any_type=True))
         requests.check_tags_change(body)
@@ -227,11 +227,11 @@ class Writes:
         )
         return await self._queue.submit(call, "brick-evict", msgspec.to_builtins(request))
 
-    # volumes
+    # Volumes
 
     @ROUTES.add("POST /volumes", "volume-create", request=requests.VolumeCreateBody)
     async def create_volume(self, call: Call) -> Reply:
-        """Make a volume by size, and start it."""
+        """Create and start a volume of a given size."""
         body = parse(requests.VolumeCreateBody, await call.body(any_type=True))
         request = requests.volume_create(
             body, self._queue.new_uuid(call), hex_of(call.api.cluster_id())
@@ -246,7 +246,7 @@ class Writes:
 
     @ROUTES.add("POST /volumes/{id}/expand", "volume-expand", request=requests.VolumeExpandBody)
     async def expand_volume(self, call: Call) -> Reply:
-        """So many GiB more."""
+        """Expand a volume by a number of GiB."""
         volume = await volume_of(call)
         size = parse(requests.VolumeExpandBody, await call.body(any_type=True)).expand_size
         requests.check_size("expand_size", size)
@@ -265,7 +265,7 @@ class Writes:
 
     @ROUTES.add("POST /volumes/{id}/clone", "volume-clone", request=requests.CloneBody)
     async def clone_volume(self, call: Call) -> Reply:
-        """A copy of a volume, started."""
+        """Create and start a copy of a volume."""
         source = await volume_of(call)
         body = parse(requests.CloneBody, await call.body(any_type=True))
         request = requests.volume_clone(body, source.name, self._queue.new_uuid(call))
@@ -273,11 +273,11 @@ class Writes:
             call, "volume-clone", {"volume": source.id, "clone": msgspec.to_builtins(request)}
         )
 
-    # operations
+    # Operations
 
     @ROUTES.add("POST /operations/pending/cleanup", "operation-cleanup")
     async def cleanup(self, call: Call) -> Reply:
-        """Nothing to do: it goes on by itself."""
+        """Accept a cleanup request and do nothing. Stale operations resume automatically."""
         data = await call.body(any_type=True)
         body = parse(requests.Cleanup, data) if data.strip() else requests.Cleanup()
         if len(body.operations) > 32:
@@ -293,7 +293,7 @@ def check_offline_first(now: State, wanted: State, what: str) -> None:
 
 
 def member_of(view: model.View, names: Sequence[str]) -> model.Peer | None:
-    """The peer of the pool that has one of these names."""
+    """Return the peer that has one of these names, or None."""
     for peer in view.peers():
         if canonical(schemas.managed(peer)) in map(canonical, names):
             return peer
@@ -310,7 +310,7 @@ def brick_of(view: model.View, text: str) -> tuple[model.Volume, model.Brick] | 
 async def run_now(
     call: Call, command: str, request: Request, expect: tuple[Expect, ...] = ()
 ) -> None:
-    """A command whose answer is waited for."""
+    """Run a command and wait for its result instead of queueing an operation."""
     context = RequestContext(
         request_id=call.request_id,
         user=call.user,

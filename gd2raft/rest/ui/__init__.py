@@ -1,3 +1,5 @@
-"""The dashboard at /ui: small pages of our own that ask the REST API as any client does, and a
-session in a cookie in place of a token. Nothing is loaded from elsewhere.
+"""The dashboard at /ui.
+
+Its pages use the REST API like any other client, with a session cookie instead of a token. They
+load nothing from other sites.
 """

@@ -1,4 +1,4 @@
-"""The files of the dashboard, read once, sent with headers that let a browser load nothing else."""
+"""Serves the dashboard's static files, with headers that forbid loading from other sites."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ HEADERS = {
     "Cross-Origin-Opener-Policy": "same-origin",
     "Cache-Control": "no-cache",
 }
-"""no-cache: asked for again each time, by ETag, so that an upgraded daemon shows its own pages."""
+"""With no-cache, browsers revalidate by ETag and so load the new pages after an upgrade."""
 ROUTES = Routes()
 
 
@@ -39,13 +39,13 @@ class File(NamedTuple):
 
 @ROUTES.add("GET /ui", "dashboard", media=TYPES["html"], public=True)
 async def page(call: Call) -> Reply:
-    """The dashboard, for a browser."""
+    """Get the dashboard's HTML page."""
     return _reply(call, "index.html")
 
 
 @ROUTES.add("GET /ui/{file}", "dashboard-file", media="*/*", errors=(404,), public=True)
 async def file(call: Call) -> Reply:
-    """A file of the dashboard."""
+    """Get a static file of the dashboard."""
     return _reply(call, call.fields["file"])
 
 

@@ -1,6 +1,7 @@
-"""Throughput and latency of a volume over the last hour, for the dashboard.
+"""A volume's throughput and latency over the last hour, for the dashboard.
 
-The peers of its bricks keep them (observe/brick_history.py); here they are asked for and added up.
+The peers of the bricks record the figures (see observe/brick_history.py). This module queries those
+peers and adds up their figures.
 """
 
 from __future__ import annotations
@@ -22,7 +23,10 @@ ROUTES = Routes()
 
 
 class Sample(Shape, frozen=True, kw_only=True):
-    """Since the sample before. `at`: epoch seconds. `latency_us`: of a call on a brick, on average."""
+    """The load on a volume since the previous sample.
+
+    `at` is in seconds since the epoch. `latency-us` is the average latency of a call on a brick.
+    """
 
     at: float
     read_bytes_s: float
@@ -32,8 +36,11 @@ class Sample(Shape, frozen=True, kw_only=True):
 
 
 class VolumeHistory(Shape, frozen=True, kw_only=True):
-    """`profiled`: whether bricks count at all: `gd2 volume profile VOLUME start`. `missing`: so
-    many bricks have told nothing lately, and are not in the last sums.
+    """The recent load on a volume.
+
+    `profiled` is true if the bricks collect figures, which `gd2 volume profile VOLUME start`
+    enables. `missing` is the number of bricks that have not reported recently and are not included
+    in the latest samples.
     """
 
     profiled: bool
@@ -44,7 +51,7 @@ class VolumeHistory(Shape, frozen=True, kw_only=True):
 
 @ROUTES.add("GET /ui/history/{volume}", "volume-history", VolumeHistory, errors=(404,))
 async def get_history(call: Call) -> Reply:
-    """Throughput and latency of a profiled volume over the last hour."""
+    """Show the throughput and latency of a profiled volume over the last hour."""
     volume = lookup.volume(call.view(), call.fields["volume"])
     if not throughput.is_profiled(volume):
         return Reply(body=VolumeHistory(profiled=False, every_s=SLOT_S, samples=[]))
@@ -57,7 +64,7 @@ async def get_history(call: Call) -> Reply:
     newest = max(slots, default=0)
     oldest = newest - SLOTS_KEPT
     samples = [sample(volume, slot, slots[slot]) for slot in sorted(slots) if slot > oldest]
-    # a peer may be about to record the newest slot
+    # A peer may not have recorded the newest slot yet.
     missing = len(told.keys() - slots[newest].keys() - slots[newest - 1].keys())
     return Reply(
         body=VolumeHistory(profiled=True, every_s=SLOT_S, samples=samples, missing=missing)

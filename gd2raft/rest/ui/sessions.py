@@ -1,11 +1,11 @@
-"""Who uses the dashboard: a session in a cookie that scripts can't read and other sites can't use.
+"""Dashboard sessions, kept in a cookie that scripts cannot read and other sites cannot use.
 
-The cookie is a JWT signed with the user's secret, so any peer knows it, no daemon has to remember
-it, and it ends when the secret changes. It is good for the dashboard's requests only: it has no
-`qsh`, which auth.py asks of every other token.
+The cookie is a JWT signed with the user's secret. Any peer can verify it, no daemon has to store
+it, and it expires when the secret changes. It is not valid as a bearer token, because it lacks the
+`qsh` claim that auth.py requires.
 
-What changes something must come from one of our own pages (`same_origin`): a browser sends the
-cookie with the requests of other ports of this machine, too.
+A request that changes anything must come from one of our own pages (see `check_same_origin`),
+because a browser also sends the cookie from pages served on other ports of the same host.
 """
 
 from __future__ import annotations
@@ -35,15 +35,22 @@ ROUTES = Routes()
 
 
 class LogIn(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """`secret`: the user's; that of `gd2` is the pool's, in the file `auth` of each peer's state folder."""
+    """Login credentials.
+
+    The secret of user `gd2` is the pool's secret, which is in the file `auth` in each peer's state
+    directory.
+    """
 
     secret: str
     user: str = "gd2"
 
 
 class SessionInfo(Shape, frozen=True, kw_only=True):
-    """`peer`, `pool`: ids. `needed`: False where the daemon asks nobody who they are. `volume`: the
-    only one that the user may see."""
+    """A dashboard session.
+
+    `peer` and `pool` are ids. `needed` is false if authentication is disabled. `volume` is set if
+    the user may see only that volume.
+    """
 
     user: str
     peer: str
@@ -60,7 +67,7 @@ class Sessions:
 
     @ROUTES.add("GET /ui/session", "session", SessionInfo, public=True)
     async def who(self, call: Call) -> Reply:
-        """Who is logged in to the dashboard; user is empty when nobody is."""
+        """Show who is logged in to the dashboard. `user` is empty if nobody is."""
         if self._needed:
             with contextlib.suppress(auth.Unauthorized):
                 authenticate(call)
@@ -72,7 +79,7 @@ class Sessions:
         "POST /ui/session", "log-in", SessionInfo, request=LogIn, errors=(401, 403), public=True
     )
     async def log_in(self, call: Call) -> Reply:
-        """Log in to the dashboard: the answer sets a cookie."""
+        """Log in to the dashboard. The response sets a session cookie."""
         check_same_origin(call.headers)
         wish = await call.parsed(LogIn)
         account = accounts.account_of(call.api, wish.user)
@@ -108,9 +115,10 @@ class Sessions:
 
 
 def authenticate(call: Call) -> bool:
-    """Note the user of a request that has our cookie and no token; False when it has no such cookie.
+    """Authenticate a request by its session cookie.
 
-    Raises Unauthorized, and Refused for what another site wants changed.
+    Returns False if the request has no such cookie or has an Authorization header. Raises
+    Unauthorized if the session is not valid or if another site's page requests a change.
     """
     headers = call.headers
     if "Authorization" in headers or (token := _token(headers.get("Cookie", ""))) is None:
@@ -132,7 +140,7 @@ def authenticate(call: Call) -> bool:
 
 
 def check_same_origin(headers: Mapping[str, str]) -> None:
-    """Raises Unauthorized (403) when a browser says that another site's page wants this."""
+    """Raise Unauthorized (403) if the browser reports that another site sent the request."""
     origin = headers.get("Origin")
     ours = origin is None or urlsplit(origin).netloc == headers.get("Host")
     if not ours or headers.get("Sec-Fetch-Site", "same-origin") not in ("same-origin", "none"):

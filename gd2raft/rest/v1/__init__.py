@@ -1,1 +1,1 @@
-"""The resources of /v1, one module each. The server itself is one level up."""
+"""The resources of /v1, one per module. The server itself is in the parent package."""

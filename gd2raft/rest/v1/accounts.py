@@ -1,8 +1,8 @@
-"""Who a request is from, and whether it may do what it asks for.
+"""Authentication and authorization of REST requests, and the route that lists users.
 
-The pool's secret makes an admin (`gd2`, `glustercli`). Other users have a secret of their own,
-of which the pool keeps the public key (rest/user_keys.py). That of a user of 0.2.0 follows from the
-pool's secret, and ends with it.
+The pool's secret authenticates the built-in admins `gd2` and `glustercli`. Every other user has an
+individual secret, of which the pool stores the public key (see rest/user_keys.py). The secret of a
+user created by 0.2.0 is derived from the pool's secret and expires when that is rotated.
 """
 
 from __future__ import annotations
@@ -29,14 +29,17 @@ ROUTES = Routes()
 
 
 class Forbidden(CommandError):
-    """`fields` has `role`: what it takes."""
+    """The user lacks permission. `fields["role"]` names the required role."""
 
     http = 403
     code = "role-needed"
 
 
 class Account(NamedTuple):
-    """`secret`: signs the user's sessions, and the tokens of one without a public key."""
+    """A user's credentials and permissions.
+
+    `secret` signs the user's sessions. It also signs the tokens of a user without a public key.
+    """
 
     secret: bytes
     access: Access
@@ -51,7 +54,7 @@ class Account(NamedTuple):
         return user_keys.public_key(secret) == self.public_key
 
     def token_key(self, header: str | None, pool_secret: bytes) -> auth.Key:
-        """What checks the token in this header. Raises Unauthorized."""
+        """Return the key that verifies the token in `header`. Raises Unauthorized."""
         if not self.public_key:
             return self.secret
         if auth.claims_eddsa(header):
@@ -67,7 +70,10 @@ class Account(NamedTuple):
 
 
 def account_of(api: Api, name: str, pool_secret: bytes = b"") -> Account | None:
-    """None for a name that nobody has. `pool_secret`: another one than that of now."""
+    """Return the user's account, or None if there is no such user.
+
+    `pool_secret` overrides the pool's current secret.
+    """
     pool_secret = pool_secret or api.secret()
     if name in auth.USERS:
         return Account(pool_secret, EVERYTHING)
@@ -80,13 +86,13 @@ def account_of(api: Api, name: str, pool_secret: bytes = b"") -> Account | None:
 
 
 def secret_of(pool_secret: bytes, user: User) -> bytes:
-    """64 hexadecimal digits."""
+    """Derive a user's secret from the pool's secret, as 64 hexadecimal digits."""
     what = f"gd2raft user {user.name} {user.salt}".encode()
     return hmac.new(pool_secret, what, hashlib.sha256).hexdigest().encode()
 
 
 def authenticate(call: Call) -> None:
-    """By the request's token. Raises Unauthorized."""
+    """Set the call's user and permissions from its token. Raises Unauthorized."""
     for secret in call.api.other_secrets():
         with contextlib.suppress(auth.Unauthorized):
             _authenticate(call, secret)
@@ -106,7 +112,10 @@ def _authenticate(call: Call, pool_secret: bytes) -> None:
 
 
 def check_not_revoked(call: Call) -> None:
-    """A stream may outlast its token's `exp`, but not its user or secret. Raises Unauthorized."""
+    """Raise Unauthorized if the user of a stream was removed or the secret has changed.
+
+    A stream may outlive the `exp` claim of its token.
+    """
     header = call.headers.get("Authorization")
     for secret in (call.api.secret(), *call.api.other_secrets()):
         account = account_of(call.api, call.user, secret)
@@ -120,7 +129,7 @@ def check_not_revoked(call: Call) -> None:
 
 
 async def check_unchanged(call: Call) -> None:
-    """A token that is bound to its request is good for no other. Raises Unauthorized."""
+    """Raise Unauthorized if the token is bound to a different request by its `rsh` claim."""
     if (bound := call.claims.get("rsh")) is None:
         return
     body = await call.body(any_type=True)
@@ -132,7 +141,11 @@ async def check_unchanged(call: Call) -> None:
 
 
 def authorize(call: Call, endpoint: Endpoint) -> None:
-    """Raises Forbidden. A user of one volume gets what is of it from routes that can tell."""
+    """Raise Forbidden unless the user may call the route.
+
+    For a user who is restricted to one volume, routes that can filter by volume return only that
+    volume's items.
+    """
     if endpoint.public or call.access == EVERYTHING:
         return
     if not call.access.includes(endpoint.least_role):
@@ -162,8 +175,9 @@ def _forbidden(call: Call, role: Role, why: str) -> Forbidden:
 
 
 def check_private(call: Call) -> None:
-    """Before a secret is made that the answer would show to others on the network. Who has read a
-    token there can't fetch the secret with it over TLS either.
+    """Refuse to return a new secret if others on the network could read it.
+
+    A token that may have been captured on the network cannot fetch the secret over TLS either.
     """
     if may_be_overheard(call):
         raise Forbidden(
@@ -173,11 +187,15 @@ def check_private(call: Call) -> None:
         )
 
 
-# what REST shows of users
+# The REST representation of users
 
 
 class UserInfo(Shape, frozen=True, kw_only=True, omit_defaults=True):
-    """`volume`: the only one that the user may see, "" for all. `secret`: shown when it is made."""
+    """A user.
+
+    `volume` is the only volume that the user may see. It is omitted if the user may see all
+    volumes. `secret` is returned only when it is created.
+    """
 
     name: str
     role: Role
@@ -191,13 +209,19 @@ def user_info(view: model.View, user: User, secret: str = "") -> UserInfo:
 
 
 def volume_name(view: model.View, volume_id: str) -> str:
-    """Of the only volume that a user may see; its id when it is gone, "" for all."""
+    """Return the name of the volume that a user is restricted to.
+
+    Returns the volume's id if it no longer exists, and "" if the user is not restricted.
+    """
     volume = users.volume_of(view, volume_id) if volume_id else None
     return volume.name if volume is not None else volume_id
 
 
 def make_secret(call: Call) -> dict[str, str]:
-    """What the command is told of a user's new secret, which itself stays with this request."""
+    """Generate a user's secret and return the request fields that are derived from it.
+
+    The secret itself stays in `call` and is never passed to the command.
+    """
     check_private(call)
     if not enabled(call.api.view(), "user-keys"):
         return {}
@@ -211,7 +235,7 @@ def make_secret(call: Call) -> dict[str, str]:
 
 
 def with_secret(call: Call, view: model.View, done: Done) -> tuple[UserInfo, str, int]:
-    """Body of the answer to the command that made the secret."""
+    """Build the response to a command that created a user's secret."""
     name = str(done.result.get("user", ""))
     if (user := users.find(view, name)) is None:
         raise NotFound(f"user {name} is gone since", code="gone-since", http=410)
@@ -229,7 +253,7 @@ def with_secret(call: Call, view: model.View, done: Done) -> tuple[UserInfo, str
 
 @ROUTES.add("GET /v1/users", "user-list", list[UserInfo], role="admin", parameters=PAGED)
 async def list_users(call: Call) -> Reply:
-    """Users beside the pool's own, and their roles."""
+    """List the users and their roles, excluding the built-in users."""
     view = call.view()
     page, headers = paged(call, users.all_users(view), lambda user: user.name)
     return Reply(body=[user_info(view, user) for user in page], headers=headers)

@@ -1,5 +1,6 @@
-"""Devices over REST: which there are, what is free of them, which bricks are on them; and where a
-volume by size would go. Nothing here changes the state.
+"""Routes that list devices and preview where the bricks of a volume would be placed.
+
+These routes do not change the pool's state.
 """
 
 from __future__ import annotations
@@ -25,8 +26,10 @@ ROUTES = Routes()
 
 
 class DeviceBrick(schemas.Shape, frozen=True, kw_only=True):
-    """In bytes: `size` of its file system, `taken` of the device. `leaving`: gone from its volume,
-    not yet from the disk.
+    """A brick on a device.
+
+    `size` is the size of its file system and `taken` is the space it occupies on the device, both
+    in bytes. `leaving` is true if the brick was removed from its volume but is still on the disk.
     """
 
     id: str
@@ -38,9 +41,15 @@ class DeviceBrick(schemas.Shape, frozen=True, kw_only=True):
 
 
 class DeviceInfo(schemas.Shape, frozen=True, kw_only=True):
-    """`device`: its path on the peer. `note`: why bricks of a failed device could not be moved yet.
-    Sizes in bytes; `short`: so many of them are not there any more, since others fill the file
-    system of the folder, say (its peer looks once a minute; 0 when it is little)."""
+    """A device from which bricks are allocated. Sizes are in bytes.
+
+    `device` is its path on the peer. `note` explains why the bricks of a failed device could not be
+    moved yet.
+
+    `short` is the amount of space that is no longer available, for example because other data is
+    filling the file system of the device's directory. The peer checks this once a minute and
+    reports 0 for small amounts.
+    """
 
     id: str
     peer_id: str
@@ -57,7 +66,11 @@ class DeviceInfo(schemas.Shape, frozen=True, kw_only=True):
 
 
 class PlannedBrick(schemas.Shape, frozen=True, kw_only=True):
-    """`device`: id, with `device_path`; "" for a brick that was named."""
+    """A planned brick.
+
+    `device` and `device-path` are the id and path of its device. They are "" for a brick that was
+    given explicitly.
+    """
 
     peer_id: str
     host: str
@@ -70,7 +83,10 @@ class PlannedBrick(schemas.Shape, frozen=True, kw_only=True):
 
 
 class PlacementInfo(schemas.Shape, frozen=True, kw_only=True):
-    """`sets`: the bricks, set after set (a distribute volume has one)."""
+    """The planned layout of a volume.
+
+    `sets` lists the bricks of each subvolume. A distribute volume has a single set.
+    """
 
     name: str
     size: int
@@ -79,7 +95,7 @@ class PlacementInfo(schemas.Shape, frozen=True, kw_only=True):
 
 @ROUTES.add("GET /v1/devices", "device-list", list[DeviceInfo], parameters=PAGED)
 async def list_devices(call: Call) -> Reply:
-    """All devices, with what is free of them and their bricks."""
+    """List all devices with their free space and their bricks."""
     view = call.view()
     page, headers = paged(call, devices.all_devices(view), lambda device: device.id)
     return Reply(body=[device_info(view, device) for device in page], headers=headers)
@@ -89,7 +105,7 @@ async def list_devices(call: Call) -> Reply:
     "GET /v1/devices/{peer}", "device-list-of", list[DeviceInfo], parameters=READ, errors=(400, 404)
 )
 async def list_of_peer(call: Call) -> Reply:
-    """The devices of a peer."""
+    """List the devices of a peer."""
     view = call.view()
     peer = lookup.peer(view, call.fields["peer"])
     return Reply(body=[device_info(view, device) for device in devices.of_peer(view, peer.id)])
@@ -99,7 +115,7 @@ async def list_of_peer(call: Call) -> Reply:
     "GET /v1/devices/{peer}/{device}", "device-get", DeviceInfo, parameters=READ, errors=(400, 404)
 )
 async def get_device(call: Call) -> Reply:
-    """A device, by id or by its path (percent-encoded)."""
+    """Get a device by its id or its percent-encoded path."""
     view = call.view()
     return Reply(
         body=device_info(view, lookup.device(view, call.fields["peer"], call.fields["device"]))
@@ -151,10 +167,10 @@ def zone_of(peer: model.Peer | None, peer_id: str) -> str:
     errors=(400, 404, 409, 500),
 )
 async def plan_placement(call: Call) -> Reply:
-    """Where the bricks of a volume would go: the request of a create, without making it.
+    """Preview where the bricks of a volume would be placed, without creating the volume.
 
-    Plan a create as the leader would, on this peer's own state, and show it; everything that a
-    create is refused for is refused here.
+    The request is planned as the leader would plan it, but on this peer's state. It is refused for
+    the same reasons as a real create request.
     """
     request = await call.parsed(VolumeCreate)
     reader = call.view().reader

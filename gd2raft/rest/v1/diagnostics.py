@@ -1,6 +1,6 @@
-"""What the processes of a volume tell of themselves over REST: status, profile, top, statedumps.
+"""Routes that query a volume's processes for status, profile, top and statedumps.
 
-Nothing here changes the state.
+These routes do not change the pool's state.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ ROUTES = Routes()
 
 
 class BrickAnswer(schemas.Shape, frozen=True, kw_only=True):
-    """`details`: as GlusterFS has it. `error`: why there are none."""
+    """A brick's reply. `details` is GlusterFS's data, and `error` explains why it is missing."""
 
     info: schemas.BrickInfo
     details: dict[str, Any] = {}
@@ -53,10 +53,10 @@ class BrickAnswer(schemas.Shape, frozen=True, kw_only=True):
 
 
 class ServiceStatus(schemas.Shape, frozen=True, kw_only=True):
-    """A daemon that a volume has on a peer beside its bricks. `error`: that peer didn't answer, and
-    why: this one should run there.
+    """A service that runs for a volume on a peer, in addition to the bricks.
 
-    When nothing should, `name` is empty.
+    `error` is set if the peer did not reply, and gives the reason. `name` is then a service that
+    should be running there, or empty if no service should.
     """
 
     peer_id: str
@@ -68,7 +68,10 @@ class ServiceStatus(schemas.Shape, frozen=True, kw_only=True):
 
 
 class StatedumpRequest(Request, frozen=True, kw_only=True):
-    """Whose state to write down, on every peer of the volume. `sections`: some parts of it only."""
+    """Selects the processes that write a statedump on every peer of the volume.
+
+    `sections` restricts the dump to the listed sections.
+    """
 
     volume: str
     bricks: bool = False
@@ -78,14 +81,14 @@ class StatedumpRequest(Request, frozen=True, kw_only=True):
 
 
 class Dumped(schemas.Shape, frozen=True, kw_only=True):
-    """`key`: path of the brick, or name of the service."""
+    """A process that wrote a statedump. `key` is the brick's path or the service's name."""
 
     key: str
     pid: int
 
 
 class PeerDump(schemas.Shape, frozen=True, kw_only=True):
-    """`folder`: where on the peer the files are."""
+    """The statedumps of one peer. `folder` is the directory on that peer that holds the files."""
 
     peer_id: str
     folder: str = ""
@@ -102,7 +105,7 @@ class PeerDump(schemas.Shape, frozen=True, kw_only=True):
     parameters=READ,
 )
 async def get_status(call: Call) -> Reply:
-    """What bricks tell: clients, mem, inode, fd, callpool."""
+    """Show the details that the bricks report: clients, mem, inode, fd or callpool."""
     of = one_of("status", call.fields["what"], STATUS)
     volume = lookup.started_volume(call.view(), call.fields["volume"])
     return bricks_reply(call, volume, await ask(call, volume, "brick-status", {"of": of}))
@@ -116,7 +119,7 @@ async def get_status(call: Call) -> Reply:
     errors=(404,),
 )
 async def get_services(call: Call) -> Reply:
-    """The daemons of a volume beside its bricks (self-heal and the like), asked of its peers."""
+    """Show the status of a volume's services, such as the self-heal daemon, on each peer."""
     view = call.view()
     volume = lookup.volume(view, call.fields["volume"])
     hosts = schemas.hosts_of_volume(view, volume)
@@ -155,7 +158,7 @@ def services_of(
     parameters=READ,
 )
 async def get_profile(call: Call) -> Reply:
-    """Calls, latencies and sizes, brick by brick."""
+    """Show the call counts, latencies and block sizes of each brick."""
     option = call.fields["option"]
     one_of("profile", option.removesuffix("-peek"), PROFILES)
     volume = lookup.started_volume(call.view(), call.fields["volume"])
@@ -180,7 +183,7 @@ async def get_profile(call: Call) -> Reply:
     parameters=(*READ, COUNT, BRICK, BLOCK_BYTES, BLOCKS),
 )
 async def get_top(call: Call) -> Reply:
-    """The busiest files of each brick; `clear` forgets them."""
+    """List the busiest files of each brick, or reset the statistics with `clear`."""
     of = one_of("top", call.fields["of"], TOPS)
     volume = lookup.started_volume(call.view(), call.fields["volume"])
     numbers = {
@@ -221,7 +224,7 @@ _TOP_NUMBERS = (
     errors=(400, 404, 500),
 )
 async def dump(call: Call) -> Reply:
-    """Let processes of a volume write down their state."""
+    """Make the processes of a volume write statedumps."""
     request = await call.parsed(StatedumpRequest)
     volume = lookup.started_volume(call.view(), call.fields["volume"])
     what = [name for name in DUMPED if getattr(request, name)]

@@ -1,8 +1,8 @@
-"""GET /v1/events: what changed, when, and who did it; as a list, or as a stream of server-sent
-events.
+"""GET /v1/events: the pool's events, as a list or as a stream of server-sent events.
 
-GlusterD2's shape, with more fields. Events come from this peer's own state, so every peer has them,
-and a client that goes on at another one with `since` or Last-Event-ID misses nothing.
+Events have GlusterD2's format with additional fields. They are read from this peer's copy of the
+state, so every peer has them. A client that resumes at another peer with `since` or Last-Event-ID
+misses none.
 """
 
 from __future__ import annotations
@@ -40,8 +40,11 @@ ROUTES = Routes()
 
 
 class EventInfo(Shape, frozen=True, kw_only=True):
-    """`id`, `name`, `data`, `origin` (the peer whose daemon noted it) and `timestamp` as GlusterD2
-    has them; ids grow with time. `text`: for people. `count`: so many of the same, folded into one.
+    """An event.
+
+    `id`, `name`, `data`, `origin` and `timestamp` have the same meaning as in GlusterD2. `origin`
+    is the peer that recorded the event, and ids increase over time. `text` is a description for
+    people. `count` is the number of identical events that were merged into this one.
     """
 
     id: str
@@ -75,8 +78,9 @@ def event_info(pool_id: str, listed: Listed) -> EventInfo:
 
 
 async def record_event(call: Call, name: str, data: dict[str, str]) -> None:
-    """For a request that hands out a credential without running a command. Raises CommandError:
-    what can't be recorded isn't handed out.
+    """Record the event of a request that issues a credential without running a command.
+
+    Raises CommandError, so that a credential is never issued without a record.
     """
     event = events.Event(
         name=name,
@@ -101,8 +105,8 @@ class Events:
         errors=(400, 410, 429),
     )
     async def list_events(self, call: Call) -> Reply:
-        """What changed, when, and who did it. With Accept: text/event-stream as a stream, which
-        Last-Event-ID resumes.
+        """List the events: what changed, when, and by whom. With `Accept: text/event-stream` the
+        response is a stream, which Last-Event-ID resumes.
         """
         if STREAM_TYPE.partition(";")[0] in call.headers.get("Accept", ""):
             return await self._stream(call)
@@ -122,7 +126,7 @@ class Events:
         return Reply(body=page, headers=link_next(call, page[-1].id) if len(found) > limit else {})
 
     async def _stream(self, call: Call) -> Reply:
-        """From now on, or from where the client was."""
+        """Stream new events, preceded by those that the client missed."""
         since = call.headers.get("Last-Event-ID") or call.query.get("since", "")
         start = call.api.revision()
         missed = wanted(call, since) if since else []
@@ -149,7 +153,7 @@ def wanted(call: Call, since: str | Place) -> list[Listed]:
 
 
 def seconds_of(text: str) -> float:
-    """A time as epoch seconds.
+    """Parse a time and return it in seconds since the epoch.
 
     >>> seconds_of("1970-01-01T00:01:00Z"), seconds_of("60.5")
     (60.0, 60.5)

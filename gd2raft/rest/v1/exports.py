@@ -1,5 +1,6 @@
-"""GET /v1/cluster/export: the pool's whole state as a log snapshot file, at one revision, for `gd2
-cluster verify` and `restore`.
+"""GET /v1/cluster/export: the pool's entire state at one revision, as a log snapshot file.
+
+`gd2 cluster verify` and `gd2 cluster restore` read this file.
 """
 
 from __future__ import annotations
@@ -19,9 +20,7 @@ ROUTES = Routes()
 
 
 class Exports:
-    """An export holds a copy of the state's index until its client has all of it, so there are few
-    at a time.
-    """
+    """Limits concurrent exports, because each holds a copy of the state's index until it is sent."""
 
     def __init__(self) -> None:
         self.open = 0
@@ -35,8 +34,8 @@ class Exports:
         errors=(400, 429),
     )
     async def export(self, call: Call) -> Reply:
-        """The pool's whole state as a log snapshot file. It holds secrets, but not over plain HTTP
-        to another machine.
+        """Export the pool's entire state as a log snapshot file. The file contains secrets, unless
+        it is sent over plain HTTP to another machine.
         """
         if call.method == "HEAD":
             return Reply(body=b"", content_type=FILE_TYPE)

@@ -1,4 +1,4 @@
-"""GET /v1/health: what is wrong with the pool, since when, and what to do about it."""
+"""GET /v1/health: the pool's problems, when each began, and what to do about it."""
 
 from __future__ import annotations
 
@@ -23,14 +23,15 @@ from gd2raft.rest.schemas import Shape
 from gd2raft.rest.v1.jobs import all_jobs
 
 SAY_THEMSELVES = 2
-"""Feature level from which on daemons keep core.conditions."""
+"""The feature level from which daemons record their own problems in core.conditions."""
 ROUTES = Routes()
 
 
 class AboutInfo(Shape, frozen=True, kw_only=True):
-    """What a finding concerns. `name`: of a peer or volume, PEER:/path of a brick or device.
+    """The object that a finding is about.
 
-    `peer_id`, `volume`: where that is, "" for none.
+    `name` is the name of a peer or volume, or PEER:/path for a brick or device. `peer-id` and
+    `volume` identify the peer and volume that the object belongs to, and are "" if there is none.
     """
 
     kind: findings.About
@@ -40,9 +41,13 @@ class AboutInfo(Shape, frozen=True, kw_only=True):
 
 
 class FindingInfo(Shape, frozen=True, kw_only=True):
-    """`code`: one of the manual's page. `do`: what an administrator can do; `command`: the first
-    one to type for it, "" where that depends. `since`: when it began; or,
-    unless `since_exact`, when this peer was first asked and found it.
+    """A problem that the health check found.
+
+    `code` is one of the codes listed in the manual. `do` describes what an administrator can do.
+    `command` is the first command to run, or "" if that depends on the circumstances.
+
+    `since` is when the problem began if `since-exact` is true. Otherwise it is when a health
+    request to this peer first found the problem.
     """
 
     code: str
@@ -56,7 +61,10 @@ class FindingInfo(Shape, frozen=True, kw_only=True):
 
 
 class CodeInfo(Shape, frozen=True, kw_only=True):
-    """`always_counts`: a pool with such a finding isn't healthy, muted or not."""
+    """The description of a finding's code.
+
+    If `always-counts` is true, such a finding makes the pool unhealthy even while it is muted.
+    """
 
     code: str
     severity: findings.Severity
@@ -66,17 +74,19 @@ class CodeInfo(Shape, frozen=True, kw_only=True):
 
 
 class MuteInfo(Shape, frozen=True, kw_only=True):
-    """`until`: none when it holds until it is unmuted."""
+    """A muted code. `until` is null if the mute does not expire."""
 
     code: str
     until: datetime | None = None
 
 
 class Health(Shape, frozen=True, kw_only=True):
-    """`healthy`: nothing was found that isn't muted, and clients can use every started volume.
+    """The health of the pool.
 
-    `findings`: the worst first; `muted`: those of muted codes. `peers`, `volumes`, `started`: how
-    many there are. `upgrade`: how far that of the pool is; `versions`: of the daemons, by peer.
+    `healthy` is true if there are no unmuted problems and clients can use every started volume.
+    `findings` is sorted with the most severe first, and `muted` holds the findings whose code is
+    muted. `peers`, `volumes` and `started` are counts. `upgrade` is the progress of the pool's
+    upgrade, and `versions` gives each peer's daemon version.
     """
 
     healthy: bool
@@ -91,7 +101,7 @@ class Health(Shape, frozen=True, kw_only=True):
 
 
 class HealthRoutes:
-    """`quorum_lost_at`: epoch seconds, 0 when that isn't known."""
+    """The health routes. `quorum_lost_at` returns seconds since the epoch, or 0 if unknown."""
 
     def __init__(self, quorum_lost_at: Callable[[], float]) -> None:
         self._quorum_lost_at = quorum_lost_at
@@ -99,7 +109,7 @@ class HealthRoutes:
 
     @ROUTES.add("GET /v1/health", "health", Health, parameters=PAGED, scope="any")
     async def get(self, call: Call) -> Reply:
-        """What is wrong with the pool, since when, and what to do about it."""
+        """Show the pool's problems, when each began, and what to do about it."""
         status = call.api.cluster_status()
         looking = look(call, status, self._quorum_lost_at())
         seen, unreachable = await asyncio.gather(looking, call.api.unreachable())
@@ -130,13 +140,14 @@ class HealthRoutes:
 
     @ROUTES.add("GET /v1/health/codes", "health-codes", list[CodeInfo], scope="any")
     async def list_codes(self, call: Call) -> Reply:
-        """Every code of a finding: what it means, and what to do."""
+        """List every finding code with its meaning and remedy."""
         return Reply(
             body=[
                 CodeInfo(
                     code=code.name,
                     severity=code.severity,
-                    means=re.sub(r"\[(.+?)\]\(.+?\)", r"\1", code.means),  # links within the manual
+                    # Strip links within the manual.
+                    means=re.sub(r"\[(.+?)\]\(.+?\)", r"\1", code.means),
                     do=code.do,
                     always_counts=code.name in findings.ALWAYS_TOLD,
                 )
@@ -150,14 +161,14 @@ def place_of(finding: Finding) -> tuple[int, str]:
 
 
 def counts(code: str, muted: Set[str]) -> bool:
-    """Whether a pool with this finding is not healthy."""
+    """Return whether a finding with this code makes the pool unhealthy."""
     if code in findings.ALWAYS_TOLD:
         return True
     return code not in muted and BY_NAME[code].severity is not findings.Severity.INFO
 
 
 async def look(call: Call, status: Mapping[str, Any], quorum_lost_at: float) -> Seen:
-    """What this peer sees of the pool, and what others tell it."""
+    """Collect this peer's observations of the pool and the reports of other peers."""
     api, view = call.api, call.view()
     asked = volumes_to_ask_for(view)
     disks_full, notices, failing, facts = await asyncio.gather(
@@ -174,7 +185,7 @@ async def look(call: Call, status: Mapping[str, Any], quorum_lost_at: float) -> 
         quorum=status["quorum"],
         leader=status["leader"],
         voters=len(status["voters"]),
-        online=online | disks_full,  # these have just answered
+        online=online | disks_full,  # Peers with a full disk have just replied.
         asked=online if len(online) <= findings.ASKED_MAX else {api.peer_id},
         quorum_lost_at=quorum_lost_at,
         disks_full=disks_full,
@@ -185,7 +196,7 @@ async def look(call: Call, status: Mapping[str, Any], quorum_lost_at: float) -> 
 
 
 def volumes_to_ask_for(view: model.View) -> list[model.Volume]:
-    """Those with bricks of peers whose daemons don't write down themselves which are offline."""
+    """Return the started volumes with a peer too old to record its own offline bricks."""
     old = {peer.id for peer in view.peers() if feature_levels.level_of(peer.steps) < SAY_THEMSELVES}
     return [
         volume

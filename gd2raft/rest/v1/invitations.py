@@ -1,4 +1,4 @@
-"""Tokens for new machines: made on a peer of the pool, used on the machine that joins."""
+"""Join tokens, which a peer of the pool issues and a new machine uses to join."""
 
 from __future__ import annotations
 
@@ -26,9 +26,11 @@ ROUTES = Routes()
 
 
 class Invite(Request, frozen=True, kw_only=True):
-    """`host`: HOST or HOST:PORT by which the pool and its clients will know the machine; without
-    one, the address that it comes from. `replace`: a lost peer whose place and bricks it takes;
-    `force`: bricks that are gone are made anew.
+    """A request for a join token.
+
+    `host` is the HOST or HOST:PORT by which the pool and its clients will know the new machine. The
+    default is the address that the machine connects from. `replace` names a lost peer whose place
+    and bricks the machine takes over. With `force`, missing bricks are recreated.
     """
 
     host: str = ""
@@ -41,9 +43,11 @@ class Join(Request, frozen=True, kw_only=True):
 
 
 class TokenInfo(schemas.Shape, frozen=True, kw_only=True):
-    """`token`: secret until it was used. `until`: epoch seconds. `addresses`: of peers that it names.
+    """A join token.
 
-    `authority`: fingerprint (SHA-256) of the public key of the pool's certificate authority.
+    Keep `token` secret until it has been used. `until` is its expiry time in seconds since the
+    epoch. `addresses` lists the peer addresses that it contains. `authority` is the SHA-256
+    fingerprint of the public key of the pool's certificate authority.
     """
 
     token: str
@@ -62,9 +66,9 @@ class TokenInfo(schemas.Shape, frozen=True, kw_only=True):
     role="admin",
 )
 async def invite(call: Call) -> Reply:
-    """A token with which one new machine can join the pool within an hour.
+    """Create a token that lets one new machine join the pool within an hour.
 
-    Written as a record: a command's request may be kept and shown.
+    The token is written directly as a record, because a command's request may be stored and shown.
     """
     accounts.check_private(call)
     request = await call.parsed(Invite)
@@ -108,8 +112,10 @@ async def invite(call: Call) -> Reply:
 
 
 def _addresses(view: model.View, call: Call) -> tuple[str, ...]:
-    """Of this peer first, since it is there, and of others that are online. If this one goes by a
-    name, its IP addresses come last: the new machine may not know the name.
+    """Return the addresses to put in a token: this peer's first, then other online peers'.
+
+    If this peer is known by a host name, its IP addresses are appended, because the new machine may
+    be unable to resolve the name.
     """
     online = call.api.online().keys() - {call.api.peer_id}
     asked = (call.api.peer_id, *itertools.islice(sorted(online), invitations.ADDRESSES_MAX - 1))
@@ -131,7 +137,7 @@ def _addresses(view: model.View, call: Call) -> tuple[str, ...]:
     role="admin",
 )
 async def join(call: Call) -> Reply:
-    """Asked of a new machine: join the pool that made the token."""
+    """Join the pool that issued the token. Send this request to the new machine."""
     request = await call.parsed(Join)
     await call.api.join(request.token)
     joined = call.view().peer(call.api.peer_id)

@@ -1,4 +1,4 @@
-"""What can be read of jobs: long work, with the progress of each of its peers."""
+"""Routes that read jobs: long-running operations, with the progress of each peer."""
 
 from __future__ import annotations
 
@@ -21,8 +21,11 @@ ROUTES = Routes(parameters=READ)
 
 
 class JobPart(Shape, frozen=True, kw_only=True):
-    """One peer's part, as its rebalance process counts. Sizes in bytes, times in seconds. `note`:
-    why, when that isn't plain. `last_error`: how its process ended last, while it doesn't run."""
+    """One peer's part of a job, as counted by its rebalance process.
+
+    Sizes are in bytes and times are in seconds. `note` explains the status where that is not
+    obvious. While the process is not running, `last-error` describes how it last exited.
+    """
 
     peer_id: str
     host: str
@@ -39,11 +42,13 @@ class JobPart(Shape, frozen=True, kw_only=True):
 
 
 class JobInfo(Shape, frozen=True, kw_only=True):
-    """Long work. `kind`: rebalance or remove-brick; `option`: "", fix-layout or force. `bricks`:
-    PEER:/path, those that are being emptied.
+    """A long-running operation.
 
-    `started`: epoch seconds by the clock of the peer that planned it. The counts are sums over
-    `parts`.
+    `kind` is `rebalance` or `remove-brick`. `option` is "", `fix-layout` or `force`. `bricks` lists
+    the bricks that are being emptied, as PEER:/path.
+
+    `started` is in seconds since the epoch, by the clock of the peer that planned the job. The
+    counts are sums over `parts`.
     """
 
     id: str
@@ -108,20 +113,20 @@ def _bricks(view: model.View, job: jobs.Job) -> list[str]:
 
 
 def stored(view: model.View, job: jobs.Job) -> JobInfo:
-    """From the state alone: what has not ended counts as in progress."""
+    """Describe a job without querying its peers. Unfinished parts are shown as in progress."""
     waiting = jobs.Progress(status=jobs.Status.RUNNING)
     known = jobs.results(view, job)
     return job_info(view, job, {p: known.get(p, waiting) for p in job.peers})
 
 
 def all_jobs(view: model.View) -> list[jobs.Job]:
-    """In the order of their ids."""
+    """Return all jobs, sorted by id."""
     return [model.load(key, item.value, jobs.Job) for key, item in view.reader.list(jobs.JOBS)]
 
 
 @ROUTES.add("GET /v1/jobs", "job-list", list[JobInfo], parameters=(*PAGED, VOLUME))
 async def list_jobs(call: Call) -> Reply:
-    """The latest long work of each volume, with its progress asked of its peers."""
+    """List the latest job of each volume, with its current progress."""
     wanted_of = call.query.get("volume")
     found = [job for job in all_jobs(call.view()) if wanted_of in (None, job.volume)]
     page, headers = paged(call, found, lambda job: job.id)
@@ -132,7 +137,7 @@ async def list_jobs(call: Call) -> Reply:
     "GET /v1/jobs/{job}", "job-get", JobInfo, parameters=(*READ, WAIT), scope="any", errors=(404,)
 )
 async def get_job(call: Call) -> Reply:
-    """One job, with its progress asked of its peers."""
+    """Get a job with its current progress."""
     job = await ended(call, call.fields["job"])
     volume = call.view().volume(job.volume)
     if call.access.volume and (volume is None or not call.access.sees(volume.id)):
@@ -146,7 +151,7 @@ def _no_job(job_id: str) -> NotFound:
 
 
 async def ended(call: Call, job_id: str) -> jobs.Job:
-    """The job, once it has ended or the client's `wait` is over. Raises NotFound."""
+    """Wait until the job finishes or ?wait= expires, and return the job. Raises NotFound."""
     until = loop_time() + call.wait_s()
     while True:
         revision, view = call.api.revision(), call.view()
@@ -162,7 +167,7 @@ async def ended(call: Call, job_id: str) -> jobs.Job:
 
 @ROUTES.add("GET /v1/volumes/{volume}/rebalance", "rebalance-status", JobInfo, errors=(400, 404))
 async def get_rebalance(call: Call) -> Reply:
-    """How far a rebalance is, asked of its peers."""
+    """Show the progress of a volume's rebalance."""
     view = call.view()
     volume = lookup.volume(view, call.fields["volume"])
     job = jobs.of_volume(view, volume)
@@ -179,7 +184,7 @@ async def get_rebalance(call: Call) -> Reply:
     "GET /v1/volumes/{volume}/remove-brick", "remove-brick-status", JobInfo, errors=(400, 404)
 )
 async def get_remove_brick(call: Call) -> Reply:
-    """How far the bricks that are to be removed are emptied."""
+    """Show the progress of migrating data off the bricks that are being removed."""
     view = call.view()
     volume = lookup.volume(view, call.fields["volume"])
     job = jobs.of_volume(view, volume)

@@ -1,6 +1,6 @@
-"""Upkeep of a volume over REST, which its processes do: give up locks, begin new logs.
+"""Routes that make a volume's processes clear locks or rotate their logs.
 
-Nothing here changes the state.
+These routes do not change the pool's state.
 """
 
 from __future__ import annotations
@@ -18,13 +18,13 @@ from gd2raft.rest.routes import TIMEOUT, Routes
 
 CLEAR_S = 25.0
 KEY_BYTES_MAX = 255
-"""Of the name of an extended attribute, which is how GlusterFS is told."""
+"""Maximum length of an extended attribute's name, which carries the command to GlusterFS."""
 RANGE = re.compile(r"\d{1,19},\d{1,19}-\d{1,19}")
 ROUTES = Routes()
 
 
 class LockState(StrEnum):
-    """Of a lock: somebody waits for it, somebody has it."""
+    """The state of a lock: `blocked` if a client is waiting for it, `granted` if it is held."""
 
     BLOCKED = "blocked"
     GRANTED = "granted"
@@ -32,7 +32,11 @@ class LockState(StrEnum):
 
 
 class LockType(StrEnum):
-    """GlusterFS's own of a file's data and of a directory's names, and those of applications."""
+    """The type of a lock.
+
+    GlusterFS itself takes `inode` locks on a file's data and `entry` locks on the names in a
+    directory. Applications take `posix` locks.
+    """
 
     INODE = "inode"
     ENTRY = "entry"
@@ -40,9 +44,10 @@ class LockType(StrEnum):
 
 
 class ClearLocks(Request, frozen=True, kw_only=True):
-    """Which locks of `path` (in the volume) are given up.
+    """Selects the locks to clear on `path`, which is a path within the volume.
 
-    `range`: of inode and posix, WHENCE,START-LENGTH; `basename`: of entry; "" for all.
+    `range` (WHENCE,START-LENGTH) applies to inode and posix locks, and `basename` to entry locks.
+    An empty value selects all locks.
     """
 
     volume: str
@@ -53,7 +58,7 @@ class ClearLocks(Request, frozen=True, kw_only=True):
     basename: str = ""
 
     def key(self) -> str:
-        """The command, as GlusterFS's attribute. Raises Refused."""
+        """Return the extended attribute name that encodes this command. Raises Refused."""
         only = self.basename if self.type is LockType.ENTRY else self.range
         if (self.range if self.type is LockType.ENTRY else self.basename) or (
             self.range and not RANGE.fullmatch(self.range)
@@ -74,20 +79,24 @@ class ClearLocks(Request, frozen=True, kw_only=True):
 
 
 class ClearedLocks(schemas.Shape, frozen=True, kw_only=True):
-    """`lines`: how many, in GlusterFS's words."""
+    """The result of clearing locks. `lines` is GlusterFS's report of how many were cleared."""
 
     lines: list[str]
 
 
 class RotateLogs(Request, frozen=True, kw_only=True):
-    """`brick`: of this one only, PEER:/path."""
+    """A request to rotate brick logs. `brick` (PEER:/path) restricts it to one brick."""
 
     volume: str
     brick: str = ""
 
 
 class RotatedLog(schemas.Shape, frozen=True, kw_only=True):
-    """`log`: where the brick writes from now on; `kept`: what it wrote before. `error`: why not."""
+    """The result of rotating a brick's log.
+
+    `log` is the file that the brick now writes to, and `kept` is the file with the earlier
+    messages. `error` explains why the log was not rotated.
+    """
 
     info: schemas.BrickInfo
     log: str = ""
@@ -106,7 +115,7 @@ class RotatedLog(schemas.Shape, frozen=True, kw_only=True):
     errors=(400, 404, 500),
 )
 async def clear_locks(call: Call) -> Reply:
-    """Give up locks that clients hold on a path, or wait for."""
+    """Clear the locks that clients hold or are waiting for on a path."""
     request = await call.parsed(ClearLocks)
     path, key = quota.check_path(request.path), request.key()
     volume = lookup.started_volume(call.view(), request.volume)
@@ -132,7 +141,7 @@ async def clear_locks(call: Call) -> Reply:
     errors=(400, 404),
 )
 async def rotate_logs(call: Call) -> Reply:
-    """Let the bricks of a volume begin new logs."""
+    """Rotate the log files of a volume's bricks."""
     request = await call.parsed(RotateLogs)
     volume = lookup.started_volume(call.view(), request.volume)
     bricks = chosen_bricks(call, volume, request.brick)

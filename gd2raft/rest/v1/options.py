@@ -1,4 +1,4 @@
-"""Options in replies: values as set, and the table's defaults. Pure."""
+"""Builds the replies that show options, from stored values and the option table's defaults."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from gd2raft.rest.schemas import GlobalOptionInfo, OptionHelp, OptionInfo
 
 
 def volume_options(table: OptionTable, volume: model.Volume, op_version: int) -> list[OptionInfo]:
-    """All options that the volume could have, and those that it has."""
+    """Return every option that applies to the volume, plus any others that are set on it."""
     kind = volume.subvols[0].type.value
     possible = [o for o in table.options.values() if o.scope == "volume" and o.only in (None, kind)]
     shown = {o.name: _info(o, volume, op_version) for o in possible}
@@ -26,7 +26,7 @@ def volume_options(table: OptionTable, volume: model.Volume, op_version: int) ->
 def volume_option(
     table: OptionTable, volume: model.Volume, op_version: int, name: str
 ) -> OptionInfo:
-    """One option; raises NotFound with what may have been meant."""
+    """Return one option. Raise NotFound, with suggestions, if the name is unknown."""
     if name in volume.options and name not in table.options:
         return _info(Option(name=name, documented=False), volume, op_version)
     try:
@@ -38,7 +38,7 @@ def volume_option(
 def _info(option: Option, volume: model.Volume, op_version: int) -> OptionInfo:
     subvol = volume.subvols[0]
     default = default_of(option, subvol.type.value, subvol.replica_count)
-    if option.op_version > op_version:  # the pool doesn't have it yet
+    if option.op_version > op_version:  # The pool's op-version is too low for it.
         default = ""
     value = volume.options.get(option.name)
     return OptionInfo(
@@ -51,9 +51,7 @@ def _info(option: Option, volume: model.Volume, op_version: int) -> OptionInfo:
 
 
 def global_options(table: OptionTable, view: model.View) -> list[GlobalOptionInfo]:
-    """Options of the whole pool: all possible ones, and those that are set; with its op-versions,
-    which it always has.
-    """
+    """Return every known or stored pool-wide option, including the pool's op-versions."""
     stored = {**view.global_options(), **op_versions(view)}
     defaults = {o.name: default_of(o) for o in table.options.values() if o.scope == "pool"}
     names = [*defaults, *[name for name in stored if name not in defaults]]
@@ -69,7 +67,7 @@ def global_options(table: OptionTable, view: model.View) -> list[GlobalOptionInf
 
 
 def op_versions(view: model.View) -> Mapping[str, str]:
-    """Of the pool: what it runs at, and what every peer could follow."""
+    """Return the pool's current op-version and the highest one that all peers support."""
     cluster, peers = view.cluster(), view.peers()
     if cluster is None or not peers:
         return {}
@@ -80,7 +78,7 @@ def op_versions(view: model.View) -> Mapping[str, str]:
 
 
 def option_help(table: OptionTable) -> list[OptionHelp]:
-    """All options that can be set, on a volume or on the pool."""
+    """Return all options that can be set on a volume or on the pool."""
     return [
         OptionHelp(
             name=o.name,

@@ -1,6 +1,6 @@
-"""What can be read: peers, volumes, bricks, options, the state of the cluster.
+"""Routes that read peers, volumes, bricks, options, transactions and the cluster status.
 
-From this peer's own state; nothing is changed.
+They read this peer's copy of the state and change nothing.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ ROUTES = Routes(parameters=READ)
     "GET /v1/peers", "peer-list", list[schemas.PeerInfo], parameters=(*PAGED, KEY, VALUE, ONLINE)
 )
 async def list_peers(call: Call) -> Reply:
-    """The peers of the pool."""
+    """List the peers of the pool."""
     view, online = call.view(), call.api.online()
     online_only = call.truth("online")
     peers = (
@@ -39,7 +39,7 @@ async def list_peers(call: Call) -> Reply:
 
 @ROUTES.add("GET /v1/peers/{peer}", "peer-get", schemas.PeerInfo, etag=True, errors=(404,))
 async def get_peer(call: Call) -> Reply:
-    """A peer, by id, name or address."""
+    """Get a peer by id, name or address."""
     view = call.view()
     peer = lookup.peer(view, call.fields["peer"])
     return Reply(
@@ -55,7 +55,7 @@ async def get_peer(call: Call) -> Reply:
     scope="any",
 )
 async def list_volumes(call: Call) -> Reply:
-    """All volumes."""
+    """List the volumes."""
     view = call.view()
     own = (v for v in from_cursor(call, model.VOLUMES, view.volume) if call.access.sees(v.id))
     volumes = (v for v in own if wanted(call, v.metadata))
@@ -66,7 +66,7 @@ async def list_volumes(call: Call) -> Reply:
 
 @ROUTES.add("GET /v1/volumes/{volume}", "volume-get", schemas.VolumeInfo, etag=True, errors=(404,))
 async def get_volume(call: Call) -> Reply:
-    """A volume, by name or id."""
+    """Get a volume by name or id."""
     view = call.view()
     volume = lookup.volume(view, call.fields["volume"])
     return Reply(
@@ -79,7 +79,7 @@ async def get_volume(call: Call) -> Reply:
     "GET /v1/volumes/{volume}/bricks", "volume-bricks", list[schemas.BrickStatus], errors=(404,)
 )
 async def get_bricks(call: Call) -> Reply:
-    """State of a volume's bricks, asked of their peers."""
+    """Show the status of a volume's bricks, as reported by their peers."""
     view = call.view()
     volume = lookup.volume(view, call.fields["volume"])
     hosts = schemas.hosts_of_volume(view, volume)
@@ -93,7 +93,7 @@ async def get_bricks(call: Call) -> Reply:
     "GET /v1/volumes/{volume}/status", "volume-status", schemas.VolumeStatus, errors=(400, 404)
 )
 async def get_status(call: Call) -> Reply:
-    """Whether a volume serves, and its size."""
+    """Show whether a volume is usable, and its size."""
     view = call.view()
     volume = lookup.started_volume(view, call.fields["volume"])
     info = schemas.volume_info(view, volume)
@@ -108,8 +108,8 @@ async def get_status(call: Call) -> Reply:
     "GET /v1/volumes/{volume}/description", "volume-description", dict[str, Any], errors=(404,)
 )
 async def get_description(call: Call) -> Reply:
-    """VOLUME.json for `gd2volgen render`: what this peer's volfiles are made from (credentials are
-    hidden).
+    """Get the input from which this peer generates the volume's volfiles, as VOLUME.json for
+    `gd2volgen render`. Credentials are hidden.
     """
     volume = lookup.volume(call.view(), call.fields["volume"])
     return Reply(body=dict(call.api.describe(volume)))
@@ -119,7 +119,7 @@ async def get_description(call: Call) -> Reply:
     "GET /v1/volumes/{volume}/options", "volume-options", list[schemas.OptionInfo], errors=(404,)
 )
 async def get_options(call: Call) -> Reply:
-    """Options of a volume, with defaults."""
+    """List the options of a volume with their defaults."""
     volume = lookup.volume(call.view(), call.fields["volume"])
     version = lookup.op_version(call.view())
     return Reply(body=options.volume_options(call.api.option_table, volume, version))
@@ -129,7 +129,7 @@ async def get_options(call: Call) -> Reply:
     "GET /v1/volumes/{volume}/options/{option}", "volume-option", schemas.OptionInfo, errors=(404,)
 )
 async def get_option(call: Call) -> Reply:
-    """One option of a volume."""
+    """Get one option of a volume."""
     volume = lookup.volume(call.view(), call.fields["volume"])
     version, name = lookup.op_version(call.view()), call.fields["option"]
     return Reply(body=options.volume_option(call.api.option_table, volume, version, name))
@@ -137,15 +137,15 @@ async def get_option(call: Call) -> Reply:
 
 @ROUTES.add("GET /v1/options", "option-help", list[schemas.OptionHelp], scope="any")
 async def get_option_help(call: Call) -> Reply:
-    """All options that can be set, with what they do."""
+    """List all options that can be set, with their descriptions."""
     return Reply(body=options.option_help(call.api.option_table))
 
 
 @ROUTES.add("GET /v1/volumes/options-group", "option-groups", list[schemas.OptionGroupInfo])
 async def list_option_groups(call: Call) -> Reply:
-    """Groups of options that a volume can be given at once.
+    """List the groups of options that can be applied to a volume in one step.
 
-    What a volume gets by a name: a file of the machine before what GlusterFS brings.
+    A group file on this machine takes precedence over GlusterFS's group of the same name.
     """
     groups = {**call.api.option_table.groups, **await call.api.option_group_files()}
     builtin = [schemas.option_group(name, found, builtin=True) for name, found in groups.items()]
@@ -167,13 +167,13 @@ async def list_option_groups(call: Call) -> Reply:
 
 @ROUTES.add("GET /v1/cluster/options", "cluster-options", list[schemas.GlobalOptionInfo])
 async def get_global_options(call: Call) -> Reply:
-    """Options of the whole pool."""
+    """List the pool-wide options."""
     return Reply(body=options.global_options(call.api.option_table, call.view()))
 
 
 @ROUTES.add("GET /v1/cluster/status", "cluster-status", schemas.ClusterStatus, parameters=PAGED)
 async def get_cluster_status(call: Call) -> Reply:
-    """Voters, leader, quorum: as this peer sees it."""
+    """Show the voters, the leader and the quorum as this peer sees them."""
     full, notices = await asyncio.gather(call.api.full_disks(), call.api.notices())
     status = {**call.api.cluster_status(), "notices": notices}
     page, headers = paged(call, status.get("peers", []), lambda peer: peer["id"])
@@ -185,7 +185,7 @@ async def get_cluster_status(call: Call) -> Reply:
 
 @ROUTES.add("GET /v1/cluster/voters", "cluster-voters-get", schemas.VotersInfo)
 async def get_voters(call: Call) -> Reply:
-    """How many peers shall vote, and who does."""
+    """Show the target number of voters and the current voters."""
     return Reply(body=schemas.voters_info(call.view(), call.api.cluster_status()))
 
 
@@ -193,7 +193,7 @@ async def get_voters(call: Call) -> Reply:
     "GET /v1/transactions", "transaction-list", list[transactions.TransactionInfo], parameters=PAGED
 )
 async def list_transactions(call: Call) -> Reply:
-    """Commands that haven't ended, or whose undo some peer still has to do."""
+    """List the transactions that are unfinished or that a peer still has to undo."""
     page, headers = paged(call, transactions.all_transactions(call.view()), lambda t: t.id)
     return Reply(body=page, headers=headers)
 
@@ -205,12 +205,12 @@ async def list_transactions(call: Call) -> Reply:
     errors=(404,),
 )
 async def get_transaction(call: Call) -> Reply:
-    """A command: whether and how it ended."""
+    """Get a transaction, including its outcome if it has finished."""
     return Reply(body=transactions.one_transaction(call.view(), call.fields["transaction"]))
 
 
 def wanted(call: Call, metadata: dict[str, str]) -> bool:
-    """Filters of GlusterD2: ?key=, ?value=, or both of one entry."""
+    """Apply GlusterD2's metadata filters. If both are given, ?key= must have ?value=."""
     key, value = call.query.get("key"), call.query.get("value")
     if key is not None:
         return key in metadata and value in (None, metadata[key])

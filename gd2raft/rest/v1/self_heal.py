@@ -1,6 +1,6 @@
-"""Self-heal over REST: what waits to be healed, and telling the daemons to begin.
+"""Routes that list the entries awaiting self-heal and start a heal.
 
-Nothing here changes the state.
+These routes do not change the pool's state.
 """
 
 from __future__ import annotations
@@ -23,7 +23,10 @@ from gd2raft.rest.routes import PAGED, READ, TIMEOUT, Parameter, Routes
 ASK_S = 20.0
 TOOL_S = 24.0
 COUNT_S = 3.0
-"""For counting what bricks have noted, when glfsheal took too long: the client waits for both."""
+"""Timeout for counting the bricks' pending entries after glfsheal has timed out.
+
+It is short because the client waits for both.
+"""
 INFO_OPS = {
     "": "",
     "info": "",
@@ -44,15 +47,16 @@ ROUTES = Routes()
 
 
 class HealEntry(schemas.Shape, frozen=True, kw_only=True):
-    """`path`: of the file, or `<gfid:...>` where it isn't known."""
+    """An entry that needs healing. `path` is the file's path, or `<gfid:...>` if that is unknown."""
 
     path: str
     state: Literal["heal-pending", "split-brain", "possibly-healing"]
 
 
 class BrickHealInfo(schemas.Shape, frozen=True, kw_only=True):
-    """Counts are null where they are not known: the brick is not connected, or that kind of info
-    doesn't count them.
+    """The heal status of a brick.
+
+    A count is null if the brick is not connected or if the requested report does not include it.
     """
 
     name: str
@@ -67,8 +71,9 @@ class BrickHealInfo(schemas.Shape, frozen=True, kw_only=True):
 
 
 class HealCount(schemas.Shape, frozen=True, kw_only=True):
-    """`entries`: what this brick has noted that other copies may lack; null when it can't be asked,
-    `error` says why.
+    """The number of entries that a brick has marked as possibly missing from the other copies.
+
+    `entries` is null if the brick could not be queried, and `error` then gives the reason.
     """
 
     info: schemas.BrickInfo
@@ -77,8 +82,10 @@ class HealCount(schemas.Shape, frozen=True, kw_only=True):
 
 
 class Crawl(schemas.Shape, frozen=True, kw_only=True):
-    """The self-heal daemon went through a brick. `type`: INDEX or FULL. Times are texts, by the
-    clock of the peer."""
+    """One crawl of a brick by the self-heal daemon.
+
+    `type` is INDEX or FULL. The times are strings that follow the peer's clock.
+    """
 
     type: str
     healed: int
@@ -90,7 +97,7 @@ class Crawl(schemas.Shape, frozen=True, kw_only=True):
 
 
 class HealStatistics(schemas.Shape, frozen=True, kw_only=True):
-    """The latest crawls of a brick, the oldest first. `error`: why they aren't known."""
+    """The latest crawls of a brick, oldest first. `error` explains why they are unavailable."""
 
     info: schemas.BrickInfo
     crawls: list[Crawl] = []
@@ -98,7 +105,11 @@ class HealStatistics(schemas.Shape, frozen=True, kw_only=True):
 
 
 class HealBegun(schemas.Shape, frozen=True, kw_only=True):
-    """Peer ids whose self-heal daemon has begun, and why others have not."""
+    """The result of starting a heal.
+
+    `begun` lists the ids of the peers whose self-heal daemon started healing. `problems` gives the
+    reason for each peer that did not.
+    """
 
     begun: list[str]
     problems: dict[str, str] = {}
@@ -107,12 +118,12 @@ class HealBegun(schemas.Shape, frozen=True, kw_only=True):
 async def glfsheal(
     call: Call, volume: model.Volume, name: str, arguments: Mapping[str, Any]
 ) -> dict[str, Any]:
-    """An ask that this peer answers by running GlusterFS's tool. Raises Failed."""
+    """Run a query that this peer answers with GlusterFS's glfsheal tool. Raises Failed."""
     return await ask_here(call, volume, name, arguments, TOOL_S, "heal-tool")
 
 
 def healable(call: Call) -> model.Volume:
-    """The volume, started, and of a kind that heals."""
+    """Return the requested volume if it is started and of a type that supports self-heal."""
     volume = lookup.started_volume(call.view(), call.fields["volume"])
     if volume.kind == "distribute":
         raise Refused(
@@ -139,7 +150,7 @@ def healable(call: Call) -> model.Volume:
     errors=(400, 404, 500),
 )
 async def get_info(call: Call) -> Reply:
-    """Entries that wait to be healed, brick by brick."""
+    """List the entries that need healing on each brick."""
     volume = healable(call)
     wanted = call.fields.get("what", "")
     if wanted not in INFO_OPS:
@@ -159,7 +170,7 @@ async def get_info(call: Call) -> Reply:
 def page_of_entries(
     call: Call, volume: model.Volume, bricks: list[Mapping[str, Any]], *warnings: str
 ) -> Reply:
-    """Every page has all bricks and their counts."""
+    """Return one page of entries. Every page includes all bricks and their counts."""
     entries = [(number, entry) for number, b in enumerate(bricks) for entry in b["entries"]]
     page, headers = paged_in_groups(call, entries, lambda each: (each[0], each[1]["path"]))
     shown = [{**brick, "entries": []} for brick in bricks]
@@ -173,8 +184,9 @@ def page_of_entries(
 async def completed(
     call: Call, volume: model.Volume, told: Mapping[str, Mapping[str, Any]]
 ) -> tuple[list[Mapping[str, Any]], list[str]]:
-    """All bricks, with what each has noted itself where glfsheal had no answer; and the names of
-    those.
+    """Fill in each brick that glfsheal did not report with the brick's own pending count.
+
+    Returns all bricks and the names of those that were filled in.
     """
     counts = await ask(call, volume, "heal-count", {}, COUNT_S)
     hosts = schemas.hosts_of_volume(call.view(), volume)
@@ -229,7 +241,7 @@ def brick_info(found: Mapping[str, Any], owners: Mapping[str, str]) -> BrickHeal
     errors=(400, 404),
 )
 async def get_count(call: Call) -> Reply:
-    """How many entries each brick has noted."""
+    """Show how many entries each brick has marked as needing heal."""
     volume = healable(call)
     found = await ask(call, volume, "heal-count", {}, ASK_S)
     return Reply(
@@ -248,7 +260,7 @@ async def get_count(call: Call) -> Reply:
     errors=(400, 404),
 )
 async def get_statistics(call: Call) -> Reply:
-    """What the self-heal daemons have done lately, brick by brick."""
+    """Show the recent crawls of the self-heal daemons for each brick."""
     volume = healable(call)
     found = await ask(call, volume, "heal-statistics", {}, ASK_S)
     return Reply(
@@ -272,7 +284,7 @@ async def get_statistics(call: Call) -> Reply:
     errors=(400, 404, 500),
 )
 async def launch(call: Call) -> Reply:
-    """Tell the self-heal daemons to begin."""
+    """Start healing a volume."""
     await call.body()
     volume = healable(call)
     kind = call.query.get("type", "index")
@@ -303,9 +315,10 @@ async def launch(call: Call) -> Reply:
 
 
 def sets_of(volume: model.Volume, kind: str, online: Mapping[str, int]) -> dict[str, list[int]]:
-    """Peer id -> sets that its daemon is to heal.
+    """Map each peer id to the indexes of the subvolumes that its daemon should heal.
 
-    Each peer knows what its own bricks have noted; a full crawl needs one peer for a set.
+    An index heal involves every peer, because each knows only its own bricks' pending entries. A
+    full crawl needs one peer per subvolume.
     """
     found: dict[str, list[int]] = {}
     for number, subvol in enumerate(volume.subvols):

@@ -1,4 +1,4 @@
-"""Settling a split-brain over REST: which copy of a file is right. Nothing here changes the state."""
+"""The route that resolves a split-brain by choosing a copy. It does not change the pool's state."""
 
 from __future__ import annotations
 
@@ -19,9 +19,10 @@ ROUTES = Routes()
 
 
 class SplitBrainRequest(Request, frozen=True, kw_only=True):
-    """`filename`: path in the volume, or `gfid:...`.
+    """A request to resolve a split-brain.
 
-    `hostname`, `brickname`: of the brick to take it from (source-brick).
+    `filename` is a path within the volume or `gfid:...`. For source-brick, `hostname` and
+    `brickname` identify the brick that has the correct copy.
     """
 
     volume: str
@@ -47,7 +48,7 @@ class Settled(schemas.Shape, frozen=True, kw_only=True):
     errors=(400, 404, 500),
 )
 async def settle(call: Call) -> Reply:
-    """Settle a split-brain: bigger-file, latest-mtime or source-brick."""
+    """Resolve a split-brain by bigger-file, latest-mtime or source-brick."""
     request = await call.parsed(SplitBrainRequest)
     volume = healable(call)
     if volume.kind != "replicate":
@@ -72,10 +73,10 @@ async def settle(call: Call) -> Reply:
 async def newest_copy(
     call: Call, volume: model.Volume, request: SplitBrainRequest
 ) -> SplitBrainRequest | None:
-    """The request with the brick that was written last as its source; None where that isn't sure.
+    """Return a source-brick request for the most recently written copy, or None if uncertain.
 
-    To be asked before glfsheal runs: its lookup heals the attribute in which features.ctime keeps
-    the times, and then it finds them equal.
+    Call this before glfsheal runs. Its lookup heals the attribute in which features.ctime stores
+    the times, after which they appear equal.
     """
     answers = await ask(call, volume, "modified", {"file": request.filename}, COUNT_S)
     times = {i: t for a in answers.values() if not a.error for i, t in a.value.items()}
@@ -92,7 +93,7 @@ async def newest_copy(
 
 
 def words_of(call: Call, volume: model.Volume, request: SplitBrainRequest) -> list[str]:
-    """glfsheal's words. Raises Refused."""
+    """Return the arguments for glfsheal. Raises Refused."""
     if request.operation in SETTLES[:2]:
         if not request.filename:
             raise Refused(

@@ -1,4 +1,4 @@
-"""What the server says of itself: version, ping, list of routes, state dump, metrics, OpenAPI."""
+"""Routes about the server itself: version, ping, route list, state dump, metrics and OpenAPI."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ ROUTES = Routes()
 
 
 class System:
-    """`endpoints`: all of the server's, asked when they are needed."""
+    """The system routes. `endpoints` returns all routes of the server and is called on demand."""
 
     def __init__(
         self,
@@ -49,17 +49,17 @@ class System:
 
     @ROUTES.add("GET /version", "version", schemas.VersionInfo, scope="any")
     async def version(self, call: Call) -> Reply:
-        """Versions of daemon and API."""
+        """Show the versions of the daemon and the API."""
         return Reply(body=schemas.VersionInfo(glusterd_version=call.api.version))
 
     @ROUTES.add("GET /ping", "ping", schemas.Pong, public=True)
     async def ping(self, call: Call) -> Reply:
-        """Whether the daemon answers."""
+        """Check that the daemon responds."""
         return Reply(body=schemas.Pong())
 
     @ROUTES.add("GET /endpoints", "endpoints", list[schemas.EndpointInfo], public=True)
     async def list_endpoints(self, call: Call) -> Reply:
-        """All routes."""
+        """List all routes."""
         return Reply(
             body=[
                 schemas.EndpointInfo(
@@ -75,7 +75,7 @@ class System:
 
     @ROUTES.add("GET /statedump", "statedump", schemas.Statedump)
     async def statedump(self, call: Call) -> Reply:
-        """What this daemon holds, in numbers."""
+        """Show a summary of this daemon's state."""
         reader = call.view().reader
         counts = Counter({prefix.rstrip("/"): len(reader.list(prefix)) for prefix in KINDS})
         return Reply(
@@ -94,7 +94,7 @@ class System:
 
     @ROUTES.add("GET /metrics", "metrics", public=True, media=TEXT_TYPE)
     async def metrics(self, call: Call) -> Reply:
-        """Counters for Prometheus."""
+        """Get the metrics in Prometheus's format."""
         return Reply(
             body=self._metrics.steady() + self._metrics.counters(),
             content_type=TEXT_TYPE,
@@ -102,7 +102,7 @@ class System:
 
     @ROUTES.add("GET /openapi.json", "openapi", dict[str, Any], scope="any")
     async def openapi(self, call: Call) -> Reply:
-        """This description."""
+        """Get the OpenAPI description of this API."""
         self._openapi = self._openapi or msgspec.json.encode(
             openapi(self._endpoints(), call.api.version)
         )

@@ -1,7 +1,8 @@
-"""Transactions as REST shows them: those that haven't ended, those that ended and left something to
-undo, and (by id) how others ended.
+"""The REST representation of transactions.
 
-Never their plans: those hold the records to be written, with their secrets.
+Lists include unfinished transactions and finished ones that left steps to undo. The outcome of any
+other transaction is available by id. Plans are never shown, because they contain the records to be
+written, including secrets.
 """
 
 from __future__ import annotations
@@ -17,9 +18,10 @@ PhaseName = Literal["preparing", "undoing", "stuck", "completing", "done", "fail
 
 
 class LeftUndone(Shape, frozen=True, kw_only=True):
-    """A step that its peer still has to undo by itself, and why that could not be had at once.
+    """A step that its peer still has to undo.
 
-    `host`: the peer's name; `meaning`: what is so there until then.
+    `error` explains why it could not be undone immediately. `host` is the peer's name. `meaning`
+    describes the effect on that peer until the step is undone.
     """
 
     peer: str
@@ -30,12 +32,15 @@ class LeftUndone(Shape, frozen=True, kw_only=True):
 
 
 class TransactionInfo(Shape, frozen=True, kw_only=True):
-    """A command. `phase`: preparing, undoing, stuck (an undo failed: `problems` says where and
-    why), completing; done or failed (undone): it has ended.
+    """The execution of a command.
 
-    `started`: epoch seconds by the initiator's clock, 0 when that isn't known any more. `error`:
-    why it failed, or is undone. `giving_up`: an administrator has aborted it. `left_undone`: what
-    peers still have to undo by themselves.
+    While it runs, `phase` is `preparing`, `undoing`, `stuck` or `completing`. `stuck` means that an
+    undo failed, and `problems` gives the place and the reason. When it has finished, `phase` is
+    `done` or `failed` (undone).
+
+    `started` is in seconds since the epoch by the initiator's clock, or 0 if it is no longer known.
+    `error` explains why the command failed or is being undone. `giving-up` is true if an
+    administrator has aborted it. `left-undone` lists the steps that peers still have to undo.
     """
 
     id: str
@@ -53,7 +58,7 @@ class TransactionInfo(Shape, frozen=True, kw_only=True):
 
 
 def all_transactions(view: model.View) -> list[TransactionInfo]:
-    """Those that haven't ended, and those that left something to undo, by id."""
+    """Return the transactions that are unfinished or left steps to undo, sorted by id."""
     left = leftovers(view)
     open_ones = [
         _unfinished(model.load(key, item.value, Transaction))
@@ -66,7 +71,7 @@ def all_transactions(view: model.View) -> list[TransactionInfo]:
 
 
 def one_transaction(view: model.View, identity: str) -> TransactionInfo:
-    """Raises NotFound."""
+    """Return the transaction with this id. Raises NotFound."""
     if (item := view.reader.get(model.TRANSACTIONS + identity)) is not None:
         return _unfinished(model.load("", item.value, Transaction))
     left = leftovers(view)
@@ -80,11 +85,11 @@ def one_transaction(view: model.View, identity: str) -> TransactionInfo:
 
 
 def leftovers(view: model.View) -> dict[str, list[tuple[str, Leftover]]]:
-    """Transaction -> (peer, what it still has to undo)."""
+    """Map each transaction id to pairs of a peer id and the steps it still has to undo."""
     found: dict[str, list[tuple[str, Leftover]]] = {}
     for key, item in view.reader.list(model.LEFTOVERS):
         if key.count("/") < 2:
-            continue  # the guard key of a peer's leftovers
+            continue  # This is the guard key of a peer's leftovers.
         left = model.load(key, item.value, Leftover)
         found.setdefault(left.transaction, []).append((key.split("/")[1], left))
     return found

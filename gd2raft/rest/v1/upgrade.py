@@ -1,7 +1,7 @@
-"""How far the upgrade of the pool is, and the operator's word on how it ends (core.features).
+"""Routes that show the pool's upgrade status and control when its feature level rises.
 
-The wish is written as a record, not run as a command: an old daemon may lead, which doesn't know of
-it.
+The mode is written directly as a record. A command would not work, because the leader may be an old
+daemon that does not know it. See core/pool/feature_levels.py.
 """
 
 from __future__ import annotations
@@ -23,8 +23,10 @@ ROUTES = Routes()
 
 
 class Mode(StrEnum):
-    """AUTO: the level rises a while after all peers follow; HOLD: it stays; FINISH: it rises as
-    soon as they do.
+    """When the pool's feature level rises.
+
+    `auto` raises it some time after all peers support the new level. `hold` keeps the current
+    level. `finish` raises it as soon as all peers support the new level.
     """
 
     AUTO = "auto"
@@ -37,9 +39,10 @@ class SetUpgrade(Request, frozen=True, kw_only=True):
 
 
 class UpgradeInfo(schemas.Shape, frozen=True, kw_only=True):
-    """`feature_level`: what the pool uses; `newest`: how far its newest daemon goes.
+    """The upgrade status of the pool.
 
-    `waiting_for`: why the two differ, in words; empty when they don't.
+    `feature-level` is the level that the pool uses, and `newest` is the level that its newest
+    daemon supports. `waiting-for` explains why they differ, and is empty if they are equal.
     """
 
     feature_level: int
@@ -50,7 +53,7 @@ class UpgradeInfo(schemas.Shape, frozen=True, kw_only=True):
 
 @ROUTES.add("GET /v1/cluster/upgrade", "cluster-upgrade-get", UpgradeInfo)
 async def get_upgrade(call: Call) -> Reply:
-    """Whether the pool uses all that its newest daemon can, and what that waits for."""
+    """Show the pool's feature level and what its upgrade is waiting for."""
     found = feature_levels.upgrade_status(call.view(), call.api.online().keys())
     if not found:
         raise Failed("this peer doesn't know its pool yet", hint="try again", http=503)
@@ -66,13 +69,13 @@ async def get_upgrade(call: Call) -> Reply:
     errors=(400, 409, 503),
 )
 async def set_upgrade(call: Call) -> Reply:
-    """Hold the pool's feature level, so that peers can go back, or let it rise."""
+    """Hold the pool's feature level so that peers can be downgraded, or let it rise."""
     request = await call.parsed(SetUpgrade)
     for _ in range(TRIES):
         view = call.view()
         item, cluster = view.reader.get(model.CLUSTER), view.cluster()
         if item is None or cluster is None:
-            return await get_upgrade(call)  # says so
+            return await get_upgrade(call)  # This raises the appropriate error.
         wanted = msgspec.structs.replace(cluster, upgrade=request.mode.value)
         try:
             await call.api.keep(model.CLUSTER, wanted, item.modified)

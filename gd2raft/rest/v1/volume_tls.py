@@ -1,4 +1,4 @@
-"""GlusterFS's own TLS: how far a volume is, and certificates for client machines."""
+"""Routes for GlusterFS's own TLS: a volume's TLS status, and certificates for client machines."""
 
 from __future__ import annotations
 
@@ -31,7 +31,10 @@ class BrickTls(Shape, frozen=True, kw_only=True):
 
 
 class VolumeTlsInfo(Shape, frozen=True, kw_only=True):
-    """`certificates`: whose: the pool's, or files that the administrator provides."""
+    """The TLS status of a volume.
+
+    `certificates` is `pool` if the pool issues them, or `own` if the administrator provides them.
+    """
 
     tls: Literal["on", "off", "changing"]
     certificates: Literal["pool", "own", ""]
@@ -39,13 +42,13 @@ class VolumeTlsInfo(Shape, frozen=True, kw_only=True):
 
 
 class CertificateWish(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """`name`: of the machine; it stands in the certificate."""
+    """A request for a client certificate. `name` is the machine's name in the certificate."""
 
     name: str
 
 
 class ClientCertificate(Shape, frozen=True, kw_only=True):
-    """What GlusterFS has as glusterfs.pem, glusterfs.key and glusterfs.ca."""
+    """The contents of a client's glusterfs.pem, glusterfs.key and glusterfs.ca files."""
 
     name: str
     certificate: str
@@ -57,7 +60,7 @@ class ClientCertificate(Shape, frozen=True, kw_only=True):
     "GET /v1/volumes/{volume}/tls", "volume-tls-get", VolumeTlsInfo, parameters=READ, errors=(404,)
 )
 async def get_tls(call: Call) -> Reply:
-    """Which bricks of a volume talk TLS."""
+    """Show which bricks of a volume use TLS."""
     view = call.view()
     volume = lookup.volume(view, call.fields["volume"])
     bricks = [
@@ -84,7 +87,7 @@ async def get_tls(call: Call) -> Reply:
     errors=(400, 403, 500, 503),
 )
 async def make_certificate(call: Call) -> Reply:
-    """A new certificate with which a machine mounts volumes that talk TLS."""
+    """Issue a certificate with which a client machine can mount volumes that use TLS."""
     accounts.check_private(call)
     name = (await call.parsed(CertificateWish)).name
     if not NAME.fullmatch(name) or fnmatchcase(name, PEER_NAMES):

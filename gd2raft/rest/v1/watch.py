@@ -1,9 +1,11 @@
-"""GET /v1/watch: changes as server-sent events.
+"""GET /v1/watch: changes of the state as server-sent events.
 
-Every change is `event: put` or `event: delete` with JSON: {"revision", "kind", "name", "value"};
-`value` has the shape that a GET gives. `id:` stands at the last change of a revision, so that a
-client that comes back with Last-Event-ID misses nothing. Only what has a shape here is shown: kinds
-of keys that this file doesn't know (transactions carry secrets) never get out.
+Each change is an `event: put` or `event: delete` whose JSON data has the fields "revision", "kind",
+"name" and "value". "value" has the same format as the response to a GET. Only the last change of a
+revision carries `id:`, so a client that reconnects with Last-Event-ID misses nothing.
+
+Only the kinds of keys listed in this file are sent. Other keys may contain secrets, as transactions
+do.
 """
 
 from __future__ import annotations
@@ -28,7 +30,7 @@ from gd2raft.tasks import cancel_tasks, loop_time
 
 STREAM_TYPE = "text/event-stream; charset=utf-8"
 Show = Callable[[Sequence[Event]], bytes]
-"""Changes as server-sent events; nothing for those that the client doesn't see."""
+"""Encodes changes as server-sent events, omitting those that the client may not see."""
 PREFIXES = (model.CLUSTER, model.PEERS, model.VOLUMES, model.BRICKS, "options/", model.LOCKS)
 PREFIX = Parameter(
     "prefix",
@@ -43,9 +45,9 @@ ROUTES = Routes()
 
 
 class WatchReply(schemas.Shape, frozen=True, kw_only=True):
-    """Data of an event.
+    """The data of a watch event.
 
-    `kind`: volume, peer, brick, options, lock, cluster. `value`: None when it was deleted.
+    `kind` is volume, peer, brick, options, lock or cluster. `value` is null after a deletion.
     """
 
     revision: int
@@ -55,7 +57,7 @@ class WatchReply(schemas.Shape, frozen=True, kw_only=True):
 
 
 class Watches:
-    """The watches that are open, and the way to end them all."""
+    """Counts the open watches and closes them all at shutdown."""
 
     def __init__(self) -> None:
         self.open = 0
@@ -72,7 +74,7 @@ class Watches:
         parameters=(*READ, PREFIX, FROM_REVISION),
     )
     async def watch(self, call: Call) -> Reply:
-        """Changes as server-sent events."""
+        """Stream changes as server-sent events."""
         prefix = call.query.get("prefix", "")
         if not any(known.startswith(prefix) or prefix.startswith(known) for known in PREFIXES):
             raise Refused(
@@ -81,14 +83,12 @@ class Watches:
                 code="bad-parameter",
             )
         start = await _start(call)
-        # so that a client that saw nothing yet can come back too
+        # Send an id first, so that a client can resume even if it has seen no change yet.
         begin = f"id: {start}\n\n".encode()
         return self.stream(call, prefix, start, begin, lambda batch: encode_batch(call, batch))
 
     def stream(self, call: Call, prefix: str, start: int, begin: bytes, show: Show) -> Reply:
-        """First `begin`, then what `show` makes of the changes under the prefix after the revision
-        `start`.
-        """
+        """Stream `begin`, then the changes under `prefix` after `start`, encoded by `show`."""
         if call.method == "HEAD":
             return Reply(body=b"", content_type=STREAM_TYPE)
         if self.open >= call.limits.watches_max:
@@ -126,7 +126,7 @@ class Watches:
                 if call.token_key is not None:
                     accounts.check_not_revoked(call)
                 elif call.user != auth.ANYBODY:
-                    sessions.authenticate(call)  # a dashboard's stream ends with its session
+                    sessions.authenticate(call)  # A dashboard's stream ends with its session.
                 if not following.done():
                     if not (ended.done() or gone.done()):
                         await sink.write(b": still here\n\n")
@@ -147,7 +147,7 @@ class Watches:
 
 
 async def _start(call: Call) -> int:
-    """The revision after which the watch begins."""
+    """Return the revision after which the watch begins."""
     text = call.headers.get("Last-Event-ID") or call.query.get("from-revision")
     if text is None:
         return call.api.revision()
@@ -180,12 +180,12 @@ def _event(kind: str, data: bytes, identity: int | None = None) -> bytes:
 
 
 def show(call: Call, event: Event) -> WatchReply | None:
-    """The event as clients may see it, None when it isn't for them."""
+    """Return the client's view of a change, or None if clients may not see it."""
     for prefix, (kind, type_, shape) in _KINDS.items():
         if event.key.startswith(prefix) and (prefix.endswith("/") or event.key == prefix):
             name = event.key[len(prefix) :]
             if kind == "brick" and "/" not in name:
-                return None  # the guard key of a peer's bricks
+                return None  # This is the guard key of a peer's bricks.
             return WatchReply(
                 revision=event.revision,
                 kind=kind,

@@ -1,4 +1,7 @@
-"""Webhooks over REST, and how an event is sent to one. (They are added and removed by commands.)"""
+"""Routes that list and test webhooks, and the sender that delivers events to them.
+
+Webhooks are added and removed by commands.
+"""
 
 from __future__ import annotations
 
@@ -23,21 +26,21 @@ from gd2raft.rest.routes import READ, Routes
 SEND_S = 10.0
 TOKEN_S = 60
 TEST = "TEST"
-"""Name of the event that a test sends, as gluster-eventsapi has it."""
+"""The name of the test event, which is the same as in gluster-eventsapi."""
 ROUTES = Routes()
 
 
 class NotTaken(Exception):
-    """A receiver didn't take an event; the text says why."""
+    """A receiver did not accept an event. The message gives the reason."""
 
 
 def load_client() -> type[aiohttp.ClientSession]:
-    """Takes 0.1 s the first time: a daemon starts without it (daemon/lean_imports.py)."""
+    """Load aiohttp's client. That takes 0.1 s, so it is deferred (see daemon/lean_imports.py)."""
     return aiohttp.ClientSession
 
 
 class Sender:
-    """To one receiver: `async with Sender(webhook) as sender`."""
+    """Sends events to one webhook. Use it as `async with Sender(webhook) as sender`."""
 
     def __init__(self, webhook: Webhook) -> None:
         self._webhook = webhook
@@ -50,7 +53,7 @@ class Sender:
         await self._session.close()
 
     async def send(self, message: dict[str, Any]) -> None:
-        """Raises NotTaken."""
+        """Send one event. Raises NotTaken."""
         headers = {"Content-Type": "application/json", "X-Gluster-Event-Id": str(message["id"])}
         if token := token_for(self._webhook, message):
             headers["Authorization"] = f"Bearer {token}"
@@ -68,7 +71,7 @@ class Sender:
 
 
 def for_glusterd2(message: dict[str, Any]) -> dict[str, Any]:
-    """With the same under the names that receivers written for GlusterD2 read."""
+    """Return the message with its fields repeated under the names that GlusterD2 uses."""
     return message | {
         "name": message["event"],
         "data": message["message"],
@@ -78,7 +81,7 @@ def for_glusterd2(message: dict[str, Any]) -> dict[str, Any]:
 
 
 def token_for(webhook: Webhook, message: dict[str, Any]) -> str:
-    """As glustereventsd signs it."""
+    """Return the webhook's fixed token, or a JWT signed the way glustereventsd signs it."""
     if not webhook.secret:
         return webhook.token
     claims = {
@@ -92,7 +95,7 @@ def token_for(webhook: Webhook, message: dict[str, Any]) -> str:
 
 @ROUTES.add("GET /v1/events/webhook", "webhook-list", list[str], role="admin", parameters=READ)
 async def list_webhooks(call: Call) -> Reply:
-    """URLs that events are sent to."""
+    """List the URLs that events are sent to."""
     return Reply(
         body=[hook.webhook.url for hook in webhooks.hooks(call.view())],
         warnings=[found.what for found in health_checks.of_webhooks(call.view())],
@@ -107,15 +110,15 @@ async def list_webhooks(call: Call) -> Reply:
     errors=(400, 500),
 )
 async def test_webhook(call: Call) -> Reply:
-    """Send a test event to a URL, from this peer.
+    """Send a test event to a URL from this peer.
 
-    Sent by this peer; the leader sends the others.
+    Real events are sent by the leader.
     """
     request = await call.parsed(WebhookAdd)
     request.check_body()
     webhook = Webhook(url=request.url, token=request.token, secret=request.secret)
     event = Event(name=TEST, at=time.time(), peer_id=call.api.peer_id)
-    # Not with the pool's id: a receiver would drop this revision's real event as a duplicate.
+    # With the pool's id, a receiver would drop this revision's real event as a duplicate.
     message = body_of(uuid.uuid4().hex, Listed(Place(call.api.revision()), event))
     async with Sender(webhook) as sender:
         try:
