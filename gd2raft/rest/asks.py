@@ -42,12 +42,12 @@ async def ask_here(
 
 
 def of_brick(found: Mapping[str, Answered], brick: model.Brick) -> dict[str, Any]:
-    """What was answered about a brick; {"error": ...} when nothing was."""
-    answered = found.get(brick.peer_id, Answered(error="its peer was not asked"))
+    """Return the result for one brick, or {"error": ...} if there is none."""
+    answered = found.get(brick.peer_id, Answered(error="the brick's peer was not queried"))
     if answered.error:
         return {"error": answered.error}
     known: dict[str, Any] = answered.value.get(
-        brick.id, {"error": "its peer doesn't know this brick yet"}
+        brick.id, {"error": "the brick's peer does not know about this brick yet"}
     )
     return known
 

@@ -112,11 +112,12 @@ def authenticate(
     claims = _claims(token, secret)
     user = claims.get("iss")
     if not isinstance(user, str) or user not in users:
-        raise refusal("the token's iss is not a known user", f"use one of {', '.join(users)}")
+        raise refusal("the token's iss claim is not a known user", f"use one of {', '.join(users)}")
     qsh = claims.get("qsh")
     if not isinstance(qsh, str) or not qsh.isascii() or not qsh_fits(qsh, method, raw_path):
         raise refusal(
-            "the token's qsh does not fit this request", 'qsh = hex(sha256(METHOD + "&" + path))'
+            "the token's qsh claim does not match this request",
+            'set qsh = hex(sha256(METHOD + "&" + path))',
         )
     return claims
 
@@ -124,13 +125,15 @@ def authenticate(
 def _token(header: str | None) -> str:
     if not header:
         raise refusal(
-            "a token is needed",
-            "Authorization: Bearer TOKEN; gd2 makes it from the file `auth` in the daemon's state folder",
+            "a token is required",
+            "send the header `Authorization: Bearer TOKEN`; gd2 creates the token from the file "
+            "`auth` in the daemon's state directory",
         )
     scheme, _, token = header.partition(" ")
     if scheme.lower() != "bearer" or not token.strip():
         raise refusal(
-            "the Authorization header is not a bearer token", "Authorization: Bearer TOKEN"
+            "the Authorization header is not a bearer token",
+            "send the header `Authorization: Bearer TOKEN`",
         )
     return token.strip()
 
@@ -171,31 +174,35 @@ def _read(token: str, secret: Key) -> dict[str, Any]:
             token, secret, algorithms=list(ALGORITHMS), leeway=LEEWAY_S, options=options
         )
     except jwt.ExpiredSignatureError:
-        raise refusal("the token has expired", f"make a new one; {_clocks()}") from None
+        raise refusal("the token has expired", f"create a new token; {_clocks()}") from None
     except jwt.ImmatureSignatureError:
         raise refusal("the token is from the future", _clocks()) from None
     except jwt.InvalidSignatureError:
         raise refusal(
             "the token's signature is wrong",
-            "is the secret that of this pool, or of this user? The pool's is in the file `auth` in the daemon's state folder, a user's was shown when it was made",
+            "check that you used the secret of this pool or of this user. The pool's secret is "
+            "in the file `auth` in the daemon's state directory. A user's secret was shown when "
+            "it was created.",
         ) from None
     except jwt.InvalidAlgorithmError:
         raise refusal(
             "the token's algorithm is not accepted", f"use one of {', '.join(ALGORITHMS)}"
         ) from None
     except jwt.MissingRequiredClaimError as error:
-        raise refusal(f"the token has no {error.claim}", "iss, exp and qsh are needed") from None
+        raise refusal(
+            f"the token has no {error.claim} claim", "include the claims iss, exp and qsh"
+        ) from None
     except Exception as error:
         # PyJWT and the code it calls can raise almost anything on malformed input, such as
         # RecursionError or OverflowError.
         raise refusal(
             f"the token is not valid: {type(error).__name__}",
-            "iss, exp and qsh are needed, signed with the pool's secret",
+            "include the claims iss, exp and qsh, and sign the token with the pool's secret",
         ) from None
     if int(claims["exp"]) > time.time() + LIFE_S_MAX + LEEWAY_S:
         raise refusal(
-            f"the token's exp is more than {LIFE_S_MAX // 3600} hours away",
-            f"make a token for each request; {_clocks()}",
+            f"the token's exp claim is more than {LIFE_S_MAX // 3600} hours in the future",
+            f"create a short-lived token for each request; {_clocks()}",
         )
     return claims
 
@@ -211,7 +218,7 @@ def _verify(token: str, key: PublicKey) -> None:
 
 def _clocks() -> str:
     now = time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime())
-    return f"do the clocks of client and peer differ? The peer's says {now}"
+    return f"check that the clocks of client and peer agree (the peer's time is {now})"
 
 
 def qsh_fits(qsh: str, method: str, raw_path: str) -> bool:

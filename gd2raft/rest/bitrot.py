@@ -139,7 +139,8 @@ async def launch(call: Call) -> Reply:
     begun = sorted(found.keys() - problems.keys() - refused.keys())
     if not begun:
         raise (Failed if problems else Refused)(
-            f"no scrub of volume {volume.name} has begun: {next(iter((problems or refused).values()), 'it has no bricks')}",
+            f"could not start a scrub of volume {volume.name}: "
+            f"{next(iter((problems or refused).values()), 'it has no bricks')}",
             hint=f"gd2 volume bitrot {volume.name} scrub status",
             code="not-begun",
         )

@@ -41,7 +41,7 @@ def decode_object(body: bytes) -> dict[str, Any]:
     except (msgspec.DecodeError, UnicodeDecodeError) as error:
         raise BadBody(
             f"unable to parse the request: {error}",
-            hint="a JSON object in UTF-8 is expected",
+            hint="send a JSON object encoded in UTF-8",
             fields={"position": _position(error)},
         ) from None
     except RecursionError:
@@ -83,7 +83,8 @@ def _pairs(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
 def _integer(digits: str) -> int:
     if len(digits.lstrip("-")) > INTEGER_DIGITS_MAX:
         raise ValueError(
-            f"the number {digits[:30]}{'...' if len(digits) > 30 else ''} is too large, at most {INTEGER_DIGITS_MAX} digits are possible"
+            f"the number {digits[:30]}{'...' if len(digits) > 30 else ''} is too large: the limit "
+            f"is {INTEGER_DIGITS_MAX} digits"
         )
     return int(digits)
 

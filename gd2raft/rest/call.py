@@ -90,8 +90,8 @@ class Call:
         consistency = self.query.get("consistency", "local")
         if consistency not in ("local", "linearizable"):
             raise Refused(
-                f"consistency {consistency[:40]!r} is not known",
-                hint="local or linearizable",
+                f"unknown consistency level {consistency[:40]!r}",
+                hint="use local or linearizable",
                 code="bad-parameter",
             )
         await self.api.settled()
@@ -110,8 +110,9 @@ class Call:
             await self.api.wait_revision(revision, self.limits.catch_up_s)
         except TimeoutError:
             raise Late(
-                f"this peer has revision {self.api.revision()}, {revision} did not arrive within {self.limits.catch_up_s:g} s",
-                hint="try again, or ask another peer",
+                f"this peer is at revision {self.api.revision()} and did not reach revision "
+                f"{revision} within {self.limits.catch_up_s:g} s",
+                hint="try again, or send the request to another peer",
                 code="revision-not-reached",
             ) from None
 
@@ -130,12 +131,12 @@ class Call:
         except ValueError:
             raise Refused(
                 "unable to parse the query",
-                hint=f"at most {QUERY_FIELDS_MAX} parameters, UTF-8, percent-encoded",
+                hint=f"send at most {QUERY_FIELDS_MAX} parameters, as percent-encoded UTF-8",
                 code="bad-parameter",
             ) from None
         for name, value in pairs:
             if name not in known:
-                hint = "possible here: " + ", ".join(known) if known else "none is possible here"
+                hint = "valid parameters: " + ", ".join(known) if known else "this route takes none"
                 raise Refused(
                     f"unknown query parameter {name[:100]!r}", hint=hint, code="unknown-parameter"
                 )
@@ -211,8 +212,8 @@ class Call:
         key = self.headers.get("Idempotency-Key", "")
         if len(key) > 128 or not key.isascii() or not key.isprintable():
             raise Refused(
-                "the Idempotency-Key is not 1 to 128 printable ASCII characters",
-                hint="a UUID is a good one",
+                "the Idempotency-Key must consist of 1 to 128 printable ASCII characters",
+                hint="use a UUID, for example",
                 code="bad-key",
             )
         return key

@@ -40,7 +40,8 @@ def endpoint_of(command: Command[Any]) -> Endpoint:
     route = command.route
     if route.reply not in _REPLIES:
         raise BadExtension(
-            f"command {command.name!r}: reply {route.reply!r} of its route is not one of {', '.join(_REPLIES)}"
+            f"command {command.name!r}: its route has the reply type {route.reply!r}, which is "
+            f"not one of {', '.join(_REPLIES)}"
         )
     in_path = {name: encoded_name(command, name) for name in fields_of(route.path)}
     internal = tuple(encoded_name(command, name) for name in route.internal)
@@ -76,7 +77,8 @@ def encoded_name(command: Command[Any], field: str) -> str:
         if field in (name, encoded):
             return encoded
     raise BadExtension(
-        f"command {command.name!r}: its request has no field {field!r}, which its route names"
+        f"command {command.name!r}: its route refers to {field!r}, but its request has no such "
+        "field"
     )
 
 
@@ -86,7 +88,9 @@ async def run(
     given = body.decode_object(await call.body())
     for name in (*in_path.values(), *internal):
         if name in given:
-            where = "is part of the path" if name in in_path.values() else "can't be given"
+            where = (
+                "is part of the path" if name in in_path.values() else "cannot be set by clients"
+            )
             raise body.BadBody(
                 f"unable to use the request: field {name!r} {where}", fields={"field": name}
             )
@@ -119,7 +123,9 @@ async def reply_with_job(call: Call, command: Command[Any], done: Done) -> Reply
     try:
         job = await jobs.ended(call, str(done.result.get("job", "")))
     except NotFound:
-        raise Gone(f"it was done at revision {done.revision}, but its job is gone since") from None
+        raise Gone(
+            f"the command succeeded at revision {done.revision}, but its job no longer exists"
+        ) from None
     info = jobs.stored(call.view(), job)
     going = info.status is records.Status.RUNNING
     status = 202 if going and "wait" in call.query else command.route.status if going else 200
@@ -144,7 +150,9 @@ def reply_to(call: Call, command: Command[Any], done: Done) -> Reply:
 
 def _still(found: T | None, what: str, done: Done) -> T:
     if found is None:
-        raise Gone(f"it was done at revision {done.revision}, but {what} is gone since")
+        raise Gone(
+            f"the command succeeded at revision {done.revision}, but {what} no longer exists"
+        )
     return found
 
 
@@ -232,8 +240,8 @@ async def expected(call: Call) -> tuple[Expect, ...]:
     field = thing_of(call.fields)
     if not field:
         raise Refused(
-            "If-Match has no meaning here",
-            hint="it is about one volume or one peer",
+            "this route does not support If-Match",
+            hint="remove the header; it applies only to requests for one volume or one peer",
             code="bad-header",
         )
     wanted = parse_etags(header)
@@ -246,8 +254,9 @@ async def expected(call: Call) -> tuple[Expect, ...]:
         return (Expect(key, wanted[0]),)
     if wanted and revision not in wanted:
         raise Moved(
-            f"{field} {call.fields[field][:200]} was changed at revision {revision}, not at {header[:100]}",
-            hint="get it again and decide anew",
+            f"{field} {call.fields[field][:200]} was last changed at revision {revision}, which "
+            f"does not match If-Match {header[:100]}",
+            hint="read it again, and repeat the request with the new ETag if it still applies",
             fields={"etag": f'"{revision}"'},
         )
     return (Expect(key, revision),) if wanted else ()
@@ -269,7 +278,7 @@ def parse_etags(header: str) -> list[int]:
         ):
             raise Refused(
                 f"If-Match {header[:100]!r} is not an ETag of this server",
-                hint='it looks like "123"',
+                hint='pass the ETag header of an earlier response, such as "123"',
                 code="bad-header",
             )
         found.append(int(text))

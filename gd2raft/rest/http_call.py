@@ -44,7 +44,7 @@ class HttpCall(Call):
     def check(self) -> None:
         """Refuse an obsolete HTTP version, a target that is not UTF-8, and an oversized body."""
         if self.request.version < HttpVersion10:
-            raise TooOld("HTTP before 1.0 is not answered")
+            raise TooOld("HTTP versions before 1.0 are not supported")
         if not self._target_is_text:
             raise Refused("the path or the query is not UTF-8", code="bad-path")
         if (self.request.content_length or 0) > self.limits.body_bytes_max:
@@ -65,7 +65,9 @@ class HttpCall(Call):
         except TimeoutError:
             raise TooSlow(f"the body did not arrive within {self.limits.body_s:g} s") from None
         except web.RequestPayloadError:
-            raise Refused("the body is broken off or wrongly encoded", code="bad-request") from None
+            raise Refused(
+                "the body is truncated or incorrectly encoded", code="bad-request"
+            ) from None
 
     async def _read(self) -> bytes:
         parts, size = [], 0
@@ -79,14 +81,18 @@ class HttpCall(Call):
     def _check_media_type(self) -> None:
         headers = self.request.headers
         if headers.get("Content-Encoding", "identity").lower() != "identity":
-            raise WrongMediaType("compressed bodies are not accepted", hint="send it as it is")
+            raise WrongMediaType(
+                "compressed bodies are not accepted", hint="send the body uncompressed"
+            )
         if "Content-Type" in headers and self.request.content_type != "application/json":
             raise WrongMediaType(
                 f"a body of type {self.request.content_type[:60]!r} is not accepted",
-                hint="Content-Type: application/json",
+                hint="send Content-Type: application/json",
             )
         if (self.request.charset or "utf-8").lower() not in ("utf-8", "utf8"):
-            raise WrongMediaType("only UTF-8 is accepted", hint="Content-Type: application/json")
+            raise WrongMediaType(
+                "only UTF-8 is accepted", hint="send Content-Type: application/json"
+            )
 
     async def _continue(self) -> None:
         """Answer `Expect: 100-continue`, which curl sends before a large body."""
@@ -95,6 +101,4 @@ class HttpCall(Call):
             self.request.writer.output_size = 0
 
     def _too_big(self) -> TooBig:
-        return TooBig(
-            f"the body is too large, at most {self.limits.body_bytes_max} bytes are possible"
-        )
+        return TooBig(f"the body is too large: the limit is {self.limits.body_bytes_max} bytes")

@@ -68,11 +68,11 @@ class Metrics:
 
     def _of_server(self) -> Iterator[str]:
         name = "gd2raft_rest_requests_total"
-        yield head(name, "counter", "Requests answered, without scrapes.")
+        yield head(name, "counter", "Number of requests answered, excluding scrapes.")
         for (method, route, status), count in self._requests.items():
             yield sample(name, count, method=method, route=route, status=str(status))
         name = "gd2raft_rest_seconds"
-        yield head(name, "histogram", "Time to answer.")
+        yield head(name, "histogram", "Time taken to answer a request, in seconds.")
         for route, buckets in self._buckets.items():
             for limit, count in zip((*BUCKETS_S, "+Inf"), accumulate(buckets), strict=True):
                 yield sample(f"{name}_bucket", count, le=str(limit), route=route)

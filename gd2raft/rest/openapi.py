@@ -17,10 +17,10 @@ from gd2raft.rest.schemas import ErrorBody
 Json = dict[str, Any]
 
 ALWAYS = {
-    "X-Request-Id": "Names this request in the logs; the client's own when it gave one.",
-    "X-Gluster-Peer-Id": "The peer that answered.",
-    "X-Gluster-Cluster-Id": "The pool.",
-    "X-Gluster-Revision": "Revision of the state that the answer was made from.",
+    "X-Request-Id": "Identifies this request in the logs. It is the client's id if the client sent one.",
+    "X-Gluster-Peer-Id": "The id of the peer that answered.",
+    "X-Gluster-Cluster-Id": "The id of the pool.",
+    "X-Gluster-Revision": "The revision of the state that the response is based on.",
 }
 NAME: Json = {"type": "string", "pattern": r"^[ -~]+$"}
 """Schema of a path field. Clients percent-encode the value."""
@@ -104,8 +104,9 @@ def _references(value: Any) -> set[str]:
 
 
 _AUTH = (
-    "HMAC-SHA256, 384 or 512 with the pool's secret; claims iss (gd2 or glustercli), exp, and qsh: "
-    'hex(sha256(METHOD + "&" + path)), the path without its query.'
+    "A JWT signed with the pool's secret, using HMAC-SHA256, 384 or 512. It needs the claims iss "
+    '(gd2 or glustercli), exp and qsh. qsh is hex(sha256(METHOD + "&" + path)), where the path '
+    "excludes the query string."
 )
 
 
@@ -161,18 +162,28 @@ def _parameters(endpoint: Endpoint) -> list[Json]:
         for p in endpoint.parameters
     ]
     found.append(
-        _header("X-Request-Id", "Kept, and written to the logs; without it a new one is made.")
+        _header(
+            "X-Request-Id",
+            "Identifies the request in the logs. The server generates one by default.",
+        )
     )
     if endpoint.method in ("POST", "DELETE"):
         found.append(
             _header(
                 "Idempotency-Key",
-                "The same key with the same request is done once and answered alike.",
+                "A request that is repeated with the same key runs only once and gets the same "
+                "response.",
                 "^[ -~]{0,128}$",
             )
         )
     if endpoint.if_match:
-        found.append(_header("If-Match", "ETag that the thing must still have, else 412.", ETAGS))
+        found.append(
+            _header(
+                "If-Match",
+                "The request fails with 412 unless the object still has this ETag.",
+                ETAGS,
+            )
+        )
     return found
 
 
@@ -192,18 +203,20 @@ def _header(name: str, text: str, pattern: str = "") -> Json:
 def _success(endpoint: Endpoint, status: int, schema_of: Json) -> Json:
     headers = _reply_headers()
     if endpoint.etag:
-        headers["ETag"] = _plain_header("Revision at which the thing was last changed.")
+        headers["ETag"] = _plain_header("The revision at which the object was last changed.")
     if endpoint.status == 201:
-        headers["Location"] = _plain_header("Path of the new thing.")
+        headers["Location"] = _plain_header("Path of the new object.")
     if endpoint.statuses:
         headers["Location"] = _plain_header("Path of the job.")
     if any(p.name == "limit" for p in endpoint.parameters):
         headers["X-Gluster-Next-Cursor"] = _plain_header(
-            "For the next page; absent on the last one."
+            "The cursor of the next page. It is absent on the last page."
         )
-        headers["Link"] = _plain_header("The next page.")
+        headers["Link"] = _plain_header("A link to the next page.")
     if endpoint.command:
-        headers["X-Gluster-Warning"] = _plain_header("What was done, but not wholly.")
+        headers["X-Gluster-Warning"] = _plain_header(
+            "A warning about a command that succeeded, for example only in part."
+        )
     response: Json = {"description": HTTPStatus(status).phrase, "headers": headers}
     if endpoint.reply is not None:
         response["content"] = {
@@ -217,10 +230,12 @@ def _success(endpoint: Endpoint, status: int, schema_of: Json) -> Json:
 def _error(status: int) -> Json:
     headers = _reply_headers()
     if status == 503:
-        headers["Retry-After"] = _plain_header("Seconds.")
+        headers["Retry-After"] = _plain_header("Seconds to wait before retrying.")
     if status == 401:
-        headers["WWW-Authenticate"] = _plain_header("Bearer, and what is wrong.")
-    # its name is unique: it is ours, and commands define requests only
+        headers["WWW-Authenticate"] = _plain_header(
+            "A Bearer challenge that gives the reason for the refusal."
+        )
+    # The name ErrorBody is unique, because commands define only request types.
     schema = {"$ref": TEMPLATE.format(name=ErrorBody.__name__)}
     return {
         "description": HTTPStatus(status).phrase,

@@ -53,8 +53,9 @@ def check(call: Call) -> None:
         return
     if allowed == "off" or not call.private:
         raise CommandError(
-            f"this pool answers no plain HTTP (rest.plain-http is {allowed})",
-            hint="use https://HOST:24007, with --cacert and a copy of tls/services/ca.pem from the state folder of a peer",
+            f"this pool does not accept plain HTTP (rest.plain-http is {allowed})",
+            hint="use https://HOST:24007, and pass --cacert with a copy of tls/services/ca.pem "
+            "from a peer's state directory",
             code="needs-https",
             http=403,
         )

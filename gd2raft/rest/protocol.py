@@ -121,7 +121,7 @@ class Protocol(RequestHandler):
         current = [] if self._current_request is None else [self._current_request.content]
         for content in (*current, *[payload for _, payload in self._messages]):
             if not content.is_eof():
-                content.set_exception(web.RequestPayloadError("the body broke off"))
+                content.set_exception(web.RequestPayloadError("the body is truncated"))
                 content.feed_eof()
 
     def connection_lost(self, exc: BaseException | None) -> None:
@@ -138,7 +138,7 @@ class Protocol(RequestHandler):
     ) -> web.StreamResponse:
         """Answer invalid HTTP with the API's usual error body."""
         if request.writer.output_size > 0:
-            raise ConnectionResetError("an error after the reply had begun")
+            raise ConnectionResetError("an error occurred after the reply had started")
         return self._broken(request, _as_error(status, exc))
 
 
@@ -147,7 +147,7 @@ def _as_error(status: int, exc: BaseException | None) -> CommandError:
         return Refused("the request line or a header is too long", code="too-large", http=431)
     if isinstance(exc, HttpProcessingError) or status == 400:
         return Refused("this is not a valid HTTP request", code="bad-http")
-    return Internal(f"unable to answer: {type(exc).__name__}")
+    return Internal(f"internal error while handling the request: {type(exc).__name__}")
 
 
 class HttpServer(Server):

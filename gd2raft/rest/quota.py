@@ -19,7 +19,7 @@ from gd2raft.rest.routes import PAGED, Parameter, Routes
 
 ASK_S, COUNTING_S = 25.0, 3.0
 SHOWN_MAX = 3
-PATH = Parameter("path", "This directory only, whether it has a limit or not.")
+PATH = Parameter("path", "Return only this directory, whether or not it has a limit.")
 ROUTES = Routes()
 
 
@@ -83,7 +83,7 @@ async def get_limits(call: Call) -> Reply:
     if path and not found:
         raise NotFound(
             f"there is no directory {path} in volume {volume.name}",
-            hint="the path in the volume, not that of a mount",
+            hint="give the path from the root of the volume, without the mount point",
             code="no-directory",
         )
     infos = [info_of(volume, each, limits.get(each["gfid"])) for each in found]
@@ -101,7 +101,9 @@ async def not_counted(call: Call, volume: model.Volume) -> list[str]:
     ]
     what = f"{', '.join(left[:SHOWN_MAX])}{' and others' if len(left) > SHOWN_MAX else ''}"
     return (
-        [f"not all files are counted yet, more may be used than is shown: {what}"] if left else []
+        [f"usage may be higher than shown, because not all files are counted yet on: {what}"]
+        if left
+        else []
     )
 
 

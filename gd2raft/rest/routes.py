@@ -50,30 +50,31 @@ _SECONDS_TO_600, _SECONDS_TO_300 = (
 
 MIN_REVISION = Parameter(
     "min-revision",
-    "Answer from a state that has at least this revision; waits up to 5 s for it.",
+    "Read from a state with at least this revision. The peer waits up to 5 s to reach it.",
     "integer",
     {"minimum": 0, "maximum": REVISION_MAX},
 )
 CONSISTENCY = Parameter(
     "consistency",
-    "`linearizable`: see everything that was acknowledged before; `local` (default).",
+    "`local` (the default) reads this peer's state. `linearizable` includes every change that "
+    "was acknowledged before the request.",
     bounds={"enum": ["local", "linearizable"]},
 )
 LIMIT = Parameter(
     "limit",
-    "At most so many items; X-Gluster-Next-Cursor says where the next page starts.",
+    "The maximum number of items to return. X-Gluster-Next-Cursor identifies the next page.",
     "integer",
     {"minimum": 1, "maximum": 1000},
 )
-CURSOR = Parameter("cursor", "X-Gluster-Next-Cursor of the page before.")
-KEY = Parameter("key", "Only items that have this metadata key.")
-VALUE = Parameter("value", "Only items that have this metadata value.")
+CURSOR = Parameter("cursor", "The X-Gluster-Next-Cursor header of the previous page.")
+KEY = Parameter("key", "Return only items that have this metadata key.")
+VALUE = Parameter("value", "Return only items that have this metadata value.")
 ONLINE = Parameter(
     "online",
-    "Only peers that are online (`true`), or only those that aren't (`false`).",
+    "Return only online peers (`true`) or only offline peers (`false`).",
     type="boolean",
 )
-VOLUME = Parameter("volume", "Only those of this volume.")
+VOLUME = Parameter("volume", "Return only items that belong to this volume.")
 TIMEOUT = Parameter(
     "timeout",
     "How long the client waits for the answer, in seconds (`30` or `30s`).",
@@ -82,7 +83,8 @@ TIMEOUT = Parameter(
 
 WAIT = Parameter(
     "wait",
-    "Wait so long for the job to end, in seconds (`30` or `30s`); 202 when it has not.",
+    "How long to wait for the job to finish, in seconds (`30` or `30s`). The status is 202 if "
+    "the job is still running after that.",
     bounds={"pattern": _SECONDS_TO_300},
 )
 
@@ -209,7 +211,9 @@ class Router:
             if endpoint.method in node.methods:
                 other = node.methods[endpoint.method]
                 raise BadExtension(
-                    f"{other.name!r} ({other.path}) and {endpoint.name!r} ({endpoint.path}) have one route for {endpoint.method}; change one, or uninstall its package"
+                    f"{other.name!r} ({other.path}) and {endpoint.name!r} ({endpoint.path}) "
+                    f"have one route for {endpoint.method}; change one of them, or uninstall its "
+                    "package"
                 )
             node.methods[endpoint.method] = endpoint
 
@@ -223,8 +227,8 @@ class Router:
         if endpoint is None:
             allow = _allow(node)
             raise NotAllowed(
-                f"{method[:20]} is not possible here",
-                hint=f"possible: {allow}",
+                f"method {method[:20]} is not allowed for this path",
+                hint=f"use one of {allow}",
                 fields={"allow": allow},
             )
         return endpoint, dict(zip(endpoint.path_fields, values, strict=True))
@@ -238,8 +242,9 @@ class Router:
         found = _search(self._root, segments, 0)
         if found is None:
             raise NotFound(
-                f"there is nothing at {raw_path[:200]}",
-                hint="GET /openapi.json describes what there is; a new version's or package's routes need a restart of the daemon",
+                f"there is no route for {raw_path[:200]}",
+                hint="GET /openapi.json lists the routes; after an upgrade or a package "
+                "installation, restart the daemon to load new routes",
                 code="no-such-route",
             )
         return found
@@ -273,7 +278,9 @@ def decode_segment(raw: str) -> str:
         return raw
     if _BAD_ESCAPE.search(raw):
         raise Refused(
-            "the path has a broken percent-encoding", hint="a % is written %25", code="bad-path"
+            "the path has invalid percent-encoding",
+            hint="write a literal % as %25",
+            code="bad-path",
         )
     try:
         text = unquote_to_bytes(raw.encode("utf-8", "surrogateescape")).decode()

@@ -176,7 +176,7 @@ class RestServer:
     def _turn_away(self, sock: socket.socket) -> None:
         error = Unavailable(
             "too many connections to this peer",
-            hint="try again, or ask another peer",
+            hint="try again, or send the request to another peer",
             code="too-many-connections",
         )
         reply, headers = self._without_request(error)
@@ -267,17 +267,18 @@ class RestServer:
         except TimeoutError:
             if endpoint.command:
                 raise OutcomeUnknown(
-                    "it did not end in time, and may or may not happen",
-                    hint="look at the result; over REST, ask again with the same Idempotency-Key",
+                    "the command timed out, and it may or may not take effect",
+                    hint="check the result before you retry; a REST client can safely repeat the "
+                    "request with the same Idempotency-Key",
                 ) from None
-            raise Late("no answer in time", hint="try again") from None
+            raise Late("the request timed out", hint="try again") from None
 
     async def _answer_heketi(self, call: Call) -> Reply:
         try:
             async with asyncio.timeout(self.limits.read_s):
                 return await self._heketi.answer(call)
         except TimeoutError:
-            raise Late("no answer in time", hint="try again") from None
+            raise Late("the request timed out", hint="try again") from None
 
     def _authenticate(self, call: Call) -> None:
         if isinstance(call, LocalCall):

@@ -25,7 +25,7 @@ def test_a_user_made_at_one_peer_is_known_at_all_and_may_do_what_the_role_says(
     )
     pool[1].gd2_done(*ann, "volume", "start", "v")
     refused = pool[1].gd2(*ann, "volume", "delete", "v")
-    assert refused.code == 1 and "it takes the role admin" in refused.err
+    assert refused.code == 1 and "it requires the role admin" in refused.err
     events = pool[0].gd2_done("--json", "events").out
     assert '"user":"ann"' in events and '"account":"ann"' in events
     pool[0].gd2_done("user", "add", "bob", "role", "viewer", "volume", "v")

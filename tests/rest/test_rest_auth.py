@@ -50,7 +50,7 @@ def test_the_word_bearer_may_be_in_lower_case_as_glusterd2s_client_writes_it(res
 
 
 def test_without_a_token_nobody_gets_in(rest: Rest) -> None:
-    assert "a token is needed" in refused(rest.get(PATH, token=None))
+    assert "a token is required" in refused(rest.get(PATH, token=None))
 
 
 @pytest.mark.parametrize(

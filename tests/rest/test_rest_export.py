@@ -37,4 +37,4 @@ def test_exports_past_the_limit_are_refused_and_those_that_ended_do_not_count(
     monkeypatch.setattr(exports, "AT_ONCE_MAX", 0)
     answer = rest.ask("GET", PATH)
     assert answer.status == 429
-    assert b"ask another peer" in answer.body
+    assert b"another peer" in answer.body

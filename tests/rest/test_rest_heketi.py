@@ -249,7 +249,7 @@ def test_an_examination_says_where_the_state_and_what_runs_differ(rest: Rest) ->
     )
     rest.api.facts = {good.id: BrickFacts(online=True)}
     assert get(rest, "/internal/state/examine/gluster")["report"][1].endswith(
-        "is offline: its node does not answer"
+        "is offline: its node is unreachable"
     )
 
 

@@ -291,15 +291,15 @@ def test_heal_info_that_takes_too_long_says_what_is_known_of_each_brick_and_whic
     assert (first["connected"], first["total-entries"], first["status"]) == (
         False,
         7,
-        "looking through it did not end in time",
+        "the scan timed out",
     )
     assert (second["connected"], second["total-entries"]) == (True, 1)
     assert (third["total-entries"], third["status"]) == (
         None,
-        "not looked through in time (its peer doesn't know this brick yet)",
+        "not scanned before the timeout (the brick's peer does not know about this brick yet)",
     )
     assert (
-        f"not all bricks were looked through in time: {names[0]}, {names[2]}"
+        f"these bricks could not be scanned in time: {names[0]}, {names[2]}"
         in answer.headers["x-gluster-warning"]
     )
 

@@ -68,7 +68,7 @@ def test_a_role_may_do_what_it_says(pool: Rest, role: str) -> None:
     assert deleted.status == (204 if rank >= 2 else 403)
     if rank < 2:
         assert deleted.error["fields"]["role"] == "admin"
-        assert "takes the role admin" in deleted.error["message"]
+        assert "requires the role admin" in deleted.error["message"]
     assert pool.log.lines[-1]["user"] == "ann"
 
 
@@ -166,7 +166,10 @@ def test_a_users_key_outlasts_the_pools_secret_and_what_peers_could_sign_with_do
     monkeypatch.setattr(rest.api, "secret", lambda: b"0" * 64)
     assert rest.get("/v1/volumes", token=signed("ann", ann)).status == 200
     assert rest.ask("POST", "/ui/session", {"user": "ann", "secret": ann}, token=None).status == 200
-    assert "HS256 has ended" in asking(rest, "ann", ann)("GET", "/v1/volumes").error["message"]
+    assert (
+        "no longer sign with HS256"
+        in asking(rest, "ann", ann)("GET", "/v1/volumes").error["message"]
+    )
     for token in (
         signed("ann", bob),
         signed("gd2", ann),
@@ -193,5 +196,5 @@ def test_a_bound_token_is_good_for_its_own_request_only(pool: Rest) -> None:
 
     assert sent(path, body.replace(b"shard", b"worm"), "k") == 401
     assert sent(path, body, "again") == sent(f"{path}?timeout=1", body, "k") == 401
-    assert "another body" in pool.log.lines[-1]["refused"]
+    assert "different body" in pool.log.lines[-1]["refused"]
     assert sent(path, body, "k") == 200

@@ -24,7 +24,7 @@ from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import Routes
 from gd2raft.rest.v1.exports import FILE_TYPE, Exports
 
-NO_BLOCK = "block volumes are not offered: gluster-block is no part of this daemon"
+NO_BLOCK = "block volumes are not offered: this daemon does not include gluster-block"
 KINDS = ("clusters", "nodes", "devices", "volumes", "bricks", "blockvolumes", "pendingoperations")
 TOLD_MAX = 1000
 """Maximum number of inconsistencies of one kind in a response."""
@@ -89,7 +89,7 @@ async def offline(call: Call, view: model.View, volume: model.Volume) -> AsyncIt
     for brick in volume.bricks():
         known = facts.get(brick.id)
         if known is None or not known.online:
-            why = "its node does not answer" if known is None else known.error or "it does not run"
+            why = "its node is unreachable" if known is None else known.error or "it is not running"
             yield f"brick {hex_of(brick.id)} of volume {volume.name} on {view.host(brick.peer_id)}:{brick.path} is offline: {why}"
 
 
@@ -142,7 +142,7 @@ def inconsistencies(view: model.View) -> list[tuple[str, str]]:
     for (device, brick), volume in placed.items():
         if (device, brick) not in held:
             found.append(
-                ("bricks", f"brick {brick} of volume {volume} has no space of device {device}")
+                ("bricks", f"brick {brick} of volume {volume} has no allocation on device {device}")
             )
     for (device, brick), space in held.items():
         # While a transaction runs, its command may be about to use the space.
@@ -153,7 +153,7 @@ def inconsistencies(view: model.View) -> list[tuple[str, str]]:
     for each in devices.all_devices(view):
         if (used := devices.used(devices.spaces(view, each.id))) > each.size:
             found.append(
-                ("devices", f"device {each.id} of {each.size} bytes has given {used} away")
+                ("devices", f"device {each.id} has {each.size} bytes, but {used} are allocated")
             )
         if view.peer(each.peer_id) is None:
             found.append(
@@ -177,7 +177,8 @@ async def set_mode(call: Call) -> Reply:
     wanted = parse(ModeRequest, await call.body(any_type=True)).state
     if wanted == "local-client":
         raise NotOffered(
-            "mode local-client is not offered: every peer serves clients from anywhere, or none (read-only)"
+            "mode local-client is not offered: use normal or read-only, which apply to all "
+            "clients on every peer"
         )
     if wanted not in [mode.value for mode in heketi.Mode]:
         raise Invalid(f"state: {wanted[:40]!r} is not a mode (normal, read-only)")
@@ -206,7 +207,7 @@ def not_offered(route: str, name: str, text: str) -> None:
 not_offered(
     "POST /internal/logging",
     "logging-set",
-    "the level of the log is loglevel in the daemon's configuration",
+    "the log level is set by loglevel in the daemon's configuration file",
 )
 not_offered("POST /blockvolumes", "blockvolume-create", NO_BLOCK)
 not_offered("DELETE /blockvolumes/{id}", "blockvolume-delete", NO_BLOCK)

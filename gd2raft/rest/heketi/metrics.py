@@ -19,21 +19,21 @@ from gd2raft.rest.heketi import schemas
 
 OF_DEVICE = {
     "size_bytes": "Total size of the device.",
-    "free_bytes": "Space of the device that is free.",
-    "used_bytes": "Space of the device that bricks have.",
+    "free_bytes": "Free space on the device.",
+    "used_bytes": "Space on the device that is allocated to bricks.",
     "brick_count": "Bricks on the device.",
 }
 
 
 def figures(api: Api) -> Iterator[str]:
     view, cluster = api.view(), hex_of(api.cluster_id())
-    peers = len(view.reader.list(model.PEERS))  # counted, not decoded: there may be thousands
-    yield gauge("heketi_up", "1: the daemon answers.", 1)
-    yield gauge("heketi_cluster_count", "Clusters: there is one, the pool.", 1)
+    peers = len(view.reader.list(model.PEERS))  # Avoid decoding thousands of records.
+    yield gauge("heketi_up", "Always 1 while the daemon responds.", 1)
+    yield gauge("heketi_cluster_count", "Number of clusters, which is always 1.", 1)
     for name, text, count in (
-        ("nodes", "Nodes of the cluster: peers.", peers if peers > 1 else len(schemas.nodes(view))),
-        ("volumes", "Volumes of the cluster.", len(view.reader.list(model.VOLUMES))),
-        ("block_volumes", "Block volumes of the cluster: none.", 0),
+        ("nodes", "Number of nodes (peers).", peers if peers > 1 else len(schemas.nodes(view))),
+        ("volumes", "Number of volumes in the cluster.", len(view.reader.list(model.VOLUMES))),
+        ("block_volumes", "Number of block volumes, which is always 0.", 0),
     ):
         yield gauge(f"heketi_{name}_count", text, count, cluster=cluster)
     peer = view.peer(api.peer_id)

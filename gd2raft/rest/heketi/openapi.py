@@ -15,8 +15,9 @@ from gd2raft.rest.routes import Endpoint
 Json = dict[str, Any]
 EVERY_ROUTE_ERRORS = (400, 401, 404, 405, 408, 413, 431, 500, 503)
 _AUTH = (
-    "HMAC-SHA256 with the key of the role in iss (admin or user); claims iss, exp (no leeway) and qsh: "
-    'hex(sha256(METHOD + "&" + path)), the path without its query.'
+    "A JWT signed with HMAC-SHA256, using the key of the role named in iss (admin or user). It "
+    'needs the claims iss, exp (checked without leeway) and qsh. qsh is hex(sha256(METHOD + "&" '
+    "+ path)), where the path excludes the query string."
 )
 
 
@@ -108,9 +109,9 @@ def _reply(endpoint: Endpoint, status: int, schema_of: Json) -> Json:
     response: Json = {"description": HTTPStatus(status).phrase}
     if status in (202, 303):
         text = (
-            "Path of the operation, relative."
+            "Relative path of the operation."
             if status == 202
-            else "Path of what was made, relative."
+            else "Relative path of the created object."
         )
         response["headers"] = {"Location": {"description": text, "schema": {"type": "string"}}}
     elif endpoint.reply is not None and status not in (204,):

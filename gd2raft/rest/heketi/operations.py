@@ -91,7 +91,8 @@ async def _check_storage(work: Work, identity: str, storage: str) -> None:
         await work.run("peer-remove", PeerRemove(peer=identity, keep_secret=True))
     raise Refused(
         f"hostnames: storage: {storage} is not an address of {peer.hostname}",
-        hint=f"it has {', '.join(peer.own_names)}; behind NAT, give a name that peers and clients each resolve in their own way",
+        hint=f"its addresses are {', '.join(peer.own_names)}; behind NAT, use a host name that "
+        "peers and clients can resolve to different addresses",
         code="bad-host",
     )
 
@@ -190,8 +191,10 @@ async def _emptied(work: Work, identity: str) -> None:
             left, since = now_left, loop_time()
         elif loop_time() - since > NO_PROGRESS_S:
             raise Failed(
-                f"{counted(left, 'brick')} of device {device.path} could not be moved: {device.note or 'the pool is still at it'}",
-                hint="it is tried again by itself; or add devices, or set it online again",
+                f"{counted(left, 'brick')} of device {device.path} could not be moved: "
+                f"{device.note or 'the move is still in progress'}",
+                hint="the pool keeps retrying; you can add devices to make room, or set the "
+                "device online again",
             )
         await asyncio.sleep(LOOK_EVERY_S)
 

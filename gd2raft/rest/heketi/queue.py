@@ -87,7 +87,7 @@ class Queue(Worker):
             if found is not None and (found.kind, found.request) == (kind, request):
                 return accepted
             raise Conflict(
-                "the Idempotency-Key belongs to another request", hint="use a new one"
+                "the Idempotency-Key belongs to another request", hint="use a new key"
             ) from None
         self._take_up(operation)
         return accepted
@@ -136,7 +136,7 @@ class Queue(Worker):
                 ended = msgspec.structs.replace(operation, outcome=Outcome.DONE, location=location)
             except (Unavailable, OutcomeUnknown) as error:
                 self._log.warning(
-                    "a heketi operation waits for the pool",
+                    "a heketi operation is waiting for the pool to become available",
                     operation=operation.id,
                     kind=operation.kind,
                     cause=error.message,

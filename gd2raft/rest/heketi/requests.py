@@ -198,7 +198,8 @@ def check_tags(tags: dict[str, str]) -> None:
             )
         if len(value) > VALUE_MAX or not value.isprintable():
             raise Invalid(
-                f"tags: the value of {name} is not possible (at most {VALUE_MAX} printable characters)"
+                f"tags: the value of {name} is not valid (use at most {VALUE_MAX} printable "
+                "characters)"
             )
 
 
@@ -240,11 +241,15 @@ def volume_create(body: VolumeCreateBody, identity: str, cluster: str) -> Volume
     check_size("size", body.size)
     check_name(body.name)
     if body.block:
-        raise NotOffered("block volumes are not offered: gluster-block is no part of this daemon")
+        raise NotOffered(
+            "block volumes are not offered: this daemon does not include gluster-block"
+        )
     if body.clusters and cluster not in [text.lower() for text in body.clusters]:
-        raise Invalid(f"clusters: cluster id {body.clusters[0][:40]} not found, there is {cluster}")
+        raise Invalid(
+            f"clusters: cluster id {body.clusters[0][:40]} not found, the only cluster is {cluster}"
+        )
     if not 0 <= body.gid <= GID_MAX:
-        raise Invalid(f"gid: 0 to {GID_MAX}")
+        raise Invalid(f"gid: must be between 0 and {GID_MAX}")
     options = options_of(body.glustervolumeoptions)
     return VolumeCreate(
         name=body.name or f"vol_{devices.hex_of(identity)}",
@@ -281,14 +286,14 @@ def durability_words(durability: Durability, options: dict[str, str]) -> dict[st
     if durability.type == "replicate":
         replica = durability.replicate.replica or REPLICA_DEFAULT
         if not 2 <= replica <= REPLICA_MAX:
-            raise Invalid(f"Invalid replica value: {replica}, 2 and {REPLICA_MAX} are possible")
+            raise Invalid(f"Invalid replica value: {replica}, use 2 or {REPLICA_MAX}")
         return {"replica": REPLICA_MAX, "arbiter": 1} if arbiter else {"replica": replica}
     if durability.type == "disperse":
         data, redundancy = durability.disperse.data, durability.disperse.redundancy
         if (data, redundancy) not in DISPERSE:
             possible = ", ".join(f"{d}+{r}" for d, r in DISPERSE)
             raise Invalid(
-                f"Invalid dispersion combination: {data}+{redundancy}, possible are {possible}"
+                f"Invalid dispersion combination: {data}+{redundancy}, use one of {possible}"
             )
         return {"disperse": data + redundancy, "disperse_redundancy": redundancy}
     raise Invalid(f"Unknown durability type: {durability.type[:40]!r} (none, replicate, disperse)")
@@ -299,7 +304,7 @@ def snapshot_words(snapshot: Snapshot) -> dict[str, Any]:
         return {}
     if not 1.0 <= snapshot.factor <= FACTOR_MAX:
         raise Invalid(
-            f"Invalid snapshot factor: {snapshot.factor:g}, 1 to {FACTOR_MAX:g} are possible"
+            f"Invalid snapshot factor: {snapshot.factor:g}, use a value from 1 to {FACTOR_MAX:g}"
         )
     return {"snapshot": True, "snapshot_reserve_factor": snapshot.factor}
 
@@ -318,7 +323,7 @@ def placement_words(options: dict[str, str]) -> dict[str, Any]:
     if text := options.get(TAG_MATCH):
         name, equals, value = text.partition("=")
         if name.endswith("!"):
-            raise NotOffered(f"{TAG_MATCH}: != is not offered, NAME=VALUE is")
+            raise NotOffered(f"{TAG_MATCH}: != is not offered, use NAME=VALUE")
         if not equals or not name:
             raise Invalid(f"{TAG_MATCH}: {text[:40]!r} is not NAME=VALUE")
         words["device_tags"] = {name: value}

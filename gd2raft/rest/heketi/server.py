@@ -70,7 +70,9 @@ class HeketiServer:
             path="/queue/{id}",
             name="queue",
             handler=self.queue.answer,
-            summary="An operation: 200 with X-Pending: true while it goes on, then 303 (with a Location) or 204; 500 when it has failed.",
+            summary="Poll an operation. The response is 200 with X-Pending: true while it runs, "
+            "303 (with a Location) or 204 when it has succeeded, and 500 when it has "
+            "failed.",
             statuses=(204, 303),
             errors=(404, 500, 503),
         )
@@ -145,6 +147,6 @@ class HeketiServer:
             path=DOCUMENT,
             name="openapi-heketi",
             handler=self.describe,
-            summary="Description of heketi's endpoints.",
+            summary="Get the OpenAPI description of the heketi API.",
             reply=dict[str, Any],
         )

@@ -87,7 +87,8 @@ def _claims(token: str, keys: Keys, secret: bytes) -> dict[str, Any]:
     except jwt.InvalidSignatureError:
         raise Unauthorized(
             "signature is invalid",
-            hint="is the key that of this pool? It is heketi-admin-key (default: the pool's secret) or heketi-user-key in this peer's configuration",
+            hint="sign with heketi-admin-key (default: the pool's secret) or heketi-user-key "
+            "from this peer's configuration",
         ) from None
     except Exception as error:
         # PyJWT and the code it calls can raise almost anything on malformed input, such as
@@ -114,11 +115,9 @@ def _check_times(claims: dict[str, Any], now: float) -> None:
     if expires is None:
         raise Unauthorized("Token missing exp claim")
     if second > expires:
-        raise Unauthorized("Token is expired", hint="do the clocks of client and peer differ?")
+        raise Unauthorized("Token is expired", hint="check the clocks of client and peer")
     if issued is not None and second < issued - IAT_LEEWAY_S:
-        raise Unauthorized(
-            "Token used before issued", hint="do the clocks of client and peer differ?"
-        )
+        raise Unauthorized("Token used before issued", hint="check the clocks of client and peer")
     if begins is not None and second < begins:
         raise Unauthorized("Token is not valid yet")
 

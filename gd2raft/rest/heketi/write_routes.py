@@ -161,7 +161,8 @@ class Writes:
         ]:
             raise Conflict(
                 f"Unable to delete device {device.id} because it contains {counted(len(bricks), 'brick')}",
-                hint="set it offline, then failed, which moves them; or delete their volumes",
+                hint="set it offline and then failed to move the bricks away, or delete their "
+                "volumes",
             )
         if device.state is not State.FAILED:
             raise Refused("device is not in failed state", hint="set it offline, then failed")
@@ -239,7 +240,7 @@ class Writes:
         if not heketi.settings(call.view()).file:
             raise Refused(
                 f"Failed to allocate new volume: cluster {hex_of(call.api.cluster_id())} does not support file volumes",
-                hint="set its flag file",
+                hint="set the cluster's `file` flag to true",
                 http=500,
             )
         return await self._queue.submit(call, "volume-create", msgspec.to_builtins(request))

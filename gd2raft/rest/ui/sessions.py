@@ -86,9 +86,10 @@ class Sessions:
         if account is None or not account.has_secret(wish.secret.strip()):
             raise auth.Unauthorized(
                 "wrong user or secret",
-                hint="the secret of user `gd2` is in the file `auth` of the state folder "
-                "(localstatedir; by default: cat /var/lib/gd2raft/auth). Another user's was shown "
-                "when it was made; `gd2 user renew NAME` makes a new one",
+                hint="the secret of user `gd2` is in the file `auth` in the state directory "
+                "(localstatedir; by default: cat /var/lib/gd2raft/auth). Another user's "
+                "secret was shown when it was created, and `gd2 user renew NAME` creates a "
+                "new one",
                 fields={"reason": "wrong user or secret"},
             )
         call.user, call.access = wish.user, account.access
@@ -145,7 +146,10 @@ def check_same_origin(headers: Mapping[str, str]) -> None:
     ours = origin is None or urlsplit(origin).netloc == headers.get("Host")
     if not ours or headers.get("Sec-Fetch-Site", "same-origin") not in ("same-origin", "none"):
         raise auth.Unauthorized(
-            "a page of another site can't do this", hint=HINT, code="other-site", http=403
+            "requests from another site's pages are not allowed",
+            hint=HINT,
+            code="other-site",
+            http=403,
         )
 
 

@@ -63,8 +63,10 @@ class Account(NamedTuple):
 
         if (key := user_keys.unwrap(pool_secret, self.wrapped)) is None:
             raise auth.refusal(
-                "HS256 has ended for this user: the pool's secret has changed, as it does when a peer is detached",
-                "sign with EdDSA and the same secret, as gd2 does; or get a new one: gd2 user renew",
+                "this user can no longer sign with HS256 because the pool's secret has changed, "
+                "as it does when a peer is detached",
+                "sign with EdDSA and the same user secret, as gd2 does, or get a new secret with "
+                "`gd2 user renew`",
             )
         return key
 
@@ -124,7 +126,7 @@ def check_not_revoked(call: Call) -> None:
                 return
     raise auth.refusal(
         f"user {call.user} was removed, or the secret has changed",
-        "open the stream again with the current secret; Last-Event-ID resumes it",
+        "open the stream again with the current secret, and send Last-Event-ID to resume it",
     )
 
 
@@ -135,8 +137,8 @@ async def check_unchanged(call: Call) -> None:
     body = await call.body(any_type=True)
     if bound != auth.request_hash(call.raw_query, call.idempotency_key(), body):
         raise auth.refusal(
-            "the token was made for another body, query or Idempotency-Key",
-            "make a token for each request; does something on the way change requests?",
+            "the token was created for a different body, query or Idempotency-Key",
+            "create a new token for each request, and check that no proxy modifies requests",
         )
 
 
@@ -149,12 +151,14 @@ def authorize(call: Call, endpoint: Endpoint) -> None:
     if endpoint.public or call.access == EVERYTHING:
         return
     if not call.access.includes(endpoint.least_role):
-        raise _forbidden(call, endpoint.least_role, f"it takes the role {endpoint.least_role}")
+        raise _forbidden(call, endpoint.least_role, f"it requires the role {endpoint.least_role}")
     if not call.access.volume:
         return
     volume = users.volume_of(call.api.view(), call.access.volume)
     name = volume.name if volume is not None else ""
-    why = f"may use volume {name} only" if name else "was for a volume that is gone"
+    why = (
+        f"may use volume {name} only" if name else "is restricted to a volume that no longer exists"
+    )
     if VOLUME in endpoint.parameters and name:
         allowed = call.query.setdefault("volume", name) == name
     elif endpoint.scope == "any":
@@ -169,7 +173,7 @@ def authorize(call: Call, endpoint: Endpoint) -> None:
 def _forbidden(call: Call, role: Role, why: str) -> Forbidden:
     return Forbidden(
         f"user {call.user} may not do this: {why}",
-        hint="an admin changes roles: gd2 user remove, then gd2 user add",
+        hint="an admin can change a user's role with `gd2 user remove` followed by `gd2 user add`",
         fields={"role": role, "user": call.user},
     )
 
@@ -182,7 +186,7 @@ def check_private(call: Call) -> None:
     if may_be_overheard(call):
         raise Forbidden(
             "a new secret is not sent over plain HTTP",
-            hint="use an endpoint that begins with https://, or type it on a peer",
+            hint="use an endpoint that begins with https://, or run the command on a peer",
             code="needs-https",
         )
 
@@ -238,12 +242,13 @@ def with_secret(call: Call, view: model.View, done: Done) -> tuple[UserInfo, str
     """Build the response to a command that created a user's secret."""
     name = str(done.result.get("user", ""))
     if (user := users.find(view, name)) is None:
-        raise NotFound(f"user {name} is gone since", code="gone-since", http=410)
+        raise NotFound(f"user {name} no longer exists", code="gone-since", http=410)
     secret = call.new_secret if user.public_key else secret_of(call.api.secret(), user).decode()
     account = account_of(call.api, name)
     if account is None or not account.has_secret(secret):
         raise NotFound(
-            f"it was done, but the secret of {name} was in an earlier answer, and is stored nowhere",
+            f"the command succeeded, but the secret of {name} was sent in an earlier response and "
+            "is not stored",
             hint=f"gd2 user renew {name}",
             code="gone-since",
             http=410,

@@ -29,17 +29,25 @@ DUMPED = ("bricks", "shd", "quotad")
 SECTIONS = ("all", "mem", "iobuf", "callpool", "priv", "fd", "inode", "history")
 TOP_MAX, BLOCK_BYTES_MAX, BLOCKS_MAX = 1000, 16 << 20, 100_000
 COUNT = Parameter(
-    "count", "So many files at most (100).", "integer", {"minimum": 0, "maximum": TOP_MAX}
+    "count",
+    "The maximum number of files (default 100).",
+    "integer",
+    {"minimum": 0, "maximum": TOP_MAX},
 )
-BRICK = Parameter("brick", "This brick only, PEER:/path.", bounds={"pattern": "^[^/]+:/"})
+BRICK = Parameter(
+    "brick", "Return only this brick, given as PEER:/path.", bounds={"pattern": "^[^/]+:/"}
+)
 BLOCK_BYTES = Parameter(
     "bs",
-    "With read-perf and write-perf: measure now, with blocks of so many bytes.",
+    "For read-perf and write-perf: measure throughput now, with this block size in bytes.",
     "integer",
     {"minimum": 0, "maximum": BLOCK_BYTES_MAX},
 )
 BLOCKS = Parameter(
-    "blocks", "With bs: so many blocks.", "integer", {"minimum": 0, "maximum": BLOCKS_MAX}
+    "blocks",
+    "The number of blocks. Use it together with `bs`.",
+    "integer",
+    {"minimum": 0, "maximum": BLOCKS_MAX},
 )
 ROUTES = Routes()
 
@@ -194,7 +202,8 @@ async def get_top(call: Call) -> Reply:
         numbers["bs"] and not of.endswith("-perf")
     ):
         raise Refused(
-            "bs and blocks belong together, and to read-perf or write-perf", code="bad-parameter"
+            "bs and blocks must be given together, and only with read-perf or write-perf",
+            code="bad-parameter",
         )
     arguments = {
         "of": of,
@@ -229,7 +238,9 @@ async def dump(call: Call) -> Reply:
     volume = lookup.started_volume(call.view(), call.fields["volume"])
     what = [name for name in DUMPED if getattr(request, name)]
     if not what:
-        raise Refused("nothing is chosen", hint="bricks, shd or quotad: true", code="bad-request")
+        raise Refused(
+            "no process is selected", hint="set bricks, shd or quotad to true", code="bad-request"
+        )
     for section in request.sections:
         one_of("section", section, SECTIONS)
     arguments = {"what": what, "sections": list(dict.fromkeys(request.sections))}
@@ -241,7 +252,9 @@ async def dump(call: Call) -> Reply:
             hint = failed.hint(volume.name)
             raise Failed(f"no statedump was written: {failed.error}", hint=hint, code="no-dump")
         raise Refused(
-            "no statedump was written: none of these processes runs", hint=hint, code="no-dump"
+            "no statedump was written: none of the selected processes is running",
+            hint=hint,
+            code="no-dump",
         )
     return Reply(body=dumps)
 
@@ -266,6 +279,8 @@ def bricks_reply(
 def one_of(what: str, given: str, known: tuple[str, ...]) -> str:
     if given not in known:
         raise Refused(
-            f"{what} {given[:60]!r} is not known", hint=", ".join(known), code="bad-parameter"
+            f"{what} {given[:60]!r} is not known",
+            hint="use one of " + ", ".join(known),
+            code="bad-parameter",
         )
     return given

@@ -27,11 +27,12 @@ from gd2raft.rest.v1.watch import STREAM_TYPE, Watches
 
 SINCE = Parameter(
     "since",
-    "Only what came after this: the id of an event, a time as 2026-01-31T12:00:00Z, or epoch seconds.",
+    "Return only events after this point: an event id, a time such as 2026-01-31T12:00:00Z, or "
+    "seconds since the epoch.",
 )
 LIMIT = Parameter(
     "limit",
-    "At most so many: the first ones after `since`, else the last ones.",
+    "The maximum number of events: the first ones after `since`, or by default the latest ones.",
     "integer",
     {"minimum": 1, "maximum": 1000},
 )
@@ -115,8 +116,8 @@ class Events:
         if cursor := call.query.get("cursor"):
             if (place := events.place_of(cursor)) is None:
                 raise Refused(
-                    f"cursor {cursor[:60]!r} is not one of this list",
-                    hint="take X-Gluster-Next-Cursor of the page before",
+                    f"cursor {cursor[:60]!r} is not valid for this list",
+                    hint="pass the X-Gluster-Next-Cursor header of the previous page",
                     code="bad-parameter",
                 )
             found = [each for each in found if each.place > place]

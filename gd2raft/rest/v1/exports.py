@@ -41,8 +41,8 @@ class Exports:
             return Reply(body=b"", content_type=FILE_TYPE)
         if self.open >= AT_ONCE_MAX:
             raise Refused(
-                f"{self.open} exports are under way here, no more are possible",
-                hint="ask another peer, or try again",
+                f"this peer is already sending {self.open} exports, which is the limit",
+                hint="try again later, or send the request to another peer",
                 code="too-many-exports",
                 http=429,
             )

@@ -77,8 +77,9 @@ async def invite(call: Call) -> Reply:
     view, now = call.view(), time.time()
     if not enabled(view, "replace-tokens" if request.replace else "join-tokens"):
         raise Refused(
-            "a peer of this pool has a daemon that knows no such tokens",
-            hint="gd2 cluster upgrade shows what is waited for; gd2 peer probe and replace go on working",
+            "a peer of this pool runs an older daemon that does not support this kind of token",
+            hint="run `gd2 cluster upgrade` to see what the upgrade is waiting for; until then, "
+            "use `gd2 peer probe` or `gd2 peer replace`",
             code="old-peer",
         )
     lost = lookup.peer(view, request.replace).id if request.replace else ""
@@ -141,5 +142,5 @@ async def join(call: Call) -> Reply:
     request = await call.parsed(Join)
     await call.api.join(request.token)
     joined = call.view().peer(call.api.peer_id)
-    assert joined is not None, "it has seen itself in the pool"
+    assert joined is not None, "join() returns only after this peer is in the pool's state"
     return Reply(body=schemas.peer_info(joined, call.api.online()))

@@ -146,7 +146,7 @@ async def get_job(call: Call) -> Reply:
 
 
 def _no_job(job_id: str) -> NotFound:
-    hint = "a volume keeps its latest job only"
+    hint = "only the latest job of each volume is kept"
     return NotFound(f"there is no job {job_id[:100]}", hint=hint, code="job-not-found")
 
 
@@ -191,7 +191,7 @@ async def get_remove_brick(call: Call) -> Reply:
     if job is None or job.kind is not jobs.Kind.REMOVE_BRICK or not shrink.pending(volume):
         raise Refused(
             f"remove-brick was not started for volume {volume.name}",
-            hint="there is nothing to show",
+            hint="a status is available only between remove-brick start and commit or stop",
             code="no-remove-brick",
         )
     return Reply(body=await live(call, job))

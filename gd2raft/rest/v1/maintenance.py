@@ -64,15 +64,16 @@ class ClearLocks(Request, frozen=True, kw_only=True):
             self.range and not RANGE.fullmatch(self.range)
         ):
             raise Refused(
-                "a range (WHENCE,START-LENGTH, as 0,0-100) belongs to inode and posix, a basename to entry",
+                "use a range (WHENCE,START-LENGTH, such as 0,0-100) only for inode and posix "
+                "locks, and a basename only for entry locks",
                 code="bad-parameter",
             )
         if "/" in only or not only.isprintable():
-            raise Refused(f"{only[:300]!r} is not a name in a directory", code="bad-parameter")
+            raise Refused(f"{only[:300]!r} is not a valid basename", code="bad-parameter")
         key = f"glusterfs.clrlk.t{self.type}.k{self.kind}" + f".{only}" * bool(only)
         if len(key.encode()) > KEY_BYTES_MAX:
             raise Refused(
-                f"basename of {len(only.encode())} bytes: GlusterFS can't be told of one so long",
+                f"the basename has {len(only.encode())} bytes, which is too long for GlusterFS",
                 code="bad-parameter",
             )
         return key
@@ -124,7 +125,7 @@ async def clear_locks(call: Call) -> Reply:
     if found.get("missing"):
         raise NotFound(
             f"there is no {path} in volume {volume.name}",
-            hint="the path in the volume, not that of a mount",
+            hint="give the path from the root of the volume, without the mount point",
             code="no-such-path",
         )
     return Reply(body=ClearedLocks(lines=found["lines"]))

@@ -39,7 +39,7 @@ SHD_OPTIONS = {
 }
 TYPE = Parameter(
     "type",
-    "`index` (default): what is known to be missing; `full`: look at everything.",
+    "`index` (the default) heals the entries that are marked as pending. `full` checks every file.",
     bounds={"enum": ["index", "full"]},
 )
 
@@ -127,8 +127,9 @@ def healable(call: Call) -> model.Volume:
     volume = lookup.started_volume(call.view(), call.fields["volume"])
     if volume.kind == "distribute":
         raise Refused(
-            f"volume {volume.name} is not of a type that heals: it has one copy of each file",
-            hint="replicate and disperse do",
+            f"volume {volume.name} does not support self-heal because it has only one copy of "
+            "each file",
+            hint="self-heal applies only to replicate and disperse volumes",
             code="not-redundant",
         )
     return volume
@@ -156,14 +157,17 @@ async def get_info(call: Call) -> Reply:
     if wanted not in INFO_OPS:
         raise Refused(
             f"heal info {wanted[:60]!r} is not known",
-            hint="info, info-summary or split-brain-info",
+            hint="use info, info-summary or split-brain-info",
             code="bad-parameter",
         )
     found = await glfsheal(call, volume, "heal-info", {"of": INFO_OPS[wanted]})
     if not found.get("late"):
         return page_of_entries(call, volume, found["bricks"])
     bricks, silent = await completed(call, volume, {b["brick"]: b for b in found["bricks"]})
-    warning = f"not all bricks were looked through in time: {', '.join(silent)}; of these only what they have noted themselves is counted"
+    warning = (
+        f"these bricks could not be scanned in time: {', '.join(silent)}; their counts include "
+        "only the entries that they have marked as pending themselves"
+    )
     return page_of_entries(call, volume, bricks, warning)
 
 
@@ -199,11 +203,7 @@ async def completed(
             bricks.append(told[name])
             continue
         known = of_brick(counts, brick)
-        why = (
-            "looking through it did not end in time"
-            if name == stuck
-            else "not looked through in time"
-        )
+        why = "the scan timed out" if name == stuck else "not scanned before the timeout"
         status = f"{why} ({known['error']})" if known.get("error") else why
         entries = told[name]["entries"] if name in told else []
         bricks.append(
@@ -290,12 +290,12 @@ async def launch(call: Call) -> Reply:
     kind = call.query.get("type", "index")
     if kind not in ("index", "full"):
         raise Refused(
-            f"heal type {kind[:40]!r} is not known", hint="index or full", code="bad-parameter"
+            f"heal type {kind[:40]!r} is not known", hint="use index or full", code="bad-parameter"
         )
     option = SHD_OPTIONS[volume.kind]
     if volume.options.get(option, "on").lower() in ("off", "disable", "no", "false", "0"):
         raise Refused(
-            f"the self-heal daemon of volume {volume.name} is switched off",
+            f"the self-heal daemon of volume {volume.name} is disabled",
             hint=f"gd2 volume heal {volume.name} enable",
             code="shd-off",
         )
@@ -307,7 +307,8 @@ async def launch(call: Call) -> Reply:
     problems = {p: answered.error for p, answered in found.items() if answered.error}
     if not begun:
         raise Failed(
-            f"no self-heal daemon of volume {volume.name} has begun: {next(iter(problems.values()), 'no peer with bricks is online')}",
+            f"could not start healing volume {volume.name}: "
+            f"{next(iter(problems.values()), 'no peer with bricks is online')}",
             hint=f"gd2 volume status {volume.name}",
             code="not-begun",
         )

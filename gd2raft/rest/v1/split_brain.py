@@ -64,7 +64,8 @@ async def settle(call: Call) -> Reply:
     if not found["done"]:
         raise Failed(
             f"not healed: {found['message'][:1000]}",
-            hint=f"gd2 volume heal {volume.name} info split-brain lists the files; split-brain source-brick PEER:/path FILE says which copy is right",
+            hint=f"list the files with `gd2 volume heal {volume.name} info split-brain`, then "
+            "choose the correct copy with `split-brain source-brick PEER:/path FILE`",
             code="not-healed",
         )
     return Reply(body=Settled(message=found["message"]))
@@ -98,7 +99,7 @@ def words_of(call: Call, volume: model.Volume, request: SplitBrainRequest) -> li
         if not request.filename:
             raise Refused(
                 f"{request.operation} needs a file name",
-                hint="its path in the volume, or gfid:...",
+                hint="give the file's path within the volume, or gfid:...",
                 code="bad-request",
             )
         return [request.operation, request.filename]

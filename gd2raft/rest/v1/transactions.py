@@ -79,7 +79,7 @@ def one_transaction(view: model.View, identity: str) -> TransactionInfo:
         return _ended(view, identity, left)
     raise NotFound(
         f"there is no transaction {identity[:100]}",
-        hint="it ended long ago, or never was",
+        hint="check the id; the result of a finished transaction is kept only for a limited time",
         code="transaction-not-found",
     )
 

@@ -56,7 +56,7 @@ async def get_upgrade(call: Call) -> Reply:
     """Show the pool's feature level and what its upgrade is waiting for."""
     found = feature_levels.upgrade_status(call.view(), call.api.online().keys())
     if not found:
-        raise Failed("this peer doesn't know its pool yet", hint="try again", http=503)
+        raise Failed("this peer has not loaded the pool's state yet", hint="try again", http=503)
     return Reply(body=msgspec.convert(found, UpgradeInfo))
 
 
@@ -82,4 +82,4 @@ async def set_upgrade(call: Call) -> Reply:
             return await get_upgrade(call)
         except Moved:
             continue
-    raise Moved("the pool's record is being changed by others", hint="try again", http=409)
+    raise Moved("the pool's record is being changed by other requests", hint="try again", http=409)

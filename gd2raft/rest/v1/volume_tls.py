@@ -92,8 +92,9 @@ async def make_certificate(call: Call) -> Reply:
     name = (await call.parsed(CertificateWish)).name
     if not NAME.fullmatch(name) or fnmatchcase(name, PEER_NAMES):
         raise Refused(
-            f"{name[:80]!r} can't be the name in a certificate",
-            hint="1 to 64 of A-Z a-z 0-9 . _ @ -, the first one a letter or digit; no UUID, which peers have",
+            f"{name[:80]!r} is not a valid name for a certificate",
+            hint="use 1 to 64 of the characters A-Z a-z 0-9 . _ @ -, starting with a letter or "
+            "digit; UUIDs are reserved for peers",
             code="bad-name",
         )
     signer = volume_authority.find(call.view())

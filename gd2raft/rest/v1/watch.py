@@ -34,11 +34,12 @@ Show = Callable[[Sequence[Event]], bytes]
 PREFIXES = (model.CLUSTER, model.PEERS, model.VOLUMES, model.BRICKS, "options/", model.LOCKS)
 PREFIX = Parameter(
     "prefix",
-    "Only what is stored under this: volumes/, peers/, bricks/, options/, locks/, cluster.",
+    "Watch only keys with this prefix: volumes/, peers/, bricks/, options/, locks/ or cluster.",
 )
 FROM_REVISION = Parameter(
     "from-revision",
-    "Changes after this revision; a Last-Event-ID header goes before it. Default: from now on.",
+    "Send the changes after this revision. A Last-Event-ID header takes precedence. The default "
+    "is the current revision.",
     "integer",
 )
 ROUTES = Routes()
@@ -79,7 +80,7 @@ class Watches:
         if not any(known.startswith(prefix) or prefix.startswith(known) for known in PREFIXES):
             raise Refused(
                 f"there is nothing to watch under {prefix[:100]!r}",
-                hint="possible: " + ", ".join(PREFIXES),
+                hint="valid prefixes: " + ", ".join(PREFIXES),
                 code="bad-parameter",
             )
         start = await _start(call)
@@ -93,8 +94,8 @@ class Watches:
             return Reply(body=b"", content_type=STREAM_TYPE)
         if self.open >= call.limits.watches_max:
             raise Refused(
-                f"{self.open} watches are open here, no more are possible",
-                hint="ask another peer",
+                f"this peer already has {self.open} open watches, which is the limit",
+                hint="send the request to another peer",
                 code="too-many-watches",
                 http=429,
             )

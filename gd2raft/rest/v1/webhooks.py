@@ -63,9 +63,9 @@ class Sender:
                 url, data=data, headers=headers, allow_redirects=False
             ) as response:
                 if not 200 <= response.status < 300:
-                    raise NotTaken(f"it answered HTTP {response.status}")
+                    raise NotTaken(f"the receiver responded with HTTP {response.status}")
         except TimeoutError:
-            raise NotTaken(f"no answer within {SEND_S:g} s") from None
+            raise NotTaken(f"no response within {SEND_S:g} s") from None
         except (aiohttp.ClientError, OSError, ValueError) as error:
             raise NotTaken(str(error) or type(error).__name__) from None
 
@@ -125,8 +125,9 @@ async def test_webhook(call: Call) -> Reply:
             await sender.send(message)
         except NotTaken as error:
             raise Failed(
-                f"{request.url} did not take an event: {error}",
-                hint="can this peer reach it, and does it answer a POST with 200?",
+                f"{request.url} did not accept the test event: {error}",
+                hint="check that this peer can reach the URL and that the receiver answers a "
+                "POST with status 200",
                 code="not-taken",
             ) from None
     return Reply()

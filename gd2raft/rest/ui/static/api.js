@@ -1,4 +1,4 @@
-// The REST API, as any client uses it. The session's cookie goes with each request by itself.
+// A client for the REST API. The browser adds the session cookie to each request.
 
 export class ApiError extends Error {
   constructor(status, message, hint) {
@@ -18,7 +18,7 @@ export async function ask(method, path, body) {
       signal: AbortSignal.timeout(method === "GET" ? 20_000 : 180_000),
     });
   } catch {
-    throw new ApiError(0, "This peer does not answer.", "Its bricks may well go on. Open the dashboard of another peer, or: systemctl status gd2raft");
+    throw new ApiError(0, "This peer does not answer.", "Its bricks may still be running. Open the dashboard of another peer, or run `systemctl status gd2raft` on this one");
   }
   const text = await answer.text();
   const data = text && answer.headers.get("Content-Type")?.startsWith("application/json") ? JSON.parse(text) : null;
@@ -32,7 +32,7 @@ export async function ask(method, path, body) {
 export const get = (path) => ask("GET", path);
 export const part = encodeURIComponent;
 
-// All pages of a list.
+// Fetch all pages of a list.
 export async function all(path) {
   const found = [];
   let cursor = null;

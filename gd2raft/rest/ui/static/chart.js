@@ -1,11 +1,11 @@
-// Lines over time, with their values now. Drawn to be read at a glance; the figures stand beside it.
+// A line chart over time, with the latest value of each series in its legend.
 
 import { h } from "./dom.js";
 
 const WIDTH = 600, HEIGHT = 140;
-const GAP_S = 45; // no line is drawn across a time of which nothing is known
+const GAP_S = 45; // A longer gap between two samples breaks the line.
 
-// The next round number: 1, 2 or 5 times a power of `base`.
+// Round up to 1, 2, 5 or 10 times a power of `base`.
 function round_up(value, base) {
   const power = base ** Math.floor(Math.log(value) / Math.log(base));
   return power * [1, 2, 5, 10].find((times) => power * times >= value);

@@ -1,4 +1,4 @@
-// A new volume: by size where there are devices, else of bricks that are named.
+// The dialog that creates a volume: by size if the pool has devices, or else from a list of bricks.
 
 import { get } from "./api.js";
 import { h } from "./dom.js";
@@ -13,16 +13,16 @@ const KINDS = {
 };
 
 export const forced = () =>
-  h("label", { class: "check" }, h("input", { type: "checkbox", name: "force" }), "Force: also on the root file system, a mount point or a former brick, or with two copies on one peer");
+  h("label", { class: "check" }, h("input", { type: "checkbox", name: "force" }), "Force: allow a brick on the root file system, a mount point or a former brick, and two copies on one peer");
 
-// Bricks as they are typed, one a line; their folders are made.
+// Build the request fields for bricks that were typed one per line. Their directories are created.
 export const named = (text, force) =>
   ({ bricks: text.split(/\s+/).filter(Boolean), force: Boolean(force), flags: { "create-brick-dir": true } });
 
 export async function create() {
   const devices = await get("/v1/devices").then((r) => r.data, () => []);
   const bySize = devices.length > 0;
-  let created = null; // when its start fails, the next try only starts it
+  let created = null; // If the start fails, the next attempt skips the creation.
   dialog({
     title: "Create a volume",
     verb: "Create and start",
@@ -31,14 +31,14 @@ export async function create() {
       h("label", {}, "Copies", h("select", { name: "kind" }, Object.keys(KINDS).map((kind) => h("option", {}, kind)))),
       bySize
         ? h("label", {}, "Size", h("input", { name: "size", required: true, placeholder: "100 GiB" }))
-        : h("label", {}, "Bricks, one a line, in the order of their sets", h("textarea", { name: "bricks", rows: 4, required: true, spellcheck: "false", placeholder: "node1:/bricks/data\nnode2:/bricks/data\nnode3:/bricks/data" })),
+        : h("label", {}, "Bricks, one per line, listed set by set", h("textarea", { name: "bricks", rows: 4, required: true, spellcheck: "false", placeholder: "node1:/bricks/data\nnode2:/bricks/data\nnode3:/bricks/data" })),
       !bySize && forced(),
     ],
     run: async ({ name, kind, size, bricks, force }) => {
       const body = { name, ...KINDS[kind] };
       if (bySize) {
         body.size = bytesOf(size);
-        if (!body.size) throw new Error(`${size} is no size: write 100 GiB`);
+        if (!body.size) throw new Error(`${size} is not a valid size. Enter a size such as 100 GiB.`);
       } else Object.assign(body, named(bricks, force));
       if (created !== JSON.stringify(body)) await act("/v1/volumes", body);
       created = JSON.stringify(body);

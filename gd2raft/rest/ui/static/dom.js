@@ -1,4 +1,4 @@
-// Elements from functions. Text is always a text node, never markup: names and notes are users' text.
+// Builds DOM elements. Text always becomes a text node and never markup, because users supply names and notes.
 
 const SVG = "http://www.w3.org/2000/svg";
 const SVG_TAGS = new Set(["svg", "path", "line", "circle", "g", "polyline", "text", "rect", "title"]);
@@ -9,15 +9,15 @@ export function h(tag, attributes, ...children) {
   for (const [name, value] of Object.entries(attributes ?? {})) {
     if (value === false || value === null || value === undefined) continue;
     if (name.startsWith("on")) element[name] = value;
-    else if (name === "width" && !SVG_TAGS.has(tag)) element.style.width = value; // a style attribute would need the policy's leave
+    else if (name === "width" && !SVG_TAGS.has(tag)) element.style.width = value; // The content security policy forbids style attributes.
     else element.setAttribute(name, value === true ? "" : value);
   }
   element.append(...children.flat(Infinity).filter((c) => c !== null && c !== undefined && c !== false));
   return element;
 }
 
-// Makes the children of `old` those of `fresh`, keeping the elements that are there: what somebody
-// reads, has selected or types stays as it is while figures change around it.
+// Update the children of `old` to match those of `fresh`, reusing existing elements. This preserves
+// the user's scroll position, selection and input while the figures change.
 export function morph(old, fresh) {
   const before = Map.groupBy(old.childNodes, key);
   const wanted = [...fresh.childNodes].map((next) => {

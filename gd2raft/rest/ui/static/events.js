@@ -1,4 +1,4 @@
-// Everything that has happened, as it comes.
+// The page that lists events and updates as new ones arrive.
 
 import { h } from "./dom.js";
 import { ago, clock } from "./format.js";
@@ -10,7 +10,7 @@ let page = 1;
 let least = "info";
 const RANK = { info: 0, warning: 1, error: 2 };
 
-// By the clock: "3 h ago" can't be compared with a log.
+// Show absolute times, because "3 h ago" cannot be compared with a log.
 const dated = (moment) => h("time", { datetime: moment, title: ago(moment) }, clock(moment));
 
 export function show(redraw) {

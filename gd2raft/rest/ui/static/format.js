@@ -1,4 +1,4 @@
-// Figures and times for people.
+// Formatting of numbers, sizes and times.
 
 const UNITS = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
 
@@ -24,7 +24,7 @@ export function ago(moment) {
 export const duration = (s) =>
   s < 90 ? `${Math.max(1, Math.round(s))} s` : s < 5400 ? `${Math.round(s / 60)} min` : s < 172_800 ? `${(s / 3600).toFixed(1)} h` : `${Math.round(s / 86_400)} days`;
 
-// The daemon's texts begin in lower case; so do commands and programs, which stay as they are.
+// Capitalize a message from the daemon, unless it begins with the name of a command or program.
 export const sentence = (text) => text.replace(/^(?!gluster|quotad|bitd)[a-z](?=[a-z]* )/, (first) => first.toUpperCase());
 export const by_name = new Intl.Collator("en", { numeric: true }).compare;
 
@@ -33,7 +33,7 @@ export const clock = (moment) =>
 
 const SIZE = /^\s*(\d+(?:\.\d+)?)\s*([kmgtp]?)(i?b)?\s*$/i;
 
-// "10 GiB" -> bytes; null for what is no size. As gd2: G, GB and GiB are all 2^30.
+// Convert "10 GiB" to bytes, or return null for an invalid size. As in gd2, G, GB and GiB all mean 2^30.
 export function bytesOf(text) {
   const match = SIZE.exec(text);
   if (!match) return null;

@@ -1,4 +1,4 @@
-// Findings, grouped by their code; and the page of a code: what it means, all that have it, muting.
+// Health findings grouped by code, and the page that explains a code, lists its findings and mutes it.
 
 import { ask, get } from "./api.js";
 import { h } from "./dom.js";
@@ -25,13 +25,13 @@ export function overall() {
   return all_findings().some((f) => f.severity === "error") ? "bad" : "warn";
 }
 
-// Without the peer's id, and on a volume's page without the volume.
+// Return a finding's text without the peer's id. On a volume's page, also omit the volume's name.
 function what_of({ what, about }) {
   const text = what.replace(` (${about["peer-id"]})`, "");
   return location.hash.startsWith("#/volumes/") ? text.replace(`volume ${about.volume}: `, "") : text;
 }
 
-// A command stands once, after the last of a row of findings that have it.
+// Consecutive findings with the same command show it once, after the last of them.
 const instance = (found, at, list) =>
   h("div", { class: "instance" },
     h("p", {}, linked(sentence(what_of(found)), found.about.volume)),
@@ -77,7 +77,7 @@ function of_code(code, found, redraw) {
       may("operator", true) && h("button", { type: "button", class: "actions", onclick: () => dialog(muting(code, mute)) }, mute ? "Unmute" : "Mute")),
     mute && h("p", { class: "note" }, `Muted until ${mute.until ? clock(mute.until) : "it is unmuted"}.`),
     h("section", { class: "card" }, h("h2", {}, "What it means"), h("p", {}, prose(code.means)), h("h2", {}, "What to do"), h("p", {}, prose(code.do))),
-    h("section", { class: "card" }, h("h2", {}, found.length ? `Found now: ${found.length}` : "Not found now"), rows.map(instance), buttons),
+    h("section", { class: "card" }, h("h2", {}, found.length ? `Found now: ${found.length}` : "No current findings"), rows.map(instance), buttons),
   ];
 }
 
@@ -86,7 +86,7 @@ function muting(code, mute) {
   if (mute) return { title: `Unmute ${code.code}`, verb: "Unmute", run: () => ask("DELETE", path) };
   return {
     title: `Mute ${code.code}`, verb: "Mute",
-    text: code["always-counts"] ? "It is folded away, but the pool stays unhealthy while clients may be affected." : "It doesn't count against the pool's health, and raises no alert.",
+    text: code["always-counts"] ? "These findings will be hidden, but the pool stays unhealthy while clients may be affected." : "These findings will not affect the pool's health or raise alerts.",
     fields: [h("label", {}, "For", h("select", { name: "time" }, Object.keys(MUTES).map((time) => h("option", {}, time))))],
     run: ({ time }) => act(path, { seconds: MUTES[time] }),
   };

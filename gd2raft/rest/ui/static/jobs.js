@@ -1,4 +1,4 @@
-// Rebalances and remove-bricks, with their progress.
+// The page that shows rebalance and remove-brick jobs with their progress.
 
 import { all, part } from "./api.js";
 import { h } from "./dom.js";
@@ -19,7 +19,7 @@ export async function load() {
 
 export const show = () => (jobs ? [h("h1", {}, "Jobs"), h("section", { class: "card" }, job_table(jobs))] : loading());
 
-// GlusterFS estimates the time left only after ten minutes; until then nobody knows what share is done.
+// GlusterFS estimates the remaining time only after ten minutes. Until then the progress is unknown.
 function progress(job) {
   const longest = (key) => Math.max(0, ...job.parts.map((p) => p[key]));
   const left = longest("time-left-s"), spent = longest("run-time-s");
@@ -35,14 +35,14 @@ function progress(job) {
 const stop_button = (job) =>
   h("button", { type: "button", onclick: () => dialog({
     title: `Stop the ${job.kind} of ${job.volume}`, verb: "Stop",
-    text: "Files that have moved stay where they are now, and the volume keeps all its bricks. Clients go on.",
+    text: "Files that have already moved stay where they are, and the volume keeps all its bricks. Clients are not interrupted.",
     run: () => act(`/v1/volumes/${part(job.volume)}/${job.kind}/stop`),
   }) }, `Stop ${job.kind}`);
 
 const status_command = (job) => ["gd2 volume", job.kind, job.volume, ...job.bricks.map((b) => `'${b.replaceAll("'", "'\\''")}'`), "status"].join(" ");
 
 export const job_table = (list) =>
-  table(["Volume", "Job", "State", "Progress", "Moved", "Begun"], list.map((job) => ({
+  table(["Volume", "Job", "State", "Progress", "Moved", "Started"], list.map((job) => ({
     key: job.id,
     cells: [
       volume_link(job.volume),
@@ -53,4 +53,4 @@ export const job_table = (list) =>
       h("span", { class: "whole" }, `${count(job.files, "file")}, ${size(job.size)}`),
       when(new Date(job.started * 1000).toISOString()),
     ],
-  })), "No jobs yet. Rebalances and removals of bricks are shown here.");
+  })), "No jobs yet. Rebalance and remove-brick jobs appear here.");

@@ -1,17 +1,18 @@
-// What the pages show, kept fresh. Events come as a stream and say when to look again. What makes no
-// event (a lost quorum, a daemon that hangs) is noticed by a ping, which costs the pool next to nothing.
+// Keeps the pages' data up to date. Each event from the stream triggers a reload. A cheap periodic
+// ping detects the problems that produce no event, such as a lost quorum or a hung daemon.
 
 import { get } from "./api.js";
 
 const TICK_MS = 1000;
 const PING_MS = 10_000;
-const AT_REST_MS = 900_000; // health has peers check each other
+const AT_REST_MS = 900_000; // Long, because a health request makes peers probe each other.
 const UNWELL_MS = 30_000;
 const BETWEEN_LOOKS_MS = 500;
-const SPREAD_MS = 10_000; // in a large pool a peer's event arrives before the news of who is online
+const SPREAD_MS = 10_000; // In a large pool, a peer's event arrives before its online status does.
 const EVENTS_KEPT = 1000;
 
-// `problem`: why this peer tells nothing; `page_problem`: why the page has no data; `heard`: when it last did.
+// `problem` is the error from the last health request and `page_problem` that from loading the page's
+// data. `heard` is when this peer last responded.
 export const live = { health: null, events: [], problem: null, page_problem: null, stale: false, heard: 0 };
 export const all_findings = () => (live.health ? [...live.health.findings, ...live.health.muted] : []);
 
@@ -27,10 +28,11 @@ export function begin(show) {
   draw = show;
   setInterval(() => document.hidden || tick(), TICK_MS);
   document.addEventListener("visibilitychange", () => (document.hidden ? stream?.close() : look()));
-  addEventListener("pagehide", () => stream?.close()); // a browser has six connections for all its tabs
+  addEventListener("pagehide", () => stream?.close()); // A browser's tabs share six connections.
 }
 
-// A page has `show`; `load` if it needs more than health; `every_ms` if its figures change without events.
+// Every page has `show`. It has `load` if it needs more data than health, and `every_ms` if its
+// figures change without events.
 export function follow(shown) {
   page = { load: one_at_a_time(() => load(shown)), shown };
   live.page_problem = null;
@@ -62,7 +64,7 @@ async function ping() {
   const answer = await get("/ping").catch(() => null);
   if (answer?.revision !== revision || answer.stale !== live.stale) return look();
   live.heard = Date.now();
-  draw(); // times grow older
+  draw(); // Update the relative times.
 }
 
 const load_health = one_at_a_time(async () => {
@@ -98,7 +100,7 @@ const listen = one_at_a_time(async () => {
   draw();
 });
 
-// Calls that come while it works are one more run afterwards.
+// Serialize `work`. Any calls that arrive while it runs cause one more run afterwards.
 function one_at_a_time(work) {
   let busy = false, again = false;
   return async () => {

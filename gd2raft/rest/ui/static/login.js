@@ -1,15 +1,15 @@
-// Who are you? The secret goes to this daemon once, and is kept nowhere: a cookie stays.
+// The login form. The secret is sent to this daemon once and is not stored. Only a cookie remains.
 
 import { ask } from "./api.js";
 import { h } from "./dom.js";
 
-// Where others on the network could read the secret, it isn't asked for.
+// Do not ask for the secret if others on the network could read it.
 function toHttps() {
   return h("main", { class: "center" }, h("div", { class: "login card" },
     h("img", { src: "/ui/icon.svg", alt: "", class: "mark" }),
     h("h1", {}, "Log in to the pool"),
-    h("p", {}, h("a", { href: location.href.replace(/^http:/, "https:") }, "Go on with HTTPS"), ": without it, others on the network could read your secret."),
-    h("p", { class: "quiet" }, "The browser trusts the pool once it has this authority, from any peer:", h("br"), h("code", {}, "/var/lib/gd2raft/tls/services/ca.pem"))));
+    h("p", {}, h("a", { href: location.href.replace(/^http:/, "https:") }, "Continue with HTTPS"), ". Without it, others on the network could read your secret."),
+    h("p", { class: "quiet" }, "To make your browser trust the pool, import this CA certificate from any peer:", h("br"), h("code", {}, "/var/lib/gd2raft/tls/services/ca.pem"))));
 }
 
 export function login(done) {
@@ -24,7 +24,7 @@ export function login(done) {
         done((await ask("POST", "/ui/session", { user, secret })).data);
       } catch (error) {
         said.className = "said wrong";
-        said.textContent = error.status === 401 ? "The user or the secret is not right." : error.message;
+        said.textContent = error.status === 401 ? "The user name or the secret is incorrect." : error.message;
       }
     },
   },
@@ -32,7 +32,7 @@ export function login(done) {
     h("h1", {}, "Log in to the pool"),
     h("label", {}, "User", h("input", { name: "user", value: "gd2", required: true, autocomplete: "username" })),
     h("label", {}, "Secret", h("input", { name: "secret", type: "password", required: true, autocomplete: "current-password", autofocus: true })),
-    h("p", { class: "quiet" }, "The secret of gd2, as root on any peer:", h("br"), h("code", {}, "cat /var/lib/gd2raft/auth")),
+    h("p", { class: "quiet" }, "To get the secret of user gd2, run this as root on any peer:", h("br"), h("code", {}, "cat /var/lib/gd2raft/auth")),
     said,
     h("button", { class: "primary" }, "Log in"));
   return h("main", { class: "center" }, form);

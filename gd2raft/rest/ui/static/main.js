@@ -1,4 +1,4 @@
-// The frame around the pages: who is logged in, which page is open, and whether the pool is well.
+// The frame around the pages: the session, navigation and the pool's overall health.
 
 import { ask, get } from "./api.js";
 import { h, morph } from "./dom.js";
@@ -28,7 +28,7 @@ const app = document.getElementById("app");
 let shown = null;
 
 function route() {
-  const [, first = "", second = ""] = location.hash.split("/"); // names of volumes and codes need no escapes
+  const [, first = "", second = ""] = location.hash.split("/"); // Volume names and codes need no unescaping.
   const at = Object.hasOwn(PAGES, first) ? first : "";
   const page = at === "volumes" && second ? volume : PAGES[at][1];
   page.open?.(second);
@@ -41,9 +41,9 @@ const alarm = (error, ...more) =>
 function content({ at, page }) {
   const problem = live.problem ?? live.page_problem;
   return [
-    problem && alarm(problem, live.problem && live.health && `What follows is as of ${clock(live.heard)}.`),
+    problem && alarm(problem, live.problem && live.health && `The data below was last updated on ${clock(live.heard)}.`),
     !problem && live.stale && at !== "" && h("p", { class: "note", "data-key": "stale" },
-      "This peer sees no quorum: nothing can be changed, and what it shows may be old. ", h("a", { href: "#/" }, "What to do")),
+      "This peer sees no quorum. Configuration changes are refused, and this page may be out of date. ", h("a", { href: "#/" }, "What to do")),
     live.health && (live.problem || !problem) ? page.show(draw) : !problem && loading(),
   ];
 }
@@ -54,7 +54,7 @@ function draw() {
   document.title = `${worst === "bad" ? "● " : ""}${title} · gd2raft`;
   const me = here();
   const fresh = h("div", {},
-    h("a", { class: "skip", href: "#main" , onclick: (e) => { e.preventDefault(); document.querySelector("main").focus(); } }, "To the content"),
+    h("a", { class: "skip", href: "#main" , onclick: (e) => { e.preventDefault(); document.querySelector("main").focus(); } }, "Skip to content"),
     h("header", {},
       h("a", { class: "brand", href: "#/" }, h("img", { src: "/ui/icon.svg", alt: "" }), "gd2raft"),
       h("nav", { "aria-label": "Pages" }, Object.entries(PAGES).filter(([name]) => name !== "peers" || may("viewer", true)).map(([name, [label]]) =>
@@ -81,7 +81,7 @@ function navigate() {
   follow(shown.page);
   draw();
   scrollTo(0, 0);
-  document.querySelector("main").focus({ preventScroll: true }); // a screen reader begins at the new page
+  document.querySelector("main").focus({ preventScroll: true }); // Make screen readers start at the new page.
 }
 
 addEventListener("hashchange", () => here() && navigate());

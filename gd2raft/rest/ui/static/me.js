@@ -1,4 +1,4 @@
-// Who is logged in, so that pages offer only what that user may do. The daemon checks it anyway.
+// The logged-in user. Pages offer only the actions that this user may take, and the daemon enforces that.
 
 const ROLES = ["viewer", "operator", "admin"];
 let me = null;
@@ -6,5 +6,5 @@ let me = null;
 export const here = () => me;
 export const log_in_as = (session) => { me = session; };
 
-// `whole`: it is about more than one volume.
+// Pass `whole` for an action that is not limited to one volume.
 export const may = (role, whole = false) => ROLES.indexOf(me.role) >= ROLES.indexOf(role) && !(whole && me.volume);

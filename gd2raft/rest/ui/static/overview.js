@@ -1,4 +1,4 @@
-// The first page: is it well, what do I do, what has changed.
+// The overview page: the pool's health, what to do about problems, and recent events.
 
 import { h } from "./dom.js";
 import { count, part_of } from "./format.js";
@@ -31,7 +31,7 @@ export function show() {
     running.length > 0 && card("Running", jobs.job_table(running)),
     volumes === 0 && may("admin") && overall() === "ok" && first_steps(peers),
     card("What has changed", events(newest_first(live.events).slice(0, 8)), h("p", { class: "more" }, h("a", { href: "#/events" }, "All events"))),
-    notes.length > 0 && card("Good to know", findings(notes)),
+    notes.length > 0 && card("Notices", findings(notes)),
     muted.length > 0 && h("details", { class: "card" }, h("summary", {}, `${count(muted.length, "finding")} muted`), findings(muted)),
   ];
 }
@@ -42,8 +42,8 @@ function verdict(wrong, down) {
   const kind = overall();
   const numbers = [...Map.groupBy(wrong, (f) => f.severity)].map(([severity, list]) => count(list.length, severity));
   const muted = live.health.muted.length ? [`${count(live.health.muted.length, "finding")} muted`] : [];
-  const title = { "": "Health is not known", ok: "All is well", warn: "The pool needs attention" }[kind]
-    ?? (down ? `Clients can't use ${count(down, "volume")}` : found("NO_QUORUM") ? "No quorum: nothing can be changed" : "Clients or changes are affected");
+  const title = { "": "Health is unknown", ok: "All is well", warn: "The pool needs attention" }[kind]
+    ?? (down ? `Clients can't use ${count(down, "volume")}` : found("NO_QUORUM") ? "No quorum: configuration changes are refused" : "Problems affect clients or configuration changes");
   const well = live.health.started ? "Clients can use every started volume." : "No volume is started yet.";
   return h("section", { class: `verdict ${kind}`, role: "status" }, h("h1", {}, title),
     kind && h("p", {}, [...numbers, ...muted].join(", ") || well));
@@ -51,6 +51,6 @@ function verdict(wrong, down) {
 
 const first_steps = (peers) =>
   card("First steps",
-    peers === 1 && [h("p", {}, "This peer is a pool of one. Let others join:"), command("gd2 peer probe node2 node3")],
+    peers === 1 && [h("p", {}, "This is the only peer in the pool. To add more peers, run:"), command("gd2 peer probe node2 node3")],
     h("p", { class: "more" }, h("a", { href: "#/volumes" }, "Create a volume"), " here, or on a peer:"),
     command("gd2 volume create data replica 3 node{1,2,3}:/bricks/data && gd2 volume start data"));

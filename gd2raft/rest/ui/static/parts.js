@@ -1,4 +1,4 @@
-// What several pages are made of.
+// Components that several pages share.
 
 import { ask, part } from "./api.js";
 import { h } from "./dom.js";
@@ -7,12 +7,12 @@ import { look } from "./live.js";
 
 export const status = (kind, text) => h("span", { class: `status ${kind}` }, text);
 
-// A long name or path wraps between its words.
+// Allow a long name or path to wrap after an underscore or a slash.
 export const wrapped = (text) => text.split(/(?<=\w[_/])/).map((piece, i) => [i > 0 && h("wbr"), piece]);
 
 export const volume_link = (name) => h("a", { class: "name", href: `#/volumes/${part(name)}` }, wrapped(name));
 
-// With the first mention of the volume as a link, except on its own page.
+// Turn the first mention of the volume into a link, except on the volume's own page.
 export function linked(text, volume) {
   const words = text.split(/([ :,]+)/);
   const at = volume && !location.hash.startsWith("#/volumes/") ? words.indexOf(volume) : -1;
@@ -27,7 +27,7 @@ export function bar(part, whole, label, kind = "") {
     h("span", { class: "quiet" }, label));
 }
 
-// As df and BRICK_FULL count: what is reserved for root is not there to be filled.
+// Like df and BRICK_FULL, do not count the space reserved for root as available.
 export const space = (s) =>
   s && s.capacity ? bar(s.used, s.used + s.free, `${size(s.used)} of ${size(s.capacity)}`) : "–";
 
@@ -37,7 +37,7 @@ export const loading = () => h("p", { class: "empty" }, "Loading …");
 
 export const prose = (text) => `${sentence(text)}.`.split("`").map((piece, i) => (i % 2 ? h("code", {}, piece) : piece));
 
-// What to type.
+// A command with a button that copies it.
 export const command = (text) => h("div", { class: "command" }, h("code", {}, wrapped(text)), copy(text));
 
 function copy(text) {
@@ -52,7 +52,7 @@ function copy(text) {
   }, "Copy");
 }
 
-// Browsers give the clipboard to pages of https and localhost only.
+// The fallback for copying. Browsers offer the clipboard API only to pages on HTTPS or localhost.
 function select(text) {
   const field = h("textarea", {}, text);
   document.body.append(field);
@@ -61,7 +61,7 @@ function select(text) {
   field.remove();
 }
 
-// What happened stands out from its details. Of a failure the cause comes first: the end may be cut off.
+// Emphasize what happened over its details. A failure's cause comes first, because the end may be cut off.
 function event_text({ text, data }) {
   const [head, ...rest] = text.split(": ");
   const all = rest.join(": "), cause = `, error ${data?.error}`;
@@ -79,21 +79,21 @@ export function events(list, empty = "No recent events.", dated = when) {
       h("span", { class: "quiet", title: e.user && `request ${e["request-id"]}` }, e.user && `by ${e.user}`))));
 }
 
-// Events arrive in the order in which they were stored: those of a time without quorum come late.
+// Events arrive in the order in which they were stored, so those from a time without quorum arrive late.
 export const newest_first = (list) => [...list].reverse().sort((a, b) => Date.parse(b.timestamp) - Date.parse(a.timestamp));
 export const events_of = (list, volume) => newest_first(list.filter((e) => e.volume === volume)).slice(0, 10);
 
-// Hints name the flags of gd2 and of REST. A form has one box for them all.
+// Hints mention the force flags of gd2 and REST. Refer to the form's single checkbox instead.
 function hint_for(form, hint) {
   const plain = hint.replace(/ \(over REST[^)]*\)|,? or --[a-z-]+|: (gd2 )?volume create NAME.*|\.$/g, "");
   return form.elements.force ? plain.replace(/\b(say|add|use) force\b|(?<=: )force\b/g, "tick “Force”") : plain;
 }
 
-// A dialog that asks, does it and says what came of it. `confirm`: a name that has to be typed.
+// Open a dialog that runs an action and shows any error. `confirm` is a name that the user must type.
 export function dialog({ title, text, fields = [], confirm, verb, danger = false, run }) {
   const said = h("div", { class: "said", role: "alert" });
   const button = h("button", { class: danger ? "danger" : "primary", disabled: Boolean(confirm) }, verb);
-  const typed = confirm && h("label", {}, `Type ${confirm} to go on`,
+  const typed = confirm && h("label", {}, `Type ${confirm} to confirm`,
     h("input", { name: "confirm", autocomplete: "off", spellcheck: "false", oninput: (e) => { button.disabled = e.target.value !== confirm; } }));
   const box = h("dialog", { onclose: () => box.remove(), "aria-label": title },
     h("form", {
@@ -139,8 +139,8 @@ export function pager(found, page, shown, go) {
   };
 }
 
-// A table that becomes a list of cards on a phone: each cell knows its heading.
-// `kind` "brief", for long lists: name and state in one line, the rest below.
+// A table that becomes a list of cards on a phone, which is why each cell carries its heading.
+// The `kind` "brief" suits long lists. It puts name and state on one line and the rest below.
 export function table(heads, rows, empty, kind = "") {
   if (!rows.length) return h("p", { class: "empty" }, empty);
   return h("table", { class: kind },

@@ -1,4 +1,4 @@
-// Peers by zone: a square for each, so that a thousand fit, and a list of those that are looked for.
+// The peers page. One square per peer, grouped by zone, fits a thousand peers. A searchable list follows.
 
 import { all, get } from "./api.js";
 import { h } from "./dom.js";

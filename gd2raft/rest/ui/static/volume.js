@@ -1,4 +1,4 @@
-// One volume: its bricks by set, what waits to be healed, who uses it, how busy it is.
+// The page of one volume: its bricks, pending heals, clients and load.
 
 import { ask, get, part } from "./api.js";
 import { chart } from "./chart.js";
@@ -21,7 +21,7 @@ const path = (more = "") => `/v1/volumes/${part(name)}${more}`;
 const running = () => (now.jobs || []).filter(runs);
 export const every_ms = () => (running().length ? 5000 : 15_000);
 
-// Each part is shown when it comes: a brick that hangs must not hide the others.
+// Show each part as soon as it arrives, so that a hung brick does not hide the others.
 export async function load(redraw) {
   const mine = now;
   const volume = (mine.volume = (await get(path())).data);
@@ -51,8 +51,8 @@ export function show() {
     h("section", { class: "tiles" },
       figure("Type", volume.type.toLowerCase(), shape(volume)),
       figure("Space", whole?.size?.capacity ? size(whole.size.free) + " free" : "–", whole && space(whole.size)),
-      heals && figure("To heal", heal_total(volume, heals), "files and folders"),
-      clients && figure("Clients", String(clients_of(clients).length), hosts_of(clients_of(clients)).slice(0, 4).join(", ") || "nobody has it mounted")),
+      heals && figure("To heal", heal_total(volume, heals), "files and directories"),
+      clients && figure("Clients", String(clients_of(clients).length), hosts_of(clients_of(clients)).slice(0, 4).join(", ") || "not mounted anywhere")),
     mine.length > 0 && h("section", { class: "card" }, h("h2", {}, "What to do"), findings(mine)),
     running().length > 0 && h("section", { class: "card" }, h("h2", {}, "Running"), job_table(running())),
     h("section", { class: "card" }, h("h2", {}, "Bricks"), bricks === undefined ? loading() : brick_table(volume, bricks || [], heals || [])),
@@ -65,13 +65,13 @@ export function show() {
 const figure = (label, value, more) =>
   h("div", { class: "tile" }, h("span", { class: "label" }, label), h("strong", {}, value), h("span", { class: "quiet" }, more));
 
-// Every good brick of a set lists what another has missed, so the longest list of each set counts.
+// Every good brick of a set lists what another has missed, so count only each set's longest list.
 export function heal_total(volume, heals) {
   const waiting = new Map(heals.map((b) => [b.info.id, b.entries]));
   return volume.subvols.reduce((n, s) => n + Math.max(...s.bricks.map((b) => waiting.get(b.id) ?? 0)), 0).toLocaleString("en");
 }
 
-// Mounts and gfapi programs: each is connected to every brick, so the brick that knows most counts.
+// Each mount or gfapi program connects to every brick, so use the brick with the most clients.
 const SERVICES = new Set(["glustershd", "quotad", "bitd", "scrubber", "rebalance"]);
 const clients_of = (answers) =>
   answers.map((b) => (b.details?.client ?? []).filter((c) => !SERVICES.has(c.name))).reduce((most, each) => (each.length > most.length ? each : most), []);
@@ -93,16 +93,16 @@ function brick_table(volume, bricks, heals) {
       b.port ? h("span", { class: "whole" }, b.port) : "–",
     ],
   }));
-  return table(["Brick", "State", ...(several ? ["Set"] : []), "Space", "To heal", "Port"], rows, "Its peers don't answer.");
+  return table(["Brick", "State", ...(several ? ["Set"] : []), "Space", "To heal", "Port"], rows, "The peers of this volume are not responding.");
 }
 
 function busy(history) {
   if (history === undefined) return loading();
-  if (!history) return h("p", { class: "empty" }, "Not known.");
+  if (!history) return h("p", { class: "empty" }, "The figures could not be loaded.");
   if (!history.profiled)
-    return [h("p", {}, "Bricks count throughput and latency when they are told to. Their peers then keep the last hour."),
-      may("operator") && h("button", { type: "button", onclick: () => dialog({ title: `Measure ${name}`, text: "Bricks begin to count calls and their latencies.", verb: "Begin", run: () => act(path("/profile/start")) }) }, "Begin to measure")];
-  if (history.samples.length < 2) return h("p", { class: "empty" }, "No figures yet. Bricks that run tell the first ones within a minute.");
+    return [h("p", {}, "Start profiling to record this volume's throughput and latency. The last hour of figures is kept."),
+      may("operator") && h("button", { type: "button", onclick: () => dialog({ title: `Profile ${name}`, text: "The bricks will count calls and measure their latency.", verb: "Start", run: () => act(path("/profile/start")) }) }, "Start profiling")];
+  if (history.samples.length < 2) return h("p", { class: "empty" }, "No figures yet. Running bricks report the first ones within a minute.");
   const of = (key) => history.samples.map((s) => [s.at, s[key]]);
   return [h("div", { class: "charts" },
     chart("Throughput", [["read", of("read-bytes-s")], ["written", of("write-bytes-s")]], (v) => `${size(v)}/s`, 2),
@@ -116,14 +116,14 @@ function actions(volume) {
   const button = (text, wish, kind = "") => h("button", { type: "button", class: kind, onclick: () => dialog(wish) }, text);
   const simple = (title, text, verb, more, body) => ({ title, text, verb, run: () => act(path(more), body) });
   return h("div", { class: "actions" },
-    !started && button("Start", simple(`Start ${name}`, "Its bricks are started; clients can mount it.", "Start", "/start"), "primary"),
-    started && volume.subvols[0].type !== "Distribute" && button("Heal", simple(`Heal ${name}`, "What a brick lacks is brought to it now, not at the next round.", "Heal", "/heal")),
-    started && volume["distribute-count"] > 1 && !running().length && button("Rebalance", simple(`Rebalance ${name}`, "Files move to where the layout wants them. Clients go on.", "Rebalance", "/rebalance/start")),
+    !started && button("Start", simple(`Start ${name}`, "This starts the volume's bricks, so that clients can mount it.", "Start", "/start"), "primary"),
+    started && volume.subvols[0].type !== "Distribute" && button("Heal", simple(`Heal ${name}`, "Self-heal starts now instead of at its next scheduled run.", "Heal", "/heal")),
+    started && volume["distribute-count"] > 1 && !running().length && button("Rebalance", simple(`Rebalance ${name}`, "Files are redistributed across the bricks. Clients are not interrupted.", "Rebalance", "/rebalance/start")),
     may("operator", true) && button("Grow", grow(volume)),
-    started && button("Stop", { title: `Stop ${name}`, text: "Everybody who has it mounted loses its files until it is started again.", verb: "Stop", danger: true, confirm: name, run: () => act(path("/stop")) }),
+    started && button("Stop", { title: `Stop ${name}`, text: "All clients lose access to the volume until it is started again.", verb: "Stop", danger: true, confirm: name, run: () => act(path("/stop")) }),
     !started && may("admin") && button("Delete", {
       title: `Delete ${name}`, verb: "Delete", danger: true, confirm: name,
-      text: volume.capacity ? "The files on its bricks are removed, too." : "The pool forgets the volume. The files stay on its bricks.",
+      text: volume.capacity ? "The files on its bricks are removed, too." : "The volume is removed from the pool. The files stay on its bricks.",
       run: async () => { await ask("DELETE", path()); location.hash = "#/volumes"; },
     }, "danger"));
 }
@@ -131,7 +131,7 @@ function actions(volume) {
 const grow = (volume) =>
   volume.capacity
     ? { title: `Grow ${name}`, verb: "Grow", fields: [h("label", {}, "By", h("input", { name: "size", required: true, placeholder: "100 GiB" }))],
-        run: ({ size: text }) => { if (!bytesOf(text)) throw new Error(`${text} is no size: write 100 GiB`); return act(path("/expand"), { size: bytesOf(text) }); } }
-    : { title: `Grow ${name}`, verb: "Add bricks", text: `In whole sets of ${count(volume.subvols[0].type === "Distribute" ? 1 : volume.subvols[0].bricks.length, "brick")}. Rebalance afterwards, so that they get files.`,
-        fields: [h("label", {}, "Bricks, one a line", h("textarea", { name: "bricks", rows: 3, required: true, spellcheck: "false", placeholder: "node4:/bricks/data" })), forced()],
+        run: ({ size: text }) => { if (!bytesOf(text)) throw new Error(`${text} is not a valid size. Enter a size such as 100 GiB.`); return act(path("/expand"), { size: bytesOf(text) }); } }
+    : { title: `Grow ${name}`, verb: "Add bricks", text: `Add bricks in complete sets of ${count(volume.subvols[0].type === "Distribute" ? 1 : volume.subvols[0].bricks.length, "brick")}. Rebalance afterwards, to move files onto them.`,
+        fields: [h("label", {}, "Bricks, one per line", h("textarea", { name: "bricks", rows: 3, required: true, spellcheck: "false", placeholder: "node4:/bricks/data" })), forced()],
         run: ({ bricks, force }) => act(path("/expand"), named(bricks, force)) };

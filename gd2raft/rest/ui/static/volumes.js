@@ -1,4 +1,4 @@
-// All volumes. Space and bricks are asked of the peers, so only for the rows that are shown.
+// The list of volumes. Sizes require a query to the peers, so only the visible rows load them.
 
 import { all, get, part } from "./api.js";
 import { create } from "./create.js";
@@ -17,13 +17,13 @@ let page = 1;
 export async function load(redraw) {
   volumes = (await all("/v1/volumes")).sort((a, b) => by_name(a.name, b.name));
   redraw();
-  for (const volume of rows().rows) { // one by one: health must not queue behind them
+  for (const volume of rows().rows) { // One at a time, so that health requests are not delayed.
     const asked = volume.state === "Started" && get(`/v1/volumes/${part(volume.name)}/status`).catch(() => null);
     sizes.set(volume.name, (await asked)?.data);
   }
 }
 
-// Those in trouble first.
+// Return the current page of volumes, with unhealthy ones first.
 function rows(go) {
   const trouble = all_findings().filter((f) => f.severity !== "info");
   const found = volumes.filter((v) => v.name.toLowerCase().includes(wanted.toLowerCase()));
@@ -31,7 +31,7 @@ function rows(go) {
   return pager(found.sort((a, b) => ranks.get(a) - ranks.get(b)), page, SHOWN, go);
 }
 
-// Its own, and those of its peers that keep clients from bricks.
+// Return the volume's findings, including those about peers that keep clients from its bricks.
 export function findings_of(volume, findings = all_findings()) {
   const peers = new Set(volume.subvols.flatMap((s) => s.bricks.map((b) => b["peer-id"])));
   return findings.filter((f) => f.about.volume === volume.name
@@ -39,10 +39,10 @@ export function findings_of(volume, findings = all_findings()) {
     || (f.code === "TLS_UNUSABLE" && f.what.includes(`volume ${volume.name} `)));
 }
 
-// Warnings with which a volume still has all its bricks and copies.
-const INTACT = { BRICK_FULL: "nearly full", CERTIFICATE_ENDS: "certificate ends", JOB_FAILING: "job failing" };
+// Warnings that leave all of a volume's bricks and copies intact.
+const INTACT = { BRICK_FULL: "nearly full", CERTIFICATE_ENDS: "certificate expiring", JOB_FAILING: "job failing" };
 
-// [colour, word]
+// Return the volume's state as [colour, label].
 export function state_of(volume, findings) {
   if (volume.state !== "Started") return ["", volume.state === "Created" ? "not started" : "stopped"];
   const mine = findings_of(volume, findings).filter((f) => f.severity !== "info");
