@@ -98,7 +98,7 @@ class History:
         return HistoryWatch(self, prefix, start, self._after(start))
 
     def _after(self, revision: int) -> int:
-        """Return the position of the first group after `revision`, which is usually near the end."""
+        """Return the position of the first group after `revision`, searching from the end."""
         left = len(self._groups)
         while left and self._groups[left - 1][0][-1].revision > revision:
             left -= 1

@@ -1,3 +1,4 @@
-"""`Store` on an etcd that the site runs already: the pool's configuration is there, every peer
-keeps a copy in memory.
+"""The `Store` implementation for a site's existing etcd cluster.
+
+etcd holds the pool's configuration, and every peer keeps a copy in memory.
 """

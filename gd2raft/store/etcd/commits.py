@@ -1,12 +1,15 @@
-"""A commit as one etcd transaction, exactly once: session, retries, deadlines. The counterpart of
-the Raft store's client.py.
+"""Performs each commit exactly once as an etcd transaction, with a session, retries and a deadline.
 
-The transaction compares what the commit expects, that its session is open, and that this (session,
-sequence) has not happened; it puts the changes, the head and the answer. When its fate is not known
-it is sent again, the same, until the deadline: it then either happens now or finds its answer. An
-answer is deleted when nobody can ask for it any more; the session's own key says up to which
-sequence, so a copy of an old transaction that turns up late (from a stopped etcd member) compares
-false and changes nothing.
+This is the counterpart of the Raft store's client.py.
+
+The transaction checks the commit's expectations, that its session is open, and that its (session,
+sequence) pair has not been applied yet. It then writes the changes, the head and an answer key. If
+the outcome is unknown, the same transaction is resent until the deadline. It then either takes
+effect or finds its earlier answer.
+
+An answer is deleted once nobody can ask for it. The session's key, called its mark, records up to
+which sequence number that has happened. A late copy of an old transaction, for example from a
+suspended etcd member, therefore fails the comparison and changes nothing.
 """
 
 from __future__ import annotations
@@ -41,7 +44,7 @@ RETRY_S = 0.1
 COMMITS_MAX = 256
 SESSION_TTL_S = 120
 SEALED = b"sealed"
-"""Value of an answer that says: this commit was not done, and never will be."""
+"""The value of an answer key whose commit was not applied and never will be."""
 
 TOO_MANY, TOO_LONG, NO_SPACE = (
     "too many operations",
@@ -51,23 +54,24 @@ TOO_MANY, TOO_LONG, NO_SPACE = (
 
 
 class StoreFull(StoreError):
-    """etcd's database is full; nothing was changed."""
+    """etcd's database is full. Nothing was changed."""
 
 
 class Session(msgspec.Struct):
     """An open session.
 
-    `settled`: up to this sequence every outcome is known here; `told`: so etcd has been told.
+    This peer knows the outcome of every commit up to the sequence number `settled`. `told` is the
+    value of `settled` that was last written to etcd.
     """
 
     id: str
     lease: Lease
     sequence: int = 0
     settled: int = 0
-    finished: set[int] = {}  # type: ignore[assignment]  # above `settled`
+    finished: set[int] = {}  # type: ignore[assignment]  # Sequence numbers above `settled`.
     told: int = 0
     telling: bool = False
-    # it is gone from etcd, or an outcome in it stayed unknown: no more commits in it
+    # True if the session is unusable because etcd lost it or an outcome remained unknown.
     unsettled: bool = False
 
     def finish(self, sequence: int) -> None:
@@ -78,8 +82,10 @@ class Session(msgspec.Struct):
 
 
 class Commits:
-    """`fence`: the term in which this peer leads (0: it doesn't); `has_quorum`: whether etcd
-    answers; `wait`: for a revision, here.
+    """Sends commits to etcd.
+
+    `fence` returns the term in which this peer leads, or 0 if it is not the leader. `has_quorum`
+    returns whether etcd is responding. `wait` waits until this peer has a given revision.
     """
 
     def __init__(
@@ -105,12 +111,12 @@ class Commits:
             await self._session.lease.release()
 
     async def commit(self, commit: Commit, timeout_s: float) -> Result:
-        """See interface.Store."""
+        """Implement interface.Store.commit."""
         check_limits(commit)
         if self._in_flight >= COMMITS_MAX:
             raise StoreError(f"{COMMITS_MAX} commits of this peer are in flight: try again later")
         deadline = loop_time() + timeout_s
-        term = self.fence()  # as it is now: the caller may have looked just before
+        term = self.fence()  # Read it before any await. The caller may have just checked it.
         self._in_flight += 1
         try:
             result = await self._commit(commit, term, deadline)
@@ -140,7 +146,7 @@ class Commits:
             "the session of this peer in etcd is gone again and again: does someone delete its keys?"
         )
 
-    # sessions
+    # Sessions
 
     async def _open(self, deadline: float) -> Session:
         self.check_quorum()
@@ -180,14 +186,14 @@ class Commits:
                 "nothing was changed, reading still works",
             )
 
-    # one transaction
+    # Transactions
 
     def request(
         self, session: Session, sequence: int, commit: Commit, told: int, term: int
     ) -> dict[str, Any]:
-        """The transaction.
+        """Build the transaction for a commit.
 
-        The looks of its other branch say, all as of one moment, why it was not done.
+        The reads in its failure branch form a consistent view that shows why it was not applied.
         """
         layout = self._layout
         answer, mark = layout.answer(session.id, sequence), layout.session(session.id)
@@ -210,7 +216,7 @@ class Commits:
         return {"compare": checks, "success": changes, "failure": looks}
 
     def seal(self, session: Session, sequence: int) -> dict[str, Any]:
-        """See to it that no copy of the transaction can be done any more."""
+        """Build a transaction that prevents any copy of the commit from being applied later."""
         answer = self._layout.answer(session.id, sequence)
         return {
             "compare": self._open_and_new(session, sequence),
@@ -227,7 +233,7 @@ class Commits:
 
 
 class _Attempts:
-    """One commit under one sequence, until its outcome is known."""
+    """Retries one commit with the same sequence number until its outcome is known."""
 
     def __init__(
         self, commits: Commits, session: Session, commit: Commit, term: int, deadline: float
@@ -239,17 +245,17 @@ class _Attempts:
         self._commit = commit
         self._term = term
         self._deadline = deadline
-        # Only one transaction at a time may raise the session's mark: it never goes back.
+        # Only one transaction at a time may raise the session's mark, so that it never decreases.
         self._told = (
             session.settled if session.settled > session.told and not session.telling else 0
         )
         session.telling = session.telling or bool(self._told)
-        self._unknown = ""  # why an attempt may have been done, or may yet be
+        self._unknown = ""  # Why an earlier attempt may have been applied, or may still be.
 
     async def run(self) -> Result | None:
-        """None: the session is gone and nothing was done.
+        """Return the commit's result, or None if the session is gone and nothing was changed.
 
-        Raises what interface.Store.commit does.
+        Raises the same errors as interface.Store.commit.
         """
         known, done = False, False
         try:
@@ -280,8 +286,8 @@ class _Attempts:
         )
         result = self._outcome(await self._deliver(request))
         if result is not None and result.outcome == "conflict" and self._unknown:
-            # A copy that is still under way must not be done later, when the state happens to be as
-            # expected again.
+            # A copy that is still in flight must not be applied later, when the state happens to
+            # match the expectations again.
             sealed = await self._deliver(commits.seal(self._session, self._sequence))
             found = None if sealed.succeeded else first(sealed.responses[0])
             if not sealed.succeeded and found is None:
@@ -291,9 +297,10 @@ class _Attempts:
         return result
 
     async def _deliver(self, request: dict[str, Any]) -> TxnAnswer:
-        """Send it until it is answered.
+        """Send the request until it is answered.
 
-        Raises NoQuorum, NoLeader, StoreFull, TooLarge (nothing was done) or OutcomeUnknown.
+        Raises NoQuorum, NoLeader, StoreFull or TooLarge if nothing was changed, and OutcomeUnknown
+        if something may have been.
         """
         last = "no answer"
         while (left := min(ATTEMPT_S, self._deadline - loop_time())) > 0:
@@ -342,7 +349,7 @@ def first(answer: OneAnswer) -> KeyValue | None:
 
 
 def refused(error: Rejected) -> Exception:
-    """What etcd's refusal means for who wanted the commit."""
+    """Convert etcd's rejection of a commit into the store's exception."""
     if TOO_MANY in error.text:
         return TooLarge(
             "the commit has more keys than this etcd takes in one transaction (128, unless it was started with --max-txn-ops)"

@@ -1,9 +1,10 @@
-"""Who leads the pool, decided in etcd: the peer whose lease holds the key state/leader, for as long
-as it renews that lease.
+"""Elects the pool's leader in etcd.
 
-The term is the key's create_revision, which grows with every new leader and fences the old one:
-what a leader commits is done only while its key is there (commits.py). A leader that can't renew
-stops leading by its own clock before etcd lets another one lead.
+The leader is the peer whose lease holds the key state/leader, for as long as it renews that lease.
+
+The term is the key's create_revision. It increases with every new leader and fences the old one,
+because a leader's commits succeed only while its key exists (commits.py). A leader that cannot
+renew its lease stops leading, by its own clock, before etcd lets another peer take over.
 """
 
 from __future__ import annotations
@@ -25,14 +26,17 @@ from gd2raft.tasks import Worker, loop_time, wait_event
 LOOK_EVERY_S = 0.5
 SEEN_TIMEOUT_S = 2.0
 ABSTAIN_S = 15.0
-"""A peer that hands over leaves the lead to others for so long."""
+"""How long a peer stays out of elections after it has handed over the leadership."""
 
 log = structlog.get_logger("etcd")
 
 
 class Election(Worker):
-    """`leader`: what the mirror knows; `may_lead`: whether this peer stands (it is in the pool);
-    `on_change`: called when it may be told.
+    """Campaigns for the leadership and holds it.
+
+    `leader` returns the leader that the mirror knows. `may_lead` returns whether this peer is
+    eligible, which requires it to be in the pool. `on_change` is called when this peer's role may
+    have changed.
     """
 
     task_name = "etcd leader election"
@@ -65,16 +69,16 @@ class Election(Worker):
 
     @property
     def term(self) -> int:
-        """The term in which this peer leads, 0 when it doesn't."""
+        """Return the term in which this peer leads, or 0 if it is not the leader."""
         leader, lease = self._leader(), self._lease
         return leader.term if lease is not None and lease.valid and leader.lease == lease.id else 0
 
     def wake(self) -> None:
-        """Another one leads, or nobody does."""
+        """Re-evaluate the election after the leader key has changed."""
         self._wake.set()
 
     async def hand_over(self) -> None:
-        """Stop leading, and let another one begin."""
+        """Stop leading and let another peer take over."""
         self._abstains_until = loop_time() + ABSTAIN_S
         await self._resign()
 
@@ -99,7 +103,7 @@ class Election(Worker):
         await wait_event(self._wake, max(0.01, seconds))
 
     async def _campaign(self) -> None:
-        """Put the key if nobody holds it. Raises EtcdError."""
+        """Create the leader key unless another peer holds it. Raises EtcdError."""
         self._lease = lease = await Lease.grant(
             self._gateway, self._ttl_s, timeout_s=SEEN_TIMEOUT_S
         )

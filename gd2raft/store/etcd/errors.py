@@ -1,31 +1,29 @@
-"""What can go wrong between this peer and etcd, sorted by what it says about a change: it must not
-know of keys or commits.
+"""Errors of calls to etcd, classified by whether the change may have taken effect.
 
-`EtcdError` is the family; the store turns these into the errors of `interface`.
+All of them derive from `EtcdError`. The store converts them into the errors of `interface`. This
+module does not depend on keys or commits.
 """
 
 from __future__ import annotations
 
 
 class EtcdError(Exception):
-    """A call to etcd has no good answer."""
+    """A call to etcd failed."""
 
 
 class NotSent(EtcdError):
-    """No endpoint could be reached, or etcd said that it didn't begin: nothing has changed."""
+    """No endpoint was reachable, or etcd did not start the request. Nothing has changed."""
 
 
 class Lost(EtcdError):
-    """The call was sent and its answer did not come, or says that etcd doesn't know either: it may
-    have happened.
-    """
+    """The call was sent, but its answer is missing or inconclusive. It may have taken effect."""
 
 
 class Rejected(EtcdError):
-    """etcd has looked at the call and refused it: nothing has changed, and the same call would be
-    refused again.
+    """etcd refused the call. Nothing has changed, and the same call would be refused again.
 
-    `code` is gRPC's (3 invalid, 5 not found, 8 exhausted, 11 out of range, ...), `text` etcd's own.
+    `code` is the gRPC status (3 invalid, 5 not found, 8 exhausted, 11 out of range, ...). `text` is
+    etcd's message.
     """
 
     def __init__(self, code: int, text: str) -> None:
@@ -40,21 +38,25 @@ NOT_BEGUN = (
     "etcdserver: too many requests",
     "etcdserver: server stopped",
 )
-"""etcd's answers (rpctypes/error.go) that say that the request was not proposed; others of the same
-gRPC code leave it open.
+"""etcd's messages (rpctypes/error.go) which mean that the request was not proposed.
+
+Other messages with the same gRPC code leave the outcome unknown.
 """
 
 OPEN_CODES = frozenset({1, 2, 4, 10, 13, 14, 15})
-"""Cancelled, unknown, deadline exceeded, aborted, internal, unavailable, data loss: the answer
-doesn't settle it.
+"""The gRPC codes that leave the outcome unknown.
+
+They are cancelled, unknown, deadline exceeded, aborted, internal, unavailable and data loss.
 """
 
 
 def of_answer(code: int, text: str) -> EtcdError:
-    """The error that etcd's answer means for a change.
+    """Convert etcd's error answer into an exception.
 
-    >>> type(of_answer(14, "etcdserver: no leader")).__name__, type(of_answer(14, "etcdserver: request timed out")).__name__
-    ('NotSent', 'Lost')
+    >>> type(of_answer(14, "etcdserver: no leader")).__name__
+    'NotSent'
+    >>> type(of_answer(14, "etcdserver: request timed out")).__name__
+    'Lost'
     """
     if text.startswith(NOT_BEGUN):
         return NotSent(text)

@@ -1,10 +1,12 @@
-"""Calls to an etcd cluster over its JSON gateway (the same port as gRPC): deadlines, and the next
-endpoint when one fails.
+"""Calls an etcd cluster through its JSON gateway, with deadlines and failover between endpoints.
 
-Why no library: the one that is kept (aetcd 1.0) speaks to a single endpoint and brings grpcio and
-protobuf, tens of megabytes for the five calls that are needed here. The gateway is part of every
-etcd since 3.3. What it can't do: etcd's users by certificate name (`--client-cert-auth` works,
-roles by CN don't). It must not know what the keys mean.
+The gateway uses the same port as gRPC and is part of every etcd since 3.3. It cannot identify etcd
+users by certificate name, so `--client-cert-auth` works but roles by CN do not.
+
+No client library is used. The maintained one (aetcd 1.0) connects to a single endpoint and requires
+grpcio and protobuf, which add tens of megabytes for the five calls that are needed here.
+
+This module does not interpret keys.
 """
 
 from __future__ import annotations
@@ -27,7 +29,7 @@ T = TypeVar("T")
 
 DIAL_TIMEOUT_S = 2.0
 CALLS_MAX = 64
-"""At a time; others wait, within their deadline."""
+"""Maximum number of concurrent calls. Further calls wait until their deadline."""
 IDLE_MAX = 8
 
 RANGE, TXN, WATCH = "/v3/kv/range", "/v3/kv/txn", "/v3/watch"
@@ -37,7 +39,7 @@ ALARMS = "/v3/maintenance/alarm"
 
 
 class BadEndpoint(ValueError):
-    """An endpoint that is no URL of an etcd."""
+    """An endpoint is not a valid etcd URL."""
 
 
 class Endpoint(msgspec.Struct, frozen=True):
@@ -47,7 +49,8 @@ class Endpoint(msgspec.Struct, frozen=True):
 
     @classmethod
     def parse(cls, text: str) -> Endpoint:
-        """
+        """Parse an endpoint's URL or HOST:PORT. Raises BadEndpoint.
+
         >>> Endpoint.parse("http://10.0.0.1:2379"), Endpoint.parse("[::1]:2379")
         (Endpoint(host='10.0.0.1', port=2379, secure=False), Endpoint(host='::1', port=2379, secure=False))
         """
@@ -68,16 +71,16 @@ class Endpoint(msgspec.Struct, frozen=True):
 
 
 class Gateway:
-    """One etcd cluster. `tls` is used for the https endpoints."""
+    """A client for one etcd cluster. `tls` is used for the https endpoints."""
 
     def __init__(self, endpoints: Sequence[Endpoint], tls: ssl.SSLContext | None = None) -> None:
         self._endpoints = list(endpoints)
-        # left to asyncio, the machine's authorities would be read anew for each connection
+        # Share one context. Otherwise asyncio would reload the system's CAs for each connection.
         secure = any(endpoint.secure for endpoint in endpoints)
         self._tls = tls or (ssl.create_default_context() if secure else None)
         self._preferred = 0
-        self._faults: dict[int, float] = {}  # endpoint -> when it last did badly
-        self.watched = 0  # the endpoint of the last watch
+        self._faults: dict[int, float] = {}  # The time of each endpoint's last failure.
+        self.watched = 0  # The endpoint of the last watch.
         self._idle: dict[int, list[HttpConnection]] = {}
         self._slots = asyncio.Semaphore(CALLS_MAX)
 
@@ -85,11 +88,12 @@ class Gateway:
         return ", ".join(f"{e.host}:{e.port}" for e in self._endpoints)
 
     async def call(self, path: str, body: dict[str, Any], kind: type[T], *, timeout_s: float) -> T:
-        """One answer.
+        """Make one call and return its decoded answer.
 
-        Tries every endpoint as long as nothing was sent. Raises NotSent, Lost, Rejected.
+        Other endpoints are tried only while the request is known not to have been processed.
+        Raises NotSent, Lost or Rejected.
         """
-        sent: list[int] = []  # to which endpoints
+        sent: list[int] = []  # The endpoints that the request was sent to.
         try:
             async with asyncio.timeout(timeout_s), self._slots:
                 return decode(await self._try_all(path, msgspec.json.encode(body), sent), kind)
@@ -106,7 +110,7 @@ class Gateway:
             raise Lost(f"an answer of etcd makes no sense: {error}") from error
 
     def demote(self, number: int) -> None:
-        """That endpoint did badly: use the one whose last fault is longest ago."""
+        """Record a failure of this endpoint, and prefer the one that failed longest ago."""
         self._faults[number] = loop_time()
         self._preferred = min(range(len(self._endpoints)), key=lambda n: self._faults.get(n, 0.0))
 
@@ -155,9 +159,10 @@ class Gateway:
                 )
         except TimeoutError as error:
             raise NotSent(f"etcd {self._name(number)} does not answer") from error
-        except (OSError, UnicodeError) as error:  # the latter: a name that no resolver takes
+        except (OSError, UnicodeError) as error:  # UnicodeError means an invalid host name.
             raise NotSent(
-                f"etcd {self._name(number)} can't be reached: {getattr(error, 'strerror', None) or error}"
+                f"etcd {self._name(number)} can't be reached: "
+                f"{getattr(error, 'strerror', None) or error}"
             ) from error
 
     def _put_back(self, number: int, connection: HttpConnection) -> None:
@@ -173,11 +178,11 @@ class Gateway:
     async def watch(
         self, prefix: bytes, end: bytes, revision: int, *, silence_s: float
     ) -> AsyncGenerator[WatchPart, None]:
-        """Parts of a watch from `revision` on, in order. Ends with an EtcdError, also when nothing
-        was heard for `silence_s`.
+        """Yield the parts of a watch in order, starting at `revision`.
 
-        etcd sends a part at least every ten minutes; a caller that wants to notice a dead
-        connection sooner closes this itself.
+        The watch always ends with an EtcdError, including after `silence_s` without data. etcd
+        sends a part at least every ten minutes. To detect a dead connection sooner, the caller must
+        close the watch itself.
         """
         self.watched = number = self._preferred
         connection = await self._dial(number)
@@ -222,7 +227,7 @@ def watch_part(line: bytes) -> WatchPart:
 
 
 def error_of(answer: bytes, status: int) -> EtcdError:
-    """What an answer that isn't 200 means.
+    """Convert an answer with an HTTP status other than 200 into an exception.
 
     >>> error_of(b'{"message": "etcdserver: request is too large", "code": 3}', 400)
     Rejected('etcdserver: request is too large')

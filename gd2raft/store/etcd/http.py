@@ -1,8 +1,8 @@
-"""One HTTP/1.1 connection, as far as etcd's JSON gateway needs it: POST, an answer of known length
-or in chunks.
+"""A minimal HTTP/1.1 client connection (RFC 9112) for etcd's JSON gateway.
 
-It must not know of etcd. RFC 9112; no redirects, no pipelining, no compression. Everything is
-bounded: a head by HEAD_BYTES_MAX, a body and a line of a stream by BODY_BYTES_MAX.
+It sends POST requests and reads responses that have a known length or are chunked. It does not
+support redirects, pipelining or compression, and it knows nothing about etcd. HEAD_BYTES_MAX limits
+the headers. BODY_BYTES_MAX limits a body and each line of a stream.
 """
 
 from __future__ import annotations
@@ -17,11 +17,11 @@ BODY_BYTES_MAX = 256 * 1024 * 1024
 
 
 class Broken(Exception):
-    """The connection ended, or what came isn't HTTP: the answer is lost."""
+    """The response is lost, because the connection closed or the data was not HTTP."""
 
 
 class HttpConnection:
-    """`await HttpConnection.open(...)`, then one `post` or `stream` at a time."""
+    """A connection that is created by `open` and serves one `post` or `stream` at a time."""
 
     def __init__(
         self, host: str, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
@@ -33,7 +33,7 @@ class HttpConnection:
 
     @classmethod
     async def open(cls, host: str, port: int, tls: ssl.SSLContext | bool | None) -> HttpConnection:
-        """Raises OSError (also for a certificate that isn't trusted)."""
+        """Connect to the server. Raises OSError, also for an untrusted certificate."""
         reader, writer = await asyncio.open_connection(host, port, ssl=tls, limit=HEAD_BYTES_MAX)
         return cls(f"[{host}]:{port}" if ":" in host else f"{host}:{port}", reader, writer)
 
@@ -42,7 +42,10 @@ class HttpConnection:
         return self.reusable and not self._reader.at_eof() and not self._writer.is_closing()
 
     async def post(self, path: str, body: bytes) -> tuple[int, bytes]:
-        """(HTTP status, body). Raises Broken; a cancelled one leaves the connection unusable."""
+        """Send a POST request and return the status and body. Raises Broken.
+
+        Cancelling the call leaves the connection unusable.
+        """
         self.reusable = False
         status, headers = await self._ask(path, body)
         answer = b"".join([part async for part in self._body(headers)])
@@ -50,7 +53,7 @@ class HttpConnection:
         return status, answer
 
     async def stream(self, path: str, body: bytes) -> AsyncGenerator[bytes, None]:
-        """The lines of an answer that goes on until one side closes. Raises Broken."""
+        """Yield the lines of a streamed response until either side closes it. Raises Broken."""
         self.reusable = False
         status, headers = await self._ask(path, body)
         rest = bytearray()
@@ -92,7 +95,7 @@ class HttpConnection:
             yield await self._reader.readexactly(size)
             await self._reader.readexactly(2)
         while await self._reader.readuntil(b"\r\n") != b"\r\n":
-            pass  # trailers
+            pass  # Skip the trailers.
 
     async def close(self) -> None:
         self.reusable = False
@@ -106,7 +109,8 @@ class HttpConnection:
 
 
 def parse_head(head: bytes) -> tuple[int, dict[str, str]]:
-    """
+    """Parse a response's status and headers. Raises Broken.
+
     >>> parse_head(b"HTTP/1.1 200 OK\\r\\nContent-Length: 2\\r\\n\\r\\n")
     (200, {'content-length': '2'})
     """

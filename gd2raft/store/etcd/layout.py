@@ -1,17 +1,17 @@
-"""Where a pool's keys are in etcd. Changing it needs a new FORMAT.
+"""The layout of a pool's keys in etcd. Any change to it requires a new FORMAT.
 
-    <prefix>/<pool>/state/data/<key>         what the Store holds, key by key
-    <prefix>/<pool>/state/head               touched by every commit: its mod_revision is the
-                                             Store's revision
-    <prefix>/<pool>/state/leader             who leads: a peer's id, held by a lease; its
-                                             create_revision is the term
-    <prefix>/<pool>/session/<id>             an open session: up to which sequence its answers are
-                                             forgotten
-    <prefix>/<pool>/answer/<id>/<sequence>   this commit of the session has happened, at the key's
-                                             mod_revision
+    <prefix>/<pool>/state/data/<key>         One key of the Store.
+    <prefix>/<pool>/state/head               Written by every commit. Its mod_revision is the
+                                             Store's revision.
+    <prefix>/<pool>/state/leader             The leader's peer id, held by a lease. Its
+                                             create_revision is the term.
+    <prefix>/<pool>/session/<id>             An open session. Its value is the sequence number up to
+                                             which the session's answers were deleted.
+    <prefix>/<pool>/answer/<id>/<sequence>   Records that this commit was applied, at the key's
+                                             mod_revision.
 
-Every peer watches what is below state/; sessions and answers concern only the one that wrote them,
-and go with its lease.
+Every peer watches the keys under state/. Sessions and answers concern only the peer that wrote
+them, and they expire with its lease.
 """
 
 from __future__ import annotations
@@ -19,13 +19,14 @@ from __future__ import annotations
 from gd2raft.store.etcd.messages import prefix_end
 
 FORMAT = b"1"
-"""Value of `head`: a daemon that doesn't know it keeps its hands off."""
+"""The value of `head`. A daemon refuses to use a pool whose format it does not know."""
 
 PREFIX = "/gd2raft"
 
 
 class Layout:
-    """
+    """Builds the etcd keys of one pool.
+
     >>> Layout("p1").data("volumes/v")
     b'/gd2raft/p1/state/data/volumes/v'
     """
@@ -42,7 +43,10 @@ class Layout:
         return self.all_data + key.encode()
 
     def key_of(self, data: bytes) -> str | None:
-        """The Store's key, None when it is no data. UnicodeDecodeError: not written by us."""
+        """Return the Store's key for an etcd key, or None if it is not a data key.
+
+        Raises UnicodeDecodeError for an invalid key, which gd2raft cannot have written.
+        """
         return data[len(self.all_data) :].decode() if data.startswith(self.all_data) else None
 
     def session(self, session: str) -> bytes:
@@ -53,7 +57,7 @@ class Layout:
 
 
 def number(value: int) -> bytes:
-    """Of fixed width, so that bytes compare as numbers do.
+    """Encode a number with a fixed width, so that byte order equals numeric order.
 
     >>> number(9) < number(10)
     True

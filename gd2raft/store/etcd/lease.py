@@ -1,8 +1,7 @@
-"""A lease in etcd: keys that hang on it go when this peer doesn't renew it. It must not know which
-keys.
+"""An etcd lease. etcd deletes the keys that are attached to it when this peer stops renewing it.
 
-`valid` is judged by this peer's own clock from the moment before the last renewal was sent, so it
-ends before etcd's side does.
+`valid` uses this peer's clock and counts from just before the last renewal was sent. The lease
+therefore expires here before it expires in etcd.
 """
 
 from __future__ import annotations
@@ -18,15 +17,13 @@ from gd2raft.store.etcd.messages import KeepAliveAnswer, LeaseAnswer
 from gd2raft.tasks import cancel_tasks, loop_time
 
 MARGIN = 0.15
-"""Share of the time to live that is left unused: clocks run at different speeds, and this process
-may be slow to look.
-"""
+"""Unused fraction of the time to live, which allows for clock drift and scheduling delays."""
 
 log = structlog.get_logger("etcd")
 
 
 class Lease:
-    """`await Lease.grant(...)`; renewed until `release` or until it is lost."""
+    """A lease that is created by `grant` and renewed until it is released or lost."""
 
     def __init__(self, gateway: Gateway, identity: int, ttl_s: float, since: float) -> None:
         self._gateway = gateway
@@ -38,14 +35,14 @@ class Lease:
 
     @classmethod
     async def grant(cls, gateway: Gateway, ttl_s: int, *, timeout_s: float) -> Lease:
-        """Raises EtcdError."""
+        """Obtain a new lease from etcd. Raises EtcdError."""
         since = loop_time()
         granted = await gateway.call(GRANT, {"TTL": ttl_s}, LeaseAnswer, timeout_s=timeout_s)
         return cls(gateway, granted.ID, min(ttl_s, granted.TTL), since)
 
     @property
     def left_s(self) -> float:
-        """How long it is valid for sure."""
+        """Return how many more seconds the lease is certain to be valid."""
         if self._gone:
             return 0.0
         return self._renewed + self._ttl_s * (1 - MARGIN) - loop_time()
@@ -76,12 +73,12 @@ class Lease:
             pause = self._ttl_s / 4
 
     def abandon(self) -> None:
-        """Renew it no more: its keys stay until its time is over."""
+        """Stop renewing the lease. Its keys remain until it expires."""
         self._gone = True
         self._task.cancel()
 
     async def release(self) -> None:
-        """Give it up now; etcd does by itself later if it can't be told."""
+        """Revoke the lease now. If etcd is unreachable, the lease expires later."""
         self._gone = True
         await cancel_tasks(self._task)
         with contextlib.suppress(EtcdError):

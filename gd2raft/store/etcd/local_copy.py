@@ -1,8 +1,8 @@
-"""The copy on this peer's disk, for a start while etcd can't be reached: reads, volfiles and bricks
-go on with it. Never newer than etcd.
+"""Keeps a copy of the state on this peer's disk, for starting while etcd is unreachable.
 
-Replaced as a whole every few seconds when something has changed, so it may be a little old: exactly
-what a copy without a quorum may be. A missing, damaged or foreign one is none.
+Reads, volfiles and bricks keep working from the copy. The file is replaced every few seconds if the
+state has changed. It is never newer than etcd and may be slightly stale, like any state that is
+read without a quorum. A file that is missing, damaged or from another pool is ignored.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ log = structlog.get_logger("etcd")
 
 
 class Copy(msgspec.Struct, frozen=True, array_like=True):
-    """`seen`: etcd's revision up to which it is complete; `head`: the head's."""
+    """The saved state, complete up to etcd's revision `seen`. `head` is the head's revision."""
 
     pool: str
     revision: int
@@ -35,7 +35,7 @@ class Copy(msgspec.Struct, frozen=True, array_like=True):
 class CopyFile:
     def __init__(self, disk: Disk) -> None:
         self._disk = disk
-        self.revision = 0  # of what is on the disk
+        self.revision = 0  # The revision of the copy on disk.
 
     def load(self, pool: str) -> Copy | None:
         try:
@@ -48,7 +48,7 @@ class CopyFile:
         return copy if copy.pool == pool else None
 
     async def save(self, copy: Copy) -> None:
-        """A disk that is full or broken is no reason to stop: etcd has everything."""
+        """Write the copy. A full or failed disk is only logged, because etcd has all the data."""
         try:
             await self._disk.replace(NAME, await self._disk.compute(lambda: encode(copy)))
             self.revision = copy.revision

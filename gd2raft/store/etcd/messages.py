@@ -1,7 +1,7 @@
-"""What goes to etcd's JSON gateway and comes back, as types (etcd's rpc.proto and kv.proto; bytes
-are base64, 64-bit numbers text).
+"""The requests and answers of etcd's JSON gateway, following etcd's rpc.proto and kv.proto.
 
-Only the fields that the store uses; absent ones have protobuf's defaults.
+Bytes are encoded as base64, and 64-bit numbers as strings. Only the fields that the store uses are
+declared. Absent fields have protobuf's defaults.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ class RangeAnswer(msgspec.Struct, frozen=True):
 
 
 class OneAnswer(msgspec.Struct, frozen=True):
-    """Of one operation in a transaction."""
+    """The answer to one operation in a transaction."""
 
     response_range: RangeAnswer | None = None
 
@@ -70,7 +70,7 @@ class AlarmsAnswer(msgspec.Struct, frozen=True):
 
 
 class EtcdEvent(msgspec.Struct, frozen=True):
-    """`type` is PUT (left out) or DELETE."""
+    """A change to one key. `type` is PUT, which etcd omits, or DELETE."""
 
     kv: KeyValue = KeyValue()
     type: str = "PUT"
@@ -97,14 +97,14 @@ class StreamError(msgspec.Struct, frozen=True):
 
 
 class WatchLine(msgspec.Struct, frozen=True):
-    """One line of the stream: a result or, at the end, an error."""
+    """One line of a watch stream. It holds a result or, at the end of the stream, an error."""
 
     result: WatchPart | None = None
     error: StreamError | None = None
 
 
 def decode(data: bytes, kind: type[T]) -> T:
-    """Raises msgspec.MsgspecError.
+    """Decode an answer. Raises msgspec.MsgspecError.
 
     >>> decode(b'{"kv": {"key": "YQ==", "mod_revision": "7"}}', EtcdEvent).kv.mod_revision
     7
@@ -112,12 +112,13 @@ def decode(data: bytes, kind: type[T]) -> T:
     return msgspec.json.decode(data, type=kind, strict=False)
 
 
-# requests, as msgspec encodes them: bytes become base64
+# Requests. msgspec encodes their bytes as base64.
 
 
 def compare(key: bytes, target: str, value: int | bytes, result: str = "EQUAL") -> dict[str, Any]:
-    """`target`: MOD, CREATE or VALUE; holds when (target of key) is `result` (EQUAL, LESS, GREATER)
-    `value`.
+    """Build a comparison of the key's `target` with `value`.
+
+    `target` is MOD, CREATE or VALUE. `result` is EQUAL, LESS or GREATER.
     """
     field = {"MOD": "mod_revision", "CREATE": "create_revision", "VALUE": "value"}[target]
     return {"key": key, "target": target, "result": result, field: value}
@@ -128,22 +129,22 @@ def put(key: bytes, value: bytes, lease: int = 0) -> dict[str, Any]:
 
 
 def delete(key: bytes, end: bytes = b"") -> dict[str, Any]:
-    """One key, or those from `key` to before `end`."""
+    """Build a request that deletes one key, or the range from `key` up to but excluding `end`."""
     return {"request_delete_range": {"key": key, "range_end": end} if end else {"key": key}}
 
 
 def look(key: bytes) -> dict[str, Any]:
-    """One key without its value."""
+    """Build a request that reads one key without its value."""
     return {"request_range": {"key": key, "keys_only": True}}
 
 
 def read(key: bytes) -> dict[str, Any]:
-    """One key with its value."""
+    """Build a request that reads one key with its value."""
     return {"request_range": {"key": key}}
 
 
 def prefix_end(prefix: bytes) -> bytes:
-    """The first key after all that begin with `prefix`.
+    """Return the first key that sorts after every key that begins with `prefix`.
 
     >>> prefix_end(b"/a/")
     b'/a0'

@@ -1,9 +1,10 @@
-"""This peer's copy of the pool's keys: loaded as of one revision, then kept up by a watch; what the
-Store's reads are answered from.
+"""This peer's in-memory copy of the pool's keys, which answers the Store's reads.
 
-When the watch breaks it goes on from the next revision, at another endpoint. When etcd has
-compacted that revision meanwhile, the copy is loaded anew and every reader of changes from before
-is told to list again. It must not know of commits or sessions.
+The copy is loaded at one revision and then kept up to date by a watch. If the watch breaks, it
+resumes from the next revision at another endpoint. If etcd has compacted that revision in the
+meantime, the copy is reloaded and every reader of earlier changes gets Compacted.
+
+This module does not depend on commits or sessions.
 """
 
 from __future__ import annotations
@@ -31,19 +32,17 @@ LOAD_TIMEOUT_S = 10.0
 WATCH_SILENCE_S = 3600.0
 RETRY_S = (0.1, 1.0)
 EVENTS_HELD_MAX = 1_000_000
-"""Events of one part of a watch that came in fragments."""
+"""Maximum number of events in one fragmented part of a watch."""
 
 log = structlog.get_logger("etcd")
 
 
 class Replaced(StoreError):
-    """etcd holds something else than this pool as it was: emptied, restored from a backup, or of a
-    newer format.
-    """
+    """The pool in etcd was deleted, restored from a backup, or converted to a newer format."""
 
 
 class Leader:
-    """The key state/leader: `peer` "" when nobody holds it."""
+    """The contents of the key state/leader. `peer` is empty if no peer holds the key."""
 
     def __init__(self, kv: KeyValue | None = None) -> None:
         self.peer = kv.value.decode(errors="replace") if kv else ""
@@ -52,9 +51,10 @@ class Leader:
 
 
 class Mirror(Worker):
-    """See the module's docstring.
+    """Loads the pool's keys and follows their changes.
 
-    `on_lost`: what etcd holds can't be followed (Replaced); `on_leader`: another one leads.
+    `on_lost` is called if the pool in etcd can no longer be followed (see Replaced). `on_leader` is
+    called when the leader changes.
     """
 
     task_name = "etcd mirror"
@@ -75,16 +75,16 @@ class Mirror(Worker):
         self.revision = 0
         self.leader = Leader()
         self.history = History(0)
-        self.head = 0  # the head's mod_revision
-        self._seen = 0  # etcd's revision up to which everything of the pool is here
-        self._silent = False  # since the watch ended: said once
-        self._held: list[EtcdEvent] = []  # of a part that isn't complete yet
+        self.head = 0  # The head's mod_revision.
+        self._seen = 0  # The etcd revision up to which this copy is complete.
+        self._silent = False  # The end of the watch has already been logged.
+        self._held: list[EtcdEvent] = []  # The events of a part that is not complete yet.
         self._watching: asyncio.Task[None] | None = None
 
     async def load(self) -> bool:
-        """Load everything as of now.
+        """Load the current state, or return False if this etcd does not have the pool.
 
-        False when the pool isn't in this etcd. Raises EtcdError, Replaced.
+        Raises EtcdError or Replaced.
         """
         found: list[KeyValue] = []
         revision, start = 0, self._layout.state
@@ -132,7 +132,7 @@ class Mirror(Worker):
         self._on_leader()
 
     def restore(self, copy: Copy) -> None:
-        """Begin with what was on the disk."""
+        """Start from the copy that was saved on disk."""
         self._replace(copy.items, copy.revision, copy.seen, copy.head, Leader())
 
     def copy(self, pool: str) -> Copy:
@@ -146,21 +146,21 @@ class Mirror(Worker):
         self.check_not_before(head.mod_revision)
 
     def check_not_before(self, head: int) -> None:
-        """Raise Replaced when etcd has an older head than was seen here."""
+        """Raise Replaced if etcd's head is older than the one that this peer has seen."""
         if head < self.head:
             raise Replaced(
                 f"the pool in etcd went back from revision {self.head} to {head}: was it emptied, or an older backup restored? "
                 "Restore the right backup, unless this one is meant; then start this daemon again"
             )
 
-    # keeping up
+    # Following changes
 
     async def close(self) -> None:
         await super().close()
         self.history.close()
 
     def reconnect(self) -> None:
-        """The watch seems dead: another one, at another endpoint."""
+        """Replace a watch that appears to be dead with a new one at another endpoint."""
         if self._watching is not None:
             self._gateway.demote(self._gateway.watched)
             self._watching.cancel()
@@ -229,7 +229,7 @@ class Mirror(Worker):
             )
 
     def _apply(self, events: list[EtcdEvent]) -> None:
-        """Whole revisions, in order (etcd promises both)."""
+        """Apply watch events. etcd guarantees that they are ordered and form whole revisions."""
         batch: list[Event] = []
         at, led = 0, self.leader
         for event in events:
@@ -254,7 +254,8 @@ class Mirror(Worker):
     def _note_head(self, event: EtcdEvent) -> None:
         if event.type == "DELETE":
             raise Replaced(
-                f"the pool was removed from etcd ({self._layout.pool.decode()}): restore etcd's backup, then start this daemon again"
+                f"the pool was removed from etcd ({self._layout.pool.decode()}): "
+                "restore etcd's backup, then start this daemon again"
             )
         self._check_head(event.kv)
         self.head = event.kv.mod_revision

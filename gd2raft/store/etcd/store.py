@@ -1,7 +1,4 @@
-"""`Store` on etcd: wires the mirror (reads), the commits, the election and a look at etcd's health.
-
-See the parts.
-"""
+"""Implements `Store` on etcd by combining the mirror, commits, election and a health check."""
 
 from __future__ import annotations
 
@@ -39,26 +36,26 @@ from gd2raft.store.watch import HistoryWatch
 from gd2raft.tasks import cancel_tasks, loop_time
 
 OUT_OF_RANGE = 11
-"""gRPC's code for a revision that is compacted."""
+"""The gRPC code that etcd returns for a compacted revision."""
 
 log = structlog.get_logger("etcd")
 
 
 class Settings(msgspec.Struct, frozen=True, kw_only=True):
-    """How a store uses its etcd. Endpoints are tried in this order, from a random one on."""
+    """The settings of an etcd store. Endpoints are tried in order, starting at a random one."""
 
     endpoints: tuple[Endpoint, ...]
     prefix: str = PREFIX
     open_timeout_s: float = 10.0
-    lead_ttl_s: int = 5  # so long nobody leads after a leader was killed, at most about
+    lead_ttl_s: int = 5  # Roughly the longest time without a leader after the leader is killed.
     health_every_s: float = 1.0
     health_timeout_s: float = 2.0
     copy_every_s: float = 5.0
-    behind_max_s: float = 5.0  # a copy that lags for longer has a dead watch
+    behind_max_s: float = 5.0  # If the mirror lags for longer, its watch is considered dead.
 
 
 class Links(msgspec.Struct, frozen=True):
-    """What the store asks of the daemon around it."""
+    """The callbacks that the daemon passes to an etcd store."""
 
     may_lead: Callable[[EtcdStore], bool] = lambda store: True
     on_change: Callable[[], None] = lambda: None
@@ -66,7 +63,7 @@ class Links(msgspec.Struct, frozen=True):
 
 
 class EtcdStore:
-    """See interface.Store. `await EtcdStore.open(...)`, in the end `close()`."""
+    """Implements interface.Store. Create it with `open` and stop it with `close`."""
 
     def __init__(
         self,
@@ -123,8 +120,11 @@ class EtcdStore:
         tls: ssl.SSLContext | None = None,
         disk: Disk | None = None,
     ) -> EtcdStore:
-        """Load the pool. `create`: make it when it isn't there (and then only). `disk`: where a
-        copy of it is kept, to begin with while etcd can't be reached. Raises StoreError."""
+        """Load the pool from etcd. Raises StoreError.
+
+        A missing pool is created only if `create` is true. If `disk` is given, the store keeps a
+        copy of the state there and starts from it when etcd is unreachable.
+        """
         store = cls(peer, pool, settings, links or Links(), tls, disk)
         try:
             async with asyncio.timeout(settings.open_timeout_s):
@@ -150,13 +150,13 @@ class EtcdStore:
         return store
 
     async def _load(self, create: bool) -> None:
-        """Until etcd answers."""
+        """Load the pool, retrying until etcd answers."""
         while True:
             try:
                 await self._load_once(create)
                 return
             except Rejected as error:
-                if error.code == OUT_OF_RANGE:  # compacted while it was read: begin again
+                if error.code == OUT_OF_RANGE:  # The revision was compacted during the load.
                     continue
                 raise StoreError(f"etcd ({self._gateway}) refuses: {error}") from error
             except EtcdError as error:
@@ -185,7 +185,7 @@ class EtcdStore:
         self._members = tuple(sorted(f"etcd:{member.name}" for member in members.members))
 
     async def is_full(self) -> bool:
-        """Whether etcd refuses changes for want of space; False too when it can't be asked."""
+        """Return whether etcd refuses changes for lack of space, or False if it is unreachable."""
         if not self._answers:
             return False
         try:
@@ -239,7 +239,7 @@ class EtcdStore:
         await self._abandon()
 
     async def destroy(self) -> None:
-        """Remove the pool from etcd, if nobody has changed it since this (closed) store saw it.
+        """Delete the pool from etcd, unless it has changed since this store was closed.
 
         Raises StoreError.
         """
@@ -258,7 +258,7 @@ class EtcdStore:
         finally:
             await self._gateway.close()
 
-    # reading
+    # Reading
 
     @property
     def revision(self) -> int:
@@ -285,7 +285,7 @@ class EtcdStore:
             await self._mirror.history.wait()
 
     async def linearizable(self, *, timeout_s: float) -> int:
-        """etcd's own linearizable read of the head, then until this copy has it."""
+        """Read the head linearizably from etcd, then wait until the mirror has that revision."""
         deadline = loop_time() + timeout_s
         try:
             async with asyncio.timeout_at(deadline):
@@ -312,23 +312,20 @@ class EtcdStore:
         )
         return answer.kvs[0].mod_revision if answer.kvs else 0
 
-    # changing
+    # Changing
 
     async def commit(self, commit: Commit, *, timeout_s: float) -> Result:
         self._require_running()
         result = await self._commits.commit(commit, timeout_s)
         if self._failed is None:
-            self._set_answers(True)  # a look that failed while etcd elected is out of date
+            self._set_answers(True)  # This overrides a check that failed during an etcd election.
         return result
 
     async def transfer_leadership(self, to: str) -> None:
-        """Stop leading.
-
-        Another one takes over, which one is decided in etcd: `to` is no more than a wish.
-        """
+        """Stop leading. `to` is ignored, because the election in etcd picks the next leader."""
         await self._election.hand_over()
 
-    # state
+    # Status
 
     def leads(self) -> bool:
         return self._answers and self._election.term > 0
@@ -338,9 +335,10 @@ class EtcdStore:
         return self.revision, self._mirror.leader.term
 
     def status(self) -> StoreStatus:
-        """`voters` are etcd's members: no peer of the pool votes.
+        """Return the store's status.
 
-        `term` is the revision at which the leader began to lead.
+        `voters` lists etcd's members, because no peer of the pool votes. `term` is the revision at
+        which the current leader was elected.
         """
         leader, revision = self._mirror.leader, self.revision
         role = "leader" if self.leads() else "follower"
@@ -378,13 +376,14 @@ class EtcdStore:
         log.error("the pool in etcd can't be followed any more", why=str(error))
         self._failed = error
         self._answers = False
-        self._mirror.history.wake()  # nobody needs to wait any longer
+        self._mirror.history.wake()  # Wake the waiters so that they fail.
         self._changed()
         self._links.on_fatal(error)
 
     async def _look_after(self) -> None:
-        """Whether etcd answers with a quorum, and whether the watch is alive: it must bring what a
-        linearizable read has seen.
+        """Check periodically that etcd has a quorum and that the watch is alive.
+
+        The watch is alive if it delivers the revisions that a linearizable read has seen.
         """
         behind_since: float | None = None
         while self._failed is None:
@@ -413,7 +412,7 @@ class EtcdStore:
             await asyncio.sleep(self._settings.health_every_s * random.uniform(0.8, 1.2))
 
     async def _really_answers(self, error: EtcdError) -> bool:
-        """Ask once more, at another endpoint: one member that is down is no lost quorum."""
+        """Retry at another endpoint, because one failed member does not mean a lost quorum."""
         with contextlib.suppress(EtcdError):
             await self._head(self._settings.health_timeout_s)
             return True
@@ -428,7 +427,7 @@ class EtcdStore:
 
 
 async def holds(pool: str, settings: Settings, tls: ssl.SSLContext | None = None) -> bool:
-    """Whether that etcd has the pool. Raises StoreError."""
+    """Return whether the etcd cluster has the pool. Raises StoreError."""
     gateway = Gateway(settings.endpoints, tls)
     try:
         body = {"key": Layout(pool, settings.prefix).head, "keys_only": True}
@@ -442,5 +441,5 @@ async def holds(pool: str, settings: Settings, tls: ssl.SSLContext | None = None
 
 
 def endpoints(texts: Sequence[str]) -> tuple[Endpoint, ...]:
-    """Raises BadEndpoint."""
+    """Parse the configured endpoints. Raises BadEndpoint."""
     return tuple(Endpoint.parse(text) for text in texts)

@@ -103,7 +103,8 @@ The protocol, without I/O:
     log.py                entries, term and vote, configurations        Raft 5.3, figure 2
     messages.py           messages between voters, and their encoding   Raft, figures 2 and 13
     pysyncobj_kernel.py   Kernel: SyncObj's part of the table above     Raft, figure 2
-    election.py           pre-votes, votes, stickiness, check-quorum    Raft 5.2; thesis 4.2.3, 6.2, 9.6
+    election.py           pre-votes, votes, stickiness, check-quorum    Raft 5.2;
+                                                                        thesis 4.2.3, 6.2, 9.6
     raft_core.py          replication, commit, reads, voter changes     Raft 5.3, 5.4.2;
                                                                         thesis 3.10, 4, 6.4
     progress.py           each follower's progress; Sender, pipelining  Raft 5.3; thesis 10.2.1

@@ -1,7 +1,7 @@
-"""A batch of operations as the payload of one log entry. It must not know of logs.
+"""Encodes a batch of operations as the payload of one log entry. It does not depend on the log.
 
-MessagePack, not CBOR: every peer decodes every operation once, and msgspec does it ten times faster
-than a CBOR library.
+The format is MessagePack because every peer decodes every operation, and msgspec does that ten
+times faster than a CBOR library.
 """
 
 from __future__ import annotations
@@ -22,19 +22,17 @@ def encode_operation(operation: Operation) -> bytes:
 
 
 def decode_operation(data: bytes) -> Operation:
-    """Raises msgspec.DecodeError."""
+    """Decode one operation. Raises msgspec.DecodeError."""
     return _operation.decode(data)
 
 
 def join(operations: Sequence[bytes]) -> bytes:
-    """The payload that holds these encoded operations: an array of them, without encoding them
-    again.
-    """
+    """Join encoded operations into a MessagePack array without encoding them again."""
     return b"\xdd" + len(operations).to_bytes(4, "big") + b"".join(operations)
 
 
 decode = _operations.decode
-"""payload -> operations.
+"""Decode a payload into operations. Raises msgspec.DecodeError.
 
-Raises msgspec.DecodeError. (The method itself: every peer calls it for every change.)
+This is a bound method without a wrapper because every peer calls it for every change.
 """

@@ -1,4 +1,4 @@
-"""What the daemon hands to a RaftStore: how to reach other peers, and whom to tell."""
+"""The callbacks through which a RaftStore reaches other peers and notifies the daemon."""
 
 from __future__ import annotations
 
@@ -13,12 +13,15 @@ Forward = Callable[[str, bytes, float], Awaitable[bytes]]
 
 
 class Links(msgspec.Struct):
-    """What the daemon hands in. send: fire and forget. forward, forward_read: peer RPC to the
-    leader, (peer, request, timeout_s).
+    """The callbacks that the daemon passes to a RaftStore.
 
-    on_kept: more of the log is in our own file (see Storage.kept_index). on_forgetful: a voter has
-    lost entries of its log that it had acknowledged to us, its leader: it had and has entries up to
-    these.
+    `send` sends a message without waiting for a reply. `forward` and `forward_read` make an RPC to
+    the leader and take (peer, request, timeout_s).
+
+    `on_kept` is called when more of the log is in the local file (see Storage.kept_index).
+
+    `on_forgetful(peer, had, has)` is called on the leader when a voter has lost entries. The voter
+    had acknowledged the entries up to index `had`, but now has them only up to `has`.
     """
 
     send: Callable[[str, bytes], None]

@@ -1,11 +1,11 @@
-"""How a commit gets to the leader and its answer back, exactly once: session, retries, deadlines.
-It must not know of logs.
+"""Delivers each commit to the leader exactly once, using a session, retries and a deadline.
 
-A commit carries (session, sequence). When its fate is not known (the leader died, an answer was
-lost) it is sent again with the same sequence until the deadline; the state machine answers a
-repetition from memory. An error says "not proposed" only when no attempt can have reached a log.
+A commit carries a session and a sequence number. If its outcome is unknown, because the leader died
+or a reply was lost, the client resends it with the same sequence number until the deadline. The
+state machine answers a duplicate with the remembered result. An error says "not proposed" only if
+no attempt can have reached a log.
 
-See Raft 8; thesis 6.3.
+This module does not depend on the log. See Raft 8 and thesis 6.3.
 """
 
 from __future__ import annotations
@@ -26,19 +26,18 @@ T = TypeVar("T")
 RETRY_S = 0.05
 LEADER_CHECK_S = 0.1
 SHORTEST_WAIT_S = 0.001
-"""A rest of 1e-16 s, as the difference of two times can be, would be waited for again and again."""
+"""Minimum wait. A rounding remainder such as 1e-16 s would otherwise cause a busy loop."""
 
 
 class StoreFull(StoreError):
-    """The disk of the log is full; nothing was proposed."""
+    """The disk that holds the log is full. Nothing was proposed."""
 
 
 class Answer(msgspec.Struct, frozen=True, array_like=True, gc=False):
-    """What a leader says to a forwarded operation or read. status: ok, not-leader, lost, no-quorum,
-    full, bad.
+    """The leader's reply to a forwarded operation or read.
 
-    clock: its clock when it said so; term: the one in which it leads (so a leader that was
-    restarted has another).
+    `status` is one of ok, not-leader, lost, no-quorum, full and bad. `clock` is the leader's time
+    when it replied. `term` is the term in which it leads, so it changes when the leader restarts.
     """
 
     status: str
@@ -50,8 +49,10 @@ class Answer(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
 
 class Request(msgspec.Struct, frozen=True, array_like=True, gc=False):
-    """A forwarded operation. latest: by the clock of the leader of `term`, when it must not be
-    proposed any more (None: not known).
+    """A forwarded operation.
+
+    `latest` is the time after which the operation must not be proposed, on the clock of the leader
+    of `term`. It is None if the sender does not know that clock.
     """
 
     operation: bytes
@@ -61,7 +62,7 @@ class Request(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
 
 class Router(Protocol):
-    """What the client needs of the store around it."""
+    """The part of the store that the client uses."""
 
     def now(self) -> float: ...
     def leads(self) -> bool: ...
@@ -75,7 +76,7 @@ class Router(Protocol):
 
 
 class Client:
-    """See the module's docstring. One per store: its session is opened by the first commit."""
+    """Submits the commits of one store. The first commit opens the session."""
 
     def __init__(
         self, router: Router, new_session: Callable[[], str], leader_wait_s: float, commits_max: int
@@ -88,7 +89,7 @@ class Client:
         self._opening = asyncio.Lock()
         self._sequence = 0
         self._acked = 0
-        self._finished: set[int] = set()  # above _acked
+        self._finished: set[int] = set()  # Finished sequence numbers above _acked.
 
     async def commit(self, commit: Commit, timeout_s: float) -> Result:
         check_limits(commit)
@@ -144,7 +145,7 @@ class Client:
             self._finished.discard(self._acked)
 
     async def _settle(self, result: Result, deadline: float) -> Result:
-        """The answer is given when this peer's own state holds it."""
+        """Return the result once this peer's own state includes it."""
         if result.outcome == "forgotten":
             raise OutcomeUnknown("the commit was tried before, and its answer is forgotten")
         try:
@@ -156,9 +157,10 @@ class Client:
         return result
 
     async def _deliver(self, operation: Operation, deadline: float) -> Result:
-        """Try until it is answered.
+        """Send the operation until it is answered.
 
-        Raises NoQuorum, NoLeader, StoreFull (never proposed) or OutcomeUnknown.
+        Raises NoQuorum, NoLeader or StoreFull if it was never proposed, and OutcomeUnknown if it
+        may have been.
         """
         data = batch.encode_operation(operation)
         unknown = ""
@@ -195,7 +197,7 @@ class Client:
         await self._router.wait_change(RETRY_S)
 
     async def _wait_leader(self, give_up: float) -> bool:
-        """Wait for a leader while there may be one. Raises NoQuorum at once when there can't be."""
+        """Wait until a leader is known. Raises NoQuorum immediately if none can be elected."""
         while True:
             if self._router.is_full():
                 raise StoreFull(

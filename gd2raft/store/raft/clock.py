@@ -1,6 +1,4 @@
-"""The time as the store sees it: a seam, so that simulated peers can have clocks that run too fast
-or too slow.
-"""
+"""The store's clock. It is replaceable so that simulated peers can run too fast or too slow."""
 
 from __future__ import annotations
 
@@ -10,7 +8,7 @@ from typing import Protocol
 
 
 class Clock(Protocol):
-    """Seconds that never go back."""
+    """A monotonic clock in seconds."""
 
     def now(self) -> float: ...
 
@@ -18,7 +16,7 @@ class Clock(Protocol):
 
 
 class LoopClock:
-    """The event loop's clock; `rate` and `offset_s` make it a wrong one."""
+    """The event loop's clock, optionally skewed by `rate` and `offset_s`."""
 
     now: Callable[[], float]
 

@@ -1,10 +1,11 @@
-"""How far the log is known to be committed, for the next start: so that a peer alone still knows
-what it knew.
+"""Saves the commit index, so that a peer can restore its state at startup without other peers.
 
-A hint, overwritten in place and never fsynced: kill -9 doesn't lose it, a power failure may, and
-then it is simply older. It names entry and pool: the store believes it only if its log holds that
-very entry, so that it can't be too high even when the log lost its tail or belongs to another pool
-by now. It must not know what the entries are.
+The file is only a hint. It is overwritten in place and never fsynced. It survives kill -9, and a
+power failure at worst leaves an older value.
+
+The hint identifies both the entry and the pool, and the store trusts it only if its log holds that
+exact entry. The hint therefore cannot be too high, even if the log has lost its tail or now belongs
+to another pool. This module does not interpret entries.
 """
 
 from __future__ import annotations
@@ -19,9 +20,9 @@ _ENTRY = struct.Struct("<QQ")
 
 
 class CommitHint:
-    """The file `path`, made by the first write.
+    """The hint file at `path`, which is created by the first write.
 
-    A missing, damaged or foreign one reads as (0, 0).
+    A file that is missing, damaged or from another pool reads as (0, 0).
     """
 
     def __init__(self, path: Path) -> None:
@@ -33,7 +34,7 @@ class CommitHint:
         return os.open(self._path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
 
     def read(self, pool: str) -> tuple[int, int]:
-        """(index, term) of an entry of the pool's log that was committed."""
+        """Return the index and term of a committed entry in the pool's log."""
         try:
             data = self._path.read_bytes()[: _HINT.size]
         except FileNotFoundError:
@@ -44,7 +45,7 @@ class CommitHint:
         return (index, term) if crc == _crc(data[: _ENTRY.size], pool) else (0, 0)
 
     def write(self, pool: str, index: int, term: int) -> None:
-        """Never raises for a full disk: a hint may be old."""
+        """Save the hint. Errors such as a full disk are ignored, because an old hint is safe."""
         if self.closed:
             return
         data = _ENTRY.pack(index, term)

@@ -1,10 +1,11 @@
-"""The disk as the store sees it: a folder of few files, replaced whole or appended to. It must not
-know what is in them.
+"""The store's access to the disk: one directory of files that are replaced whole or appended to.
 
-`Disk` is the seam at which the simulator puts a disk that forgets, tears and fills up. `RealDisk`
-appends in place while the disk is fast (two changes of threads cost more than its fsync), and in
-one thread of its own while it isn't, so that the event loop does not wait for a slow disk.
-Everything else is done in another thread.
+This module does not interpret the files. `Disk` is an interface so that the simulator can
+substitute a disk that loses data, tears writes and fills up.
+
+While the disk is fast, `RealDisk` appends directly on the event loop, because two thread switches
+cost more than the fsync. While the disk is slow, it appends in a dedicated thread so that the event
+loop does not block. All other operations run in a second thread.
 """
 
 from __future__ import annotations
@@ -29,32 +30,34 @@ from gd2raft.store.raft.errors import StorageError
 T = TypeVar("T")
 FULL = (errno.ENOSPC, errno.EDQUOT)
 NO_WRITES = (*FULL, errno.EROFS)
-"""A disk that became read-only is waited for like a full one: reads and mounts go on meanwhile."""
+"""A read-only disk is treated like a full one. Writes wait, while reads and mounts keep working."""
 
 FAST_S = 0.004
 COUNTED_S_MAX = 0.02
 REMEMBERED = 16
-"""The event loop waits for the disk while the last appends (about REMEMBERED) took less than FAST_S
-on average. A single stall counts as COUNTED_S_MAX, so that it takes some of them to change the
-mode."""
+"""Appends run on the event loop while the last REMEMBERED or so average less than FAST_S.
+
+A single stall counts as at most COUNTED_S_MAX, so it takes several stalls to change the mode.
+"""
 
 
 Appended = Callable[["int | Exception"], None]
-"""Told how an append ended: the file's new size, or DiskFull or OSError."""
+"""Receives the outcome of an append: the file's new size, DiskFull or OSError."""
 
 
 class AppendFile(Protocol):
-    """A file open for appending, by one append at a time."""
+    """A file that is open for appending. Only one append may run at a time."""
 
     def append(
         self, data: Sequence[bytes], after_sync: bytes, *, sync: bool, done: Appended
     ) -> None:
-        """Write the pieces of `data`, fdatasync them if `sync`, then write `after_sync` without;
-        `done` is called on the event loop.
+        """Write `data`, fdatasync it if `sync` is true, then write `after_sync` without a sync.
 
-        `done` may be called before this returns. After DiskFull the file has the length that it had
-        before: the call may be repeated. (Not a coroutine, because every commit waits for it, and a
-        task and a future more are a good part of its cost.)
+        `done` is called on the event loop, possibly before this method returns. After DiskFull the
+        file has its previous length, so the call can be repeated.
+
+        This is not a coroutine because every commit waits for it, and an extra task and future
+        would add noticeably to the cost.
         """
         ...
 
@@ -62,49 +65,48 @@ class AppendFile(Protocol):
 
 
 class DiskFull(Exception):
-    """No space left; nothing of the data is in the file."""
+    """The disk has no space left. None of the data was added to the file."""
 
 
 class Disk(Protocol):
-    """One folder."""
+    """The files of one directory."""
 
     def path(self, name: str) -> str: ...
 
     def read(self, name: str) -> bytes | None:
-        """The whole file, None when there is none. Blocking: only at start, or from `run`."""
+        """Return the file's contents, or None if it is missing.
+
+        This blocks, so call it only at startup or from `compute`.
+        """
         ...
 
     async def read_later(self, name: str) -> bytes | None: ...
 
     async def replace(self, name: str, chunks: Iterable[bytes]) -> None:
-        """Write the chunks to a new file and put it durably in the place of `name`: after a crash
-        it is the old or the new one.
-        """
+        """Replace the file `name` with the chunks, atomically and durably."""
         ...
 
     async def open_append(self, name: str, size: int) -> AppendFile:
-        """Open for appending after cutting the file to `size` bytes, durably."""
+        """Durably truncate the file to `size` bytes and open it for appending."""
         ...
 
     async def archive(self, names: Iterable[str], folder: str) -> None:
-        """Give files a second name in a new folder below this one, durably; a file that is not
-        there is left out.
-        """
+        """Durably hard-link the files into a new subdirectory, skipping any that are missing."""
         ...
 
     async def remove(self, name: str) -> None:
-        """Remove the file, durably, if it is there."""
+        """Durably remove the file if it exists."""
         ...
 
     async def compute(self, work: Callable[[], T]) -> T:
-        """Run something long that touches nothing of the event loop's, beside it."""
+        """Run long `work` outside the event loop. It must not touch the loop's objects."""
         ...
 
     def close(self) -> None: ...
 
 
 class RealDisk:
-    """See `Disk`. Takes a lock on the folder: two daemons on one folder would destroy it."""
+    """Implements `Disk`. It locks the directory, because two daemons would corrupt it."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
@@ -118,11 +120,11 @@ class RealDisk:
                 f"another daemon uses {folder}: stop it, or give this one its own folder"
             ) from error
         for left_over in folder.glob("*.tmp"):
-            with contextlib.suppress(OSError):  # a read-only disk
+            with contextlib.suppress(OSError):  # The disk may be read-only.
                 left_over.unlink()
         for file in filter(Path.is_file, folder.iterdir()):
             with contextlib.suppress(OSError):
-                file.chmod(0o600)  # they hold keys, and earlier releases went by the umask
+                file.chmod(0o600)  # The files hold keys, and earlier releases relied on the umask.
         self._writer = Writer("store-disk")
         self._slow_thread = ThreadPoolExecutor(1, thread_name_prefix="store-snapshot")
 
@@ -198,9 +200,7 @@ class RealDisk:
 
 
 class Writer:
-    """A thread that does one thing after the other, with as little as possible between a wish and
-    its end.
-    """
+    """A thread that runs jobs in order, with as little overhead per job as possible."""
 
     def __init__(self, name: str) -> None:
         self._wishes: SimpleQueue[
@@ -210,11 +210,11 @@ class Writer:
         self._thread.start()
 
     def do(self, work: Callable[[], int], done: Appended) -> None:
-        """`done` is called on the running event loop, with the result or the exception."""
+        """Queue `work`, then call `done` on the event loop with its result or exception."""
         loop = asyncio.get_running_loop()
 
         def tell(outcome: int | Exception) -> None:
-            with contextlib.suppress(RuntimeError):  # the loop is closed: nobody waits any more
+            with contextlib.suppress(RuntimeError):  # The loop is closed, so nobody is waiting.
                 loop.call_soon_threadsafe(done, outcome)
 
         self._wishes.put((work, tell))
@@ -225,7 +225,7 @@ class Writer:
             tell(_outcome(work))
 
     def close(self) -> None:
-        """Wait until everything is done."""
+        """Wait for all queued jobs to finish."""
         self._wishes.put(None)
         self._thread.join()
 
@@ -238,18 +238,21 @@ def _outcome(work: Callable[[], int]) -> int | Exception:
 
 
 PIECES_MAX = 1024
-"""Linux takes so many at a time: IOV_MAX, pwritev(2)."""
+"""The number of buffers that Linux accepts in one pwritev(2) call (IOV_MAX)."""
 
 AHEAD_BYTES = 256 * 1024
-"""A log is written into zeros that the file has already: an fsync of a file that grows waits for
-the file system's journal, and so for everybody else's writes (measured on a busy ext4: 6 ms against
-0.07 ms). Not where an fsync is rare: there the zeros are only as much again to be written."""
+"""Amount of zeros that is preallocated at the end of the log.
+
+An fsync of a growing file waits for the file system's journal, and thus for every other process's
+writes (measured on a busy ext4: 6 ms instead of 0.07 ms). Nothing is preallocated when fsyncs are
+rare, because the zeros would only double the amount written.
+"""
 
 
 class Pace:
-    """Whether the disk may be waited for in place.
+    """Tracks whether the disk is fast enough to be written from the event loop.
 
-    One append at a time tells it how long it took, from whichever thread.
+    Each append reports its duration. Reports come from any thread, but only one at a time.
     """
 
     def __init__(self) -> None:
@@ -264,15 +267,15 @@ class Pace:
 
 
 class RealAppendFile:
-    """See `AppendFile`."""
+    """Implements `AppendFile`."""
 
     def __init__(self, descriptor: int, size: int, writer: Writer) -> None:
         self._descriptor = descriptor
         self._size = size
         self._writer = writer
         self._allocated = size
-        self._paces = {True: Pace(), False: Pace()}  # of appends with fsync, and of those without
-        self._synced_before = False  # the append before this one was
+        self._paces = {True: Pace(), False: Pace()}  # For appends with and without fsync.
+        self._synced_before = False  # Whether the previous append was fsynced.
 
     def append(
         self, data: Sequence[bytes], after_sync: bytes, *, sync: bool, done: Appended
@@ -297,7 +300,7 @@ class RealAppendFile:
         except OSError as error:
             if error.errno not in NO_WRITES:
                 raise
-            if error.errno in FULL:  # a read-only disk has taken nothing, and can't be cut
+            if error.errno in FULL:  # A read-only disk wrote nothing and cannot be truncated.
                 self._cut()
             raise DiskFull(str(error)) from error
         if sync:
@@ -307,8 +310,9 @@ class RealAppendFile:
         return self._size
 
     def _append_seal(self, seal: bytes) -> None:
-        """A seal that finds no space is left out: the next append will find the same, before
-        anything is acknowledged.
+        """Append the seal, or omit it if the disk is full.
+
+        The next append detects the full disk before anything is acknowledged.
         """
         try:
             self._write([seal], ahead=False)
@@ -325,7 +329,7 @@ class RealAppendFile:
         self._size, self._allocated = end, max(end, self._allocated)
 
     def _reserve(self, end: int) -> None:
-        """Zeros up to `end`. Without space for them the file grows with what is written."""
+        """Preallocate zeros up to `end`. If they do not fit, the file grows with each write."""
         try:
             _write_all(self._descriptor, [bytes(end - self._allocated)], self._allocated)
             self._allocated = end
@@ -343,7 +347,7 @@ class RealAppendFile:
 
 
 class ReadOnlyFile:
-    """An `AppendFile` on a disk that was read-only at the start: each append tries to open it."""
+    """An `AppendFile` on a disk that was read-only at startup. Each append tries to open it."""
 
     def __init__(self, opened: Callable[[], AppendFile]) -> None:
         self._opened = opened
@@ -365,7 +369,7 @@ class ReadOnlyFile:
 
 
 def open_lock(folder: Path) -> int:
-    """The folder's lock file, to `flock`; for reading on a read-only disk, which is enough there."""
+    """Open the directory's lock file. On a read-only disk, read access is enough for `flock`."""
     try:
         return os.open(folder / "lock", os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
     except OSError as error:
@@ -378,7 +382,7 @@ def _write_all(descriptor: int, pieces: Sequence[bytes], offset: int) -> None:
     for first in range(0, len(pieces), PIECES_MAX):
         some = pieces[first : first + PIECES_MAX]
         size, written = sum(map(len, some)), os.pwritev(descriptor, some, offset)
-        while written < size:  # hardly ever, so it may copy them
+        while written < size:  # Short writes are rare, so copying is acceptable.
             written += os.pwrite(descriptor, b"".join(some)[written:], offset + written)
         offset += size
 

@@ -1,18 +1,20 @@
-"""Elections: who may ask for votes, who gets one, and whether a leader is there (Raft, 5.2 and 5.4.1;
-thesis, 3.4, 4.2.3, 6.4 and 9.6). Pure.
+"""Decides who may request votes, who gets them, and whether a leader exists. It does no I/O.
 
-The kernel grants and counts votes, and changes roles. Between it and the network stands this:
+The kernel grants and counts votes and changes roles. This module sits between the kernel and the
+network and enforces these rules:
 
-* A follower that has heard no leader for a random time first asks whether it would be elected
-  (pre-vote, thesis 9.6). Terms grow only when a majority says yes. So a peer that was cut off
-  doesn't depose a working leader with its high term when it returns.
-* Whoever has heard the leader a moment ago denies both (leader stickiness, thesis 4.2.3). So a peer
-  that was removed, or that alone can't hear the leader, disturbs nobody.
-* A vote goes to a candidate whose log is at least as new as ours, once a term (Raft, 5.4.1). So a
-  leader has every committed entry. The vote is on the disk before it leaves: a voter that forgot it
-  could give the same term two leaders.
-* A leader that hears no majority steps down (check-quorum, thesis 6.2), so that who asks it learns
-  soon that nothing can be committed.
+* A follower that has received nothing from a leader for a random time first asks whether it would
+  be elected (pre-vote, thesis 9.6). The term increases only if a majority agrees. A peer that was
+  partitioned therefore cannot depose a working leader with a higher term when it returns.
+* A peer with recent contact to the leader denies pre-votes and votes (leader stickiness, thesis
+  4.2.3). A removed peer, or the only one that cannot reach the leader, thus disturbs nobody.
+* A peer votes once per term, for a candidate whose log is at least as new as its own (Raft 5.4.1).
+  A leader therefore has every committed entry. The vote is written to disk before it is sent,
+  because a voter that forgot its vote could elect two leaders in one term.
+* A leader that loses contact with the majority steps down (check-quorum, thesis 6.2), so that its
+  clients learn quickly that nothing can be committed.
+
+See also Raft 5.2 and thesis 3.4 and 6.4.
 """
 
 from __future__ import annotations
@@ -26,19 +28,25 @@ from gd2raft.store.raft.pysyncobj_kernel import CANDIDATE, Kernel
 from gd2raft.store.raft.settings import Settings
 
 MISSED_HEARTBEATS_MAX = 3
-"""So many heartbeats must be missing until a peer that doesn't vote takes its entries from the feed
-again. (A leader brings them to one that is to vote, and for a moment to one that did. Meanwhile it
-takes none from the feed: it would fall behind.)"""
+"""Number of missed heartbeats after which a non-voter takes its entries from the feed again.
+
+The leader sends entries directly to a peer that is about to vote, and briefly to a former voter.
+Such a peer takes none from the feed, so it would fall behind once the leader stops sending.
+"""
 
 SEEK_BETWEEN, SEEK_FOR = (0.2, 0.7), 2
-"""A voter that was just started asks for pre-votes in such parts of the shortest time-out, until so
-many longest time-outs are over.
+"""A voter that has just started requests pre-votes early.
+
+Its timeout is a fraction in the range SEEK_BETWEEN of the shortest election timeout, until SEEK_FOR
+times the longest election timeout has passed.
 """
 
 
 class Election:
-    """`due`: when it wants to ask for pre-votes; `heard`: when each peer said something last;
-    `removed`: others have said that this peer votes no more.
+    """The election state of one voter.
+
+    `due` is the time of its next pre-vote. `heard` holds the time of each peer's last message.
+    `removed` is true if another peer has reported that this peer is no longer a voter.
     """
 
     def __init__(
@@ -62,16 +70,16 @@ class Election:
         self.heard: dict[str, float] = {}
         self.leader_heard = -1e9
         self.removed = False
-        self._leader_lost = False  # its connection broke since we heard it
+        self._leader_lost = False  # The leader's connection broke after its last message.
         self._leader_has_quorum = False
         self._pre_votes: set[str] | None = None
-        self._searching_since: float | None = None  # the first pre-vote since there was a leader
+        self._searching_since: float | None = None  # The first pre-vote since the last leader.
         self._votes: set[str] = set()
 
-    # is there a leader, and a majority?
+    # Detecting a leader and a majority
 
     def has_quorum(self, now: float) -> bool:
-        """Whether a majority of the voters seems to be online."""
+        """Return whether a majority of the voters appears to be online."""
         if self._kernel.leads:
             return self.hears_majority(now, self._settings.election_min_s)
         if self._kernel.leader and now - self.leader_heard < self._settings.election_min_s:
@@ -80,7 +88,7 @@ class Election:
             self._searching_since is None
             or now - self._searching_since < 2 * self._settings.heartbeat_s
         ):
-            return True  # not known yet: the first pre-vote after the leader's loss tells
+            return True  # Unknown until the first pre-vote after the leader's loss is answered.
         return self.hears_majority(now, self._settings.election_max_s)
 
     def hears_majority(self, now: float, within_s: float) -> bool:
@@ -91,7 +99,7 @@ class Election:
         return 2 * seen > len(voters)
 
     def _leader_lives(self, now: float) -> bool:
-        """Leader stickiness (thesis, 4.2.3): no vote against a leader that was heard a moment ago."""
+        """Return whether the leader was active recently enough to deny votes (thesis 4.2.3)."""
         if self._kernel.leads:
             return self.hears_majority(now, self._settings.election_min_s)
         return (
@@ -101,7 +109,7 @@ class Election:
         )
 
     def hear_leader(self, quorum: bool, now: float) -> None:
-        """A message of this term's leader came; `quorum`: it hears a majority itself."""
+        """Record a message from this term's leader. `quorum` is true if it reaches a majority."""
         self.leader_heard = now
         self._leader_has_quorum = quorum
         self._leader_lost = False
@@ -110,31 +118,29 @@ class Election:
         self.postpone(now)
 
     def lost_connection(self, peer: str, now: float) -> None:
-        """If that peer led, its process is probably gone: ask for pre-votes soon, not after the
-        time-out.
+        """Schedule an early pre-vote if `peer` was the leader, whose process has probably exited.
 
-        The others answer by what they see themselves, so a broken connection alone deposes nobody.
+        The other voters answer from their own view, so one broken connection deposes no leader.
         """
         if not self._kernel.leads and peer == self._kernel.leader and not self._leader_lost:
             self._leader_lost = True
             self.due = min(self.due, now + self._settings.heartbeat_s * (0.25 + self._rng.random()))
 
     def won(self) -> None:
-        """This peer leads: a late answer must not make a leader campaign."""
+        """Cancel the pre-vote after winning, so that a late reply cannot start a new campaign."""
         self._pre_votes = self._searching_since = None
 
     def lost_majority(self, now: float) -> None:
-        """This peer led, and nobody follows any more: whoever asks for a quorum shall know at once."""
+        """Record that this leader lost its majority, so that has_quorum reports it immediately."""
         self._searching_since = now - self._settings.election_max_s
         self.postpone(now)
 
-    # when to ask
+    # Election timeouts
 
     def postpone(self, now: float) -> None:
-        """The random time-out (Raft, 5.2), anew: so that mostly one asks before the others.
+        """Restart the election timeout, which is random so that one peer asks first (Raft 5.2).
 
-        Who doesn't vote wakes up sooner, and finds out that the leader brings it no entries any
-        more.
+        A non-voter wakes up sooner, to notice when the leader has stopped sending it entries.
         """
         low, high = self._settings.election_min_s, self._settings.election_max_s
         self.due = now + (
@@ -144,10 +150,10 @@ class Election:
         )
 
     def postpone_or_seek(self, now: float) -> None:
-        """As postpone(), but sooner while we have just begun and heard of no leader: when all were
-        restarted, nobody needs to wait for one.
+        """Restart the election timeout, using a shorter one after startup until a leader is found.
 
-        Only pre-votes are asked for so soon, and where a leader lives they are denied.
+        When all voters were restarted, there is no leader to wait for. The short timeout is safe
+        because it starts only a pre-vote, which is denied if a leader exists.
         """
         if (
             self.leader_heard >= self._begun
@@ -160,7 +166,7 @@ class Election:
                 low + (high - low) * self._rng.random()
             )
 
-    # pre-votes: would I be elected?
+    # Pre-votes
 
     def ask_for_pre_votes(self, now: float) -> None:
         self._pre_votes = {self._peer}
@@ -173,7 +179,7 @@ class Election:
         self._count_pre_votes(now)
 
     def on_pre_vote(self, peer: str, message: m.PreVote, commit_index: int, now: float) -> None:
-        """Granted under the conditions of a vote, but nothing is promised by it."""
+        """Answer a pre-vote by the same conditions as a vote, but without promising anything."""
         log, term = self._log, self._kernel.term
         if message.term < term:
             self._outbox.send(peer, m.PreVoteReply(term, False, False))
@@ -182,8 +188,8 @@ class Election:
         fresh = message.term > term or log.hard.vote in ("", peer)
         non_member = self._is_non_member(peer, message.last_term, message.last_index)
         granted = newer and fresh and not self._leader_lives(now) and not non_member
-        # A committed configuration says that it votes no more, and its log is not newer, so it can't
-        # know of a later one.
+        # The peer was removed if a committed configuration excludes it and its log is not newer
+        # than ours, because it then cannot know of a later configuration.
         removed = log.config.index <= commit_index and non_member
         reply = m.PreVoteReply(message.term if granted else term, granted, removed)
         self._outbox.send(peer, reply)
@@ -191,10 +197,9 @@ class Election:
             self._give_way(peer, now)
 
     def _give_way(self, peer: str, now: float) -> None:
-        """It is about to ask for votes.
+        """Delay this peer's own campaign, because `peer` is about to request votes.
 
-        Two that do so in the same term take them from each other, and the next try is a second and
-        more away.
+        Two candidates in the same term split the vote, and the next attempt is over a second away.
         """
         if self._pre_votes is not None and peer < self._peer:
             self._pre_votes = None
@@ -217,13 +222,13 @@ class Election:
         if self._pre_votes is not None and 2 * len(self._pre_votes) > len(self._log.config.voters):
             self.campaign(now, transfer=False)
 
-    # votes
+    # Votes
 
     def campaign(self, now: float, *, transfer: bool) -> None:
-        """Begin a new term and ask for votes in it (Raft, 5.2).
+        """Start a new term and request votes (Raft 5.2).
 
-        `transfer`: the leader wants it, so its voice counts more than its being there (thesis,
-        3.10).
+        `transfer` means that the leader asked for this election, which overrides leader stickiness
+        (thesis 3.10).
         """
         self._pre_votes = None
         self._votes = {self._peer}
@@ -235,10 +240,11 @@ class Election:
             self._outbox.send_when_durable(peer, vote)
 
     def on_vote(self, peer: str, message: m.Vote, now: float) -> None:
-        """Rules V1 to V3. The kernel decides (SyncObj.__onMessageReceived, "request_vote").
+        """Answer a vote request by rules V1 to V3.
 
-        It adopts a higher term, and grants the vote if it has given none in this term and the
-        candidate's last entry has a higher term than ours, or the same term and no lower index.
+        The kernel decides (SyncObj.__onMessageReceived, "request_vote"). It adopts a higher term.
+        It grants the vote if it has not voted in this term and the candidate's last entry has a
+        higher term than ours, or the same term and at least the same index.
         """
         if message.term < self._kernel.term:
             self._outbox.send(peer, m.Stale(self._kernel.term))
@@ -260,7 +266,7 @@ class Election:
             self._outbox.send_when_durable(peer, m.VoteReply(term))
 
     def on_vote_reply(self, peer: str, message: m.VoteReply, now: float) -> None:
-        """A voter counts once, in the term in which it was asked (the kernel alone counts messages)."""
+        """Count a vote once per voter and term. The kernel on its own would count every message."""
         if (
             self._kernel.state != CANDIDATE
             or message.term != self._kernel.term
@@ -272,14 +278,14 @@ class Election:
         self._kernel.receive(peer, {"type": "response_vote", "term": message.term}, now)
 
     def _is_non_member(self, peer: str, last_term: int, last_index: int) -> bool:
-        """Not a voter as far as we know, and not one that could know better."""
+        """Return whether `peer` is not a voter and its log cannot hold a newer configuration."""
         return peer not in self._log.config.voters and (last_term, last_index) <= (
             self._log.last_term,
             self._log.last_index,
         )
 
     def observe_term(self, term: int, now: float) -> None:
-        """Whoever sees a higher term adopts it and follows (Raft, 5.1)."""
+        """Adopt `term` and become a follower if it is higher than the current term (Raft 5.1)."""
         if term > self._kernel.term:
             self._kernel.observe_term(term, now)
             self.postpone(now)

@@ -1,8 +1,10 @@
-"""What can go wrong below the store, besides the refusals of interface.py.
+"""Errors of the Raft store, in addition to those in interface.py.
 
-StorageError: the world did it (disk); the daemon must stop, because memory and disk may differ now.
-  WalCorrupt, SnapshotCorrupt: what is on disk is not what was written; never repaired silently.
-BadMessage: what a peer sent is not a message of ours; it is dropped.
+StorageError means that the disk failed. The daemon must stop, because memory and disk may now
+differ. Its subclasses WalCorrupt and SnapshotCorrupt mean that a file differs from what was
+written. Such damage is never repaired silently.
+
+BadMessage means that a peer sent an invalid message, which is dropped.
 """
 
 from __future__ import annotations
@@ -15,13 +17,14 @@ UPGRADE = "Upgrade this daemon: its pool uses what only newer ones understand."
 
 
 class StorageError(Exception):
-    """The disk failed this peer; nothing was acknowledged that is not safe, and nothing will be
-    until a restart.
+    """This peer's disk failed.
+
+    Everything acknowledged so far is safe. Nothing more is acknowledged until the daemon restarts.
     """
 
 
 class WalCorrupt(StorageError):
-    """The log on disk is damaged: says where, and what to do."""
+    """The log on disk is damaged. The message says where, and what to do."""
 
     def __init__(self, path: str, offset: int, why: str) -> None:
         super().__init__(
@@ -32,7 +35,7 @@ class WalCorrupt(StorageError):
 
 
 class SnapshotCorrupt(StorageError):
-    """The log snapshot on disk is damaged: says where, and what to do."""
+    """The log snapshot on disk is damaged. The message says where, and what to do."""
 
     def __init__(self, path: str, offset: int, why: str) -> None:
         super().__init__(
@@ -44,7 +47,7 @@ class SnapshotCorrupt(StorageError):
 
 
 def newer_format(found: int, known: int) -> str:
-    """Why a file of a newer daemon is left alone.
+    """Explain why a file that a newer daemon wrote cannot be used.
 
     >>> newer_format(3, 2)
     'a newer gd2raft wrote it, in format 3; this daemon reads formats up to 2'
@@ -57,7 +60,8 @@ def _way_out(why: str) -> str:
 
 
 def _trouble(offset: int, why: str) -> str:
-    """
+    """Describe the problem with a file, including the offset if the file is damaged.
+
     >>> _trouble(7, "a broken record"), _trouble(0, "it is missing")
     ('is damaged at byte 7: a broken record', "can't be used: it is missing")
     """
@@ -69,4 +73,4 @@ def _trouble(offset: int, why: str) -> str:
 
 
 class BadMessage(ValueError):
-    """A message that is not of this protocol, or past its limits."""
+    """A message does not follow the protocol or exceeds its limits."""

@@ -1,7 +1,7 @@
-"""Operations on their way to the leader: those of one turn of the event loop travel in one request.
+"""Combines the operations of one event loop iteration into a single request to the leader.
 
-A frame, a task and a timer for each would cost more than all that the leader does with them.
-It must not know of sessions, retries, or how the bytes travel.
+A separate frame, task and timer for each operation would cost more than all of the leader's work on
+it. This module does not depend on sessions, retries or the transport.
 """
 
 from __future__ import annotations
@@ -18,12 +18,13 @@ from gd2raft.store.raft.forwarding import LeaderClock
 BUNCH_BYTES_MAX = 256 * 1024
 LEAST_S = 0.001
 
-Waiting = tuple[Request, float, "asyncio.Future[Answer]"]  # (request, deadline, who waits)
+Waiting = tuple[Request, float, "asyncio.Future[Answer]"]  # (request, deadline, waiter)
 
 
 class ForwardBatches:
-    """`send` carries a request to a peer and brings the answer; `clock` is kept up to date with the
-    answers.
+    """Forwards operations in batches.
+
+    `send` delivers a request to a peer and returns the reply. Each reply updates `clock`.
     """
 
     def __init__(self, send: Forward, clock: LeaderClock, now: Callable[[], float]) -> None:
@@ -31,12 +32,14 @@ class ForwardBatches:
         self._clock = clock
         self._now = now
         self._gathered: dict[str, list[Waiting]] = {}
-        # a dict keeps their order: simulations replay exactly
+        # A dict preserves the order, so that simulations replay exactly.
         self._tasks: dict[asyncio.Task[None], None] = {}
 
     def add(self, leader: str, operation: bytes, deadline: float) -> asyncio.Future[Answer]:
-        """The leader's answer; or TimeoutError, OSError, StoreError when there is none: it may have
-        been proposed then.
+        """Queue an operation and return a future for the leader's answer.
+
+        Without an answer, the future raises TimeoutError, OSError or StoreError. The operation may
+        still have been proposed in that case.
         """
         loop = asyncio.get_running_loop()
         if not self._gathered:
@@ -82,7 +85,7 @@ class ForwardBatches:
 
 
 def _forward_batches(waiting: list[Waiting]) -> list[list[Waiting]]:
-    """In order, each within the limits of a request."""
+    """Split the operations into batches that each fit into one request, preserving their order."""
     found: list[list[Waiting]] = [[]]
     size = 0
     for item in waiting:

@@ -1,8 +1,7 @@
-"""Commits or a read that a peer forwards to the leader: the bytes of question and answer, and how
-the leader answers.
+"""Encodes the commits and reads that a peer forwards, and answers them on the leader.
 
-Commits travel in bunches (forward_batches.py): a request holds one or more operations, its answer
-as many answers in the same order. It must not know how the bytes travel.
+Commits travel in batches (forward_batches.py). A request holds one or more operations, and its
+reply holds one answer for each, in the same order. This module does not depend on the transport.
 
 See thesis 6.2 (routing requests to the leader).
 """
@@ -27,13 +26,13 @@ ASK_CLOCK = b"clock"
 ASK_CLOCK_S = 1.0
 FRESH_S = 10.0
 DRIFT_MAX = 0.001
-"""By how much two clocks that are meant to be right may run apart: ten times what is usual."""
+"""Maximum drift rate assumed between two working clocks. It is ten times the usual drift."""
 
 
 Reply = Callable[[bytes], None]
 
 BUNCH_MAX = 1024
-"""Operations in one request."""
+"""Maximum number of operations in one request."""
 
 _requests = msgspec.msgpack.Decoder(list[Request])
 _answers = msgspec.msgpack.Decoder(list[Answer])
@@ -42,7 +41,7 @@ _encoder = msgspec.msgpack.Encoder()
 
 
 class Answering(Protocol):
-    """What is needed of the leader's store."""
+    """The part of the leader's store that answers forwarded requests."""
 
     def now(self) -> float: ...
     def leads(self) -> bool: ...
@@ -54,12 +53,11 @@ class Answering(Protocol):
 
 
 class LeaderClock:
-    """What a peer knows of its leader's clock: enough to name a deadline on it that is never later
-    than meant.
+    """Estimates the leader's clock, so that a deadline can be converted without making it later.
 
-    An answer that was given when the leader's clock showed c, and is here at our time t, says: at t
-    the leader's clock shows c or more. So at our deadline it will show at least c + (deadline - t),
-    drift aside; until then at most what the answer needed to come is lost.
+    If an answer was sent at leader time c and arrives at local time t, then the leader's clock
+    shows at least c at time t. Ignoring drift, it shows at least c + (deadline - t) at the local
+    deadline. The converted deadline is early by at most the answer's travel time.
     """
 
     def __init__(self) -> None:
@@ -69,9 +67,7 @@ class LeaderClock:
         self._at = 0.0
 
     def note(self, leader: str, answer: Answer, now: float) -> None:
-        """An answer of the leader arrived: the best that is known is kept, made worse by drift as
-        it ages.
-        """
+        """Update the estimate from an answer, unless the old one minus its drift is better."""
         if answer.clock is None:
             return
         ahead = answer.clock - now
@@ -88,9 +84,7 @@ class LeaderClock:
     async def refresh(
         self, leader: str, ask: Forward, deadline: float, now: Callable[[], float]
     ) -> None:
-        """Ask the leader what its clock shows, unless that is known, so that it can keep to a
-        deadline of ours. Raises NotProposed.
-        """
+        """Query the leader's clock unless the estimate is recent. Raises NotProposed."""
         if self.is_fresh(leader, now()):
             return
         timeout_s = min(max(0.0, deadline - now()), ASK_CLOCK_S)
@@ -113,11 +107,10 @@ class LeaderClock:
 
 
 def answer_operations(store: Answering, data: bytes, timeout_s: float, reply: Reply) -> None:
-    """Forwarded operations (what `forward` was given): `reply` is called with the answers' bytes,
-    once all are decided.
+    """Propose forwarded operations, and call `reply` with the answers once all are decided.
 
-    When they aren't decided in time nobody is told: the one who asked has a deadline of its own,
-    and a leader that can't decide steps down, which answers everything.
+    There is no timeout reply. The sender has its own deadline, and a leader that cannot commit
+    steps down, which answers every operation.
     """
     try:
         requests = _requests.decode(data)
@@ -165,13 +158,13 @@ def _offer(store: Answering, requests: list[Request], timeout_s: float, answers:
                     number, Answer("not-leader", "that peer leads in another term than it did")
                 )
                 continue
-            deadline = min(deadline, request.latest)  # its way to here counts too
+            deadline = min(deadline, request.latest)  # This accounts for the travel time.
         taken.append(Waiting(request.operation, deadline, _Sink(answers, number)))
     store.offer(taken)
 
 
 class _Answers:
-    """What became of the operations of one request; tells it when all is known."""
+    """Collects the answers to the operations of one request, and replies when it has them all."""
 
     __slots__ = ("_answers", "_missing", "_reply", "_store")
 
@@ -185,12 +178,13 @@ class _Answers:
         self._answers[number] = answer
         self._missing -= 1
         if not self._missing:
-            self._answers[0] = _stamped(self._store, self._answers[0])  # one clock for all
+            # The first answer carries the clock for the whole reply.
+            self._answers[0] = _stamped(self._store, self._answers[0])
             self._reply(encode_answers(self._answers))
 
 
 class _Sink(msgspec.Struct, frozen=True):
-    """A proposer's sink: one operation of a request."""
+    """The proposer's sink for one operation of a request."""
 
     answers: _Answers
     number: int
@@ -213,7 +207,7 @@ def _stamped(store: Answering, answer: Answer) -> Answer:
 
 
 async def answer_read(store: Answering, data: bytes, timeout_s: float) -> bytes:
-    """A forwarded read index, or (ASK_CLOCK) what our clock shows."""
+    """Answer a forwarded request for a read index, or for this peer's clock (ASK_CLOCK)."""
     if not store.leads():
         return encode_answer(Answer("not-leader"))
     if data == ASK_CLOCK:
@@ -235,9 +229,9 @@ def encode_answers(answers: Sequence[Answer]) -> bytes:
 
 
 def decode_answers(data: bytes, count: int) -> list[Answer]:
-    """Of `count` operations; one answer to all when the leader could not read the request.
+    """Decode the answers to `count` operations. Raises StoreError.
 
-    Raises StoreError.
+    If the leader could not decode the request, its single answer applies to every operation.
     """
     try:
         answers = _answers.decode(data)
@@ -255,7 +249,7 @@ def encode_answer(answer: Answer) -> bytes:
 
 
 def decode_answer(data: bytes) -> Answer:
-    """Raises StoreError: the other side is not one of ours."""
+    """Decode one answer. Raises StoreError if it is malformed."""
     try:
         return _answer.decode(data)
     except msgspec.DecodeError as error:

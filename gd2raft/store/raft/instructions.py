@@ -1,6 +1,4 @@
-"""What the Raft core wants done: messages to send, and the few other things that only the shell
-around it can do (voter.py does them).
-"""
+"""The output of the Raft core: messages to send, and instructions that voter.py carries out."""
 
 from __future__ import annotations
 
@@ -13,7 +11,7 @@ from gd2raft.store.raft.messages import Message
 
 
 class Out(msgspec.Struct, frozen=True, gc=False):
-    """A message that may leave once the log change `gate` is durable."""
+    """A message that may be sent once the log change with the number `gate` is durable."""
 
     peer: str
     message: Message
@@ -21,11 +19,11 @@ class Out(msgspec.Struct, frozen=True, gc=False):
 
 
 class Outbox:
-    """Messages in the order in which they were sent.
+    """The outgoing messages, in order.
 
-    Raft promises by messages: a vote, an acknowledgement, a candidate's own vote for itself. A
-    promise that a crash could make it forget must be on the disk before anybody hears it (Raft,
-    figure 2: "persistent state, updated on stable storage before responding to RPCs").
+    Some Raft messages are promises: a vote, an acknowledgement, or a candidate's vote for itself. A
+    promise must be on disk before it is sent, so that a crash cannot erase it (Raft, figure 2:
+    "persistent state, updated on stable storage before responding to RPCs").
     """
 
     def __init__(self, log: Log) -> None:
@@ -33,22 +31,23 @@ class Outbox:
         self.messages: list[Out] = []
 
     def send(self, peer: str, message: Message) -> None:
-        """It promises nothing: it may leave at once."""
+        """Queue a message that promises nothing and can be sent immediately."""
         self.messages.append(Out(peer, message, 0))
 
     def send_when_term_is_durable(self, peer: str, message: Message) -> None:
-        """It says something in this term, and nothing of new entries."""
+        """Queue a message that depends on the current term, but not on new entries."""
         self.messages.append(Out(peer, message, self._log.hard_number))
 
     def send_when_durable(self, peer: str, message: Message) -> None:
-        """It promises what the log, the term and the vote are now."""
+        """Queue a message that depends on the current log, term and vote."""
         self.messages.append(Out(peer, message, self._log.change_number))
 
 
 class ReadDone(NamedTuple):
-    """A read index: what was applied up to `index` is at least as new as the request.
+    """The answer to a read index request.
 
-    None: leadership was lost.
+    A state that is applied up to `index` is at least as new as the request. `index` is None if
+    leadership was lost.
     """
 
     ticket: int
@@ -56,16 +55,15 @@ class ReadDone(NamedTuple):
 
 
 class WantSnapshot(NamedTuple):
-    """A peer needs what was compacted away: the shell reads the log snapshot, then calls
-    snapshot_ready().
-    """
+    """A peer needs compacted entries. The shell reads the snapshot and calls snapshot_ready()."""
 
     peer: str
 
 
 class Forgetful(NamedTuple):
-    """A peer that has entries up to `has` only, though it had acknowledged those up to `had`: its
-    disk lost them, or is an old copy.
+    """A peer had acknowledged the entries up to `had`, but now has them only up to `has`.
+
+    Its disk has lost them or was restored from an old copy.
     """
 
     peer: str
@@ -74,7 +72,7 @@ class Forgetful(NamedTuple):
 
 
 class Install(NamedTuple):
-    """A log snapshot that arrived whole; the shell checks and installs it, then calls installed()."""
+    """A complete log snapshot. The shell verifies and installs it, then calls installed()."""
 
     index: int  # type: ignore[assignment]
     last_term: int

@@ -1,9 +1,9 @@
-"""The log of one peer, on its disk and applied: reading it, compacting it, feeding others and being
-fed. The same for voters and learners.
+"""Manages one peer's log: applies it, compacts it, and exchanges entries with the feed.
 
-It must not know of elections or clients: what votes and who asks is raft_store.py's, the `Owner`.
+Voters and learners use the same code. Elections and clients belong to the `Owner`, which is
+implemented in raft_store.py.
 
-See Raft 5.3 (entries are applied in order), 7 (compaction, installing a snapshot).
+See Raft 5.3 (entries are applied in order) and 7 (compaction and installing a snapshot).
 """
 
 from __future__ import annotations
@@ -33,38 +33,38 @@ SNAPSHOT_CHUNK_BYTES = 256 * 1024
 
 
 class Diverged(StorageError):
-    """A learner was fed with something that contradicts what it applied."""
+    """A learner received entries that contradict those it has applied."""
 
 
 class Owner(Protocol):
-    """What the log needs of the store around it."""
+    """The part of the store that the log uses."""
 
     @property
     def is_voter(self) -> bool:
-        """Whether a Raft core runs here."""
+        """Return whether a Raft core is running on this peer."""
 
     def follow_mode(self) -> None:
-        """The log changed: vote or learn by its configuration."""
+        """Switch between voter and learner according to the configuration in the log."""
 
     @property
     def awaits_results(self) -> bool:
-        """Whether somebody waits for results of what is applied now."""
+        """Return whether any caller is waiting for the results of entries."""
 
     def take_results(self, index: int, term: int, results: Sequence[Result]) -> None:
-        """An entry was applied."""
+        """Receive the results of an applied entry."""
 
     def log_compacted(self) -> None:
-        """The log begins later now."""
+        """Note that the start of the log was discarded."""
 
     def fail(self, error: StorageError) -> None:
-        """Stop: the disk failed, or something impossible happened."""
+        """Stop the store after a disk failure or a violated invariant."""
 
     def require_running(self) -> None:
-        """Raise StoreError when there is nothing to ask."""
+        """Raise StoreError unless the store is running."""
 
 
 class LocalLog:
-    """See the module's docstring."""
+    """One peer's log, with its storage and its state machine."""
 
     def __init__(
         self, owner: Owner, disk: Disk, settings: Settings, rng: random.Random, links: Links
@@ -78,7 +78,7 @@ class LocalLog:
         self.state_machine = StateMachine(settings)
         self.snapshot_meta: snapshot.Meta | None = None
         self._compacting: asyncio.Task[None] | None = None
-        self.lock = asyncio.Lock()  # one change of the log as a whole at a time
+        self.lock = asyncio.Lock()  # Serializes operations on the log as a whole.
         self._snapshotting = asyncio.Lock()
         self.failed: StorageError | None = None
 
@@ -97,7 +97,7 @@ class LocalLog:
 
     @property
     def pool(self) -> str:
-        """The pool that this peer's log belongs to, "" when there is none yet."""
+        """Return the pool that this peer's log belongs to, or "" if there is no log yet."""
         return self.storage.identity.pool if self.storage else ""
 
     def apply_until(self, index: int) -> None:
@@ -120,11 +120,12 @@ class LocalLog:
         self._links.on_committed(entries)
         self._maybe_compact()
 
-    # feeding, and being fed
+    # Exchanging entries and log snapshots with the feed
 
     def entries_after(self, index: int, bytes_max: int) -> Sequence[Entry] | None:
-        """Committed entries after `index`, at least one if there is one; None when they were
-        compacted: use a snapshot.
+        """Return the committed entries after `index`, at least one if any exist.
+
+        Return None if they were compacted, in which case the caller needs a log snapshot.
         """
         if self.log is None or index < self.log.base_index:
             return None
@@ -133,14 +134,15 @@ class LocalLog:
         return self.log.after(index, bytes_max, self.state_machine.applied[0])
 
     async def snapshot_for_learner(self) -> tuple[bytes, AsyncIterator[bytes]]:
-        """The log snapshot: (its meta as bytes, chunks). entries_after(its index) goes on from it."""
+        """Return the log snapshot's encoded metadata and its chunks.
+
+        entries_after() continues from the snapshot's index.
+        """
         index, term, data = await self.read_snapshot()
         return msgspec.msgpack.encode((self.pool, index, term, len(data))), _chunks(data)
 
     def export(self) -> Iterator[bytes]:
-        """The state as it is now, as the pieces of a log snapshot file; small ones, to be sent with
-        pauses in between.
-        """
+        """Encode the current state as a log snapshot file, in small pieces that allow pauses."""
         self._owner.require_running()
         assert self.log is not None
         index, term = self.state_machine.applied
@@ -154,7 +156,7 @@ class LocalLog:
         if self.snapshot_meta is None or (
             self.log is not None and self.snapshot_meta.index < self.log.base_index
         ):
-            await self.compact()  # whoever takes it goes on with the entries behind it
+            await self.compact()  # The receiver must be able to continue with the entries after it.
         data = await self._disk.read_later(SNAPSHOT)
         if data is None:
             raise SnapshotCorrupt(self._disk.path(SNAPSHOT), 0, "it is missing")
@@ -162,9 +164,11 @@ class LocalLog:
         return meta.index, meta.term, data
 
     async def install_snapshot(self, meta: bytes, chunks: AsyncIterator[bytes]) -> None:
-        """Learner: replace the state by a log snapshot of its pool. Raises BadMessage when it is
-        none, or damaged; OSError when there is no space for it (nothing changed, it can be tried
-        again), StorageError when the disk failed (the store stops).
+        """Replace a learner's state with a log snapshot of its pool.
+
+        Raises BadMessage if the snapshot is invalid or damaged. Raises OSError if there is no space
+        for it, in which case nothing has changed and the call can be repeated. Raises StorageError
+        if the disk failed, which stops the store.
         """
         try:
             pool, index, term, size = msgspec.msgpack.decode(meta, type=tuple[str, int, int, int])
@@ -172,7 +176,8 @@ class LocalLog:
             raise BadMessage(f"not the head of a log snapshot: {error}") from error
         if pool != self.pool or not 0 < size <= self.settings.snapshot_bytes_max:
             raise BadMessage(
-                f"a log snapshot of the pool {pool!r} with {size} bytes can't be installed in {self.pool!r}"
+                f"a log snapshot of the pool {pool!r} with {size} bytes "
+                f"can't be installed in {self.pool!r}"
             )
         data = bytearray()
         async for chunk in chunks:
@@ -196,8 +201,9 @@ class LocalLog:
             raise failed from error
 
     async def install(self, index: int, term: int, data: bytes) -> None:
-        """First the snapshot, then the log: a crash in between leaves a log that ends before its
-        snapshot, which load() resolves.
+        """Install a log snapshot, writing the snapshot first and the log second.
+
+        A crash in between leaves a log that ends before its snapshot, which load() resolves.
         """
         assert self.storage is not None
         await self.stop_compacting()
@@ -207,17 +213,18 @@ class LocalLog:
             raise BadMessage(str(error)) from error
         if (meta.pool, meta.index, meta.term) != (self.pool, index, term):
             raise BadMessage(
-                f"a log snapshot of ({meta.pool}, {meta.index}, {meta.term}) was announced as ({self.pool}, {index}, {term})"
+                f"a log snapshot of ({meta.pool}, {meta.index}, {meta.term}) was announced as "
+                f"({self.pool}, {index}, {term})"
             )
         async with self._snapshotting:
-            # While this waits, a voter goes on applying what it has: its state, and perhaps its own
+            # A voter keeps applying entries during the awaits above. Its state, and perhaps its own
             # snapshot, may be newer by now.
             if index <= self.state_machine.applied[0]:
                 return
             await self.storage.save_snapshot_bytes(data)
             self.snapshot_meta = meta
             if index <= self.state_machine.applied[0]:
-                return  # the log, which begins before this snapshot, goes on behind it
+                return  # The log begins before this snapshot and continues after it.
             log = self.storage.log
             if log.term_at(index) == term:
                 log.compact(index)
@@ -229,14 +236,14 @@ class LocalLog:
         self._owner.follow_mode()
 
     def raise_format(self, format: int) -> None:
-        """From now on only daemons that know this format can open the log on this peer's disk."""
+        """Raise the log's format, so that only daemons that support `format` can open it."""
         if self.storage is not None:
             self.storage.raise_format(format)
 
     async def accept_entries(self, entries: Sequence[Entry]) -> None:
-        """Learner: take over committed entries and apply them.
+        """Append committed entries to a learner's log and apply them.
 
-        Raises ValueError on a gap, Diverged when they contradict ours.
+        Raises ValueError if there is a gap, and Diverged if they contradict the local log.
         """
         async with self.lock:
             storage = self._learns_into()
@@ -248,10 +255,10 @@ class LocalLog:
         self._owner.follow_mode()
 
     def take_entries(self, entries: Sequence[Entry]) -> bool:
-        """The same without waiting.
+        """Append and apply entries like accept_entries, but only if that needs no waiting.
 
-        False: it has to be waited for, give them to accept_entries (which knows what was done of
-        it). Raises as that.
+        If this returns False, pass the same entries to accept_entries, which skips any work that
+        is already done. Both methods raise the same errors.
         """
         storage = self._learns_into()
         if storage is None or self.lock.locked():
@@ -264,12 +271,12 @@ class LocalLog:
         return True
 
     def _learns_into(self) -> Storage | None:
-        """None when entries are not for this peer (now)."""
+        """Return the storage for entries from the feed, or None if they must be ignored now."""
         return None if self._owner.is_voter or self.failed is not None else self.storage
 
     def _append_entries(self, storage: Storage, entries: Sequence[Entry]) -> None:
         log, applied = storage.log, self.state_machine.applied[0]
-        # a voter that was cut off may have more in its log, which the pool never committed
+        # A former voter that was partitioned may have extra entries that were never committed.
         if entries and entries[0].index > applied + 1:
             raise ValueError(f"the feed skips from entry {applied} to {entries[0].index}")
         if {entry[0][:1] for entry in entries} - {KERNEL_PREFIX}:
@@ -293,12 +300,12 @@ class LocalLog:
             self._forget_old(storage)
 
     def _forget_old(self, storage: Storage) -> None:
-        """All of it is in the file.
+        """Drop old entries from a learner's memory once they are in the file.
 
-        (A thousand daemons on one machine would need gigabytes for what nobody asks for.)
+        A thousand daemons on one machine would otherwise keep gigabytes of unused entries.
         """
         if storage.will_rewrite or self._snapshotting.locked():
-            # the new file is made of what is in memory, and must not begin behind its snapshot
+            # The new file is built from memory, and it must not begin after its snapshot.
             return
         log, entries, size = (
             storage.log,
@@ -331,7 +338,7 @@ class LocalLog:
             log.set_hard(HardState(entry.term, ""))
         log.append(entry)
 
-    # compaction
+    # Compaction
 
     def _maybe_compact(self) -> None:
         assert self.storage is not None
@@ -364,16 +371,16 @@ class LocalLog:
             self._owner.fail(StorageError(f"compacting the log failed: {error}"))
 
     async def compact(self) -> None:
-        """Write a log snapshot and cut the log now."""
+        """Write a log snapshot and compact the log now."""
         while self._compacting is not None:
             await asyncio.wait([self._compacting])
         await self._compact()
 
     async def _compact(self) -> None:
-        """The snapshot is durable before the log is cut, and the log is cut by one rename."""
+        """Write a durable snapshot, then shorten the log file with a single rename."""
         storage = self.storage
         assert storage is not None
-        # or an older snapshot could take the place of one that was installed meanwhile
+        # Without the lock, an older snapshot could overwrite one that was installed meanwhile.
         async with self._snapshotting:
             index, term = self.state_machine.applied
             frozen = self.state_machine.state.freeze()
@@ -388,8 +395,8 @@ class LocalLog:
             if storage is self.storage and (base > log.base_index or log.forgotten_bytes):
                 log.compact(base)
                 self._owner.log_compacted()
-                # A learner keeps entries for its followers in memory only: after its restart they
-                # hardly ever need them.
+                # A learner keeps entries for its followers only in memory, because they rarely
+                # need them after it restarts.
                 storage.rewrite(after=0 if self._owner.is_voter else index)
 
     async def stop_compacting(self) -> None:
@@ -398,15 +405,16 @@ class LocalLog:
 
 
 def _new_base(log: Log, index: int, entries_max: int, bytes_max: int) -> int:
-    """Where the log may begin: some entries up to `index` stay for those who lag a little (about
-    `bytes_max`, by their mean size).
+    """Return a new base index that keeps some entries before `index` for lagging followers.
+
+    It keeps at most `entries_max` entries and, judging by their mean size, about `bytes_max`.
     """
     kept = min(entries_max, (len(log.entries) - 1) * bytes_max // max(log.bytes, 1))
     return max(log.base_index, index - kept)
 
 
 def _require_no_gap(entries: Sequence[Entry]) -> None:
-    """Nor a step back. Raises ValueError."""
+    """Raise ValueError unless the entries have consecutive indexes and the same term."""
     before = entries[0]
     for entry in entries[1:]:
         if entry.index != before.index + 1 or entry.term != before.term:

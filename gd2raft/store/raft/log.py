@@ -1,10 +1,13 @@
-"""The Raft log in memory: entries after a base, hard state, configurations. It must not know of
-disks, time or messages.
+"""The Raft log in memory: its entries, its hard state and its configurations.
 
-Every change is also noted as a log record for the WAL, in order, with a running number: `changes`
-is what the WAL has to write next, `change_number` the number of the last change. What depends on a
-change being durable waits for its number. The base is the last entry that was compacted away (index
-0 when none was); its command is never looked at.
+The entries follow a base, which is the last entry that was compacted (index 0 if there is none).
+The base's command is never read.
+
+Every change is also numbered and queued as a record for the write-ahead log (WAL). `changes` holds
+the records that the WAL must write next, and `change_number` is the number of the last change. Code
+that needs a change to be durable waits for its number.
+
+This module does not depend on disks, time or messages.
 """
 
 from __future__ import annotations
@@ -21,15 +24,13 @@ NOOP, OPERATIONS, CONFIG = 0, 1, 2
 OPERATIONS_KIND, CONFIG_KIND = bytes((OPERATIONS,)), bytes((CONFIG,))
 
 KERNEL_PREFIX = b"\x01"
-"""What the kernel takes for "no command": it stores and replicates such an entry and never looks
-inside.
-"""
+"""The kernel's marker for "no command". It stores and replicates such entries without parsing."""
 
 
 class Entry(NamedTuple):
-    """(command, index, term), in the order that the kernel wants.
+    """A log entry, with its fields in the order that the kernel expects.
 
-    `command`: KERNEL_PREFIX, kind, payload.
+    `command` consists of KERNEL_PREFIX, the kind and the payload.
     """
 
     command: bytes
@@ -46,9 +47,9 @@ class Entry(NamedTuple):
 
 
 def entries_of(messages: Iterable[Any]) -> list[Entry]:
-    """Of what has the same three fields, as the peer RPC does.
+    """Convert objects with `command`, `index` and `term` fields, such as RPC messages, to entries.
 
-    (Without a call of Entry for each: every peer does this for every change.)
+    This bypasses Entry's constructor because every peer runs it for every change.
     """
     return [tuple.__new__(Entry, (m.command, m.index, m.term)) for m in messages]
 
@@ -58,28 +59,29 @@ def command(kind: int, payload: bytes) -> bytes:
 
 
 class Config(msgspec.Struct, frozen=True, array_like=True):
-    """Who votes, from the entry at `index` on (0: from the start). Sorted."""
+    """The sorted voters that apply from the entry at `index`, or from the start if that is 0."""
 
     index: int
     voters: tuple[str, ...]
 
 
 class HardState(NamedTuple):
-    """What a peer must never forget: its term, and whom it voted for in it ("" for nobody)."""
+    """The state that a peer must never lose: its term, and its vote in that term ("" for none)."""
 
     term: int
     vote: str
 
 
 class Truncate(NamedTuple):
-    """Entries from `index` on are gone."""
+    """Records that the entries from `index` on were removed."""
 
     index: int  # type: ignore[assignment]
 
 
 class Run(list[Entry]):
-    """Entries of one term that follow each other, `packed` as the file has them (wal.py): who got
-    them so need not pack them again.
+    """Consecutive entries of one term.
+
+    `packed` holds them in the file format (wal.py), so that a receiver need not pack them again.
     """
 
     def __init__(self, entries: Iterable[Entry], packed: bytes) -> None:
@@ -91,7 +93,7 @@ Change = Entry | Run | HardState | Truncate
 
 
 def voters_of(entry: Entry) -> tuple[str, ...]:
-    """The voters that a CONFIG entry names. Raises msgspec.DecodeError."""
+    """Return the voters that a CONFIG entry lists. Raises msgspec.DecodeError."""
     return msgspec.msgpack.decode(entry.payload, type=tuple[str, ...])
 
 
@@ -100,11 +102,11 @@ def config_command(voters: Sequence[str]) -> bytes:
 
 
 class Log:
-    """See the module's docstring.
+    """The log in memory.
 
-    `base_index`, `last_index`: of the entry that the log begins after, and of its last one.
-    `config`: the latest configuration in the log, committed or not: the one in force (Raft thesis,
-    4.1). (Attributes, not properties: a leader looks at them fifty times for each commit.)
+    `base_index` is the index of the base, and `last_index` is that of the last entry. `config` is
+    the latest configuration in the log, which applies whether or not it is committed (thesis 4.1).
+    These are attributes instead of properties because a leader reads them fifty times per commit.
     """
 
     def __init__(
@@ -119,18 +121,18 @@ class Log:
         self.hard = hard
         self.bytes = 0
         self.forgotten_bytes = 0
-        """Of entries that only the file has: see forget()."""
+        """Size of the entries that remain only in the file. See forget()."""
         self._configs = [base_config]
         self.config = base_config
         self.changes: list[Change] = []
-        self.changes_bytes = 0  # of the entries among them
+        self.changes_bytes = 0  # The size of the entries in `changes`.
         self.change_number = 0
-        self.hard_number = 0  # of the last change of the hard state
+        self.hard_number = 0  # The number of the last change to the hard state.
         self.durable_index = base_index
-        # (change number, index): entries on their way to the disk
+        # (change number, index) of the entries that are not durable yet.
         self._marks: deque[tuple[int, int]] = deque()
 
-    # reading
+    # Reading
 
     @property
     def base_term(self) -> int:
@@ -141,7 +143,7 @@ class Log:
         return self.entries[-1].term
 
     def config_at(self, index: int) -> Config:
-        """The configuration in force at `index`; needs base_index <= index."""
+        """Return the configuration that applies at `index`, which must be at least base_index."""
         return next(
             config
             for config in reversed(self._configs)
@@ -149,20 +151,20 @@ class Log:
         )
 
     def term_at(self, index: int) -> int | None:
-        """None when the entry is not in the log (compacted, or not yet there)."""
+        """Return the entry's term, or None if the entry was compacted or does not exist yet."""
         position = index - self.base_index
         return self.entries[position].term if 0 <= position < len(self.entries) else None
 
     def between(self, index: int, last: int) -> list[Entry]:
-        """Entries after `index` up to `last`."""
+        """Return the entries after `index`, up to and including `last`."""
         position = index + 1 - self.base_index
         assert position >= 1, "asked for compacted entries"
         return self.entries[position : last + 1 - self.base_index]
 
     def after(self, index: int, bytes_max: int, last: int | None = None) -> list[Entry]:
-        """The same, at least one if there is one, until `bytes_max` is reached.
+        """Return up to `bytes_max` of the entries after `index`, but at least one if any exist.
 
-        `last`: by default the end of the log.
+        The result ends at `last` or earlier. By default, `last` is the end of the log.
         """
         found = self.between(index, self.last_index if last is None else last)
         size = 0
@@ -173,10 +175,10 @@ class Log:
         return found
 
     def is_up_to_date(self, last_term: int, last_index: int) -> bool:
-        """Whether a log that ends so is at least as new as this one (Raft thesis, 3.6.1)."""
+        """Return whether a log with this last entry is at least as new as ours (thesis 3.6.1)."""
         return (last_term, last_index) >= (self.last_term, self.last_index)
 
-    # changing
+    # Changing
 
     def append(self, entry: Entry) -> None:
         assert entry.index == self.last_index + 1 and entry.term >= self.last_term, (
@@ -193,9 +195,7 @@ class Log:
         self._marks.append((self.change_number, index))
 
     def extend(self, entries: Sequence[Entry]) -> None:
-        """What append() does, for entries that came at once and become durable at once: a learner
-        is fed with a hundred.
-        """
+        """Append entries that become durable together, such as a learner's batch from the feed."""
         index, term, size = self.last_index, self.last_term, 0
         configs = []
         for entry in entries:
@@ -220,7 +220,7 @@ class Log:
         self._marks.append((self.change_number, index))
 
     def truncate(self, index: int) -> None:
-        """Forget the entries from `index` on."""
+        """Remove the entries from `index` on."""
         assert index > self.base_index, "truncating what was compacted"
         if index > self.last_index:
             return
@@ -232,7 +232,7 @@ class Log:
         self.durable_index = min(self.durable_index, index - 1)
         while self._marks and self._marks[-1][1] >= index:
             number, _ = self._marks.pop()
-            # it was of several entries, and the first of them stay
+            # The mark covered several entries, and the first ones remain.
             if not self._marks or self._marks[-1][1] < index - 1:
                 self._marks.append((number, index - 1))
         self._note(Truncate(index))
@@ -247,13 +247,14 @@ class Log:
             self.hard_number = self.change_number
 
     def compact(self, index: int) -> None:
-        """Make `index` the base: no change for the WAL, which is rewritten as a whole instead."""
+        """Make `index` the base. This queues no WAL record, because the WAL is rewritten."""
         self._rebase(index)
         self.forgotten_bytes = 0
 
     def forget(self, index: int) -> None:
-        """The same in memory only: the WAL goes on as it is, and has the entries for the next start
-        (a learner's: when they are written).
+        """Make `index` the base in memory only.
+
+        The WAL stays as it is and keeps the entries for the next start, once they are written.
         """
         before = self.bytes
         self._rebase(index)
@@ -269,9 +270,9 @@ class Log:
         self._set_configs([config, *(c for c in self._configs if c.index > index)])
 
     def reset(self, base_index: int, base_term: int, config: Config) -> None:
-        """Replace the whole log by a base (a log snapshot was installed).
+        """Replace the whole log with a base after a log snapshot was installed.
 
-        The WAL is rewritten as a whole.
+        The caller rewrites the WAL.
         """
         self.entries[:] = [Entry(KERNEL_PREFIX, base_index, base_term)]
         self.base_index = self.last_index = base_index
@@ -286,7 +287,7 @@ class Log:
         self._marks = deque([(self.change_number, base_index)])
 
     def synced(self, number: int) -> None:
-        """Changes up to `number` are on the disk."""
+        """Record that the changes up to `number` are on disk."""
         while self._marks and self._marks[0][0] <= number:
             self.durable_index = self._marks.popleft()[1]
 
@@ -303,9 +304,7 @@ class Log:
         self.change_number += 1
 
     def check(self) -> None:
-        """Assert the invariants: indexes without gaps, terms never falling, configurations where
-        the entries are.
-        """
+        """Assert that indexes have no gaps, terms never fall, and configurations match entries."""
         assert (self.base_index, self.last_index) == (
             self.entries[0].index,
             self.entries[-1].index,

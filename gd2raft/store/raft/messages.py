@@ -1,9 +1,8 @@
-"""What voters say to each other, as CBOR arrays: [version, pool, to, kind, fields...]. It must not
-know what they mean.
+"""The messages between voters, encoded as CBOR arrays: [version, pool, to, kind, fields...].
 
-The sender is not in the message: the transport below has proven who it is. Fields are only ever
-appended. The limits are checked here, so that the Raft core sees only messages of the right types and
-sizes.
+A message does not name its sender, because the transport has already authenticated it. New fields
+may only be appended. This module checks types and limits, so that the Raft core sees only
+well-formed messages. It does not interpret them.
 """
 
 from __future__ import annotations
@@ -21,31 +20,33 @@ MESSAGE_BYTES_MAX = 2 * 1024 * 1024
 ENTRIES_MAX = 4096
 TERM_MAX = 2**62
 ARRAY = 0x80
-"""CBOR: the first byte of an array, plus its length, of up to 23 elements (RFC 8949, 3.1)."""
+"""The first byte of a CBOR array of up to 23 elements is this plus its length (RFC 8949, 3.1)."""
 
 
 Number = Annotated[int, msgspec.Meta(ge=0, le=TERM_MAX)]
 
 
 class Message(msgspec.Struct, frozen=True, array_like=True):
-    """`term` is the sender's; what is said holds in that term only (in PreVote and its reply: in
-    the term asked for).
+    """A Raft message, which is valid only in `term`.
+
+    `term` is the sender's term, except in PreVote and its reply, where it is the proposed term.
     """
 
     term: Number
 
 
 class PreVote(Message, frozen=True, array_like=True):
-    """Would you vote for me in `term`? Changes nothing (Raft thesis, 9.6)."""
+    """Asks whether the receiver would vote for the sender in `term` (thesis 9.6)."""
 
     last_index: Number
     last_term: Number
 
 
 class PreVoteReply(Message, frozen=True, array_like=True):
-    """granted: echo of the term asked for.
+    """Answers a PreVote.
 
-    Not granted: own term. removed: you vote no more, by what is committed here.
+    `term` is the proposed term if the pre-vote is granted, and the sender's own term otherwise.
+    `removed` means that the sender's committed configuration no longer lists the candidate.
     """
 
     granted: bool
@@ -53,7 +54,7 @@ class PreVoteReply(Message, frozen=True, array_like=True):
 
 
 class Vote(Message, frozen=True, array_like=True):
-    """transfer: the leader asked me to take over, so don't stick to it."""
+    """Requests a vote. `transfer` overrides leader stickiness because the leader asked for it."""
 
     last_index: Number
     last_term: Number
@@ -61,13 +62,13 @@ class Vote(Message, frozen=True, array_like=True):
 
 
 class VoteReply(Message, frozen=True, array_like=True):
-    """Granted; a refusal is not sent."""
+    """Grants a vote. A denial is not sent."""
 
 
 class Append(Message, frozen=True, array_like=True):
-    """Entries after `prev_index`; none: a heartbeat.
+    """Carries the entries after `prev_index`. Without entries, it is a heartbeat.
 
-    `round` is echoed. quorum: the leader hears a majority.
+    The reply echoes `round`. `quorum` is true if the leader is in contact with a majority.
     """
 
     prev_index: Number
@@ -79,8 +80,10 @@ class Append(Message, frozen=True, array_like=True):
 
 
 class AppendReply(Message, frozen=True, array_like=True):
-    """match: entries up to here are on my disk, equal to yours (0: nothing new to say). next: send
-    from here on (0: as you are).
+    """Answers an Append.
+
+    The sender has the leader's entries up to `match` on disk (0 means nothing new to report). It
+    asks for the entries from `next` on (0 means that the leader should continue as before).
     """
 
     round: Number
@@ -89,15 +92,15 @@ class AppendReply(Message, frozen=True, array_like=True):
 
 
 class Stale(Message, frozen=True, array_like=True):
-    """What you said is of an old term."""
+    """Reports that the receiver's message belongs to an old term."""
 
 
 class TimeoutNow(Message, frozen=True, array_like=True):
-    """Take over the leadership, at once."""
+    """Asks the receiver to take over the leadership immediately."""
 
 
 class SnapshotChunk(Message, frozen=True, array_like=True):
-    """A piece of a log snapshot file that ends at (index, last_term)."""
+    """A piece of a log snapshot whose last entry is (index, last_term)."""
 
     index: Number
     last_term: Number
@@ -108,7 +111,7 @@ class SnapshotChunk(Message, frozen=True, array_like=True):
 
 
 class SnapshotReply(Message, frozen=True, array_like=True):
-    """I have the bytes before `offset` of the log snapshot up to `index`."""
+    """Acknowledges the bytes before `offset` of the log snapshot that ends at `index`."""
 
     index: Number
     offset: Number
@@ -118,7 +121,7 @@ class SnapshotReply(Message, frozen=True, array_like=True):
 KINDS: tuple[type[Message], ...] = (
     PreVote, PreVoteReply, Vote, VoteReply, Append, AppendReply, Stale, TimeoutNow, SnapshotChunk, SnapshotReply,
 )  # fmt: skip
-"""By their number on the wire: never reorder."""
+"""A message type's position is its number on the wire, so never reorder this tuple."""
 _NUMBER = {kind: number for number, kind in enumerate(KINDS)}
 
 
@@ -129,9 +132,9 @@ class Envelope(msgspec.Struct, frozen=True, gc=False):
 
 
 class Encoder:
-    """Of the messages of one pool.
+    """Encodes the messages of one pool.
 
-    A leader says the same to several voters, one after the other: its body is encoded once.
+    A leader often sends the same message to several voters in a row. Its body is encoded only once.
     """
 
     def __init__(self, pool: str) -> None:
@@ -153,7 +156,7 @@ class Encoder:
 
 
 def decode(data: bytes) -> Envelope:
-    """Raises BadMessage."""
+    """Decode and validate a message. Raises BadMessage."""
     if len(data) > MESSAGE_BYTES_MAX:
         raise BadMessage(
             f"a message of {len(data)} bytes, at most {MESSAGE_BYTES_MAX} are possible"

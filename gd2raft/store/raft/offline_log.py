@@ -1,8 +1,7 @@
-"""A log folder without a running daemon: what is in it, and making a new one for a pool of one. It
-must not know of identities.
+"""Reads a log directory without a running daemon, and creates the log of a one-voter pool.
 
-What a folder holds is its whole log, applied: entries that were not known to be committed too,
-since the one who knew may be lost.
+Reading applies the whole log, including entries that were not known to be committed, because the
+peer that knew may be lost. This module does not depend on peer identities.
 """
 
 from __future__ import annotations
@@ -23,20 +22,19 @@ from gd2raft.store.raft.state_machine import StateMachine
 from gd2raft.store.raft.storage import SNAPSHOT, WAL, load
 
 CREATED, HINT, UNFINISHED = "created", "committed", "unfinished"
-"""Beside the log: that there is one, how far it was known to be committed, and that it was planted
-for a peer that has not gone over to it.
+"""Files next to the log. They record that a log was created, its last known commit index, and that
+plant() created it for a peer that has not switched to it yet.
 """
 
 REVISION_LEAP = 1_000_000
-"""By so much the revision of a recovered or restored pool is ahead: no revision of the lost future
-is used for something else.
-"""
+"""Amount added to the revision of a recovered or restored pool, so that none is ever reused."""
 
 
 class Salvaged(NamedTuple):
-    """`index`, `term`: of the last entry.
+    """The state that was read from a log or a log snapshot.
 
-    `committed`: how far it was known to be committed. `voters`: ids, by its last configuration.
+    `index` and `term` identify the last entry. `committed` is the last index that was known to be
+    committed. `voters` holds the peer ids in the last configuration.
     """
 
     pool: str
@@ -48,8 +46,9 @@ class Salvaged(NamedTuple):
 
 
 def read_folder(folder: Path, peer: str) -> Salvaged:
-    """Raises StorageError (WalCorrupt, SnapshotCorrupt), also when a daemon uses the folder or
-    there is no log in it.
+    """Read the log in `folder` and apply all of it.
+
+    Raises StorageError if the files are damaged, a daemon is using them, or there is no log.
     """
     if not (folder / WAL).exists():
         raise StorageError(f"{folder} holds no log of a pool")
@@ -72,13 +71,13 @@ def read_folder(folder: Path, peer: str) -> Salvaged:
 
 
 def read_file(path: Path) -> Salvaged:
-    """An exported log snapshot. Raises OSError, SnapshotCorrupt (file and offset)."""
+    """Read an exported log snapshot. Raises OSError or SnapshotCorrupt."""
     meta, frozen = snapshot.decode(str(path), path.read_bytes())
     return Salvaged(meta.pool, meta.index, meta.term, meta.index, meta.config.voters, frozen)
 
 
 def changed(frozen: Frozen, change: Callable[[KeyValueState], Operation]) -> Frozen:
-    """The state with one more operation, at a revision far ahead."""
+    """Return the state after one more operation, with its revision advanced by REVISION_LEAP."""
     state = KeyValueState.thaw(frozen)
     operation = change(state)
     state.revision += REVISION_LEAP
@@ -87,11 +86,10 @@ def changed(frozen: Frozen, change: Callable[[KeyValueState], Operation]) -> Fro
 
 
 async def plant(folder: Path, pool: str, peer: str, index: int, term: int, frozen: Frozen) -> None:
-    """Make the log of a pool whose only voter is `peer`, with this state. Durable when it returns.
-    Raises OSError, DiskFull, StorageError.
+    """Durably create a log that holds the given state and has `peer` as its only voter.
 
-    It is marked UNFINISHED, so that what a crash leaves is told from a log that counts; the caller
-    removes the mark.
+    The log is marked UNFINISHED, so that the remains of a crash are not mistaken for a valid log.
+    The caller removes the marker. Raises OSError, DiskFull or StorageError.
     """
     if folder.exists() and any(folder.iterdir()):
         raise StorageError(f"{folder} is not empty: nothing is overwritten")

@@ -1,11 +1,12 @@
-"""How a leader brings its log to the others: what each has, what is on its way, when to probe.
-Pure; it sends by a function.
+"""Tracks each follower's progress and decides what the leader sends next. It does no I/O.
 
-Three states of a follower, as in the literature on pipelined Raft: PROBE (its log is not known: one
-message at a time), REPLICATE (messages follow each other within a window), SNAPSHOT (it needs what
-was compacted away).
+A follower is in one of three states, as in the literature on pipelined Raft:
 
-See Raft 5.3 (nextIndex and matchIndex); thesis 10.2 (batching and pipelining).
+* PROBE: its log is unknown, so the leader sends one message at a time.
+* REPLICATE: the leader pipelines messages within a window.
+* SNAPSHOT: it needs entries that were compacted, so the leader sends a log snapshot.
+
+See Raft 5.3 (nextIndex and matchIndex) and thesis 10.2 (batching and pipelining).
 """
 
 from __future__ import annotations
@@ -28,27 +29,27 @@ class State(Enum):
 
 
 class Progress:
-    """What the leader knows of one other peer. Invariant: match < next."""
+    """The leader's knowledge of one other peer. Invariant: match < next."""
 
     def __init__(self, last_index: int, now: float) -> None:
         self.match = 0
         self.next = last_index + 1
         self.state = State.PROBE
-        self.probing = False  # a probe is on its way
+        self.probing = False  # A probe is in flight.
         self.round = 0
-        self.told = 0  # the commit index that it was told last
+        self.told = 0  # The commit index that was last sent to the peer.
         self.heard = now
-        self.had = 0  # what it had acknowledged when the last heartbeat was due
-        # (last index, bytes) of the messages on their way
+        self.had = 0  # The value of `match` when the last heartbeat was due.
+        # (last index, bytes) of each message in flight.
         self.flying: deque[tuple[int, int]] = deque()
         self.flying_bytes = 0
         self.snapshot: Transfer | None = None
-        self.leaving_since: float | None = None  # it votes no more and shall learn of it
-        # the round in which it denied what it had acknowledged; since then it is probed there
+        self.leaving_since: float | None = None  # Set until a removed voter has been notified.
+        # The round in which the peer rejected entries that it had acknowledged. See reset().
         self.doubted: int | None = None
 
     def acknowledged(self, match: int) -> bool:
-        """The peer has everything up to `match`; whether that is news."""
+        """Record that the peer has every entry up to `match`, and return whether that is new."""
         while self.flying and self.flying[0][0] <= match:
             self.flying_bytes -= self.flying.popleft()[1]
         if news := match > self.match:
@@ -63,12 +64,13 @@ class Progress:
         return news
 
     def reset(self, following: int, last_index: int, *, now: int, asked: int) -> bool:
-        """The peer wants entries from `following` on. True when that proves that it has lost what
-        it acknowledged.
+        """Rewind to `following`, and return whether the peer has lost acknowledged entries.
 
-        Below that it may be old news, or the start of a term of which it has more: it is probed at
-        what it acknowledged. A denial of what was sent later than that (`asked`: the round of the
-        message that it answers, `now`: ours) leaves no doubt.
+        A request for acknowledged entries is not proof of a loss. It may be a delayed reply, or it
+        may name the start of a term from which the peer has more entries. The leader therefore
+        first probes at the acknowledged index. If the peer also rejects a message from a later
+        round, the loss is certain. `asked` is the round of the rejected message, and `now` is the
+        leader's current round.
         """
         denied = following <= self.match
         lost = denied and self.doubted is not None and asked > self.doubted
@@ -90,8 +92,9 @@ class Progress:
         return lost
 
     def has_answered(self) -> bool:
-        """Whether it has acknowledged entries since this was asked last, and none are on their way:
-        a heartbeat would tell neither of us anything.
+        """Return whether the peer acknowledged entries since the last call and none are in flight.
+
+        A heartbeat is then unnecessary.
         """
         had, self.had = self.had, self.match
         return self.match > had and not self.flying
@@ -101,7 +104,7 @@ class Progress:
 
 
 class Transfer:
-    """A log snapshot on its way. `data` None: it is being read."""
+    """A log snapshot that the leader is sending. `data` is None while it is being read."""
 
     def __init__(self) -> None:
         self.index = self.last_term = 0
@@ -111,7 +114,7 @@ class Transfer:
 
 
 class Incoming:
-    """The same at the follower: what of it has arrived."""
+    """The part of a log snapshot that a follower has received so far."""
 
     def __init__(self, chunk: SnapshotChunk, leader: str) -> None:
         self.key = (leader, chunk.term, chunk.index, chunk.last_term, chunk.total)
@@ -119,9 +122,10 @@ class Incoming:
 
 
 class Sender:
-    """Sends on behalf of a leader.
+    """Sends entries, heartbeats and log snapshots for a leader.
 
-    `send(peer, message)`; `want_snapshot(peer)` asks the shell to call snapshot_ready().
+    `send(peer, message)` queues a message. `want_snapshot(peer)` asks the shell to read the log
+    snapshot and call snapshot_ready().
     """
 
     def __init__(
@@ -139,20 +143,20 @@ class Sender:
         self.commit = 0
         self.round = 0
         self.quorum = True
-        # the last message: others mostly lack the same
+        # The last message is cached, because other peers usually need the same entries.
         self._made: tuple[tuple[int, ...], Append] | None = None
 
     def replicate(self, peer: str, progress: Progress, now: float) -> None:
-        """Send what the peer lacks, as far as its window allows."""
+        """Send the entries that the peer lacks, as far as its window allows."""
         if progress.state is State.SNAPSHOT:
             return
         log, settings = self._log, self._settings
         if progress.next <= log.base_index:
             self._begin_snapshot(peer, progress)
             return
-        # Entries leave before they are on our own disk, but not a configuration: a leader that
-        # crashed would come back without it, and wait for the vote of a peer that holds itself for
-        # removed.
+        # Entries are sent before they are on the leader's own disk, except for a configuration. A
+        # leader that crashed would restart without that configuration and wait for the vote of a
+        # peer that considers itself removed.
         last = log.last_index if log.config.index <= log.durable_index else log.config.index - 1
         if progress.state is State.PROBE:
             if not progress.probing:
@@ -178,9 +182,9 @@ class Sender:
             progress.flying_bytes += size
 
     def _message(self, prev: int, last: int) -> Append:
-        """With the entries after `prev` up to `last`, as far as they fit.
+        """Build a message with as many of the entries after `prev`, up to `last`, as fit.
 
-        The same object for the next peer that lacks the same: it is encoded once.
+        The next peer that needs the same entries gets the same object, so it is encoded only once.
         """
         key = (self.term, prev, last, self.commit, self.round, self.quorum)
         if self._made is None or self._made[0] != key:
@@ -198,9 +202,7 @@ class Sender:
         return self._made[1]
 
     def heartbeat(self, peer: str, progress: Progress, now: float) -> None:
-        """Tell the peer that we lead, the round, and what is committed; find out whether messages
-        were lost.
-        """
+        """Send the peer the current round and commit index, and detect lost messages."""
         if progress.state is State.PROBE:
             progress.probing = False
             self.replicate(peer, progress, now)
@@ -211,7 +213,7 @@ class Sender:
             self._send(peer, Append(self.term, 0, 0, (), 0, self.round, self.quorum))
             self._repeat_chunk(peer, progress, now)
 
-    # log snapshots
+    # Log snapshots
 
     def _begin_snapshot(self, peer: str, progress: Progress) -> None:
         progress.state, progress.snapshot = State.SNAPSHOT, Transfer()

@@ -1,7 +1,6 @@
-"""Operations on their way into the log of a leader: a bounded queue, batches, and who waits for
-which entry.
+"""Queues operations on the leader, batches them into log entries, and returns their results.
 
-It must not know who asks or how often: retrying is client.py's.
+The queue is bounded. This module does not know the callers. Retries are handled in client.py.
 """
 
 from __future__ import annotations
@@ -23,16 +22,17 @@ QUEUE_BYTES_MAX = 64 * 1024 * 1024
 
 
 class NotProposed(Exception):
-    """It was not appended to any log: trying again is safe."""
+    """The operation was not appended to any log, so it is safe to retry."""
 
 
 class Lost(Exception):
-    """It was appended, and what became of it can't be seen from here any more."""
+    """The operation was appended, but this peer can no longer determine its outcome."""
 
 
 class Sink(Protocol):
-    """Where an answer goes: a future, or something that passes it on at once (a commit that came
-    from elsewhere needs no task).
+    """Receives an operation's result.
+
+    It is a future or, for a forwarded commit, an object that passes the result on without a task.
     """
 
     def done(self) -> bool: ...
@@ -47,7 +47,7 @@ class Waiting(msgspec.Struct, frozen=True):
 
 
 class Proposer:
-    """See the module's docstring."""
+    """The leader's queue of operations, and the callers that wait for each proposed entry."""
 
     def __init__(self, settings: Settings) -> None:
         self._settings = settings
@@ -56,7 +56,10 @@ class Proposer:
         self._proposed: dict[int, tuple[int, list[Sink]]] = {}
 
     def submit(self, operations: Iterable[Waiting]) -> None:
-        """The `answer` of each gets the result, or NotProposed or Lost. The caller pumps."""
+        """Queue operations. The caller must then call pump().
+
+        Each operation's `answer` receives its result, NotProposed or Lost.
+        """
         for waiting in operations:
             if len(self._queue) >= QUEUE_MAX or self._queue_bytes >= QUEUE_BYTES_MAX:
                 waiting.answer.set_exception(NotProposed("too many commits are waiting"))
@@ -69,7 +72,7 @@ class Proposer:
         return bool(self._queue)
 
     def pump(self, core: RaftCore, now: float) -> None:
-        """Append what waits, unless its deadline has passed."""
+        """Append the queued operations to the log, except those whose deadline has passed."""
         while self._queue and core.can_propose:
             bunch = self._next_bunch(now)
             if bunch:
@@ -89,7 +92,7 @@ class Proposer:
             waiting = self._queue.popleft()
             self._queue_bytes -= len(waiting.operation)
             if waiting.answer.done():
-                continue  # nobody waits any more
+                continue  # The caller has stopped waiting.
             if now >= waiting.deadline:
                 waiting.answer.set_exception(NotProposed("its deadline passed in the queue"))
                 continue
@@ -99,11 +102,11 @@ class Proposer:
 
     @property
     def awaits(self) -> bool:
-        """Whether anything that was proposed here is not applied yet."""
+        """Return whether any entry that was proposed here has not been applied yet."""
         return bool(self._proposed)
 
     def applied(self, index: int, term: int, results: list[Result]) -> None:
-        """The entry at `index` was applied."""
+        """Deliver the results of the entry that was applied at `index`."""
         if (proposed := self._proposed.pop(index, None)) is None:
             return
         for number, answer in enumerate(proposed[1]):
@@ -115,8 +118,9 @@ class Proposer:
                 answer.set_exception(Lost("another leader's entry took its place"))
 
     def fail(self, why: str) -> None:
-        """We lead no more: nothing stays queued (D21), and the fate of what was proposed is for the
-        next leader to tell.
+        """Fail every operation after the loss of leadership.
+
+        Nothing stays queued (D21). The next leader determines the outcome of proposed entries.
         """
         queue, proposed = self._queue, self._proposed
         self._queue = deque()

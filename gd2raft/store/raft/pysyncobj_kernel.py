@@ -1,15 +1,16 @@
-"""PySyncObj 0.3.17, reduced to a few rules of Raft's figure 2. The only file that knows it.
+"""Wraps PySyncObj 0.3.17 as a kernel for a few rules of Raft's figure 2. No other file imports it.
 
-It changes terms and roles, grants and counts votes, cuts and extends the log where raft_core.py has
-found it to differ, and counts a leader's copies. __init__.py names its function for each rule.
+The kernel changes terms and roles, grants and counts votes, and counts the copies of a leader's
+entries. It also truncates and extends the log where raft_core.py has found a difference.
+__init__.py names the function that implements each rule.
 
-One `Kernel` is one SyncObj without threads, sockets, files, timers or randomness of its own: it
-works on our `Log`, takes the time from its argument, and does something only when told: `receive`,
-`tick`, `campaign`, `propose`. What it wants to send is returned. docs/design/consensus.md says
-which of its defects are closed here and which in raft_core.py.
+A `Kernel` is one SyncObj without its own threads, sockets, files, timers or randomness. It works on
+our `Log` and takes the time as an argument. It acts only when `receive`, `tick`, `campaign` or
+`propose` is called, and it returns the messages that it wants to send. docs/design/consensus.md
+lists which of PySyncObj's defects are fixed here and which in raft_core.py.
 
-Not used of it, on purpose: its sender (progress.py sends instead, with windows and limits), its
-queue and forwarding, its compaction and serializer, its membership, its journal, its transport, its
+These parts of PySyncObj are deliberately unused: its sender (progress.py sends instead, with
+windows and limits), queue, forwarding, compaction, serializer, membership, journal, transport and
 pickles.
 """
 
@@ -25,7 +26,7 @@ from pysyncobj.version import VERSION
 
 from gd2raft.store.raft.log import KERNEL_PREFIX, Entry, HardState, Log
 
-module: Any = pysyncobj.syncobj  # untyped: what we use of it is typed here
+module: Any = pysyncobj.syncobj  # The library is untyped. This file types the parts in use.
 SyncObj: Any = module.SyncObj
 SyncObjConf: Any = module.SyncObjConf
 Node: Any = module.Node
@@ -37,50 +38,48 @@ assert VERSION == "0.3.17", (
 FOLLOWER, CANDIDATE, LEADER = 0, 1, 2
 
 NEVER = 1e15
-"""Seconds: a timeout of the kernel that must not run out by itself, because the Raft core decides
-(pre-vote, check-quorum).
-"""
+"""A timeout in seconds that never expires. The Raft core handles pre-vote and check-quorum."""
 
 _MINE = "_SyncObj__"
-"""Prefix of the private names below. Each is touched because 0.3.17 has no other way:
+"""Prefix of the private names below, which are used because 0.3.17 offers no alternative:
 
     raftElectionDeadline              to start an election when the pre-vote has succeeded
     raftLastApplied                   it must start at our applied index; 1 is hard-coded
     raftState, raftLeader, setState   to step down in the same term, when the disk is full or a
                                       majority is offline
-    raftCommitIndex                   to go past an installed log snapshot
+    raftCommitIndex                   to skip past an installed log snapshot
     otherNodes, raftNextIndex,        to follow the configuration of our own log (D12, D13)
     raftMatchIndex, lastResponseTime
-    raftCurrentTerm, raftCommitIndex, to know them after each call: its own properties cost more
-    raftLeader                        than all that we ask of them
+    raftCurrentTerm, raftCommitIndex, to read them after each call, because the public properties
+    raftLeader                        cost more than the call itself
 """
 
 _Peer: Any = type(
     "_Peer", (str, Node), {"__init__": lambda self, _id: None, "id": property(str.__str__)}
 )
-"""A Node that is its id.
+"""A Node that is also its id string.
 
-The kernel looks into tables of nodes all the time; those of Node hash and compare in Python, these
-in C.
+The kernel constantly looks nodes up in tables. A Node is hashed and compared in Python, but a
+string is hashed and compared in C.
 """
 
 
 _clock = [0.0]
-"""The time that every kernel of this process sees; each call into a kernel sets it before."""
+"""The time that every kernel in this process sees. It is set before each call into a kernel."""
 
 
 def _no_journal(_name: object) -> Any:
     raise AssertionError("a SyncObj was made outside of Kernel")
 
 
-# The module reads the time by a global function and makes its journal by another: there is no hook
-# for either.
-module.monotonicTime = partial(_clock.__getitem__, 0)  # it asks for it a dozen times in each tick
+# The module uses global functions to read the time and to create its journal. It has no hook for
+# either.
+module.monotonicTime = partial(_clock.__getitem__, 0)  # It is called a dozen times per tick.
 module.createJournal = _no_journal
 
 
 class _Journal:
-    """Our `Log` as the kernel's journal. Positions count from the log's base."""
+    """Presents our `Log` as the kernel's journal. Positions are relative to the log's base."""
 
     def __init__(self, log: Log, commit_index: int) -> None:
         self._log = log
@@ -112,8 +111,9 @@ class _Journal:
         return self._commit_index
 
     def setRaftCommitIndex(self, index: int) -> None:
-        """Not stored: what is committed follows from the log and the other voters (Raft, figure 2:
-        volatile).
+        """Do nothing, because the commit index is volatile state (Raft, figure 2).
+
+        It follows from the log and the other voters.
         """
 
     def onOneSecondTimer(self) -> None: ...
@@ -122,7 +122,7 @@ class _Journal:
 
 
 class _Transport(Transport):
-    """Collects what the kernel sends."""
+    """Collects the messages that the kernel sends."""
 
     def __init__(self) -> None:
         super().__init__(None, None, [])  # type: ignore[no-untyped-call]
@@ -136,8 +136,10 @@ class _Transport(Transport):
         self._onMessageReceived(_Peer(peer), message)  # type: ignore[no-untyped-call]
 
     def pretend_connection(self) -> None:
-        """The kernel campaigns only while connected to someone, and sends entries only to those;
-        "someone" is no voter.
+        """Report a connection to a dummy node that is not a voter.
+
+        The kernel campaigns only while it has a connection, and sends entries only to connected
+        nodes.
         """
         self._onNodeConnected(_Peer(""))  # type: ignore[no-untyped-call]
 
@@ -147,11 +149,11 @@ class _NoPoller:
 
 
 class Kernel:
-    """See the module's docstring. `now` is in seconds of any clock that never goes back.
+    """One SyncObj that is driven by method calls. `now` is a monotonic time in seconds.
 
-    `state`, `leads`, `term`, `leader`, `stirred` (a tick has something to do) are attributes: they
-    are asked for all the time. `commit_index`: committed as far as the kernel can see, which counts
-    our own entries before they are on our disk.
+    `state`, `leads`, `term`, `leader` and `stirred` are plain attributes because they are read
+    constantly. `stirred` is true if a tick has work to do. `commit_index` is the kernel's view,
+    which counts this peer's entries even before they are on its disk.
     """
 
     def __init__(self, peer: str, log: Log, commit_index: int, now: float) -> None:
@@ -159,8 +161,8 @@ class Kernel:
         self.term = log.hard.term
         self.leader = ""
         self.commit_index = commit_index
-        self.stirred = True  # something happened that a tick may have to follow
-        self._others = 0  # voters besides ourselves
+        self.stirred = True  # An event occurred that a tick may have to process.
+        self._others = 0  # The number of voters other than this peer.
         self._transport = _Transport()
         self.state = FOLLOWER
         self.leads = False
@@ -181,7 +183,7 @@ class Kernel:
         return SyncObjConf(
             autoTick=False,
             commandsWaitLeader=False,  # D21: nothing stays queued
-            dynamicMembershipChange=False,  # D12, D13, D18: membership is ours
+            dynamicMembershipChange=False,  # D12, D13, D18: raft_core.py handles membership
             raftMinTimeout=NEVER,
             raftMaxTimeout=2 * NEVER,
             connectionTimeout=3 * NEVER,
@@ -203,14 +205,14 @@ class Kernel:
         setattr(self._raft, _MINE + name, value)
 
     def _look(self) -> None:
-        """After each call into it: what it knows now."""
+        """Copy the kernel's term, commit index and leader after a call into it."""
         raft = self._raft
         self.term = raft._SyncObj__raftCurrentTerm
         self.commit_index = raft._SyncObj__raftCommitIndex
         leader = raft._SyncObj__raftLeader
         self.leader = "" if leader is None else leader.id
 
-    # what it is told
+    # Input to the kernel
 
     def receive(
         self, peer: str, message: dict[str, Any], now: float
@@ -228,10 +230,11 @@ class Kernel:
         commit: int,
         now: float,
     ) -> list[tuple[str, dict[str, Any]]]:
-        """An append_entries: cut the log behind `prev` (index, term), and append `entries`.
+        """Truncate the log after `prev` (index, term) and append `entries` (append_entries).
 
-        It cuts whether they conflict or not, so they must begin at the first that we lack (rules A3
-        and A4). Without `prev` it does not look at its log (a heartbeat).
+        The kernel truncates even if there is no conflict, so `entries` must begin with the first
+        entry that this peer lacks (rules A3 and A4). Without `prev`, the call is a heartbeat and
+        leaves the log alone.
         """
         message: dict[str, Any] = {
             "type": "append_entries",
@@ -244,8 +247,9 @@ class Kernel:
         return self.receive(peer, message, now)
 
     def acknowledge(self, peer: str, match: int, now: float) -> None:
-        """Another voter has the leader's entries up to `match`: to be counted by a tick, once a
-        majority has more than is committed.
+        """Record that another voter has the leader's entries up to `match`.
+
+        A tick counts the acknowledgements once a majority is past the commit index.
         """
         stirred = self.stirred
         self.receive(
@@ -254,34 +258,31 @@ class Kernel:
             now,
         )
         have = sum([index > self.commit_index for index in self._get("raftMatchIndex").values()])
-        self.stirred = stirred or 2 * have >= self._others  # with ourselves more than half of all
+        self.stirred = stirred or 2 * have >= self._others  # With this peer, that is a majority.
 
     def tick(self, now: float) -> list[tuple[str, dict[str, Any]]]:
-        """Let it campaign or count acknowledgements (SyncObj._onTick).
+        """Let the kernel campaign or count acknowledgements (SyncObj._onTick).
 
-        A leader commits up to the highest entry of its own term that a majority has (rule L5).
-        Time alone brings it nothing to do, so nothing is done when nothing has happened.
+        A leader commits up to the highest entry of its own term that a majority has (rule L5). The
+        kernel has no time-based work, so the tick is skipped if no event has occurred.
         """
         if not self.stirred:
             return []
         state, _clock[0] = self.state, now
-        self._raft._SyncObj__raftLastApplied = self.commit_index  # applying is ours
+        self._raft._SyncObj__raftLastApplied = self.commit_index  # The kernel must not apply.
         self._raft.doTick(0)
         sent = self._take()
-        self.stirred = self.state != state  # who has just won has its first entry to commit
+        self.stirred = self.state != state  # A new leader has its first entry to commit.
         return sent
 
     def campaign(self, now: float) -> list[tuple[str, dict[str, Any]]]:
-        """Start an election at once."""
+        """Start an election immediately."""
         self._set("raftElectionDeadline", now - 1)
         self.stirred = True
         return self.tick(now)
 
     def observe_term(self, term: int, now: float) -> None:
-        """There is a higher term: forget the old one.
-
-        A request for a vote that nobody can win is how the kernel learns it.
-        """
+        """Make the kernel adopt a higher term, by sending it a vote request that cannot win."""
         self.receive(
             "",
             {"type": "request_vote", "term": term, "last_log_index": -1, "last_log_term": -1},
@@ -296,16 +297,16 @@ class Kernel:
         self.stirred = True
 
     def propose(self, command: bytes, now: float) -> None:
-        """Append an entry; only while it leads."""
+        """Append an entry. Call this only on the leader."""
         assert self.state == LEADER, "proposed without leading"
         _clock[0] = now
         self._raft._applyCommand(command, None)
         self._raft._checkCommandsToApply()
-        # else there is nothing to count before another voter has it
+        # Unless this is the only voter, there is nothing to count until another one has the entry.
         self.stirred = self.stirred or not self._others
 
     def set_voters(self, others: Iterable[str], now: float) -> None:
-        """The voters besides ourselves, from now on."""
+        """Set the voters other than this peer."""
         nodes = [_Peer(peer) for peer in sorted(others)]
         self._others = len(nodes)
         match, heard = self._get("raftMatchIndex"), self._get("lastResponseTime")
@@ -321,9 +322,7 @@ class Kernel:
         self.stirred = True
 
     def skip_to(self, index: int) -> None:
-        """A log snapshot up to `index` was installed, or the log compacted: nothing below is to be
-        applied or committed again.
-        """
+        """Mark the entries up to `index`, which a snapshot covers, as committed and applied."""
         self._set("raftCommitIndex", max(self.commit_index, index))
         self._set("raftLastApplied", max(int(self._raft.raftLastApplied), index))
         self._look()
@@ -333,19 +332,17 @@ class Kernel:
         return int(self._get("raftMatchIndex").get(peer, 0))
 
     def forget_match(self, peer: str, index: int) -> None:
-        """A voter has less than it acknowledged: what lies above `index` doesn't count for it any
-        more.
-        """
+        """Lower a voter's match index to `index` after it has lost acknowledged entries."""
         match = self._get("raftMatchIndex")
         if peer in match:
             match[peer] = min(match[peer], index)
 
     def _take(self) -> list[tuple[str, dict[str, Any]]]:
-        """What it sent, after something happened to it."""
+        """Return the messages that the kernel sent while it handled an event."""
         self._look()
-        self.stirred = self.state != FOLLOWER  # a follower counts nothing
+        self.stirred = self.state != FOLLOWER  # A follower has nothing to count.
         if not self._transport.sent:
             return []
         sent, self._transport.sent = self._transport.sent, []
-        # the kernel walks over a set: its order must not matter
+        # The kernel iterates over a set, so sort to make the order deterministic.
         return sorted(sent, key=lambda item: item[0])

@@ -1,14 +1,15 @@
-"""One voter's side of Raft, but for elections (election.py): how the log is replicated and committed,
-who votes, log snapshots, reads. Pure: events in, instructions out.
+"""One voter's side of Raft: replication, commits, voter changes, log snapshots and reads.
 
-Events are methods: receive(), tick(), propose(), flush(), read_index(), ... each with the time.
-Instructions are taken after each: take_outbox() (messages, each with the number of the log change
-that must be durable before it may leave), take_instructions(), `commit_index`. It must not know of
-files, sockets, timers, or what entries mean.
+Elections are in election.py. The core does no I/O. It does not depend on files, sockets or timers,
+and it does not interpret entries.
 
-The package's docstring explains the model. D1, D2, ... are defects of the kernel, by the list in
-docs/design/consensus.md. Sections are those of the Raft paper (extended version) and of Ongaro's
-thesis.
+Each event is a method call that takes the current time, such as receive(), tick(), propose(),
+flush() or read_index(). After each event, the caller collects the output from take_outbox(),
+take_instructions() and `commit_index`. Each outgoing message carries the number of the log change
+that must be durable before the message is sent.
+
+The package's docstring explains the model. D1, D2, ... are the kernel's defects as listed in
+docs/design/consensus.md. Section numbers refer to the extended Raft paper and to Ongaro's thesis.
 """
 
 from __future__ import annotations
@@ -38,17 +39,18 @@ from gd2raft.store.raft.settings import Settings
 
 NEVER_AGREED = ("", 0, 0, 0)
 BUSY_COMMITS, BUSY_S = 8, 0.4
-"""So many commits in such a time, and the next entries are soon there to tell that the last ones
-are committed.
+"""The leader is busy if it makes this many commits within this time.
+
+The next entries then follow soon enough to carry the commit index.
 """
 SPARE_BUSY_S = 0.04
-"""In such a time, and spare voters have several entries to take at once."""
+"""If those commits take at most this long, entries are batched for the spare voters."""
 LEAVING_S = 10.0
-"""How long a leader goes on telling a removed voter that it was removed, unless it knows."""
+"""How long a leader keeps trying to notify a removed voter of its removal."""
 
 
 class RaftCore:
-    """See the module's docstring. `_handlers`, at its end, says which method takes which message."""
+    """The Raft state machine of one voter. `_handlers` maps each message type to its method."""
 
     def __init__(
         self,
@@ -68,15 +70,15 @@ class RaftCore:
         self.instructions: list[Instruction] = []
         self.election = Election(peer, log, self.kernel, settings, rng, self.outbox, now)
         self.may_lead = True
-        # as they were when this peer last followed them
+        # The configuration, role and term that the core last acted on.
         self._config: Config | None = None
         self._role = FOLLOWER
         self._term = self.kernel.term
-        # as a follower: with whom, in which term and round, up to which index was answered last
+        # Follower state. `_agreed` is (leader, term, round, index) of the last acknowledgement.
         self._agreed = NEVER_AGREED
         self._incoming: Incoming | None = None
         self._installing: tuple[str, Install] | None = None
-        # as a leader
+        # Leader state.
         self.progress: dict[str, Progress] = {}
         self._sender = Sender(
             log,
@@ -85,26 +87,26 @@ class RaftCore:
             lambda to: self.instructions.append(WantSnapshot(to)),
         )
         self._heartbeat_at = now
-        self._spare: list[str] = []  # voters whose entries are held back
+        self._spare: list[str] = []  # The voters whose entries are held back.
         self._spare_until = math.inf
-        self._round = 0  # of heartbeats
-        self._own_term_index = 0  # the first entry of our leadership
-        self._transfer: tuple[str, float] | None = None  # to whom the lead goes, and until when
+        self._round = 0  # The number of the current heartbeat round.
+        self._own_term_index = 0  # The index of this leader's first entry.
+        self._transfer: tuple[str, float] | None = None  # (next leader, deadline)
         self._reads: list[tuple[int, int, list[int]]] = []  # (round, index, tickets)
         self._new_reads: list[int] = []
         self._tickets = 0
-        self.forgotten = 0  # how often a peer was found to have lost what it had acknowledged
-        # when to tell the others what is committed, if no entries tell them before
+        self.forgotten = 0  # How often a peer was found to have lost acknowledged entries.
+        # When to send the commit index to the other voters, unless entries carry it earlier.
         self.commit_notice_at: float | None = None
-        # what is committed next, or was committed just now, is told at once
+        # Whether to announce the latest or the next commit immediately.
         self.commit_notice_now = False
-        self._committed_at: deque[float] = deque(maxlen=BUSY_COMMITS)  # the last ones
+        self._committed_at: deque[float] = deque(maxlen=BUSY_COMMITS)  # The latest commit times.
         self._follow_config(now)
         self.election.postpone_or_seek(now)
         if self.log.config.voters == (peer,):
-            self.election.due = now  # alone: nobody to wait for
+            self.election.due = now  # The only voter has nobody to wait for.
 
-    # what the shell asks
+    # Queries from the shell
 
     @property
     def is_leader(self) -> bool:
@@ -124,11 +126,11 @@ class RaftCore:
 
     @property
     def votes(self) -> bool:
-        """Whether we vote, by the configuration in force."""
+        """Return whether this peer is a voter in the current configuration."""
         return self.peer in self.log.config.voters
 
     def has_quorum(self, now: float) -> bool:
-        """Whether a majority of the voters seems to be online."""
+        """Return whether a majority of the voters appears to be online."""
         return self.election.has_quorum(now)
 
     @property
@@ -137,12 +139,13 @@ class RaftCore:
 
     @property
     def leads_surely(self) -> bool:
-        """Leader with an entry of its own term committed."""
+        """Return whether this peer is the leader and has committed an entry of its own term."""
         return self.is_leader and self.commit_index >= self._own_term_index
 
     def standing(self) -> tuple[int, bool, object]:
-        """The commit index, whether we vote, and everything else that the store above has to
-        follow: equal as long as none of it has changed.
+        """Return the commit index, whether this peer votes, and the other state the store tracks.
+
+        The store compares successive results to detect a change.
         """
         kernel, config = self.kernel, self.log.config
         return (
@@ -152,7 +155,7 @@ class RaftCore:
         )
 
     def next_timer(self) -> float:
-        """When tick() wants to be called; infinity when only an event can bring it something to do."""
+        """Return the time at which tick() is due, or infinity if only an event can create work."""
         if not self.kernel.leads:
             return self.election.due
         beat_at = math.inf if not self.progress and self._is_alone else self._heartbeat_at
@@ -165,9 +168,7 @@ class RaftCore:
 
     @property
     def _is_alone(self) -> bool:
-        """Nobody else votes, learns here or has to hear that it was removed: a heartbeat would be
-        for nobody.
-        """
+        """Return whether no other peer needs heartbeats as a current, future or removed voter."""
         return not self.progress and self.log.config.voters == (self.peer,)
 
     def take_outbox(self) -> list[Out]:
@@ -178,10 +179,10 @@ class RaftCore:
         instructions, self.instructions = self.instructions, []
         return instructions
 
-    # events from the shell
+    # Events from the shell
 
     def receive(self, peer: str, message: Message, now: float) -> None:
-        """A message of this pool, for us, from a peer whose identity the transport has proven."""
+        """Handle a message for this pool and peer, from a sender that has been authenticated."""
         self.election.heard[peer] = now
         handler = self._handlers.get(type(message))
         if handler is not None:
@@ -189,11 +190,11 @@ class RaftCore:
         self._settle(now)
 
     def note_surplus(self, peer: str, message: Message, now: float) -> bool:
-        """Note an acknowledgement that decides nothing any more, and say so: what it is about is
-        committed, and nobody waits for anything else of that peer.
+        """Handle a redundant acknowledgement cheaply, and return whether the message was one.
 
-        Of the acknowledgements of five voters, every other one comes so late. receive() does the
-        same with it, at many times the cost.
+        An acknowledgement is redundant if its entries are already committed and nothing else is
+        waiting for that peer. With five voters, every second acknowledgement arrives that late.
+        receive() has the same effect at many times the cost.
         """
         kernel, progress = self.kernel, self.progress.get(peer)
         if (
@@ -222,7 +223,7 @@ class RaftCore:
         return True
 
     def tick(self, now: float) -> None:
-        """Do what is due."""
+        """Run the timers that are due."""
         if self.is_leader:
             if now >= self._spare_until:
                 self._release_spares(now)
@@ -235,33 +236,33 @@ class RaftCore:
         self._settle(now)
 
     def propose(self, command: bytes, now: float) -> tuple[int, int]:
-        """Append an entry, and return its (index, term). Only while can_propose.
+        """Append an entry and return its index and term. Call this only while `can_propose`.
 
-        The shell calls flush() after the last of a bunch.
+        The shell calls flush() after the last entry of a batch.
         """
         self.kernel.propose(command, now)
         return self.log.last_index, self.log.last_term
 
     def flush(self, now: float) -> None:
-        """Go on after propose(), or after the log became durable (it knows how far)."""
+        """Continue after propose(), or after more of the log has become durable."""
         self._settle(now)
 
     def step_down(self, now: float) -> None:
-        """Stop leading, e.g. because the disk is full."""
+        """Stop leading, for example because the disk is full."""
         if self.kernel.state != FOLLOWER:
             self.kernel.step_down()
             self.election.postpone(now)
             self._settle(now)
 
     def lost(self, peer: str, now: float) -> None:
-        """The connection to a voter broke."""
+        """Handle a broken connection to a voter."""
         self.election.lost_connection(peer, now)
 
     def compacted(self) -> None:
-        """The log begins later now."""
+        """Notify the kernel that the log was compacted."""
         self.kernel.skip_to(self.log.base_index)
 
-    # a follower takes entries (Raft, 5.3)
+    # A follower receives entries (Raft 5.3)
 
     def _on_append(self, peer: str, message: m.Append, now: float) -> None:
         if message.term < self.term:
@@ -277,20 +278,21 @@ class RaftCore:
         self._match(peer, message, now)
 
     def _hear_leader(self, peer: str, term: int, quorum: bool, now: float) -> None:
-        """A leader of our term, or a newer one, is followed by whoever hears it (Raft, 5.2)."""
+        """Follow the sender, which is the leader of the current or a newer term (Raft 5.2)."""
         if (self.kernel.state, self.kernel.leader, self.kernel.term) != (FOLLOWER, peer, term):
             self.kernel.append(peer, term, None, [], 0, now)
         self.election.hear_leader(quorum, now)
 
     def _match(self, peer: str, message: m.Append, now: float) -> None:
-        """Log matching (Raft, 5.3): what follows an entry that both have is taken, so equal index and
-        term mean equal logs up to there.
+        """Accept the entries that follow an entry which both logs have (log matching, Raft 5.3).
 
-        The kernel is given only what is new. Alone it cuts its log behind every message, also one
-        that comes late and holds less than we have: acknowledged entries would be lost (D2).
+        As a result, two logs with an entry of the same index and term are equal up to that entry.
+
+        The kernel receives only the new entries. On its own it truncates the log after every
+        message, even a delayed one with fewer entries, which would lose acknowledged entries (D2).
         """
         prev, prev_term, entries = message.prev_index, message.prev_term, m.entries_of(message)
-        if prev < self.log.base_index:  # what we compacted was committed, so it is equal
+        if prev < self.log.base_index:  # Compacted entries were committed, so they match.
             entries = entries[self.log.base_index - prev :]
             prev, prev_term = (
                 min(self.log.base_index, prev + len(message.entries)),
@@ -314,8 +316,9 @@ class RaftCore:
             self._reply_append(peer, message.round, min(last, self.log.durable_index), 0)
 
     def _first_suspect(self, prev: int) -> int:
-        """From where on the leader should send when our log differs at `prev`: it skips a whole
-        term at once (Raft, 5.3).
+        """Return the index from which the leader should resend when the logs differ at `prev`.
+
+        The search skips a whole term at a time (Raft 5.3).
         """
         if prev > self.log.last_index:
             return self.log.last_index + 1
@@ -343,9 +346,7 @@ class RaftCore:
         ].index, "the kernel refused entries"
 
     def _has_agreed(self, peer: str, round_: int, match: int) -> bool:
-        """Whether the leader has been answered already, in this round, that we have everything up
-        to `match`, or will be when our fsync ends.
-        """
+        """Return whether `match` was acknowledged in this round, or will be after the fsync."""
         return self._agreed[:3] == (peer, self.term, round_) and match <= self._agreed[3]
 
     def _reply_append(self, peer: str, round_: int, match: int, following: int) -> None:
@@ -353,7 +354,7 @@ class RaftCore:
         reply = m.AppendReply(self.term, round_, match, following)
         self.outbox.send_when_term_is_durable(peer, reply)
 
-    # a leader hears what they have
+    # A leader receives acknowledgements
 
     def _on_append_reply(self, peer: str, message: m.AppendReply, now: float) -> None:
         self.election.observe_term(message.term, now)
@@ -364,7 +365,7 @@ class RaftCore:
             or progress is None
             or message.match > self.log.last_index
         ):
-            return  # D3: an answer to an older leadership counts for nothing
+            return  # D3: a reply to an earlier leadership is ignored.
         self._heard_from(progress, message.round, now)
         if message.next:
             had = progress.match
@@ -384,7 +385,7 @@ class RaftCore:
 
     def _acknowledged(self, peer: str, progress: Progress, match: int, now: float) -> None:
         news = progress.acknowledged(match)
-        # else it can commit nothing more
+        # Only a voter's new progress past the commit index can commit anything.
         if news and match > self.kernel.commit_index and peer in self.log.config.voters:
             self.kernel.acknowledge(peer, match, now)
         self._push_transfer()
@@ -392,14 +393,14 @@ class RaftCore:
     def _on_stale(self, _peer: str, message: m.Stale, now: float) -> None:
         self.election.observe_term(message.term, now)
 
-    # leading
+    # Leading
 
     def _tick_leader(self, now: float) -> None:
         if now < self._heartbeat_at:
             return
         self._heartbeat_at = now + self.settings.heartbeat_s
         if not self.election.hears_majority(now, self.settings.election_min_s):
-            self.kernel.step_down()  # D14: nobody follows; whoever asks shall know at once
+            self.kernel.step_down()  # D14: without a majority, clients must fail immediately.
             self.election.lost_majority(now)
             return
         if self._transfer is not None and now > self._transfer[1]:
@@ -429,8 +430,10 @@ class RaftCore:
             self._sender.heartbeat(peer, self.progress[peer], now)
 
     def _drop_left(self, now: float) -> None:
-        """Peers that vote no more, and know it: they have the configuration, and were told that it
-        is committed. From then on the feed has to bring them everything.
+        """Stop replicating to removed voters that know of their removal, or after LEAVING_S.
+
+        A removed voter knows once it has the new configuration and a commit index that covers it.
+        From then on it receives all entries from the feed.
         """
         config = self.log.config.index
         for peer, progress in list(self.progress.items()):
@@ -446,12 +449,14 @@ class RaftCore:
                 self._sender.replicate(peer, progress, now)
 
     def _choose_spares(self, now: float) -> None:
-        """A commit needs a majority, not everybody. While commits follow each other closely, only
-        the voters that are farthest get each entry at once; the spare ones get many in one message,
-        for one fsync ("thrifty" in Moraru et al., Egalitarian Paxos, 6.2).
+        """Choose the voters that a majority does not need, and batch their entries.
 
-        To Raft that is a message that is late. If one of the majority stalls, a commit waits for
-        `spare_delay_s` once: then a spare one is farther, and takes its place.
+        While commits follow each other closely, only the most up-to-date voters receive each entry
+        immediately. The spare voters receive many entries per message and fsync ("thrifty" in
+        Moraru et al., Egalitarian Paxos, 6.2).
+
+        To Raft, this is only a delayed message. If a voter in the majority stalls, one commit waits
+        for `spare_delay_s`. A spare voter is then further ahead and takes its place.
         """
         farthest = sorted(self._others(), key=lambda peer: -self.progress[peer].match)
         self._spare = farthest[len(self.log.config.voters) // 2 :]
@@ -463,9 +468,11 @@ class RaftCore:
         self._settle_leader(now)
 
     def _begin_leading(self, now: float) -> None:
-        """The kernel has appended an entry of the new term, without operations. A leader may count
-        copies of its own term's entries only: one of an older term can be on a majority and still be
-        replaced (Raft, 5.4.2 and figure 8). With this entry all before it are committed, too.
+        """Initialize the leader's state after the kernel has appended an empty entry.
+
+        A leader may count copies only of entries from its own term. An older entry can be on a
+        majority and still be replaced (Raft 5.4.2 and figure 8). Committing the empty entry also
+        commits all earlier ones.
         """
         self._own_term_index = self.log.last_index
         self.election.won()
@@ -488,14 +495,14 @@ class RaftCore:
         self._reads = []
         self._new_reads = []
 
-    # after every event
+    # After every event
 
     def _settle(self, now: float) -> None:
-        """Follow what the kernel and the log have become; send what is to be sent.
+        """React to changes in the kernel and the log, and queue the resulting messages.
 
-        The kernel commits what a majority has, and counts this peer with it. So what is not on our
-        own disk yet isn't committed, though entries leave for the others before that (thesis,
-        10.2.1).
+        The kernel commits any entry that a majority has, and it always counts this peer. Entries
+        are sent before they are on the local disk (thesis 10.2.1), so the commit index is limited
+        to the entries that are durable here.
         """
         kernel = self.kernel
         if self.log.config is not self._config:
@@ -525,13 +532,12 @@ class RaftCore:
         if self._role == LEADER:
             self._begin_leading(now)
 
-    # telling what is committed
+    # Announcing the commit index
 
     def _plan_commit_notice(self, now: float) -> None:
-        """Something was committed.
+        """Schedule the announcement of a new commit index.
 
-        While more and more is, the next entries tell it: a message less to each voter, and a
-        wake-up.
+        Under load, the next entries carry it, which saves each voter a message and a wake-up.
         """
         self._committed_at.append(now)
         if self._is_busy(now):
@@ -543,15 +549,13 @@ class RaftCore:
             self.commit_notice_now = True
 
     def flush_commit(self) -> None:
-        """Somebody waits on other peers for this commit, or the next: tell them as soon as it is
-        committed, not with the next entries.
-        """
+        """Announce the latest or the next commit immediately, because other peers wait for it."""
         self.commit_notice_now = self.is_leader
 
     def tell_committed(self, now: float) -> None:
-        """Tell those who are up to date but for the commit index.
+        """Send the commit index to the peers that are otherwise up to date, if it is due.
 
-        While `commit_notice_now`, the shell calls this when its own clients are answered.
+        While `commit_notice_now` is set, the shell calls this after answering its own clients.
         """
         if self.commit_notice_at is None or (
             now < self.commit_notice_at and not self.commit_notice_now
@@ -563,7 +567,7 @@ class RaftCore:
             self.tell(peer, now)
 
     def tell(self, peer: str, now: float) -> None:
-        """What is committed, if that peer doesn't know it and no entries on their way tell it."""
+        """Send the commit index to `peer`, unless it has it or pending entries will carry it."""
         progress = self.progress.get(peer)
         if progress is not None and peer in self._spare:
             self._sender.replicate(peer, progress, now)
@@ -576,16 +580,16 @@ class RaftCore:
         if progress.told < self.commit_index:
             self._sender.heartbeat(peer, progress, now)
 
-    # who votes (thesis, 4)
+    # Voter changes (thesis 4)
 
     def propose_config(self, voters: tuple[str, ...], now: float) -> tuple[int, int] | None:
-        """Add or remove one voter; None while an earlier change, or our own first entry, is not
-        committed yet.
+        """Propose adding or removing one voter, and return the entry's index and term.
 
-        One at a time, because then any majority of the old voters and any of the new ones have a
-        peer in common, and no two leaders are elected in one term (thesis, 4.1). Not before an own
-        entry is committed: an older leader's change could otherwise still be on its way (the known
-        hole of the thesis's algorithm).
+        Return None while an earlier change or this leader's first entry is not committed.
+
+        With one change at a time, every old majority overlaps every new one, so no term can have
+        two leaders (thesis 4.1). The leader must first commit an entry of its own, because an
+        earlier leader's change could still be pending (the known bug in the thesis's algorithm).
         """
         old = self.log.config
         assert len(set(voters) ^ set(old.voters)) == 1, "one voter at a time"
@@ -596,7 +600,7 @@ class RaftCore:
         return proposed
 
     def observe(self, peer: str, now: float) -> Progress:
-        """Bring our log to a peer that does not vote yet. Leader only."""
+        """Start replicating the log to a peer that is not a voter yet. Leader only."""
         if peer not in self.progress:
             self.progress[peer] = Progress(self.log.last_index, now)
             self._settle(now)
@@ -607,8 +611,9 @@ class RaftCore:
             self.progress.pop(peer, None)
 
     def _follow_config(self, now: float) -> None:
-        """The latest configuration of the log is in force, committed or not (thesis, 4.1): when it is
-        committed, a majority of its own voters has it.
+        """Adopt the latest configuration in the log, whether or not it is committed (thesis 4.1).
+
+        The configuration is committed once a majority of its own voters has it.
         """
         config, old = self.log.config, self._config
         self._config = config
@@ -628,19 +633,19 @@ class RaftCore:
                 progress.leaving_since = now
 
     def _confirm(self, peer: str, match: int, now: float) -> None:
-        """What a peer acknowledged before it voted."""
+        """Pass the kernel the index that a peer acknowledged before it became a voter."""
         if self.kernel.match_index(peer) < match:
             self.kernel.acknowledge(peer, match, now)
 
     def _others(self) -> list[str]:
         return [peer for peer in self.log.config.voters if peer != self.peer]
 
-    # handing over (thesis, 3.10)
+    # Leadership transfer (thesis 3.10)
 
     def transfer(self, to: str, now: float) -> bool:
-        """Hand the leadership over; False when `to` can't have it.
+        """Start transferring the leadership to `to`, or return False if that is not possible.
 
-        It shows in `leader` when it has happened.
+        `leader` changes when the transfer is complete.
         """
         if (
             not self.is_leader
@@ -669,7 +674,7 @@ class RaftCore:
         ):
             self.election.campaign(now, transfer=True)
 
-    # log snapshots (Raft, 7)
+    # Log snapshots (Raft 7)
 
     def _on_chunk(self, peer: str, chunk: m.SnapshotChunk, now: float) -> None:
         if chunk.term < self.term:
@@ -710,15 +715,16 @@ class RaftCore:
     def snapshot_ready(
         self, peer: str, index: int, last_term: int, data: bytes, now: float
     ) -> None:
-        """The shell has read the log snapshot that a WantSnapshot asked for."""
+        """Start sending the log snapshot that the shell has read for a WantSnapshot."""
         progress = self.progress.get(peer)
         if self.is_leader and progress is not None:
             self._sender.snapshot_ready(peer, progress, index, last_term, data, now)
 
     def installed(self, ok: bool, now: float) -> None:
-        """The shell has put the log snapshot in the place of the log (or refused it).
+        """Finish an Install after the shell has installed or rejected the log snapshot.
 
-        Only now the leader is told: it may throw away its own copy, and count us.
+        Only now is the snapshot acknowledged, which lets the leader discard its copy and count
+        this peer.
         """
         assert self._installing is not None
         (leader, install), self._installing = self._installing, None
@@ -729,10 +735,10 @@ class RaftCore:
             self.outbox.send_when_durable(leader, m.AppendReply(self.term, 0, install.index, 0))
         self._settle(now)
 
-    # reads (thesis, 6.4)
+    # Reads (thesis 6.4)
 
     def read_index(self, now: float) -> int:
-        """Ask for a read index: a ticket that a ReadDone answers. Leader only."""
+        """Request a read index and return a ticket that a ReadDone will answer. Leader only."""
         assert self.is_leader
         self._tickets += 1
         self._new_reads.append(self._tickets)
@@ -740,11 +746,11 @@ class RaftCore:
         return self._tickets
 
     def _serve_reads(self, now: float) -> None:
-        """Note the commit index, then have a majority confirm in a new round of heartbeats that we
-        still lead: another leader may have committed more without our knowing.
+        """Answer reads with the commit index once a majority has confirmed this leadership.
 
-        And not before an entry of our own term is committed: until then we don't know how far the
-        last leader had committed.
+        The confirmation needs a new heartbeat round, because another leader may have committed
+        more in the meantime. Reads also wait until an entry of this term is committed. Until then,
+        this leader does not know how far its predecessor had committed.
         """
         if self._new_reads and self.leads_surely:
             tickets, self._new_reads = self._new_reads, []
@@ -765,7 +771,7 @@ class RaftCore:
         )
         return rounds[len(voters) // 2]
 
-    # invariants
+    # Invariants
 
     def check(self) -> None:
         """Assert the invariants."""

@@ -1,9 +1,11 @@
-"""`RaftStore`: the `Store` of one peer, as a voter (with a Raft core) or as a learner
-(fed with committed entries).
+"""`RaftStore` is the `Store` of one peer, running as a voter or as a learner.
 
-Both keep the same log in the same files and apply it with the same code; the mode follows the
-configuration in the log. It must not know of sockets, the peer RPC or who follows whom: messages,
-forwarded operations and entries go through functions that it is handed, and come in by methods.
+A voter runs a Raft core, while a learner receives committed entries from the feed. Both keep the
+same log in the same files and apply it with the same code. The configuration in the log determines
+the mode.
+
+This module does not depend on sockets, the peer RPC or the feed's topology. Messages, forwarded
+operations and entries leave through callbacks and arrive through methods.
 """
 
 from __future__ import annotations
@@ -44,9 +46,9 @@ logger = logging.getLogger(__name__)
 
 
 class RaftStore:
-    """See the module's docstring.
+    """The Raft implementation of `Store`.
 
-    Made by open(); `bootstrap`, `reset_to_*` decide what an empty one becomes.
+    Create it with open(). Initialize an empty store with bootstrap() or reset_to_learner().
     """
 
     def __init__(
@@ -65,7 +67,7 @@ class RaftStore:
         self._rng = rng
         self._links = links
         self._local = local = LocalLog(self, disk, settings, rng, links)
-        # what is the same for voters and learners
+        # These methods are the same for voters and learners.
         self.entries_after = local.entries_after
         self.take_entries = local.take_entries
         self.accept_entries = local.accept_entries
@@ -85,17 +87,17 @@ class RaftStore:
             self.now,
         )
         self._switching = False
-        # a dict keeps their order: simulations replay exactly
+        # A dict preserves the order, so that simulations replay exactly.
         self._changed: dict[asyncio.Future[None], None] = {}
         self._was_leader = False
-        # of the Raft core, when it was looked at last
+        # The last result of RaftCore.standing().
         self._standing: tuple[int, bool, object] = (0, False, None)
-        self._deaf_until = 0.0  # to voters' messages, after its core was stopped
-        self._hint = ("", 0, True)  # learner: leader, term, quorum, as the feed says
+        self._deaf_until = 0.0  # Raft messages are ignored briefly after the core has stopped.
+        self._hint = ("", 0, True)  # A learner's (leader, term, quorum), from the feed.
         self._tasks = Tasks()
         self._closed = False
         self._passive_since = 0.0
-        self._voted = False  # since the Raft core was started
+        self._voted = False  # Whether this peer has been a voter since its core started.
         changes = VoterChanges(self)
         self.add_voter = changes.add_voter
         self.remove_voter = changes.remove_voter
@@ -114,11 +116,11 @@ class RaftStore:
         expect: bool = False,
         known_committed: Callable[[str], tuple[int, int]] = lambda _pool: (0, 0),
     ) -> RaftStore:
-        """Load the folder. An empty one gives a store without a pool (`pool` ""), or WalCorrupt if
-        one was `expect`ed.
+        """Load the store from its directory.
 
-        Entries up to `known_committed(pool)` (a hint kept from the last run, see
-        commit_index_file.py) are applied at once.
+        An empty directory yields a store without a pool (`pool` is ""), or raises WalCorrupt if
+        `expect` is true. The entries up to `known_committed(pool)` are applied immediately. That
+        value is a hint saved by the last run (see commit_index_file.py).
         """
         store = cls(
             peer,
@@ -158,17 +160,16 @@ class RaftStore:
         else:
             await storage.open(loaded.nonce, loaded.size)
         index, term = known_committed
-        # that very entry, so everything before it too (log matching)
+        # If that exact entry is in the log, so is every earlier one (log matching).
         if loaded.log.term_at(index) == term:
             self._local.apply_until(index)
         self.follow_mode()
 
     def _check_committed(self, loaded: Loaded, index: int) -> None:
-        """A voter's log that ends before an entry that it had on its disk, committed, was cut:
-        nothing may be built on it.
+        """Raise WalCorrupt if a voter's log ends before an entry that it had stored and committed.
 
-        (A learner's log is fsynced lazily: a power failure may take its end, and the feed brings it
-        again.)
+        Such a log has been truncated and must not be used. A learner is exempt because it does not
+        fsync each write. A power failure may lose the end of its log, and the feed resends it.
         """
         last = max(loaded.log.last_index, loaded.meta.index if loaded.meta else 0)
         if index > last and self.peer in loaded.log.config.voters:
@@ -202,7 +203,7 @@ class RaftStore:
 
     @property
     def last_events(self) -> Sequence[Event]:
-        """What the newest revision changed."""
+        """Return the events of the newest revision."""
         return self._local.state_machine.history.last
 
     def watch(self, prefix: str = "", from_revision: int | None = None) -> HistoryWatch:
@@ -214,7 +215,7 @@ class RaftStore:
 
     @property
     def kept_index(self) -> int:
-        """Entries up to this one are in this peer's file: see Storage."""
+        """Return the index of the last entry in this peer's log file (see Storage.kept_index)."""
         return self._local.storage.kept_index if self._local.storage else 0
 
     @property
@@ -261,7 +262,7 @@ class RaftStore:
 
     @property
     def is_voter(self) -> bool:
-        """Whether a Raft core runs here."""
+        """Return whether a Raft core is running on this peer."""
         return self._voter is not None
 
     # Store: changing
@@ -276,7 +277,7 @@ class RaftStore:
         return self.revision
 
     async def forward_read(self, leader: str, deadline: float) -> int | None:
-        """The leader's read index; None when it does not give one."""
+        """Request a read index from the leader. Return None if it does not provide one."""
         reply = await self._links.forward_read(leader, forwarding.READ_INDEX, deadline - self.now())
         return forwarding.decode_answer(reply).index or None
 
@@ -296,7 +297,7 @@ class RaftStore:
         return self._voter.core.term if self._voter is not None else self._hint[1]
 
     def leader(self) -> str:
-        """Of whom we know, not ourselves."""
+        """Return the known leader, or "" if it is unknown or is this peer."""
         leader = self._voter.core.leader if self._voter is not None else self._hint[0]
         return "" if leader == self.peer else leader
 
@@ -306,7 +307,10 @@ class RaftStore:
         return self._voter.core.has_quorum(self.now())
 
     def is_full(self) -> bool:
-        """Our disk is full, and nobody else leads (a leader whose disk is full steps down)."""
+        """Return whether the local disk is full and no other peer leads.
+
+        A leader whose disk is full steps down.
+        """
         return self._local.storage is not None and self._local.storage.full and not self.leader()
 
     def submit(self, operation: bytes, deadline: float) -> asyncio.Future[Result]:
@@ -315,20 +319,18 @@ class RaftStore:
         return answer
 
     def offer(self, operations: Sequence[Waiting]) -> None:
-        """Propose them, with all that come in this turn of the loop."""
+        """Propose the operations, together with any others from this event loop iteration."""
         if not self._proposer.waiting:
             asyncio.get_running_loop().call_soon(self._pump_proposals)
         self._proposer.submit(operations)
 
     def flush_commit(self) -> None:
-        """Steps of a command may wait on other voters until they know that what was applied just
-        now is committed.
-        """
+        """Announce the latest commit now, because a command's steps may wait for it on voters."""
         if self._voter is not None:
             self._voter.core.flush_commit()
 
     def tell(self, peer: str) -> None:
-        """That peer waits until it knows what is committed here: if it votes, it is told now."""
+        """Send the commit index to `peer` now if it is a voter, because it is waiting for it."""
         if self._voter is not None:
             self._voter.do(lambda core, now: core.tell(peer, now))
 
@@ -354,30 +356,33 @@ class RaftStore:
         finally:
             self._changed.pop(waiter, None)
 
-    # the leader's side of forwarding
+    # The leader's side of forwarding
 
     def take_forward(
         self, data: bytes, timeout_s: float, reply: Callable[[bytes], None], peer: str = ""
     ) -> None:
-        """Forwarded operations (what `forward` was given); `reply` is called once, with the
-        answers' bytes. `peer`: who asks; a voter waits until it knows that it is committed, too."""
+        """Propose forwarded operations, and call `reply` once with the encoded answers.
+
+        If the sender `peer` is a voter, it also waits for the commit index, so that is sent
+        immediately.
+        """
         if self._voter is not None and peer in self._voter.core.progress:
             self._voter.core.flush_commit()
         forwarding.answer_operations(self, data, timeout_s, reply)
 
     async def handle_forward_read(self, data: bytes, timeout_s: float) -> bytes:
-        """A forwarded read index (or question for the clock)."""
+        """Answer a forwarded request for a read index or for this peer's clock."""
         return await forwarding.answer_read(self, data, timeout_s)
 
     async def read_index(self) -> int | None:
-        """Of the leader that we are; None when that ended."""
+        """Return a read index from this leader, or None if it lost the leadership."""
         assert self._voter is not None
         return await self._voter.read_index()
 
-    # voters' messages
+    # Raft messages
 
     def receive(self, peer: str, data: bytes) -> None:
-        """A message from another voter; what is not one, or not for us, is dropped."""
+        """Handle a Raft message. Drop it if it is malformed or meant for another pool or peer."""
         try:
             envelope = messages.decode(data)
         except BadMessage as error:
@@ -399,36 +404,40 @@ class RaftStore:
             self._tasks.spawn(self._wake_for(peer, envelope.message))
 
     async def _wake_for(self, peer: str, message: messages.Message) -> None:
-        """We shall vote soon, or did. A leader repeats its message at once. A candidate does so
-        after its time-out, when this core has stopped again; and it may need our vote, by a
-        configuration that we don't have yet (thesis, 4.1)."""
+        """Start the Raft core because a learner received a Raft message.
+
+        This peer is about to become a voter or recently was one. A leader's message can be dropped,
+        because the leader resends it promptly. A candidate's request is delivered, because its
+        retry would arrive after the core has stopped again. The candidate may need this vote under
+        a configuration that this peer does not have yet (thesis 4.1).
+        """
         await self._become_voter()
         if self._voter is not None and isinstance(message, messages.Vote | messages.PreVote):
             self._voter.receive(peer, message)
 
     def lost(self, peer: str) -> None:
-        """The connection to another voter broke (which it does at once when its process ends)."""
+        """Handle a broken connection to a voter, which occurs as soon as its process exits."""
         if self._voter is not None:
             self._voter.do(lambda core, now: core.lost(peer, now))
 
-    # modes
+    # Modes
 
     async def bootstrap(self, pool: str) -> None:
-        """First start: a pool of one, whose only voter is this peer."""
+        """Create a new pool with this peer as its only voter."""
         assert self._local.storage is None, "this peer has a store already"
         await self._create(pool, Log(0, 0, Config(0, (self.peer,))))
 
     async def reset_to_learner(self, pool: str) -> None:
-        """Join another pool with an empty state; what was there is archived.
+        """Archive the current log and join `pool` with an empty state.
 
-        One rename decides: before it the old pool's log is there, after it the new one's.
+        A single rename switches from the old pool's log to the new one.
         """
         async with self._local.lock:
             hard = self._local.log.hard if self._local.log and self.pool == pool else None
             await self._stop_parts()
             await self._disk.archive([WAL, SNAPSHOT], f"left-{self._rng.randbytes(4).hex()}")
-            # The same pool again: we may have voted in the terms until now, so we never do again (a
-            # vote for ourselves).
+            # If this is the same pool, this peer may already have voted in the current term.
+            # Recording a vote for itself keeps it from voting in that term or an earlier one.
             log = Log(
                 0,
                 0,
@@ -449,7 +458,7 @@ class RaftStore:
         self.follow_mode()
 
     def follow_mode(self) -> None:
-        """Vote or learn, by the configuration of our own log."""
+        """Switch between voter and learner according to the configuration in the local log."""
         assert self._local.storage is not None
         log = self._local.storage.log
         if self._voter is None and self.peer in log.config.voters:
@@ -461,8 +470,9 @@ class RaftStore:
             self._maybe_retire(self._voter.core)
 
     def _maybe_retire(self, core: RaftCore) -> None:
-        """Stop the Raft core of a voter that was removed, or of a learner that no leader talks to (it
-        was to become a voter, and didn't).
+        """Stop the Raft core if this voter was removed, or if its promotion was abandoned.
+
+        A promotion counts as abandoned when the leader stops sending messages.
         """
         removed = self._voted and core.log.config.index <= self._local.state_machine.applied[0]
         silent = (
@@ -483,7 +493,7 @@ class RaftStore:
                 if self._voter is None and not self._closed:
                     self._start_voter()
         except StorageError:
-            pass  # reported to on_fatal already
+            pass  # It has already been reported to on_fatal.
         finally:
             self._switching = False
 
@@ -517,7 +527,7 @@ class RaftStore:
     def _become_learner(self) -> None:
         assert self._voter is not None and self._local.storage is not None
         self._hint = (self._voter.core.leader, self._voter.core.term, True)
-        # what is still on its way would start a core that no leader talks to
+        # Messages that are still in flight would start a core that no leader talks to.
         self._deaf_until = self.now() + self.settings.heartbeat_s
         self._voter.stop()
         self._voter = None
@@ -525,7 +535,7 @@ class RaftStore:
         self._proposer.fail("this peer votes no more")
         self._wake()
 
-    # progress of the voter
+    # The voter's progress
 
     def _on_progress(self) -> None:
         voter = self._voter
@@ -535,7 +545,7 @@ class RaftStore:
         standing = self._standing = core.standing()
         commit_index, votes, rest = standing
         if votes and standing == before:
-            return  # as after most events
+            return  # Most events change nothing.
         self._local.apply_until(commit_index)
         if rest != before[2]:
             self._follow_role(core)
@@ -569,7 +579,7 @@ class RaftStore:
             return True
 
     def note_leader(self, leader: str, term: int, quorum: bool) -> None:
-        """Learner: what the feed says of the leader."""
+        """Record the leader, term and quorum that the feed reports to a learner."""
         if (leader, term, quorum) != self._hint:
             self._hint = (leader, term, quorum)
             self._wake()
@@ -580,7 +590,7 @@ class RaftStore:
             raise NoLeader("this peer does not lead")
         return self._voter
 
-    # the end
+    # Stopping
 
     def fail(self, error: StorageError) -> None:
         if self._local.failed is None:
@@ -603,7 +613,7 @@ class RaftStore:
             self._local.storage = None
 
     async def close(self) -> None:
-        """Stop; what was acknowledged is on the disk already."""
+        """Stop the store. Every acknowledged change is already on disk."""
         self._closed = True
         self._forward_batches.close()
         for task in list(self._tasks):
@@ -614,7 +624,7 @@ class RaftStore:
         self._disk.close()
 
     def leads_with(self, voter: Voter) -> bool:
-        """Whether this is still the voter that leads, or led."""
+        """Return whether `voter` is still this store's running voter."""
         return self._voter is voter
 
     async def wait_applied(self, index: int) -> None:

@@ -1,7 +1,7 @@
-"""Linearizable reads, from any peer: a read index of the leader, then waiting until this peer has
-applied it.
+"""Implements linearizable reads on any peer.
 
-See Raft 8; thesis 6.4.
+The peer requests a read index from the leader and waits until it has applied that index. See Raft 8
+and thesis 6.4.
 """
 
 from __future__ import annotations
@@ -12,13 +12,15 @@ from typing import Protocol
 from gd2raft.store.interface import NoLeader, NoQuorum, StoreError
 
 RETRY_S, LEADERLESS_RETRY_S = 0.05, 0.5
-"""Without a leader there is nothing to ask for: of a pool that is switched on as a whole, everybody
-would do it. (A leader that becomes known ends the wait.)
+"""Retry intervals with and without a known leader.
+
+Without a leader, retries are slow because every peer retries when a whole pool starts at once. The
+wait ends as soon as a leader is known.
 """
 
 
 class Reading(Protocol):
-    """What is needed of the store around."""
+    """The part of the store that a linearizable read uses."""
 
     def now(self) -> float: ...
     def leads(self) -> bool: ...
@@ -31,16 +33,17 @@ class Reading(Protocol):
 
 
 async def wait_linearizable(store: Reading, timeout_s: float, leader_wait_s: float) -> None:
-    """Wait until the store is as new as everything acknowledged before.
+    """Wait until the store has applied every change that was acknowledged before the call.
 
-    Raises NoQuorum (at once) or NoLeader.
+    Raises NoQuorum (immediately) or NoLeader.
     """
     deadline = store.now() + timeout_s
     give_up = min(deadline, store.now() + leader_wait_s)
     while True:
         if not store.has_quorum():
             raise NoQuorum(
-                "no quorum: no majority of the voters can be reached from this peer: reads without linearizability still work"
+                "no quorum: no majority of the voters can be reached from this peer: "
+                "reads without linearizability still work"
             )
         if (index := await _read_index(store, deadline)) is not None:
             await _wait_applied(store, index, deadline)

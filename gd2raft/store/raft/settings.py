@@ -1,4 +1,4 @@
-"""The knobs of the Raft store, in one place. Times are in seconds, sizes in bytes."""
+"""The tuning parameters of the Raft store. Times are in seconds and sizes are in bytes."""
 
 from __future__ import annotations
 
@@ -6,30 +6,28 @@ import msgspec
 
 
 class Settings(msgspec.Struct, frozen=True):
-    """Defaults suit a local network and a machine that may be busy; tests shorten the times.
+    """The defaults suit a local network and a possibly busy machine. Tests use shorter times.
 
-    heartbeat_s             leader to voters; at rest this is all the traffic there is
-    election_min_s, _max_s  a follower that hears nothing for a random time between these asks for
-                            a pre-vote
-    leader_wait_s           how long a commit waits for a leader while a quorum is online
-    batch_*                 one log entry carries at most so much
-    window_*                how much may be on its way to one voter before it has answered
-    compact_*               the log is compacted past once to twice either limit, each peer at an
-                            entry of its own. With a small state, past `compact_entries_least` and
-                            as many entries as the state has items: writing it costs less than
-                            applying them again at the next start
-    keep_*                  so much stays after a compaction, for followers that lag a little
-    learner_keep_*          so much of its log a learner has in memory, for followers that lag a
-                            little; up to twice that, since it lets go of many at once
-    events_*                what a watch can resume from
-    commits_max             commits of this peer in flight
-    commit_notice_s         while commits follow each other closely, the other voters learn what is
-                            committed with the next entries, or after so long; else at once, and
-                            where somebody waits for it
-    spare_delay_s           while they follow very closely, voters that no majority needs get
-                            their entries so often
-    learner_write_s         a learner's log is written after so long, or up to twice that, and not
-                            fsynced (its acknowledgement counts for nothing)
+    heartbeat_s             Interval between the leader's heartbeats, the only traffic when idle.
+    election_min_s, _max_s  A follower starts a pre-vote after a random silence in this range.
+    leader_wait_s           How long a commit waits for a leader while a quorum is online.
+    batch_*                 Limits for one log entry.
+    window_*                Limits for the unacknowledged messages to one voter.
+    compact_*               The log is compacted at one to two times either limit, and each peer
+                            picks a different point. With a small state, the entry limit is
+                            `compact_entries_least` plus the number of items, because writing the
+                            state costs less than applying the entries again at the next start.
+    keep_*                  How much of the log a compaction keeps for slightly lagging followers.
+    learner_keep_*          How much of its log a learner keeps in memory for such followers. It
+                            may hold twice as much, because it drops entries in bulk.
+    events_*                Limits for the history from which a watch can resume.
+    commits_max             Maximum number of this peer's commits in flight.
+    commit_notice_s         Under load, the commit index is sent with the next entries or after
+                            this delay. Otherwise, or if a peer waits for it, it is sent at once.
+    spare_delay_s           Under heavy load, the interval at which entries are sent to the voters
+                            that the majority does not need.
+    learner_write_s         A learner writes its log after one to two times this delay. It does not
+                            fsync, because no commit depends on its copy.
     """
 
     heartbeat_s: float = 0.2

@@ -1,12 +1,14 @@
-"""The log snapshot: the state machine at one log index, as a file of CBOR chunks with a CRC each.
-It must not know of disks.
+"""Encodes and decodes a log snapshot, which is the state machine at one log index.
 
-The same bytes lie on the disk and travel to a peer that lags too far behind. A file is a magic,
-then chunks (length, crc, CBOR): meta, items in key order (in columns), sessions, end. A crc covers
-the chunk's number too, and the last chunk says how many there were, so that nothing can be lost,
-doubled or swapped unseen. A damaged one raises SnapshotCorrupt: never repaired.
+The same bytes are stored on disk and sent to a peer that is too far behind. This module does no
+I/O.
 
-See Raft 7; thesis 5.
+A file starts with a magic string, followed by chunks of the form (length, CRC, CBOR). The chunks
+hold the metadata, the items in key order (in columns), the sessions and an end marker. Each CRC
+also covers the chunk's number, and the end marker holds the number of chunks. A lost, duplicated or
+swapped chunk is therefore detected. A damaged file raises SnapshotCorrupt and is never repaired.
+
+See Raft 7 and thesis 5.
 """
 
 from __future__ import annotations
@@ -25,20 +27,20 @@ from gd2raft.store.raft.log import Config
 
 FORMAT = 2
 FORMAT_ROWS = 1
-"""What daemons wrote until December 2026: a list for each item.
+"""The format that daemons wrote until December 2026, with one list per item.
 
-It takes four times as long to make, and twice as long to read.
+It takes four times as long to write and twice as long to read.
 """
 MAGIC = b"gd2raft-log-snapshot\n"
 ITEMS_PER_CHUNK = 256
 
 _CHUNK = struct.Struct("<II")
 _Session = tuple[str, int, int, list[tuple[int, Result]]]
-"""As in kv.Frozen."""
+"""A session as kv.Frozen stores it."""
 
 
 class Meta(msgspec.Struct, frozen=True, array_like=True):
-    """What a log snapshot holds: the pool's state after the entry (index, term)."""
+    """Describes a log snapshot, which holds the pool's state after the entry (index, term)."""
 
     format: int
     pool: str
@@ -66,9 +68,7 @@ def make_meta(pool: str, index: int, term: int, config: Config, frozen: Frozen) 
 
 
 def encode(meta: Meta, frozen: Frozen) -> Iterator[bytes]:
-    """The file in pieces, small ones, so that a thread that writes them lets the event loop run in
-    between.
-    """
+    """Yield the file in small pieces, so that a writer thread lets the event loop run between."""
     yield MAGIC
     number = 0
     for chunk in _chunks(meta, frozen):
@@ -104,7 +104,7 @@ def _chunks(meta: Meta, frozen: Frozen) -> Iterator[Any]:
 
 
 def decode(path: str, data: bytes) -> tuple[Meta, Frozen]:
-    """Raises SnapshotCorrupt."""
+    """Decode a log snapshot. Raises SnapshotCorrupt."""
     reader = _Reader(path, data)
     try:
         meta = msgspec.convert(reader.next(), type=Meta)
@@ -140,7 +140,7 @@ def _session(fields: Any) -> _Session:
 
 
 class _Reader:
-    """Chunk after chunk; `at` is the offset of the current one."""
+    """Reads and verifies one chunk at a time. `at` is the offset of the current chunk."""
 
     def __init__(self, path: str, data: bytes) -> None:
         self._path = path

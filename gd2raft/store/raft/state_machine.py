@@ -1,6 +1,6 @@
-"""The state machine of one peer and what it has applied; the same for voters and learners.
+"""Applies log entries to one peer's state.
 
-It must not know where entries come from.
+Voters and learners use the same code, which does not depend on where the entries come from.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from gd2raft.store.watch import History
 
 
 class StateMachine:
-    """`applied` is (index, term) of the last entry that is in the state."""
+    """One peer's state. `applied` is the (index, term) of the last applied entry."""
 
     def __init__(
         self, settings: Settings, frozen: Frozen | None = None, applied: tuple[int, int] = (0, 0)
@@ -30,8 +30,9 @@ class StateMachine:
     def apply(
         self, entries: Sequence[Entry], on_results: Callable[[int, int, list[Result]], None] | None
     ) -> None:
-        """Apply committed entries, the next ones in order. on_results(index, term, results of the
-        operations); None: nobody waits for them.
+        """Apply the next committed entries in order.
+
+        Unless `on_results` is None, it is called with each entry's index, term and results.
         """
         apply, decode, (last, of_term) = self.state.apply_into, batch.decode, self.applied
         events: list[Event] = []
@@ -55,7 +56,7 @@ class StateMachine:
         self.wake()
 
     def replace(self, frozen: Frozen, applied: tuple[int, int]) -> None:
-        """Take over a whole state (a log snapshot)."""
+        """Replace the whole state with that of a log snapshot."""
         self.state = KeyValueState.thaw(frozen)
         self.applied = applied
         self.history.restart(self.state.revision)

@@ -1,10 +1,12 @@
-"""The log and its snapshot on the disk, one write after the other. It must not know of voting,
-messages or clients.
+"""Writes the log and its snapshot to disk, one write at a time.
 
-`kick()` after any change of the log; `on_synced(number)` tells how far it is durable. Groups form
-by themselves: what changes while an fsync runs goes with the next one. A failure that leaves open
-what is on the disk is reported to `on_fatal` once, and nothing is written any more: after a failed
-fsync the kernel may have dropped the very pages that we want to save.
+Call `kick()` after every change to the log. `on_synced(number)` reports how far the log is durable.
+Changes that are made during an fsync are written together as the next group.
+
+A failure that leaves the disk's contents uncertain is reported once to `on_fatal`, and nothing is
+written afterwards. After a failed fsync, the kernel may have dropped the unwritten pages.
+
+This module does not depend on voting, messages or clients.
 """
 
 from __future__ import annotations
@@ -24,22 +26,25 @@ from gd2raft.store.raft.log import Log
 WAL, SNAPSHOT = "raft.wal", "raft.snapshot"
 FULL_RETRY_S = 1.0
 PUT_OFF_BYTES_MAX = 256 * 1024
-"""So many bytes of entries a learner keeps at most before it writes them at once; each at an amount
-of its own, from the half of it on: all peers have the same entries, and would write at the same
-moment. (With much less, a lone change would now and then have to wait for the writing.)"""
+"""Maximum size of the entries that a learner buffers before it writes them.
+
+Each peer uses its own limit between half of this and all of it. All peers have the same entries and
+would otherwise write at the same moment. With a much lower limit, a single change would sometimes
+have to wait for a write.
+"""
 CLOSE_S = 5.0
 ENCODED_AT_ONCE_MAX = 5_000
-"""A state of so many items is encoded in some milliseconds, which the event loop can spare. A
-thread takes turns with it in that (Python's lock), and where a thousand peers wait for two
-processors each turn takes long: who compacted its log was seconds behind the others."""
+"""Maximum number of items in a state that is encoded directly on the event loop.
+
+That takes a few milliseconds. A thread would alternate with the loop under the GIL, and each switch
+is slow when a thousand peers share two processors. A compacting peer then fell seconds behind.
+"""
 
 logger = logging.getLogger(__name__)
 
 
 class Loaded(NamedTuple):
-    """What the folder holds: identity, log, and the state at the log's snapshot (None: from the
-    beginning).
-    """
+    """The contents of a log directory: identity, log and snapshot (None if there is none)."""
 
     identity: wal.Identity
     nonce: bytes
@@ -47,13 +52,13 @@ class Loaded(NamedTuple):
     size: int
     meta: snapshot.Meta | None
     frozen: Frozen | None
-    # the log ends before the snapshot: a snapshot was installed and the log not yet replaced
+    # True if a snapshot was installed but the log was not yet replaced, so it ended too early.
     reset: bool
-    torn: int  # bytes after the log's good ones
+    torn: int  # The number of bytes after the log's last valid record.
 
 
 def load(disk: Disk, peer: str) -> Loaded | None:
-    """Read the folder; None when it is empty. Raises WalCorrupt, SnapshotCorrupt."""
+    """Read the directory, or return None if it is empty. Raises WalCorrupt or SnapshotCorrupt."""
     data, image = disk.read(WAL), disk.read(SNAPSHOT)
     if data is None:
         if image is None:
@@ -71,7 +76,7 @@ def load(disk: Disk, peer: str) -> Loaded | None:
 
 
 def _fit(disk: Disk, identity: wal.Identity, log: Log, meta: snapshot.Meta | None) -> bool:
-    """Make the log begin at or before the snapshot; whether it had to be replaced by it."""
+    """Check that the log fits the snapshot. Reset it and return True if it lacks that entry."""
     if meta is None:
         if log.base_index:
             raise SnapshotCorrupt(
@@ -81,7 +86,7 @@ def _fit(disk: Disk, identity: wal.Identity, log: Log, meta: snapshot.Meta | Non
             )
         return False
     if meta.pool != identity.pool and log.base_index == 0:
-        # left over from the pool that this peer left: reset() had not come to removing it
+        # The snapshot belongs to this peer's previous pool. The reset stopped before removing it.
         return False
     if meta.pool != identity.pool:
         raise SnapshotCorrupt(
@@ -102,18 +107,18 @@ def _fit(disk: Disk, identity: wal.Identity, log: Log, meta: snapshot.Meta | Non
 
 
 class Group(NamedTuple):
-    """Changes of the log on their way into the file."""
+    """A group of log changes that is being written to the file."""
 
     number: int
     last_index: int
-    data: list[bytes]  # in pieces
+    data: list[bytes]  # The encoded records, in pieces.
     seal: bytes
     sync: bool
     end: int
 
 
 class Storage:
-    """See the module's docstring."""
+    """Writes one peer's log and log snapshot."""
 
     def __init__(
         self, disk: Disk, identity: wal.Identity, log: Log, new_nonce: Callable[[], bytes]
@@ -126,33 +131,36 @@ class Storage:
         self._file: AppendFile | None = None
         self._size = self._group_start = 0
         self._rewrite = False
-        # the entry that the next whole file begins after, if the log still has it
+        # The next rewritten file begins after this entry, if the log still has it.
         self._begin_after = 0
-        self._busy = False  # a write is under way; the next begins when it ends
-        self._task: asyncio.Task[None] | None = None  # that writes a whole file
+        self._busy = False  # A write is running. The next one starts when it finishes.
+        self._task: asyncio.Task[None] | None = None  # The task that rewrites the whole file.
         self._retry: asyncio.TimerHandle | None = None
-        self._idle: asyncio.Future[None] | None = None  # close() waits for it
+        self._idle: asyncio.Future[None] | None = None  # close() waits for this future.
         self._written = log.change_number
         self._synced = log.change_number
         self._waiters: list[tuple[int, asyncio.Future[None]]] = []
         self._write_waiters: list[tuple[int, asyncio.Future[None]]] = []
         self.share = zlib.crc32(identity.peer.encode()) / (1 << 32)
-        """From 0 to 1, this peer's own: what all peers have to do at the same entry of the log, they put off by so much of the time."""
+        """A per-peer fraction from 0 to 1 that staggers work which all peers would do at once."""
         self._put_off_bytes = int(PUT_OFF_BYTES_MAX * (1 + self.share) / 2)
         self.lazy_s: float | None = None
-        """Learner: write only so often, and leave it to the kernel when that reaches the disk. A thousand on one machine would keep the fsyncs of
-        voters waiting, and what a power failure takes from a learner, others have."""
+        """The interval at which a learner writes, without fsync. It is None on a voter.
+
+        The fsyncs of a thousand learners on one machine would delay those of the voters. Other
+        peers have any entries that a learner loses in a power failure.
+        """
         self.written_index = log.last_index
         self._lazy_timer: asyncio.TimerHandle | None = None
         self.full = False
         self.failed: StorageError | None = None
         self.on_synced: Callable[[int], None] = lambda _number: None
-        self.on_kept: Callable[[], None] = lambda: None  # kept_index has grown
+        self.on_kept: Callable[[], None] = lambda: None  # Called when kept_index has grown.
         self.on_full: Callable[[bool], None] = lambda _full: None
         self.on_fatal: Callable[[StorageError], None] = lambda _error: None
 
     async def open(self, nonce: bytes, size: int) -> None:
-        """Go on with the file as it was recovered: its first `size` bytes."""
+        """Open the recovered file for appending after its first `size` bytes."""
         self._nonce = nonce
         self._file = await self.disk.open_append(WAL, size)
         self._size = size
@@ -164,7 +172,7 @@ class Storage:
         await self.flush()
 
     def kick(self) -> None:
-        """Something changed: bring it to the disk, soon."""
+        """Schedule the pending changes to be written."""
         if self._busy or self.failed is not None:
             return
         if self._rewrite:
@@ -179,35 +187,32 @@ class Storage:
 
     @property
     def kept_index(self) -> int:
-        """Entries up to here are in the file: on the disk, or (a learner's) on their way there by
-        the kernel.
+        """Return the index of the last entry in the file.
+
+        On a voter that entry is durable. On a learner it may still be in the page cache.
         """
         return self.log.durable_index if self.lazy_s is None else self.written_index
 
     @property
     def will_rewrite(self) -> bool:
-        """The file will be replaced by what the log has in memory then."""
+        """Return whether the file is about to be rewritten from the log in memory."""
         return self._rewrite
 
     def rewrite(self, after: int = 0) -> None:
-        """Replace the file by the log as it is now (it was compacted, or reset), or what of it
-        comes after an entry.
-        """
+        """Rewrite the file with the entries after `after`, following a compaction or reset."""
         self._rewrite = True
         self._begin_after = after
         self.kick()
 
     def raise_format(self, format: int) -> None:
-        """Write the log anew in a later format, if it isn't in it: once, for good."""
+        """Rewrite the log in `format` if that is newer than its own. This cannot be undone."""
         if format > self.identity.format:
             self.identity = self.identity._replace(format=format)
             self.rewrite(self._begin_after if self._rewrite else 0)
 
     @property
     def may_apply(self) -> bool:
-        """Whether every change so far is in the file, durable or not; or goes there with a
-        learner's next write, as far as is known.
-        """
+        """Return whether every change is written or can wait for a learner's next write."""
         return self.failed is None and (
             self._written >= self.log.change_number or self._may_put_off
         )
@@ -272,7 +277,7 @@ class Storage:
 
     def _appended(self, group: Group, outcome: int | Exception) -> None:
         if isinstance(outcome, DiskFull):
-            self._set_full(True)  # nobody tells when there is space again
+            self._set_full(True)  # Nothing signals free space, so poll for it.
             self._retry = asyncio.get_running_loop().call_later(FULL_RETRY_S, self._append, group)
             return
         if isinstance(outcome, Exception):
@@ -290,7 +295,7 @@ class Storage:
         self._free()
 
     def _free(self) -> None:
-        """The write has ended: on with what came meanwhile."""
+        """Finish a write, and start the next one if there are new changes."""
         self._busy = False
         self.kick()
         if not self._busy and self._idle is not None and not self._idle.done():
@@ -333,9 +338,9 @@ class Storage:
                 self._set_full(True)
                 await asyncio.sleep(FULL_RETRY_S)
         self._set_full(False)
-        old, self._file = self._file, None  # closed once, whoever interrupts this
+        old, self._file = self._file, None  # Close it only once, even if this is interrupted.
         if old is not None:
-            # Beside the loop: with its last descriptor the file system frees all its blocks.
+            # Closing the last descriptor frees all of the file's blocks, so do it off the loop.
             await self.disk.compute(old.close)
         self._file = await self.disk.open_append(WAL, len(content))
         self._size = len(content)
@@ -371,7 +376,7 @@ class Storage:
         self.on_fatal(self.failed)
 
     async def save_snapshot(self, meta: snapshot.Meta, frozen: Frozen) -> None:
-        """Write a new snapshot. Raises OSError, DiskFull: the old one is still there then."""
+        """Write a new snapshot. On OSError or DiskFull, the old one remains."""
         pieces: Iterable[bytes] = snapshot.encode(meta, frozen)
         if len(frozen.items) + len(frozen.sessions) <= ENCODED_AT_ONCE_MAX:
             pieces = list(pieces)
@@ -381,7 +386,7 @@ class Storage:
         await self.disk.replace(SNAPSHOT, [data])
 
     async def close(self) -> None:
-        """Bring the rest to the disk, as far as it works, and let go of the files."""
+        """Write the remaining changes if possible, and close the files."""
         self.lazy_s = None
         if self._lazy_timer is not None:
             self._lazy_timer.cancel()
@@ -395,7 +400,7 @@ class Storage:
             self._file = None
 
     def abandon(self) -> None:
-        """Write nothing any more, and tell nobody: as when the process ends here."""
+        """Stop all writes and callbacks, as if the process had exited."""
         self.failed = self.failed or StorageError("the log is closed")
         self.on_synced = lambda _number: None
         self.on_kept = lambda: None
@@ -411,7 +416,7 @@ class Storage:
 def _release(
     waiters: list[tuple[int, asyncio.Future[None]]], number: int
 ) -> list[tuple[int, asyncio.Future[None]]]:
-    """Wake those who wait for a number up to this one; the others."""
+    """Wake the waiters for numbers up to `number`, and return the remaining ones."""
     for wanted, waiter in waiters:
         if wanted <= number and not waiter.done():
             waiter.set_result(None)

@@ -1,9 +1,10 @@
-"""The shell around a Raft core: timers, the gate in front of the network, log snapshots in and out. No
-protocol here.
+"""The shell around a Raft core. It runs the timer, sends messages and transfers log snapshots.
 
-Messages leave when the log change that they depend on is durable, in order per peer otherwise. One
-timer; none runs faster than the Raft core asks. A failed assertion in the Raft core is a bug, or a proof
-that something impossible happened: the voter stops.
+This file contains no protocol logic. A message is sent once the log change that it depends on is
+durable. Apart from that, the messages to each peer keep their order. There is a single timer, which
+fires only when the core requests it.
+
+A failed assertion in the core indicates a bug or a broken assumption, so it stops the voter.
 """
 
 from __future__ import annotations
@@ -34,26 +35,25 @@ from gd2raft.tasks import Tasks
 T = TypeVar("T")
 
 LATE_S = 0.25
-"""A timer that fires so late says that this process was not running: messages that wait are read
-before an election is called.
+"""A timer that fires this late means that the process was not running.
+
+The voter then reads its pending messages before it starts an election.
 """
 
 EARLY_S = 1e-4
-"""Timers may fire earlier than asked by rounding; arming them again for so little would turn the
-loop in place.
-"""
+"""Tolerance for a timer that fires early because of rounding. Rearming it would spin the loop."""
 
 logger = logging.getLogger(__name__)
 
 
 class Voter:
-    """See the module's docstring.
+    """Runs a Raft core, using these callbacks:
 
-    send(peer, bytes)
-    on_progress()                  after anything may have changed
-    read_snapshot()                -> (index, term, bytes)
-    install(Install)               -> whether it was installed
-    on_fatal(error)
+    send(peer, bytes)              sends a message
+    on_progress()                  is called whenever anything may have changed
+    read_snapshot()                returns the log snapshot's (index, term, bytes)
+    install(Install)               installs a log snapshot and returns whether it succeeded
+    on_fatal(error)                is called when the voter has stopped because of an error
     on_forgetful(peer, had, has)   see Links
     """
 
@@ -99,11 +99,11 @@ class Voter:
             self._give(self.core.receive, peer, message)
 
     def do(self, event: Callable[[RaftCore, float], object]) -> None:
-        """Give the Raft core an event, and do what it says."""
+        """Pass an event to the Raft core and carry out its instructions."""
         self._give(event, self.core)
 
     async def read_index(self) -> int | None:
-        """A read index; None when the leadership was lost meanwhile."""
+        """Return a read index, or None if the leadership was lost in the meantime."""
         ticket = 0
 
         def ask(core: RaftCore, now: float) -> None:
@@ -131,10 +131,10 @@ class Voter:
         self._storage.on_synced = lambda _number: None
         self._storage.on_full = lambda _full: None
 
-    # the Raft core's surroundings
+    # Driving the Raft core
 
     def _give(self, event: Callable[..., object], *arguments: object) -> None:
-        """Call `event` with these arguments and the time, and do what the Raft core says then."""
+        """Call `event` with the arguments and the time, then carry out the core's instructions."""
         if self.stopped:
             return
         try:
@@ -159,7 +159,7 @@ class Voter:
             self.do(lambda core, now: core.step_down(now))
 
     def _pump(self) -> None:
-        """Do what the Raft core says, until it says nothing more."""
+        """Carry out the Raft core's instructions until there are none left."""
         if self._pumping:
             self._pump_again = True
             return
@@ -177,7 +177,7 @@ class Voter:
     def _pump_once(self) -> None:
         core = self.core
         if core.outbox.messages or self._gated:
-            # entries are on their way to the others before our own disk is waited for
+            # Send the entries to the other voters before waiting for the local disk.
             self._let_out()
         self._storage.kick()
         if core.instructions:
@@ -185,7 +185,7 @@ class Voter:
                 self._run(instruction)
         self._on_progress()
         if core.commit_notice_now:
-            core.tell_committed(self.now())  # after the answers that _on_progress gave
+            core.tell_committed(self.now())  # Local clients were answered first, by _on_progress.
         if core.outbox.messages:
             self._let_out()
 
@@ -226,7 +226,7 @@ class Voter:
     def _arm(self) -> None:
         at = self.core.next_timer()
         if self.stopped or (self._timer is not None and self._timer_at <= at):
-            return  # it fires early enough, and then looks again
+            return  # The running timer fires early enough, and _fire then checks again.
         if self._timer is not None:
             self._timer.cancel()
         self._timer_at = at
@@ -245,7 +245,7 @@ class Voter:
             self._late = False
             self._give(lambda at: self.core.tick(max(at, due)))
 
-    # log snapshots
+    # Log snapshots
 
     async def _give_snapshot(self, peer: str) -> None:
         try:
@@ -261,7 +261,7 @@ class Voter:
         self.do(lambda core, now: core.snapshot_ready(peer, index, term, data, now))
 
     async def _when_space(self, work: Callable[[], Awaitable[T]]) -> T:
-        """Nobody asks again for a log snapshot that failed, so a full disk is waited for."""
+        """Retry `work` while the disk is full, because no peer requests the snapshot again."""
         while True:
             try:
                 return await work()

@@ -1,9 +1,9 @@
-"""Changes of who votes and who leads, as the leader carries them out: catch up first, one at a
-time, wait until it is committed.
+"""Carries out voter changes and leadership transfers on the leader.
 
-It must not know who decides them: that is the daemon's.
+A new voter first catches up. Changes are made one at a time, and each waits until it is committed.
+The daemon decides which changes to make.
 
-See thesis 4.1 (one change at a time), 4.2.1 (catching up), 3.10 (leadership transfer).
+See thesis 4.1 (one change at a time), 4.2.1 (catching up) and 3.10 (leadership transfer).
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from gd2raft.store.raft.voter import Voter
 
 
 class Leading(Protocol):
-    """What is needed of the store around."""
+    """The part of the store that voter changes use."""
 
     peer: str
     settings: Settings
@@ -32,16 +32,13 @@ class Leading(Protocol):
 
 
 class VoterChanges:
-    """See the module's docstring."""
+    """Adds and removes voters and transfers the leadership. Call its methods on the leader."""
 
     def __init__(self, store: Leading) -> None:
         self._store = store
 
     async def add_voter(self, peer: str, timeout_s: float) -> None:
-        """Make a learner a voter, after it has caught up.
-
-        On the leader. Raises StoreError, OutcomeUnknown.
-        """
+        """Promote a learner to voter once it has caught up. Raises StoreError or OutcomeUnknown."""
         voter = self._store.require_leader()
         deadline = self._store.now() + timeout_s
         if peer in voter.core.log.config.voters:
@@ -70,9 +67,9 @@ class VoterChanges:
         )
 
     async def remove_voter(self, peer: str, timeout_s: float = 10.0) -> None:
-        """Make a voter a learner.
+        """Demote a voter to learner.
 
-        On the leader; for the leader itself: hand over first, then ask the new one.
+        To demote the leader itself, transfer the leadership first and call this on the new leader.
         """
         voter = self._store.require_leader()
         if peer == self._store.peer:
@@ -115,10 +112,7 @@ class VoterChanges:
             raise StoreError("the change of the voters was superseded by a new leader")
 
     async def transfer_leadership(self, to: str, timeout_s: float = 5.0) -> None:
-        """Hand the leadership to another voter.
-
-        On the leader. Raises StoreError when it did not happen in time.
-        """
+        """Transfer the leadership to another voter. Raises StoreError if it takes too long."""
         deadline = self._store.now() + timeout_s
         voter = self._store.require_leader()
         accepted = False

@@ -1,15 +1,19 @@
-"""The log on disk: one file of records, each with a CRC, made durable in groups. It must not know
-what the entries mean.
+"""The file format of the write-ahead log: records with a CRC each, made durable in groups.
 
-A file is a header (identity, base, hard state) and records: magic, crc, length, start, kind,
-payload. `crc` covers a number drawn for this file and the record's own offset, so a record found
-elsewhere is none. `start` is the offset at which the group of the record begins: everything before
-it had been fsynced when the record was written. After each fsync a seal (an empty record that
-starts a new group) is written without one: it makes the bytes before it recognisable as fsynced. So
-a broken record is a torn tail exactly when no valid record after it has a start past it, and only
-then it is cut off. Anything else raises WalCorrupt; docs/design/wal.md has the table. Zeros may
-follow the last record: they are written ahead, so that an append does not change the file's size.
-The file is never changed but by appending; compaction writes a new one and renames it into place.
+This module does not interpret entries.
+
+A file consists of a header (identity, base and hard state) and records. Each record has the fields
+magic, crc, length, start, kind and payload. `crc` also covers the file's random nonce and the
+record's offset, so a record is invalid in any other place. `start` is the offset at which the
+record's group begins. Everything before that offset had been fsynced when the record was written.
+
+After each fsync, a seal is written without another fsync. A seal is an empty record that starts a
+new group, which marks the bytes before it as fsynced. A broken record is therefore a torn tail
+exactly if no later valid record has a `start` beyond it. Only a torn tail is truncated. Any other
+damage raises WalCorrupt (docs/design/wal.md has the table).
+
+Zeros may follow the last record. They are preallocated so that an append does not change the file's
+size. The file is only ever appended to. Compaction writes a new file and renames it into place.
 """
 
 from __future__ import annotations
@@ -38,31 +42,32 @@ from gd2raft.store.raft.log import (
 )
 
 FORMAT = 1
-"""What the records look like has not changed since the first release. A file's format is also the
-feature level (core.features) that it takes to understand what is in them: so an older daemon leaves
-the log of a pool alone that has gone past it.
+"""The lowest file format. The record layout has not changed since the first release.
+
+A file's format is also the feature level (core.pool.feature_levels) that is needed to understand
+its entries. An older daemon therefore refuses the log of a pool with a higher level.
 """
 MAGIC = b"gd2raft-wal\n"
 RECORD_MAGIC = b"\xd7\xb2"
 RECORD_BYTES_MAX = 4 * 1024 * 1024
 
-_FILE = struct.Struct("<II")  # length and crc of the header
+_FILE = struct.Struct("<II")  # The header's length and CRC.
 _RECORD = struct.Struct("<2sIIQB")  # magic, crc, length, start, kind
-# offset, length, start, kind: what the crc covers beside nonce and payload
+# The CRC covers offset, length, start and kind, in addition to the nonce and the payload.
 _CHECKED = struct.Struct("<QIQB")
-_ENTRY = struct.Struct("<QQ")  # index, term: before the command
+_ENTRY = struct.Struct("<QQ")  # The index and term, which precede the command.
 _NUMBER = struct.Struct("<Q")
 
 ENTRY, HARD, TRUNCATE, SEAL, ENTRIES = 1, 2, 3, 4, 5
 
 RUN_BYTES = 64 * 1024
-"""About so much of entries shares a record: what is torn is lost whole."""
+"""Approximate size limit for the entries in one record. A torn record is lost as a whole."""
 
 _encoder, _decoder = msgspec.msgpack.Encoder(), msgspec.msgpack.Decoder(list[bytes])
 
 
 class Header(msgspec.Struct, frozen=True, array_like=True):
-    """Whose log it is, and where it begins."""
+    """Identifies the log's pool and peer, and the entry after which the log begins."""
 
     format: int
     pool: str
@@ -76,8 +81,10 @@ class Header(msgspec.Struct, frozen=True, array_like=True):
 
 
 class Recovered(NamedTuple):
-    """What a file says: the log, the header, the bytes that are good, and how many after them were
-    torn (0 when only zeros follow).
+    """The result of reading a log file.
+
+    `size` is the number of valid bytes. `torn` is the number of bytes after them, or 0 if only
+    zeros follow.
     """
 
     log: Log
@@ -87,7 +94,7 @@ class Recovered(NamedTuple):
 
 
 class Identity(NamedTuple):
-    """Whose folder it is, and the format that its log has."""
+    """The pool and peer that own a log directory, and the log's format."""
 
     pool: str
     peer: str
@@ -95,7 +102,7 @@ class Identity(NamedTuple):
 
 
 def encode_header(identity: Identity, nonce: bytes, log: Log, index: int) -> bytes:
-    """Of a file that begins after the entry `index`."""
+    """Encode the header of a file that begins after the entry `index`."""
     term = log.term_at(index)
     assert term is not None, f"entry {index} is not in the log"
     base = Header(
@@ -116,27 +123,26 @@ def encode_header(identity: Identity, nonce: bytes, log: Log, index: int) -> byt
 def encode_record(
     nonce: bytes, offset: int, start: int, kind: int, head: bytes, body: bytes = b""
 ) -> tuple[bytes, bytes]:
-    """In two pieces, whose payload is `head` and `body`: the body, which may be long, is not
-    copied.
-    """
+    """Encode a record with the payload `head` + `body`, in two pieces to avoid copying `body`."""
     length = len(head) + len(body)
     crc = zlib.crc32(body, _crc(nonce, offset, start, kind, length, head))
     return _RECORD.pack(RECORD_MAGIC, crc, length, start, kind) + head, body
 
 
 def _crc(nonce: bytes, offset: int, start: int, kind: int, length: int, payload: bytes) -> int:
-    """`length`: of the whole payload, `payload`: its beginning, or all of it."""
+    """Compute a record's CRC. `payload` may be only the start of a payload of `length` bytes."""
     return zlib.crc32(
         payload, zlib.crc32(_CHECKED.pack(offset, length, start, kind), zlib.crc32(nonce))
     )
 
 
 def encode_group(nonce: bytes, offset: int, start: int, changes: Iterable[Change]) -> list[bytes]:
-    """The records of one group, in pieces, to be written at `offset`; `start` is where the group
-    begins (at a seal before them).
+    """Encode the records of one group, to be written at `offset`.
 
-    A thousand learners do this with 100 KB at a time: memory that is new to a process is dearer
-    than what is written into it.
+    `start` is the offset at which the group begins, which is that of the preceding seal.
+
+    The pieces are not joined. A thousand learners encode 100 KB at a time, and allocating fresh
+    memory costs more than filling it.
     """
     pieces: list[bytes] = []
     for kind, head, body in _records(changes):
@@ -147,9 +153,9 @@ def encode_group(nonce: bytes, offset: int, start: int, changes: Iterable[Change
 
 
 def _records(changes: Iterable[Change]) -> Iterator[tuple[int, bytes, bytes]]:
-    """Kinds, heads and bodies.
+    """Yield the kind, head and body of each record.
 
-    Entries that follow each other share a record: every peer does this for every entry.
+    Consecutive entries share a record, which saves work on every peer for every entry.
     """
     run: list[Entry] = []
     size = 0
@@ -170,9 +176,7 @@ def _records(changes: Iterable[Change]) -> Iterator[tuple[int, bytes, bytes]]:
 
 
 def pack(entries: Sequence[Entry]) -> bytes:
-    """Entries of one term that follow each other, as what a record of them holds, and a message of
-    the feed.
-    """
+    """Pack consecutive entries of one term, in the format that records and the feed share."""
     first = entries[0]
     return _ENTRY.pack(first.index, first.term) + _encoder.encode(
         [entry.command for entry in entries]
@@ -180,7 +184,7 @@ def pack(entries: Sequence[Entry]) -> bytes:
 
 
 def unpack(packed: bytes) -> Run:
-    """Raises ValueError."""
+    """Unpack the result of pack(). Raises ValueError."""
     try:
         index, term = _ENTRY.unpack_from(packed)
         commands = _decoder.decode(memoryview(packed)[_ENTRY.size :])
@@ -196,7 +200,7 @@ def unpack(packed: bytes) -> Run:
 
 
 def _record_of(entries: Sequence[Entry]) -> tuple[int, bytes, bytes]:
-    """Of one term, none of them a configuration unless it is alone."""
+    """Build the record for entries of one term. A configuration must be the only entry."""
     command, index, term = entries[0]
     if len(entries) == 1:
         return ENTRY, _ENTRY.pack(index, term), command
@@ -216,9 +220,9 @@ def encode_seal(nonce: bytes, offset: int) -> bytes:
 
 
 def encode_file(identity: Identity, nonce: bytes, log: Log, after: int = 0) -> tuple[bytes, int]:
-    """A whole new file, and the offset of the seal at its end.
+    """Encode a complete file, and return it with the offset of its final seal.
 
-    It begins after the entry `after`, or the log's base if that is later.
+    The file begins after the entry `after`, or after the log's base if that is later.
     """
     index = max(after, log.base_index)
     header = encode_header(identity, nonce, log, index)
@@ -229,11 +233,11 @@ def encode_file(identity: Identity, nonce: bytes, log: Log, after: int = 0) -> t
     return header + body + encode_seal(nonce, end), end
 
 
-# recovery
+# Recovery
 
 
 def recover(path: str, data: bytes, peer: str) -> Recovered:
-    """Read a file back. Raises WalCorrupt for anything but a torn tail."""
+    """Decode a log file. Raises WalCorrupt for any damage other than a torn tail."""
     header, offset = _read_header(path, data, peer)
     log = Log(
         header.base_index, header.base_term, header.config, HardState(header.term, header.vote)
@@ -249,7 +253,7 @@ def recover(path: str, data: bytes, peer: str) -> Recovered:
     log.take_changes()
     log.synced(log.change_number)
     log.change_number = log.hard_number = 0
-    zeros_only = data.count(0, offset) == len(data) - offset  # they were written ahead
+    zeros_only = data.count(0, offset) == len(data) - offset  # The zeros were preallocated.
     return Recovered(log, header, offset, 0 if zeros_only else len(data) - offset)
 
 
@@ -279,11 +283,10 @@ def _read_header(path: str, data: bytes, peer: str) -> tuple[Header, int]:
 
 
 def _read_entries(nonce: bytes, data: bytes, offset: int, log: Log) -> int:
-    """Append the entries that begin at `offset`, and pass seals: nearly all of a file, so there is
-    no call for each of them.
+    """Append the plain entries from `offset` on to the log, skipping seals.
 
-    The offset of the first record that is anything else, or not as it should be: it is for the
-    functions below.
+    This is the fast path for nearly all of a file, so it avoids a call per record. Return the
+    offset of the first record that is invalid or of another kind. The functions below handle it.
     """
     seed, crc32, checked, unpack, unpack_entry = (
         zlib.crc32(nonce),
@@ -317,7 +320,7 @@ def _read_entries(nonce: bytes, data: bytes, offset: int, log: Log) -> int:
 
 
 def _commands(kind: int, data: bytes) -> list[bytes]:
-    """Of a record of entries; none when it can't be read."""
+    """Return the commands in a record of entries, or an empty list if it cannot be decoded."""
     if kind == ENTRY:
         return [data]
     try:
@@ -327,7 +330,7 @@ def _commands(kind: int, data: bytes) -> list[bytes]:
 
 
 def _are_plain(commands: Sequence[bytes]) -> bool:
-    """There are some, and none is of an unknown type or a configuration."""
+    """Return whether there are commands and none is a configuration or of an unknown type."""
     beginnings = {command[:2] for command in commands}
     return bool(beginnings) and all(
         begin[:1] == KERNEL_PREFIX and begin[1:] != CONFIG_KIND for begin in beginnings
@@ -335,7 +338,7 @@ def _are_plain(commands: Sequence[bytes]) -> bool:
 
 
 def _read_record(nonce: bytes, data: bytes, offset: int) -> tuple[int, bytes, int] | None:
-    """(kind, payload, size) of the valid record at `offset`, None when there is none."""
+    """Return the kind, payload and size of the record at `offset`, or None if it is invalid."""
     if len(data) - offset < _RECORD.size:
         return None
     magic, crc, length, start, kind = _RECORD.unpack_from(data, offset)
@@ -349,9 +352,7 @@ def _read_record(nonce: bytes, data: bytes, offset: int) -> tuple[int, bytes, in
 
 
 def _require_torn(path: str, nonce: bytes, data: bytes, broken: int) -> None:
-    """Raise WalCorrupt if a record after the broken one proves that the broken one had been
-    fsynced.
-    """
+    """Raise WalCorrupt if a later record proves that the broken record had been fsynced."""
     offset = data.find(RECORD_MAGIC, broken + 1)
     while offset >= 0:
         if (
