@@ -240,7 +240,7 @@ def test_a_daemon_whose_etcd_can_not_be_reached_says_so_and_does_not_start(
         said = pool[0].log_tail()
         assert (
             f"{pool[0].address}:1" in said
-            and "is it up" in said
+            and "Check that etcd is running" in said
             and "Traceback" not in said
             and "cannot be moved" not in said
         )

@@ -106,7 +106,7 @@ async def test_what_was_compacted_while_the_watch_was_broken_is_loaded_and_reade
             three.start(0)
             await alone.wait_revision(done.revision, timeout_s=T)
             for watch in (reader, from_before):
-                with pytest.raises(Compacted, match="list again"):
+                with pytest.raises(Compacted, match="List the keys again"):
                     await asyncio.wait_for(anext(watch), T)
             item = alone.get("k")
             assert item is not None and (item.value, item.modified) == (b"4", done.revision)

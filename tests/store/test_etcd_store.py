@@ -219,7 +219,7 @@ async def test_a_leader_whose_key_was_taken_commits_nothing(etcd: EtcdServers) -
         await store._gateway.call(
             REVOKE, {"ID": store._mirror.leader.lease}, LeaseAnswer, timeout_s=T
         )
-        with pytest.raises(NoLeader, match="doesn't lead any more"):
+        with pytest.raises(NoLeader, match="is no longer the leader"):
             await stale.commit(one("k", b"2"), T)
         item = store.get("k")
         assert item is not None and item.value == b"1"

@@ -61,7 +61,7 @@ def test_the_new_log_has_the_state_and_one_voter(tmp_path: Path) -> None:
 def test_a_log_is_not_made_where_one_is(tmp_path: Path) -> None:
     folder = planted(tmp_path)
     before = (folder / WAL).read_bytes()
-    with pytest.raises(StorageError, match="nothing is overwritten"):
+    with pytest.raises(StorageError, match="the directory is not empty"):
         asyncio.run(
             offline_log.plant(
                 folder, "other", "a", 1, 1, offline_log.read_folder(folder, "a").frozen

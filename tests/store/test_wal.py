@@ -329,7 +329,7 @@ def test_a_run_is_written_as_it_came_and_read_back_like_entries() -> None:
     ],
 )
 def test_what_is_no_run_is_refused(data: bytes) -> None:
-    with pytest.raises(ValueError, match="not packed entries"):
+    with pytest.raises(ValueError, match="cannot decode the packed entries"):
         wal.unpack(data)
 
 

@@ -114,7 +114,9 @@ class Commits:
         """Implement interface.Store.commit."""
         check_limits(commit)
         if self._in_flight >= COMMITS_MAX:
-            raise StoreError(f"{COMMITS_MAX} commits of this peer are in flight: try again later")
+            raise StoreError(
+                f"this peer already has {COMMITS_MAX} commits in flight: try again later"
+            )
         deadline = loop_time() + timeout_s
         term = self.fence()  # Read it before any await. The caller may have just checked it.
         self._in_flight += 1
@@ -127,7 +129,8 @@ class Commits:
                 await self._wait(result.revision)
         except TimeoutError:
             raise OutcomeUnknown(
-                f"committed at revision {result.revision}, which has not reached this peer in time"
+                f"the change was committed at revision {result.revision}, "
+                "but that revision has not reached this peer in time"
             ) from None
         return result
 
@@ -143,7 +146,8 @@ class Commits:
             if result is not None:
                 return result
         raise StoreError(
-            "the session of this peer in etcd is gone again and again: does someone delete its keys?"
+            "this peer's session repeatedly disappeared from etcd: "
+            "check whether another program deletes its keys"
         )
 
     # Sessions
@@ -291,7 +295,7 @@ class _Attempts:
             sealed = await self._deliver(commits.seal(self._session, self._sequence))
             found = None if sealed.succeeded else first(sealed.responses[0])
             if not sealed.succeeded and found is None:
-                raise OutcomeUnknown(f"{self._unknown}; its session is gone since")
+                raise OutcomeUnknown(f"{self._unknown}; its session has since been discarded")
             if found is not None and found.value != SEALED:
                 return Result("done", found.create_revision)
         return result
@@ -314,12 +318,12 @@ class _Attempts:
                     self._commits.check_quorum()
             except Rejected as error:
                 if self._unknown:
-                    raise OutcomeUnknown(f"{self._unknown}; since then: {error}") from error
+                    raise OutcomeUnknown(f"{self._unknown}; the retry failed: {error}") from error
                 raise refused(error) from error
             await asyncio.sleep(RETRY_S)
         if self._unknown:
             raise OutcomeUnknown(f"{self._unknown}: the commit may or may not happen")
-        raise NoLeader(f"etcd took no commit in time ({last})", "nothing was changed")
+        raise NoLeader(f"etcd did not accept the commit in time ({last})", "nothing was changed")
 
     def _outcome(self, answer: TxnAnswer) -> Result | None:
         if answer.succeeded:
@@ -329,14 +333,14 @@ class _Attempts:
             return Result("done", happened.create_revision)
         if mark is None or mark.value >= number(self._sequence):
             if self._unknown:
-                raise OutcomeUnknown(f"{self._unknown}; its session is gone since")
+                raise OutcomeUnknown(f"{self._unknown}; its session has since been discarded")
             return None
         pairs = zip(self._commit.expect, expected, strict=True)
         moved = tuple(
             e.key for e, found in pairs if (found.mod_revision if found else 0) != e.modified
         )
         if not moved and self._term and (leader is None or leader.create_revision != self._term):
-            raise NoLeader("this peer doesn't lead any more", "nothing was changed")
+            raise NoLeader("this peer is no longer the leader", "nothing was changed")
         return Result("conflict", head.mod_revision if head else 0, moved)
 
 
@@ -352,14 +356,17 @@ def refused(error: Rejected) -> Exception:
     """Convert etcd's rejection of a commit into the store's exception."""
     if TOO_MANY in error.text:
         return TooLarge(
-            "the commit has more keys than this etcd takes in one transaction (128, unless it was started with --max-txn-ops)"
+            "the commit has more keys than this etcd accepts in one transaction "
+            "(128, unless etcd was started with --max-txn-ops)"
         )
     if TOO_LONG in error.text:
         return TooLarge(
-            "the commit is larger than this etcd takes (1.5 MiB, unless it was started with --max-request-bytes)"
+            "the commit is larger than this etcd accepts "
+            "(1.5 MiB, unless etcd was started with --max-request-bytes)"
         )
     if NO_SPACE in error.text:
         return StoreFull(
-            "etcd's database is full (etcdctl alarm list): compact and defragment it, or raise its --quota-backend-bytes; then: etcdctl alarm disarm"
+            "etcd's database is full (see etcdctl alarm list). Compact and defragment it, or raise "
+            "its --quota-backend-bytes. Then run: etcdctl alarm disarm"
         )
-    return StoreError(f"etcd refuses the commit: {error.text}")
+    return StoreError(f"etcd refused the commit: {error.text}")

@@ -66,7 +66,9 @@ class Endpoint(msgspec.Struct, frozen=True):
             or url.query
             or url.username
         ):
-            raise BadEndpoint(f"endpoint {text!r}: http://HOST:PORT or https://HOST:PORT is needed")
+            raise BadEndpoint(
+                f"endpoint {text!r} must have the form http://HOST:PORT or https://HOST:PORT"
+            )
         return cls(url.hostname, port, url.scheme == "https")
 
 
@@ -107,7 +109,7 @@ class Gateway:
                 f"no answer from etcd {self._name(sent[-1])} within {timeout_s:.1f} s"
             ) from None
         except msgspec.MsgspecError as error:
-            raise Lost(f"an answer of etcd makes no sense: {error}") from error
+            raise Lost(f"cannot decode etcd's answer: {error}") from error
 
     def demote(self, number: int) -> None:
         """Record a failure of this endpoint, and prefer the one that failed longest ago."""
@@ -205,7 +207,7 @@ class Gateway:
                 yield watch_part(line)
         except (Broken, TimeoutError, msgspec.MsgspecError) as error:
             raise Lost(
-                f"the watch of etcd {self._name(number)} broke: {str(error) or 'silence'}"
+                f"the watch on etcd {self._name(number)} failed: {str(error) or 'no data received'}"
             ) from error
         finally:
             connection.abort()
@@ -235,6 +237,9 @@ def error_of(answer: bytes, status: int) -> EtcdError:
     try:
         error = decode(answer, ErrorAnswer)
     except msgspec.MsgspecError:
-        return Lost(f"HTTP status {status}: is this an etcd with its JSON gateway (3.3 or later)?")
+        return Lost(
+            f"unexpected HTTP status {status}: "
+            "check that the endpoint is an etcd with its JSON gateway (3.3 or later)"
+        )
     text = error.message or str(error.error)
     return of_answer(error.code, text)

@@ -130,7 +130,7 @@ def _length(text: str, base: int) -> int:
     try:
         length = int(text.strip(), base)
     except ValueError:
-        raise Broken(f"an answer of unknown length ({text[:20]!r})") from None
+        raise Broken(f"the answer has no valid length ({text[:20]!r})") from None
     if not 0 <= length <= BODY_BYTES_MAX:
-        raise Broken(f"an answer of {length} bytes, at most {BODY_BYTES_MAX} are read")
+        raise Broken(f"the answer has {length} bytes, but at most {BODY_BYTES_MAX} are allowed")
     return length

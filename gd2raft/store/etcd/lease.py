@@ -64,8 +64,8 @@ class Lease:
                     timeout_s=max(0.5, self._ttl_s / 3),
                 )
             except EtcdError as error:
-                self._gone = isinstance(error, Rejected) and error.code == 5  # not found
-                log.info("a lease of this peer was not renewed", why=str(error))
+                self._gone = isinstance(error, Rejected) and error.code == 5  # 5 is "not found".
+                log.info("could not renew a lease in etcd", why=str(error))
                 pause = min(0.5, self._ttl_s / 8)
                 continue
             self._gone = answer.result.TTL <= 0

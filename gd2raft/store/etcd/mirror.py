@@ -141,7 +141,8 @@ class Mirror(Worker):
     def _check_head(self, head: KeyValue) -> None:
         if head.value != FORMAT:
             raise Replaced(
-                f"the pool's keys in etcd ({self._layout.pool.decode()}) are of format {head.value[:20]!r}: upgrade this daemon"
+                f"the pool's keys in etcd ({self._layout.pool.decode()}) have the unsupported "
+                f"format {head.value[:20]!r}: upgrade this daemon"
             )
         self.check_not_before(head.mod_revision)
 
@@ -149,8 +150,9 @@ class Mirror(Worker):
         """Raise Replaced if etcd's head is older than the one that this peer has seen."""
         if head < self.head:
             raise Replaced(
-                f"the pool in etcd went back from revision {self.head} to {head}: was it emptied, or an older backup restored? "
-                "Restore the right backup, unless this one is meant; then start this daemon again"
+                f"the pool in etcd went back from revision {self.head} to {head}: etcd was "
+                "probably emptied or restored from an older backup. If that was not intended, "
+                "restore the right backup. Then start this daemon again"
             )
 
     # Following changes
@@ -183,7 +185,7 @@ class Mirror(Worker):
                     self._on_lost(error)
                     return
                 if not isinstance(error, EtcdError):
-                    log.error("the watch of etcd broke", exc_info=error)
+                    log.error("the watch of etcd failed unexpectedly", exc_info=error)
                 self._gateway.demote(self._gateway.watched)
             await asyncio.sleep(random.uniform(*RETRY_S))
 
@@ -206,13 +208,14 @@ class Mirror(Worker):
 
     async def _reload(self, compacted: int) -> None:
         log.warning(
-            "etcd has compacted what this peer missed, loading all of it",
+            "etcd has compacted changes that this peer missed; reloading the whole state",
             seen=self._seen,
             compacted=compacted,
         )
         if not await self.load():
             raise Replaced(
-                f"the pool is gone from etcd ({self._layout.pool.decode()}): restore etcd's backup, then start this daemon again; its bricks run on"
+                f"the pool is gone from etcd ({self._layout.pool.decode()}): restore etcd's "
+                "backup, then start this daemon again. Its bricks keep running."
             )
 
     def _take(self, part: WatchPart) -> None:

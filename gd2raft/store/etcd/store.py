@@ -133,8 +133,9 @@ class EtcdStore:
             if not store._begin_with_copy():
                 await store._abandon()
                 raise StoreError(
-                    f"etcd ({store._gateway}) gave no usable answer within {settings.open_timeout_s:.0f} s ({store._why}): is it up, and is "
-                    "etcdendpoints right?"
+                    f"etcd ({store._gateway}) gave no usable answer within "
+                    f"{settings.open_timeout_s:.0f} s ({store._why}). "
+                    "Check that etcd is running and that etcdendpoints is correct."
                 ) from None
         except BaseException:
             await store._abandon()
@@ -158,7 +159,7 @@ class EtcdStore:
             except Rejected as error:
                 if error.code == OUT_OF_RANGE:  # The revision was compacted during the load.
                     continue
-                raise StoreError(f"etcd ({self._gateway}) refuses: {error}") from error
+                raise StoreError(f"etcd ({self._gateway}) refused the request: {error}") from error
             except EtcdError as error:
                 self._why = str(error)
                 await asyncio.sleep(0.2)
@@ -172,9 +173,11 @@ class EtcdStore:
             )
         if not await self._mirror.load():
             raise StoreError(
-                f"etcd ({self._gateway}) holds no pool {self.pool} under {self._layout.pool.decode()}: is it another etcd than before, or was it "
-                "emptied? Set etcdendpoints and etcdprefix as they were, or restore etcd's backup. Without one the pool is lost: "
-                f"on every peer move localstatedir away and start the daemon; probe the peers, {CREATE_AGAIN}"
+                f"etcd ({self._gateway}) holds no pool {self.pool} under "
+                f"{self._layout.pool.decode()}. Either this is a different etcd, or it was "
+                "emptied. Set etcdendpoints and etcdprefix to their previous values, or restore "
+                "etcd's backup. Without a backup, the pool is lost: on every peer, move "
+                f"localstatedir away and start the daemon. Then probe the peers, {CREATE_AGAIN}"
             )
         await self._read_members()
 
@@ -213,7 +216,7 @@ class EtcdStore:
         if copy is None:
             return False
         log.warning(
-            "etcd can't be used, beginning with this peer's copy",
+            "etcd can't be used; starting from this peer's local copy of the state",
             revision=copy.revision,
             why=self._why,
         )
@@ -252,7 +255,9 @@ class EtcdStore:
                     TXN, body, TxnAnswer, timeout_s=self._settings.health_timeout_s
                 )
             ).succeeded:
-                raise StoreError("the pool has changed meanwhile")
+                raise StoreError(
+                    "the pool was not removed from etcd because it has changed meanwhile"
+                )
         except EtcdError as error:
             raise StoreError(f"the pool could not be removed from etcd: {error}") from error
         finally:
@@ -303,7 +308,7 @@ class EtcdStore:
             try:
                 return await self._head(min(left, self._settings.health_timeout_s))
             except EtcdError as error:
-                log.debug("a linearizable read is tried again", why=str(error))
+                log.debug("retrying a linearizable read", why=str(error))
                 await asyncio.sleep(0.05)
 
     async def _head(self, timeout_s: float) -> int:
@@ -373,7 +378,7 @@ class EtcdStore:
             self._links.on_change()
 
     def _lost(self, error: Replaced) -> None:
-        log.error("the pool in etcd can't be followed any more", why=str(error))
+        log.error("this peer can no longer follow the pool in etcd", why=str(error))
         self._failed = error
         self._answers = False
         self._mirror.history.wake()  # Wake the waiters so that they fail.
@@ -399,7 +404,7 @@ class EtcdStore:
                 behind_since = None if head <= self.revision else behind_since or now
                 if behind_since is not None and now - behind_since > self._settings.behind_max_s:
                     log.warning(
-                        "the watch of etcd brings nothing, opening another one",
+                        "the watch of etcd delivers no changes; opening a new one",
                         have=self.revision,
                         head=head,
                     )
@@ -435,7 +440,7 @@ async def holds(pool: str, settings: Settings, tls: ssl.SSLContext | None = None
             (await gateway.call(RANGE, body, RangeAnswer, timeout_s=settings.open_timeout_s)).kvs
         )
     except EtcdError as error:
-        raise StoreError(f"etcd can't be asked for the pool: {error}") from error
+        raise StoreError(f"cannot query etcd for the pool: {error}") from error
     finally:
         await gateway.close()
 

@@ -95,7 +95,7 @@ class Client:
         check_limits(commit)
         if self._sequence - self._acked >= self._commits_max:
             raise StoreError(
-                f"{self._commits_max} commits of this peer are in flight: try again later"
+                f"this peer already has {self._commits_max} commits in flight: try again later"
             )
         deadline = self._router.now() + timeout_s
         for _ in range(3):
@@ -106,7 +106,7 @@ class Client:
             if self._session == session:
                 self._session = ""
         raise StoreError(
-            "the session of this peer is forgotten again and again: too many sessions are open"
+            "this peer's store session was discarded repeatedly because too many sessions are open"
         )
 
     async def _open(self, deadline: float) -> str:
@@ -117,7 +117,7 @@ class Client:
                         await self._open_new(deadline)
             except (TimeoutError, OutcomeUnknown) as error:
                 raise NoLeader(
-                    "no session could be opened in time; the commit was not proposed"
+                    "no store session could be opened in time; the commit was not proposed"
                 ) from error
         return self._session
 
@@ -147,12 +147,13 @@ class Client:
     async def _settle(self, result: Result, deadline: float) -> Result:
         """Return the result once this peer's own state includes it."""
         if result.outcome == "forgotten":
-            raise OutcomeUnknown("the commit was tried before, and its answer is forgotten")
+            raise OutcomeUnknown("the commit was sent before, and its result is no longer stored")
         try:
             await _until(self._router, deadline, self._router.wait_revision(result.revision))
         except TimeoutError:
             raise OutcomeUnknown(
-                f"committed at revision {result.revision}, which has not reached this peer in time"
+                f"the change was committed at revision {result.revision}, "
+                "but that revision has not reached this peer in time"
             ) from None
         return result
 
@@ -170,7 +171,7 @@ class Client:
                 if await self._wait_leader(give_up if not unknown else deadline):
                     result = await self._attempt(data, deadline)
                     if result.outcome == "no-session" and unknown:
-                        raise OutcomeUnknown(f"{unknown}; its session is forgotten since")
+                        raise OutcomeUnknown(f"{unknown}; its session has since been discarded")
                     return result
             except Lost as error:
                 unknown = str(error) or "the leader was lost"
@@ -181,19 +182,22 @@ class Client:
                 continue
             except StoreError as error:
                 if unknown and not isinstance(error, OutcomeUnknown):
-                    raise OutcomeUnknown(f"{unknown}; since then: {error.cause}") from error
+                    raise OutcomeUnknown(f"{unknown}; the retry failed: {error.cause}") from error
                 raise
             if self._router.now() >= deadline:
                 raise OutcomeUnknown(
-                    f"{unknown or 'no answer'} before the deadline: the commit may or may not happen"
+                    f"the deadline passed ({unknown or 'no answer'}): "
+                    "the commit may or may not happen"
                 )
             await self._router.wait_change(RETRY_S)
 
     async def _pause(self, error: NotProposed, unknown: str, until: float) -> None:
         if self._router.now() >= until:
             if unknown:
-                raise OutcomeUnknown(f"{unknown}; since then: {error}")
-            raise NoLeader(f"no leader took the commit in time ({error})", "nothing was proposed")
+                raise OutcomeUnknown(f"{unknown}; the retry failed: {error}")
+            raise NoLeader(
+                f"no leader accepted the commit in time ({error})", "nothing was proposed"
+            )
         await self._router.wait_change(RETRY_S)
 
     async def _wait_leader(self, give_up: float) -> bool:
@@ -222,7 +226,7 @@ class Client:
             try:
                 return await _until(self._router, deadline, answer)
             except TimeoutError:
-                raise Lost("the commit was proposed and not decided in time") from None
+                raise Lost("the commit was proposed but not decided in time") from None
         return await self._forward(operation, deadline)
 
     async def _forward(self, operation: bytes, deadline: float) -> Result:

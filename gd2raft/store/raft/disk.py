@@ -117,7 +117,7 @@ class RealDisk:
         except OSError as error:
             os.close(self._lock)
             raise StorageError(
-                f"another daemon uses {folder}: stop it, or give this one its own folder"
+                f"another daemon uses {folder}: stop it, or give this one its own directory"
             ) from error
         for left_over in folder.glob("*.tmp"):
             with contextlib.suppress(OSError):  # The disk may be read-only.

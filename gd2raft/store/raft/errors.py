@@ -13,7 +13,7 @@ from gd2raft.core.pool.lost_state import BEGIN_ANEW
 
 WAY_OUT = f"The other peers hold the same data: stop the daemon, {BEGIN_ANEW}."
 NEWER = "a newer gd2raft wrote it"
-UPGRADE = "Upgrade this daemon: its pool uses what only newer ones understand."
+UPGRADE = "Upgrade this daemon: its pool uses features that only newer versions support."
 
 
 class StorageError(Exception):

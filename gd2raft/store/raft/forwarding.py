@@ -96,7 +96,7 @@ class LeaderClock:
                 f"the leader did not answer ({str(error) or type(error).__name__})"
             ) from error
         if answer.status != "ok":
-            raise NotProposed("that peer does not lead")
+            raise NotProposed("the contacted peer is not the leader")
         self.note(leader, answer, now())
 
     def request(self, leader: str, operation: bytes, deadline: float, now: float) -> Request:
@@ -115,7 +115,7 @@ def answer_operations(store: Answering, data: bytes, timeout_s: float, reply: Re
     try:
         requests = _requests.decode(data)
     except msgspec.DecodeError as error:
-        reply(encode_answers([Answer("bad", f"not operations: {error}")]))
+        reply(encode_answers([Answer("bad", f"cannot decode the operations: {error}")]))
         return
     if not 0 < len(requests) <= BUNCH_MAX:
         reply(
@@ -123,7 +123,7 @@ def answer_operations(store: Answering, data: bytes, timeout_s: float, reply: Re
                 [
                     Answer(
                         "bad",
-                        f"{len(requests)} operations in a request, 1 to {BUNCH_MAX} are possible",
+                        f"the request has {len(requests)} operations, not 1 to {BUNCH_MAX}",
                     )
                 ]
             )
@@ -137,7 +137,7 @@ def answer_operations(store: Answering, data: bytes, timeout_s: float, reply: Re
 
 def _refusal(store: Answering) -> Answer | None:
     if not store.leads():
-        return Answer("not-leader", "that peer does not lead")
+        return Answer("not-leader", "the contacted peer is not the leader")
     if not store.has_quorum():
         return Answer("no-quorum", "no quorum: the leader can't reach a majority of the voters")
     return None
@@ -149,14 +149,12 @@ def _offer(store: Answering, requests: list[Request], timeout_s: float, answers:
         try:
             batch.decode_operation(request.operation)
         except msgspec.DecodeError as error:
-            answers.put(number, Answer("bad", f"not an operation: {error}"))
+            answers.put(number, Answer("bad", f"cannot decode the operation: {error}"))
             continue
         deadline = now + min(timeout_s, request.timeout_s)
         if request.latest is not None:
             if request.term != term:
-                answers.put(
-                    number, Answer("not-leader", "that peer leads in another term than it did")
-                )
+                answers.put(number, Answer("not-leader", "the leader's term has changed"))
                 continue
             deadline = min(deadline, request.latest)  # This accounts for the travel time.
         taken.append(Waiting(request.operation, deadline, _Sink(answers, number)))

@@ -113,7 +113,8 @@ class LocalLog:
         except msgspec.DecodeError as error:
             self._owner.fail(
                 StorageError(
-                    f"entry {self.state_machine.applied[0] + 1} of the log can't be read ({error}): was it written by a newer daemon?"
+                    f"entry {self.state_machine.applied[0] + 1} of the log can't be read "
+                    f"({error}). A newer daemon may have written it."
                 )
             )
             return
@@ -173,7 +174,7 @@ class LocalLog:
         try:
             pool, index, term, size = msgspec.msgpack.decode(meta, type=tuple[str, int, int, int])
         except msgspec.DecodeError as error:
-            raise BadMessage(f"not the head of a log snapshot: {error}") from error
+            raise BadMessage(f"cannot decode the log snapshot's metadata: {error}") from error
         if pool != self.pool or not 0 < size <= self.settings.snapshot_bytes_max:
             raise BadMessage(
                 f"a log snapshot of the pool {pool!r} with {size} bytes "
@@ -280,7 +281,9 @@ class LocalLog:
         if entries and entries[0].index > applied + 1:
             raise ValueError(f"the feed skips from entry {applied} to {entries[0].index}")
         if {entry[0][:1] for entry in entries} - {KERNEL_PREFIX}:
-            raise ValueError("the feed has an entry of an unknown type: is it of a newer daemon?")
+            raise ValueError(
+                "the feed has an entry of an unknown type, perhaps from a newer daemon"
+            )
         if (
             entries
             and entries[0].index == log.last_index + 1
@@ -326,12 +329,14 @@ class LocalLog:
         ):
             if log.term_at(entry.index) not in (None, entry.term):
                 raise Diverged(
-                    f"entry {entry.index} of the feed has term {entry.term}, ours {log.term_at(entry.index)}: it is not our pool's history"
+                    f"entry {entry.index} of the feed has term {entry.term}, but the local one has "
+                    f"term {log.term_at(entry.index)}: the feed is not our pool's history"
                 )
             return
         if entry.index > log.last_index + 1 or entry.term < (log.term_at(entry.index - 1) or 0):
             raise ValueError(
-                f"the feed skips from entry {log.last_index} of term {log.last_term} to {entry.index} of {entry.term}"
+                f"the feed skips from entry {log.last_index} of term {log.last_term} "
+                f"to entry {entry.index} of term {entry.term}"
             )
         log.truncate(entry.index)
         if entry.term > log.hard.term:
@@ -419,7 +424,8 @@ def _require_no_gap(entries: Sequence[Entry]) -> None:
     for entry in entries[1:]:
         if entry.index != before.index + 1 or entry.term != before.term:
             raise ValueError(
-                f"the feed skips from entry {before.index} of term {before.term} to {entry.index} of {entry.term}"
+                f"the feed skips from entry {before.index} of term {before.term} "
+                f"to entry {entry.index} of term {entry.term}"
             )
         before = entry
 

@@ -92,7 +92,7 @@ async def plant(folder: Path, pool: str, peer: str, index: int, term: int, froze
     The caller removes the marker. Raises OSError, DiskFull or StorageError.
     """
     if folder.exists() and any(folder.iterdir()):
-        raise StorageError(f"{folder} is not empty: nothing is overwritten")
+        raise StorageError(f"cannot create a log in {folder}: the directory is not empty")
     folder.mkdir(parents=True, exist_ok=True, mode=0o700)
     (folder / UNFINISHED).touch(mode=0o600)
     disk = RealDisk(folder)

@@ -94,7 +94,7 @@ class Proposer:
             if waiting.answer.done():
                 continue  # The caller has stopped waiting.
             if now >= waiting.deadline:
-                waiting.answer.set_exception(NotProposed("its deadline passed in the queue"))
+                waiting.answer.set_exception(NotProposed("the commit timed out in the queue"))
                 continue
             bunch.append(waiting)
             size += len(waiting.operation)
@@ -115,7 +115,7 @@ class Proposer:
             if proposed[0] == term:
                 answer.set_result(results[number])
             else:
-                answer.set_exception(Lost("another leader's entry took its place"))
+                answer.set_exception(Lost("a new leader replaced the commit's log entry"))
 
     def fail(self, why: str) -> None:
         """Fail every operation after the loss of leadership.

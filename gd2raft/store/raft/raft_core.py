@@ -512,7 +512,7 @@ class RaftCore:
                 self._follow_role(now)
             if not kernel.stirred:
                 break
-            assert not kernel.tick(now), "the kernel sent something by itself"
+            assert not kernel.tick(now), "the kernel sent an unexpected message"
         if kernel.leads:
             self._settle_leader(now)
         commit = min(kernel.commit_index, self.log.durable_index)

@@ -137,7 +137,7 @@ class RaftStore:
             raise WalCorrupt(
                 disk.path(WAL),
                 0,
-                "it is missing, while this peer is a member of a pool (was its disk replaced?)",
+                "it is missing, although this peer is a member of a pool (was its disk replaced?)",
             )
         return store
 
@@ -146,7 +146,7 @@ class RaftStore:
         if loaded.torn:
             where = {"file": self._disk.path(WAL), "bytes": loaded.torn}
             logger.warning(
-                "cut off a torn tail of the log: it had not been acknowledged", extra=where
+                "cut off a torn tail of the log; its entries had not been acknowledged", extra=where
             )
         storage = Storage(self._disk, loaded.identity, loaded.log, self._local.new_nonce)
         self._local.attach(storage)
@@ -336,7 +336,7 @@ class RaftStore:
 
     def _pump_proposals(self) -> None:
         if self._voter is None or not self._voter.core.can_propose:
-            self._proposer.fail("this peer does not lead any more")
+            self._proposer.fail("this peer is no longer the leader")
         else:
             self._voter.do(lambda core, now: self._proposer.pump(core, now))
 
@@ -386,7 +386,7 @@ class RaftStore:
         try:
             envelope = messages.decode(data)
         except BadMessage as error:
-            logger.warning("dropped a message of %s: %s", peer, error)
+            logger.warning("dropped a Raft message from %s: %s", peer, error)
             return
         if (
             self._local.storage is None
@@ -532,7 +532,7 @@ class RaftStore:
         self._voter.stop()
         self._voter = None
         self._local.storage.lazy_s = self.settings.learner_write_s
-        self._proposer.fail("this peer votes no more")
+        self._proposer.fail("this peer is no longer a voter")
         self._wake()
 
     # The voter's progress
@@ -555,7 +555,7 @@ class RaftStore:
 
     def _follow_role(self, core: RaftCore) -> None:
         if self._was_leader and not core.is_leader:
-            self._proposer.fail("this peer does not lead any more")
+            self._proposer.fail("this peer is no longer the leader")
         self._was_leader = core.is_leader
         self._wake()
 
@@ -587,7 +587,7 @@ class RaftStore:
     def require_leader(self) -> Voter:
         self.require_running()
         if self._voter is None or not self._voter.core.is_leader:
-            raise NoLeader("this peer does not lead")
+            raise NoLeader("this peer is not the leader")
         return self._voter
 
     # Stopping
@@ -595,7 +595,7 @@ class RaftStore:
     def fail(self, error: StorageError) -> None:
         if self._local.failed is None:
             self._local.failed = error
-            logger.critical("the store stops: %s", error)
+            logger.critical("stopping the store: %s", error)
             if self._voter is not None:
                 self._voter.stop()
             self._proposer.fail(str(error))

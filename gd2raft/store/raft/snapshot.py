@@ -118,7 +118,7 @@ def decode(path: str, data: bytes) -> tuple[Meta, Frozen]:
             )
             items.update(zip(keys, map(Versioned, values, created, modified), strict=True))
             if len(items) == before:
-                raise ValueError("a chunk without items")
+                raise ValueError("a chunk has no items")
         sessions: list[_Session] = []
         while len(sessions) < meta.sessions:
             chunk = reader.next()

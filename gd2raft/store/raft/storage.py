@@ -63,7 +63,7 @@ def load(disk: Disk, peer: str) -> Loaded | None:
     if data is None:
         if image is None:
             return None
-        raise WalCorrupt(disk.path(WAL), 0, "it is missing, while its snapshot is there")
+        raise WalCorrupt(disk.path(WAL), 0, "it is missing, although its snapshot exists")
     log, header, size, torn = wal.recover(disk.path(WAL), data, peer)
     meta, frozen = (
         snapshot.decode(disk.path(SNAPSHOT), image) if image is not None else (None, None)
@@ -92,13 +92,13 @@ def _fit(disk: Disk, identity: wal.Identity, log: Log, meta: snapshot.Meta | Non
         raise SnapshotCorrupt(
             disk.path(SNAPSHOT),
             0,
-            f"it belongs to the pool {meta.pool}, the log to {identity.pool}",
+            f"it belongs to the pool {meta.pool}, but the log belongs to {identity.pool}",
         )
     if meta.index < log.base_index:
         raise SnapshotCorrupt(
             disk.path(SNAPSHOT),
             0,
-            f"it ends at entry {meta.index}, the log begins after {log.base_index}",
+            f"it ends at entry {meta.index}, but the log begins after entry {log.base_index}",
         )
     if log.term_at(meta.index) == meta.term:
         return False
@@ -365,7 +365,8 @@ class Storage:
             error
             if isinstance(error, StorageError)
             else StorageError(
-                f"writing {self.disk.path(WAL)} failed: {error}. What is on the disk is not known, so this daemon stops; start it again when the disk is sound"
+                f"writing {self.disk.path(WAL)} failed: {error}. What is on the disk is not known, "
+                "so this daemon stops. Repair the disk, then start the daemon again."
             )
         )
         for _, waiter in [*self._waiters, *self._write_waiters]:

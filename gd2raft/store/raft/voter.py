@@ -145,7 +145,7 @@ class Voter:
             self.stop()
             self._on_fatal(
                 StorageError(
-                    f"the consensus layer of this peer contradicts itself and stops: {error}"
+                    f"this peer stops because its Raft state contradicts an invariant: {error}"
                 )
             )
 
@@ -204,8 +204,9 @@ class Voter:
 
     def _report(self, one: Forgetful) -> None:
         logger.critical(
-            "peer %s has lost entries %d to %d of its log, which it had acknowledged: an old copy of its state was put back, or its disk "
-            "forgets what it has fsynced. It is brought up to date; had this leader died first, changes could have been lost",
+            "peer %s has lost entries %d to %d of its log, which it had acknowledged. Either an "
+            "old copy of its state was restored, or its disk loses fsynced data. The leader is "
+            "resending the entries. Changes could have been lost if this leader had failed first.",
             one.peer,
             one.has + 1,
             one.had,
@@ -266,7 +267,7 @@ class Voter:
             try:
                 return await work()
             except DiskFull:
-                logger.warning("no space for a log snapshot: trying again until there is")
+                logger.warning("no space for a log snapshot: retrying until space is available")
                 await asyncio.sleep(FULL_RETRY_S)
 
     async def _take_snapshot(self, install: Install) -> None:

@@ -48,7 +48,7 @@ class VoterChanges:
             await self._until(
                 lambda: self._caught_up(peer),
                 deadline,
-                f"the peer {peer} did not catch up in time: it was not made a voter",
+                f"the peer {peer} did not catch up in time, so it was not made a voter",
             )
             await self._change_voters(lambda voters: tuple(sorted({*voters, peer})), deadline)
         finally:
@@ -73,7 +73,7 @@ class VoterChanges:
         """
         voter = self._store.require_leader()
         if peer == self._store.peer:
-            raise StoreError("a leader does not remove itself")
+            raise StoreError("the leader cannot remove itself: transfer the leadership first")
         if peer in voter.core.log.config.voters:
             await self._change_voters(
                 lambda voters: tuple(v for v in voters if v != peer), self._store.now() + timeout_s
@@ -106,7 +106,7 @@ class VoterChanges:
                 await self._store.wait_applied(index)
         except TimeoutError:
             raise OutcomeUnknown(
-                "the change of the voters was proposed and not decided in time"
+                "the change of the voters was proposed but not decided in time"
             ) from None
         if self._store.require_leader().core.log.term_at(index) not in (term, None):
             raise StoreError("the change of the voters was superseded by a new leader")
@@ -124,7 +124,8 @@ class VoterChanges:
         voter.do(ask)
         if not accepted:
             raise StoreError(
-                f"{to} can't take over the leadership: it is not a voter, or another transfer is under way"
+                f"{to} can't take over the leadership: it is not a voter, "
+                "or another transfer is in progress"
             )
         await self._until(
             lambda: not voter.core.is_leader,

@@ -189,7 +189,7 @@ def unpack(packed: bytes) -> Run:
         index, term = _ENTRY.unpack_from(packed)
         commands = _decoder.decode(memoryview(packed)[_ENTRY.size :])
     except (struct.error, msgspec.DecodeError) as error:
-        raise ValueError(f"not packed entries: {error}") from None
+        raise ValueError(f"cannot decode the packed entries: {error}") from None
     return Run(
         [
             tuple.__new__(Entry, (command, number, term))
@@ -277,7 +277,8 @@ def _read_header(path: str, data: bytes, peer: str) -> tuple[Header, int]:
         raise WalCorrupt(
             path,
             begin,
-            f"it belongs to the peer {header.peer}, this is {peer}: a folder must not be copied",
+            f"it belongs to the peer {header.peer}, but this is the peer {peer} "
+            "(a state directory must not be copied between peers)",
         )
     return header, begin + length
 
@@ -360,7 +361,7 @@ def _require_torn(path: str, nonce: bytes, data: bytes, broken: int) -> None:
             and _RECORD.unpack_from(data, offset)[3] > broken
         ):
             raise WalCorrupt(
-                path, broken, "a record that had been written safely can't be read any more"
+                path, broken, "a record that had been written safely can no longer be read"
             )
         offset = data.find(RECORD_MAGIC, offset + 1)
 
@@ -384,7 +385,7 @@ def _replay(path: str, offset: int, log: Log, kind: int, payload: bytes) -> None
             raise WalCorrupt(
                 path,
                 offset,
-                f"a record of the unknown kind {kind}: was it written by a newer daemon?",
+                f"a record has the unknown kind {kind} (a newer daemon may have written it)",
             )
     except (AssertionError, struct.error, UnicodeDecodeError, msgspec.DecodeError) as error:
         raise WalCorrupt(path, offset, f"a record contradicts those before it ({error})") from error
