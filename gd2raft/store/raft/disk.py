@@ -90,7 +90,7 @@ class Disk(Protocol):
         """Durably truncate the file to `size` bytes and open it for appending."""
         ...
 
-    async def archive(self, names: Iterable[str], folder: str) -> None:
+    async def archive(self, names: Iterable[str], directory: str) -> None:
         """Durably hard-link the files into a new subdirectory, skipping any that are missing."""
         ...
 
@@ -108,32 +108,32 @@ class Disk(Protocol):
 class RealDisk:
     """Implements `Disk`. It locks the directory, because two daemons would corrupt it."""
 
-    def __init__(self, folder: Path) -> None:
-        self._folder = folder
-        folder.mkdir(parents=True, exist_ok=True, mode=0o700)
-        self._lock = open_lock(folder)
+    def __init__(self, directory: Path) -> None:
+        self._directory = directory
+        directory.mkdir(parents=True, exist_ok=True, mode=0o700)
+        self._lock = open_lock(directory)
         try:
             fcntl.flock(self._lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except OSError as error:
             os.close(self._lock)
             raise StorageError(
-                f"another daemon uses {folder}: stop it, or give this one its own directory"
+                f"another daemon uses {directory}: stop it, or give this one its own directory"
             ) from error
-        for left_over in folder.glob("*.tmp"):
+        for left_over in directory.glob("*.tmp"):
             with contextlib.suppress(OSError):  # The disk may be read-only.
                 left_over.unlink()
-        for file in filter(Path.is_file, folder.iterdir()):
+        for file in filter(Path.is_file, directory.iterdir()):
             with contextlib.suppress(OSError):
                 file.chmod(0o600)  # The files hold keys, and earlier releases relied on the umask.
         self._writer = Writer("store-disk")
         self._slow_thread = ThreadPoolExecutor(1, thread_name_prefix="store-snapshot")
 
     def path(self, name: str) -> str:
-        return str(self._folder / name)
+        return str(self._directory / name)
 
     def read(self, name: str) -> bytes | None:
         try:
-            return (self._folder / name).read_bytes()
+            return (self._directory / name).read_bytes()
         except FileNotFoundError:
             return None
 
@@ -144,7 +144,7 @@ class RealDisk:
         await self.compute(lambda: self._replace(name, chunks))
 
     def _replace(self, name: str, chunks: Iterable[bytes]) -> None:
-        temporary = self._folder / f"{name}.tmp"
+        temporary = self._directory / f"{name}.tmp"
         try:
             temporary.touch(mode=0o600)
             with temporary.open("wb") as file:
@@ -152,18 +152,18 @@ class RealDisk:
                     file.write(chunk)
                 file.flush()
                 os.fsync(file.fileno())
-            temporary.replace(self._folder / name)
+            temporary.replace(self._directory / name)
         except BaseException as error:
             with contextlib.suppress(OSError):
                 temporary.unlink()
             if isinstance(error, OSError) and error.errno in NO_WRITES:
                 raise DiskFull(str(error)) from error
             raise
-        sync_folder(self._folder)
+        sync_folder(self._directory)
 
     async def open_append(self, name: str, size: int) -> AppendFile:
         def opened() -> AppendFile:
-            return RealAppendFile(_open_cut(self._folder / name, size), size, self._writer)
+            return RealAppendFile(_open_cut(self._directory / name, size), size, self._writer)
 
         try:
             return await self.compute(opened)
@@ -172,23 +172,23 @@ class RealDisk:
                 raise
             return ReadOnlyFile(opened)
 
-    async def archive(self, names: Iterable[str], folder: str) -> None:
-        await self.compute(lambda: self._archive(list(names), self._folder / folder))
+    async def archive(self, names: Iterable[str], directory: str) -> None:
+        await self.compute(lambda: self._archive(list(names), self._directory / directory))
 
     def _archive(self, names: list[str], target: Path) -> None:
         target.mkdir(parents=True, exist_ok=True, mode=0o700)
         for name in names:
             with contextlib.suppress(FileNotFoundError, FileExistsError):
-                os.link(self._folder / name, target / name)
+                os.link(self._directory / name, target / name)
         sync_folder(target)
-        sync_folder(self._folder)
+        sync_folder(self._directory)
 
     async def remove(self, name: str) -> None:
         await self.compute(lambda: self._remove(name))
 
     def _remove(self, name: str) -> None:
-        (self._folder / name).unlink(missing_ok=True)
-        sync_folder(self._folder)
+        (self._directory / name).unlink(missing_ok=True)
+        sync_folder(self._directory)
 
     async def compute(self, work: Callable[[], T]) -> T:
         return await asyncio.get_running_loop().run_in_executor(self._slow_thread, work)
@@ -368,14 +368,14 @@ class ReadOnlyFile:
             self._file.close()
 
 
-def open_lock(folder: Path) -> int:
+def open_lock(directory: Path) -> int:
     """Open the directory's lock file. On a read-only disk, read access is enough for `flock`."""
     try:
-        return os.open(folder / "lock", os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
+        return os.open(directory / "lock", os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
     except OSError as error:
-        if error.errno != errno.EROFS or not (folder / "lock").exists():
+        if error.errno != errno.EROFS or not (directory / "lock").exists():
             raise
-        return os.open(folder / "lock", os.O_RDONLY | os.O_CLOEXEC)
+        return os.open(directory / "lock", os.O_RDONLY | os.O_CLOEXEC)
 
 
 def _write_all(descriptor: int, pieces: Sequence[bytes], offset: int) -> None:

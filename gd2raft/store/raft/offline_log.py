@@ -45,14 +45,14 @@ class Salvaged(NamedTuple):
     frozen: Frozen
 
 
-def read_folder(folder: Path, peer: str) -> Salvaged:
-    """Read the log in `folder` and apply all of it.
+def read_folder(directory: Path, peer: str) -> Salvaged:
+    """Read the log in `directory` and apply all of it.
 
     Raises StorageError if the files are damaged, a daemon is using them, or there is no log.
     """
-    if not (folder / WAL).exists():
-        raise StorageError(f"{folder} holds no log of a pool")
-    disk = RealDisk(folder)
+    if not (directory / WAL).exists():
+        raise StorageError(f"{directory} holds no log of a pool")
+    disk = RealDisk(directory)
     try:
         loaded = load(disk, peer)
         assert loaded is not None
@@ -61,7 +61,7 @@ def read_folder(folder: Path, peer: str) -> Salvaged:
     meta, log = loaded.meta, loaded.log
     replica = StateMachine(Settings(), loaded.frozen, (meta.index, meta.term) if meta else (0, 0))
     replica.apply(log.between(replica.applied[0], log.last_index), None)
-    hint = CommitHint(folder / HINT)
+    hint = CommitHint(directory / HINT)
     committed = max(hint.read(loaded.identity.pool)[0], meta.index if meta else 0)
     hint.close()
     index, term = replica.applied
@@ -85,17 +85,19 @@ def changed(frozen: Frozen, change: Callable[[KeyValueState], Operation]) -> Fro
     return state.freeze()
 
 
-async def plant(folder: Path, pool: str, peer: str, index: int, term: int, frozen: Frozen) -> None:
+async def plant(
+    directory: Path, pool: str, peer: str, index: int, term: int, frozen: Frozen
+) -> None:
     """Durably create a log that holds the given state and has `peer` as its only voter.
 
     The log is marked UNFINISHED, so that the remains of a crash are not mistaken for a valid log.
     The caller removes the marker. Raises OSError, DiskFull or StorageError.
     """
-    if folder.exists() and any(folder.iterdir()):
-        raise StorageError(f"cannot create a log in {folder}: the directory is not empty")
-    folder.mkdir(parents=True, exist_ok=True, mode=0o700)
-    (folder / UNFINISHED).touch(mode=0o600)
-    disk = RealDisk(folder)
+    if directory.exists() and any(directory.iterdir()):
+        raise StorageError(f"cannot create a log in {directory}: the directory is not empty")
+    directory.mkdir(parents=True, exist_ok=True, mode=0o700)
+    (directory / UNFINISHED).touch(mode=0o600)
+    disk = RealDisk(directory)
     try:
         config = Config(0, (peer,))
         log = Log(index, term, config, HardState(term, ""))
