@@ -1,6 +1,7 @@
-"""The `gluster` command of the glusterfs-cli package, unchanged, against this daemon.
+"""Support for the unmodified `gluster` command from the glusterfs-cli package.
 
-It sends a dict and prints what it finds in the dict that comes back. `table.py` has for each of its
-procedures what makes a request of REST from the one, and the other from the reply; nothing is
-planned, checked or changed here. `server.py` joins that to `gd2raft.sunrpc`.
+`gluster` sends a dict and prints the contents of the dict that it gets back. `table.py` maps each
+RPC procedure to a function that translates the request into REST requests and their replies into
+the response dict. This package does not plan, validate or change anything itself. `server.py`
+connects the table to `gd2raft.sunrpc`.
 """

@@ -1,4 +1,4 @@
-"""`gluster volume bitrot`."""
+"""Handles `gluster volume bitrot`."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ async def bitrot(call: Call) -> Values:
 
 
 async def scrub_status(call: Call) -> Values:
-    """This peer's first."""
+    """Return the scrub status of the online peers, with this peer first."""
     found: ScrubStatus = await call.get("/v1/volumes/{volume}/bitrot/scrubstatus")
     me = call.api.peer_id
     order = [me, *(peer.id for peer in other_peers(call))]

@@ -1,5 +1,8 @@
-"""What glusterd says of bricks that REST has refused, where the words depend on which brick it is,
-or on how many. "" means that glusterd has no words for it."""
+"""glusterd's error messages for refusals whose wording depends on a brick or a brick count.
+
+REST has already refused the request. Each function returns glusterd's message, or "" if glusterd
+has none for that case.
+"""
 
 from __future__ import annotations
 
@@ -25,11 +28,11 @@ OF_PATH = {
     r"^parent directory (?P<path>\S+) is already part": "parent directory {path} is already part "
     "of a volume",
 }
-"""What a brick's peer has found -> glusterd's words."""
+"""Maps a pattern for the error from a brick's peer to glusterd's message."""
 
 
 def named(call: Call) -> list[tuple[str, str]]:
-    """Host and path of each brick that the command adds or removes."""
+    """Return the host and path of each brick that the command adds or removes."""
     keys = ("bricks", "ta-brick", "dst-brick")
     texts = [call.values.get(key, "") for key in keys]
     while text := call.values.get(f"brick{len(texts) - len(keys) + 1}"):
@@ -38,7 +41,7 @@ def named(call: Call) -> list[tuple[str, str]]:
 
 
 def place(brick: str) -> tuple[str, str]:
-    """The path is as it is stored: without double or trailing slashes.
+    """Split a brick into host and path, removing double and trailing slashes as the store does.
 
     >>> place("node1:/bricks//b/")
     ('node1', '/bricks/b')
@@ -52,7 +55,7 @@ def is_here(call: Call, host: str) -> bool:
 
 
 def said_by(call: Call, host: str, words: str) -> str:
-    """glusterd tells when it is another peer that refuses."""
+    """Add the prefix that glusterd uses when the refusal comes from another peer."""
     if is_here(call, host):
         return words
     if call.values.get("cmd-str", "").startswith("volume create"):
@@ -89,7 +92,7 @@ def unknown_host(call: Call, _error: CommandError) -> str:
 
 
 def taken(call: Call, _error: CommandError) -> str:
-    """The first brick that is one already, or is in one, or around one."""
+    """Report the first brick that equals, contains or lies inside an existing brick."""
     view = call.view()
     for host, path in named(call):
         if any(view.bricks_near(peer.id, path.rstrip("/")) for peer in view.find_peers(host)):
@@ -109,7 +112,7 @@ def offline(call: Call, _error: CommandError) -> str:
 
 
 def not_of_volume(call: Call, error: CommandError) -> str:
-    """glusterd looks at the counts first."""
+    """Report a brick that is not in the volume. Like glusterd, check the brick count first."""
     if words := count_to_remove(call, error):
         return words
     view, name = call.view(), call.text("volname")

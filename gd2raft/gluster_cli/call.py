@@ -1,4 +1,4 @@
-"""One command that somebody gave to `gluster`, on its way to REST and back."""
+"""`Call`: one `gluster` command, with helpers that read its arguments and send REST requests."""
 
 from __future__ import annotations
 
@@ -16,15 +16,16 @@ from gd2raft.rest.schemas import ErrorBody
 
 USER = "gluster"
 FAILED, NOT_SUPPORTED, NO_VOLUME = 30800, 30801, 30806
-"""GlusterFS's own error numbers: a command's, what it can't do, no such volume."""
+"""GlusterFS's error numbers for a failed command, an unsupported one, and an unknown volume."""
 
 Ask = Callable[[LocalRequest], Awaitable[Reply]]
 
 
 class Refusal(Exception):
-    """What `gluster` prints behind its own words. `values`: what it needs to print it.
+    """An error message that `gluster` prints after its own prefix.
 
-    `ret` 0: it is one of those that `gluster` takes for a success.
+    `values` holds the dict entries that `gluster` needs in order to print it. If `ret` is 0,
+    `gluster` treats the message as a success.
     """
 
     def __init__(
@@ -37,10 +38,12 @@ class Refusal(Exception):
 
 
 class Call:
-    """`values`: the request's dict. `key`: what is asked again with it isn't done twice.
+    """A `gluster` command in progress.
 
-    `timeout_s`: how long REST may take for a change. `quota_list`: None for a socket that isn't
-    glusterd's."""
+    `values` is the request's dict. `key` is the idempotency key, which keeps a repeated command
+    from running twice. `timeout_s` is the time allowed for a change. `quota_list` is None unless
+    the daemon listens on glusterd's own socket.
+    """
 
     def __init__(
         self,
@@ -67,17 +70,17 @@ class Call:
         return view
 
     async def look_up_bricks(self) -> None:
-        """From now on the view finds the peers of the command's bricks by names that only DNS knows."""
+        """Resolve the bricks' host names in DNS, so that later views find their peers."""
         words = [w for key, value in self.values.items() if "brick" in key for w in value.split()]
         hosts = [word.partition(":/")[0] for word in words if ":/" in word]
         hosts += self.values.get("per-replica-cmd-hostname", "").split()
         if hosts:
             self._resolved = await self.api.look_up(hosts)
 
-    # the request's dict
+    # Reading the request's dict
 
     def text(self, name: str) -> str:
-        """Raises Refusal when it is missing: `gluster` has sent it, or it isn't `gluster`."""
+        """Return a value that `gluster` always sends. Raise Refusal if it is missing."""
         if value := self.values.get(name, ""):
             return value
         raise Refusal(f"the request has no {name}")
@@ -86,10 +89,10 @@ class Call:
         value = self.values.get(name, "")
         return int(value) if value.isascii() and value.isdigit() and len(value) < 19 else default
 
-    # REST: {volume} in a path is the command's own, unless `fields` names another
+    # REST requests. {volume} in a path is the command's volume unless `fields` overrides it.
 
     async def get(self, path: str, query: Mapping[str, str] | None = None, **fields: str) -> Any:
-        """The body of a reply. Raises CommandError."""
+        """Send a GET request and return the body of the reply. Raises CommandError."""
         return await self._rest("GET", path, fields, query or {}, None)
 
     async def change(
@@ -100,7 +103,7 @@ class Call:
         query: Mapping[str, str] | None = None,
         **fields: str,
     ) -> Any:
-        """The body of the reply to a request that changes or starts something.
+        """Send a request that changes or starts something, and return the body of the reply.
 
         Raises CommandError.
         """
@@ -134,7 +137,7 @@ class Call:
 
 
 def as_error(reply: Reply) -> CommandError:
-    """The error that a reply tells of."""
+    """Convert an error reply back into a CommandError."""
     item = reply.body.errors[0]
     fields = dict(item.fields)
     return CommandError(

@@ -1,6 +1,7 @@
-"""`gluster get-state`: a file with all that this peer knows, which exporters read.
+"""Handles `gluster get-state`, which writes this peer's state to a file that exporters read.
 
-Of bricks it has this peer's own, as with glusterd: a peer that hangs must not hold up a scrape.
+As with glusterd, the file has details only for this peer's own bricks. A hung peer therefore cannot
+delay a scrape.
 """
 
 from __future__ import annotations
@@ -53,7 +54,11 @@ SERVICES = {
 
 
 class VolumeState(msgspec.Struct, frozen=True, kw_only=True):
-    """What is asked about a volume. `services`: this peer's. `clients`: by brick id, with `detail`."""
+    """The data that is collected for one volume.
+
+    `services` lists this peer's services. `clients` is keyed by brick id and is filled in only for
+    `get-state detail`.
+    """
 
     info: VolumeInfo
     bricks: list[BrickStatus]
@@ -112,7 +117,7 @@ async def ask(call: Call, volume: model.Volume, *, detail: bool) -> VolumeState:
         clients = told[me].value
     job: JobInfo | None = None
     if jobs.of_volume(call.view(), volume) is not None:
-        with contextlib.suppress(CommandError):  # another has taken its place meanwhile
+        with contextlib.suppress(CommandError):  # Another job may have replaced it.
             job = await call.get("/v1/jobs/{job}", job=volume.job)
     return VolumeState(
         info=volume_info(view, volume),
@@ -125,7 +130,7 @@ async def ask(call: Call, volume: model.Volume, *, detail: bool) -> VolumeState:
 
 
 def write(path: Path, lines: Iterable[str]) -> None:
-    """Never through a link that somebody else may have laid in a folder like /tmp."""
+    """Write the file without following a symlink that someone may have planted, as in /tmp."""
     flags = os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_NOFOLLOW | os.O_CLOEXEC
     with open(os.open(path, flags, 0o644), "w") as file:
         file.writelines(f"{line}\n" for line in lines)
@@ -210,7 +215,7 @@ LATENCY = "diagnostics.latency-measurement"
 def brick_lines(
     brick: BrickStatus, told: Mapping[str, Any] | None, me: str
 ) -> Mapping[str, object]:
-    """Of another peer's brick only where it is."""
+    """Return a brick's entries. For another peer's brick, they give only its location."""
     found: dict[str, object] = {
         "path": f"{brick.info.host}:{brick.info.path}",
         "hostname": brick.info.host,
@@ -235,7 +240,7 @@ def brick_lines(
 
 
 def job_lines(job: JobInfo | None, me: str) -> Mapping[str, object]:
-    """This peer's part: exporters add up those of all peers."""
+    """Return only this peer's part of the job, because exporters sum the parts of all peers."""
     part = next((part for part in job.parts if part.peer_id == me), None) if job else None
     return {
         "rebalance.id": job.id if job else NO_JOB,

@@ -1,4 +1,4 @@
-"""/var/lib/glusterd/glusterd.info, where exporters and scripts read this peer's id and op-version."""
+"""Maintains /var/lib/glusterd/glusterd.info, where scripts read the peer's id and op-version."""
 
 from __future__ import annotations
 
@@ -15,14 +15,14 @@ log = structlog.get_logger("gluster-cli")
 
 
 class GlusterdInfo:
-    """Follows the cluster's record, and the new id that a peer has after a detach."""
+    """Updates the file when the op-version changes or the peer gets a new id after a detach."""
 
     def __init__(self, membership: Membership) -> None:
         self._membership = membership
         self._workdir: Path | None = None
 
     def keep_in(self, workdir: Path) -> None:
-        """For the one daemon that stands in for glusterd on this machine."""
+        """Start maintaining the file. Only the daemon that replaces glusterd may call this."""
         self._workdir = workdir
         self.on_events(None)
 
@@ -36,7 +36,11 @@ class GlusterdInfo:
 
 
 def write(workdir: Path, peer_id: str, op_version: int) -> None:
-    """A glusterd with peers or volumes keeps its own: it needs it to run again. Raises OSError."""
+    """Write glusterd.info. Raises OSError.
+
+    The file is left alone if the directory holds a glusterd's peers or volumes, because that
+    glusterd needs its own file to start again.
+    """
     path, text = workdir / "glusterd.info", f"UUID={peer_id}\noperating-version={op_version}\n"
     if any(workdir.glob("peers/*")) or any(workdir.glob("vols/*/info")):
         return

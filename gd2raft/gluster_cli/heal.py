@@ -1,5 +1,6 @@
-"""`gluster volume heal`. (`heal info` and `split-brain` are glfsheal's, which asks for a volfile
-only.)
+"""Handles `gluster volume heal`.
+
+For `heal info` and `heal split-brain`, `gluster` runs glfsheal, which only fetches a volfile.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ async def heal(call: Call) -> Values:
 
 
 def check_crawled(volume: model.Volume) -> None:
-    """glusterd has statistics only from the self-heal daemons of replicated volumes."""
+    """Refuse, as glusterd does, unless the volume is replicated and has a self-heal daemon."""
     option = SHD_OPTIONS.get(volume.kind)
     if option is None or not truth(volume.options.get(option, "on")):
         raise Refusal(SHD_OFF.format(volname=volume.name))
@@ -60,7 +61,7 @@ async def count(call: Call) -> Values:
 
 
 async def count_of_set(call: Call) -> Values:
-    """Of the replica set that a brick is in."""
+    """Return the heal counts of the replica set that contains the given brick."""
     name = call.text("volname")
     found: list[HealCount] = await call.get("/v1/volumes/{volume}/heal-count", volume=name)
     host, path = call.text("per-replica-cmd-hostname"), call.text("per-replica-cmd-path")
@@ -87,7 +88,7 @@ async def counted(call: Call, found: list[HealCount]) -> Values:
 
 
 async def statistics(call: Call) -> Values:
-    """Crawls that the self-heal daemons have made."""
+    """Return the crawl statistics of the self-heal daemons."""
     found: list[HealStatistics] = await call.get("/v1/volumes/{volume}/heal-statistics")
     rows: dict[str, str] = {"count": str(len(found))}
     for number, one in enumerate(found):

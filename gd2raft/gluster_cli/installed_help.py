@@ -1,8 +1,9 @@
-"""Prints, as JSON, [name, default, description] of each option that the installed GlusterFS
-documents. The texts are GlusterFS's own, in the libraries of glusterfs-common.
+"""Prints the options that the installed GlusterFS documents, as JSON.
 
-A program of its own, of the standard library only: it follows pointers of C, and a GlusterFS that
-is laid out otherwise than 10 and 11 may crash it.
+Each entry is [name, default, description]. The texts come from the libraries of glusterfs-common.
+
+This is a separate program that uses only the standard library. It follows C pointers, so a
+GlusterFS whose memory layout differs from versions 10 and 11 may crash it.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ XLATOR_KEYS = {b"auth.allow": b"auth.addr.*.allow", b"auth.reject": b"auth.addr.
 
 
 class Entry(ctypes.Structure):
-    """`struct volopt_map_entry`."""
+    """GlusterFS's `struct volopt_map_entry`."""
 
     _fields_ = (
         *((name, c_char_p) for name in ("key", "xlator", "option", "value")),
@@ -33,7 +34,10 @@ class Entry(ctypes.Structure):
 
 
 def entries(library: Path) -> Iterator[Entry]:
-    """The table has no symbol: it begins where a pointer to the name of its first option is."""
+    """Yield the entries of the option table.
+
+    The table has no symbol. It is located by searching for a pointer to its first option's name.
+    """
     ctypes.CDLL(str(library))
     name = address_of(FIRST, library, "r")
     table = address_of(bytes(c_void_p(name)), library, "rw")
@@ -52,7 +56,10 @@ def address_of(wanted: bytes, library: Path, access: str) -> int:
 
 
 def described(core: ctypes.CDLL, entry: Entry) -> tuple[bytes | None, bytes | None] | None:
-    """Default and description: the entry's own, or those of its xlator if that is installed."""
+    """Return an option's default and description from its entry or from its xlator.
+
+    Returns None if neither has them, for example because the xlator is not installed.
+    """
     if entry.description:
         return entry.value, entry.description
     key = XLATOR_KEYS.get(entry.key) or entry.option or entry.key.partition(b".")[2]
@@ -69,7 +76,8 @@ def described(core: ctypes.CDLL, entry: Entry) -> tuple[bytes | None, bytes | No
 def main() -> None:
     folder = subprocess.check_output(["glusterfsd", "--print-xlatordir"], text=True).strip()
     core = ctypes.CDLL("libglusterfs.so.0", ctypes.RTLD_GLOBAL)
-    ctypes.CDLL("libgfapi.so.0").glfs_new(b"help")  # sets up the allocator; connects to nothing
+    # This sets up the allocator and does not connect.
+    ctypes.CDLL("libgfapi.so.0").glfs_new(b"help")
     found = [
         ["(null)" if text is None else text.decode() for text in (entry.key, *texts)]
         for entry in entries(Path(folder, "mgmt", "glusterd.so").resolve())

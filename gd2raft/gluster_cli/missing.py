@@ -1,4 +1,4 @@
-"""What gd2raft doesn't have, said in the form that `gluster` and the programs behind it take."""
+"""Responses for features that gd2raft lacks, in the form that `gluster` and its callers expect."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ NO_SNAPSHOTS: Mapping[int, Values] = {
     10: {"snapcount": "0", "snap-driven": "1"},
     7: {"status.snapcount": "0"},
 }
-"""list, info, status: there are none, which is true."""
+"""The responses to `snapshot list`, `info` and `status`, which report that there are none."""
 GEOREP_STATUS = 4
 
 
@@ -33,12 +33,14 @@ async def geo_replication(call: Call) -> Values:
         raise Refusal("geo-replication is not supported by gd2raft", NOT_SUPPORTED)
     if name := call.values.get("volname", ""):
         lookup.volume(call.view(), name)
-    return {}  # `gluster` says by itself that there are no sessions
+    return {}  # `gluster` then prints that there are no sessions.
 
 
 async def mount(call: Call) -> Values:
-    """`gluster` prints the error number only; no label is known here, and that is what glusterd
-    says of one that it doesn't know."""
+    """Refuse a mount with ENOENT, as glusterd does for an unknown label.
+
+    No labels exist here, and `gluster` prints only the error number.
+    """
     raise Refusal("mounts by glusterd are not supported by gd2raft", errno.ENOENT)
 
 

@@ -1,4 +1,4 @@
-"""`gluster volume set help` and `help-xml`."""
+"""Handles `gluster volume set help` and `help-xml`."""
 
 from __future__ import annotations
 
@@ -20,13 +20,13 @@ XML_HEAD = '<?xml version="1.0" encoding="UTF-8" standalone="yes"?>'
 XML_ESCAPES = str.maketrans({"&": "&amp;", "<": "&lt;", ">": "&gt;", '"': "&quot;"})
 
 Described = list[tuple[str, str, str]]
-"""Name, default, description."""
+"""A list of (name, default, description)."""
 
 log = structlog.get_logger("gluster-cli")
 
 
 async def help_text(call: Call, *, as_xml: bool) -> str:
-    """With the descriptions of the installed GlusterFS, or ours when those can't be read."""
+    """Return the help with GlusterFS's descriptions, or with ours if those cannot be read."""
     try:
         options = await asyncio.to_thread(installed)
     except (OSError, subprocess.SubprocessError, msgspec.DecodeError) as error:

@@ -1,6 +1,7 @@
-"""What `gluster volume get VOLUME all` lists, and in which order: as glusterd 10.3 and 11.1 do (seen). PURE.
+"""The options that `gluster volume get VOLUME all` lists, in glusterd's order.
 
-It leaves out options that are there all the same, and has some twice.
+The list was observed with glusterd 10.3 and 11.1. It omits some existing options and contains
+others twice. This module performs no I/O.
 """
 
 from __future__ import annotations
@@ -119,14 +120,17 @@ rebalance.ensure-durability
 
 LISTED = tuple(name.rstrip("=") for name in _LISTED.split())
 PLAIN = frozenset(name[:-1] for name in _LISTED.split() if name.endswith("="))
-"""Those whose default is shown as if somebody had set it: without `(DEFAULT)`."""
+"""The options whose default is shown without `(DEFAULT)`, as if it had been set."""
 AGAIN = {
     ("cluster.granular-entry-heal", 1): "no (DEFAULT)",
     ("performance.cache-size", 1): "32MB (DEFAULT)",
     ("features.ctime", 1): "on (DEFAULT)",
 }
-"""(name, which time) -> default, of those that stand for two xlators with two defaults, or whose
-xlator has another default than a new volume is given."""
+"""Maps (name, occurrence in the list) to the default that is shown there.
+
+These options either belong to two xlators with different defaults, or their xlator's default
+differs from the value that a new volume gets.
+"""
 GONE_IN_11 = frozenset({"nfs.disable"})
 OF_POOL = (
     "cluster.server-quorum-ratio",
@@ -140,4 +144,4 @@ OF_POOL = (
     "cluster.daemon-log-level",
     "cluster.brick-graceful-cleanup",
 )
-"""The same of `gluster volume get all all`."""
+"""The options that `gluster volume get all all` lists, in glusterd's order."""

@@ -1,6 +1,7 @@
-"""What glusterd says of an option that `volume set` has refused. PURE.
+"""glusterd's error messages for options that `volume set` refuses.
 
-It decides nothing: REST has refused already. "" means that glusterd has no words for the reason.
+This module makes no decisions and performs no I/O. REST has already refused the option. Each
+function returns glusterd's message, or "" if glusterd has none for that reason.
 """
 
 from __future__ import annotations
@@ -48,7 +49,7 @@ OF_TYPE = {
     "address-list": "option {key} {value}: '{value}' is not a valid internet-address-list",
     "dot-name": "{name} expects value starting with '.' ",
 }
-"""What an xlator says of a value that it can't read. `key`: its own name for the option."""
+"""An xlator's message for an unparsable value, by type. `key` is its name for the option."""
 OF_OPTION = {
     **dict.fromkeys(
         (
@@ -95,7 +96,7 @@ OF_OPTION = {
     "transport.listen-backlog": "{value} is not a compatible value. "
     "{name} expects an integer value.",
 }
-"""The same of options that glusterd reads itself."""
+"""The message for an unparsable value of the options that glusterd validates itself."""
 NUMBERS: Mapping[str, Callable[[str], float]] = {
     "int": option_values.integer,
     "time": option_values.integer,
@@ -127,7 +128,7 @@ def wrong_command(option: Option, value: str) -> str:
 
 
 def wrong_volume(option: Option, volume: model.Volume | None, have: Mapping[str, str]) -> str:
-    """`have`: the options of the volume, or of the pool."""
+    """Report a missing prerequisite or the wrong volume type. `have` holds the current options."""
     words = ""
     if option.needs and not truth(have.get(option.needs, "")):
         words = NEEDS.get(option.needs, "")
@@ -152,7 +153,7 @@ def wrong_value(option: Option, value: str, volume: model.Volume | None) -> str:
                 f"option {key} {value}: '{value}' is not valid (possible options are {possible}.)"
             )
         if option.type == "bool" and not option.targets:
-            return INVALID  # it switches an xlator on
+            return INVALID  # The option enables an xlator.
         words = OF_TYPE.get(option.type, "")
     return words.format(name=option.name, key=key, value=value)
 

@@ -1,4 +1,4 @@
-"""`gluster volume set, get, reset`: of one volume, or (`all`) of the pool."""
+"""Handles `gluster volume set`, `get` and `reset`, for one volume or for the pool (`all`)."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ ALL = "all"
 OF_VOLUME, OF_POOL = "/v1/volumes/{volume}/options", "/v1/cluster/options"
 BAD_OPTION, OP_VERSION = "bad-option", "cluster.op-version"
 QUORUM = ("cluster.quorum-type", "auto")
-"""It follows from the replica count, and is shown as if it were set."""
+"""This value follows from the replica count, and is shown as if it had been set."""
 USE_GET_ALL = (" " * 42).join(
     (
         "Warning: support to get",
@@ -41,7 +41,8 @@ async def set_options(call: Call) -> Values:
     if HELP in call.values or HELP_XML in call.values:
         return {"help-str": await help_text(call, as_xml=HELP_XML in call.values)}
     wanted = {}
-    for number in itertools.count(1):  # what `count` says depends on how they were given
+    # `count` is not reliable: it depends on how the options were given.
+    for number in itertools.count(1):
         if (name := call.values.get(f"key{number}")) is None:
             break
         wanted[name] = call.text(f"value{number}")
@@ -66,7 +67,7 @@ async def change(call: Call, wanted: dict[str, str]) -> Values:
 
 
 def wrong_option(call: Call, name: str, wanted: Mapping[str, str]) -> str:
-    """What glusterd has against this one of the wanted options, in the order in which it looks."""
+    """Return glusterd's objection to one requested option, checking in glusterd's order."""
     if options.is_user_option(name):
         return ""
     if unknown(call, name):
@@ -127,7 +128,7 @@ def numbered(pairs: list[tuple[str, str]]) -> Values:
 
 
 async def all_options(call: Call, name: str) -> list[tuple[str, str]]:
-    """What glusterd lists, in its order; then what it lists only when it is set."""
+    """Return the options that glusterd always lists, followed by any others that are set."""
     if name == ALL:
         known = await of_pool(call)
         return [(option, known[option]) for option in option_order.OF_POOL if option in known]
@@ -156,7 +157,7 @@ async def of_pool(call: Call) -> dict[str, str]:
 
 
 async def of_volume(call: Call, name: str) -> dict[str, str]:
-    """All options with their values, those of the pool and of other types of volumes too."""
+    """Return the value of every option, including those for the pool or other volume types."""
     table, pool = call.api.option_table.options, call.view().global_options()
     found: list[OptionInfo] = await call.get(OF_VOLUME, volume=name)
     others = {

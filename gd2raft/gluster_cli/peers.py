@@ -1,4 +1,4 @@
-"""`gluster peer ...` and `pool list`."""
+"""Handles `gluster peer ...` and `gluster pool list`."""
 
 from __future__ import annotations
 
@@ -11,15 +11,15 @@ from gd2raft.gluster_cli.wire import Values
 from gd2raft.rest.schemas import PeerInfo
 
 ALL = 2
-"""Flag: this peer too (`pool list`)."""
+"""The flag that includes this peer in the list (`pool list`)."""
 SELF, IS_SELF = "Probe on localhost not needed", 1
 LOOPBACK = ("127.0.0.1", "::1")
-"""This machine, also when the daemon listens on another address only."""
+"""Addresses that mean this machine, even if the daemon does not listen on them."""
 MEMBER = {"state": "Peer in Cluster", "stateId": "3"}
 
 
 def other_peers(call: Call) -> list[model.Peer]:
-    """The other peers, those first that joined first: glusterd lists them so."""
+    """Return the other peers in the order in which they joined, as glusterd lists them."""
     view = call.view()
     joined = {key: item.created for key, item in view.reader.list(model.PEERS)}
     peers = (peer for peer in view.peers() if peer.id != call.api.peer_id)
@@ -45,9 +45,10 @@ async def peer_list(call: Call) -> Values:
 
 
 def names_of(peer: model.Peer) -> list[str]:
-    """The first is the one it is shown by; `gluster` lists the rest as "Other names".
+    """Return a peer's names: its display name, then those that `gluster` lists as "Other names".
 
-    Not the address that a pool's first peer had until it was probed by name: nobody typed that.
+    The address that a pool's first peer had before it was probed by name is omitted, because no
+    administrator ever entered it.
     """
     typed = (name for name in peer.other_names if name != model.host_of(peer.addresses[0]))
     return list(dict.fromkeys((peer.hostname, *typed, *peer.former)))
@@ -67,7 +68,7 @@ def described(peer: model.Peer, *, online: bool) -> dict[str, str]:
 
 
 async def probe(call: Call) -> Values:
-    """Someone who is a member already is no error: `gluster` tells by the error number."""
+    """Probe a peer. An existing member is a success that `gluster` recognizes by its errno."""
     host = call.text("hostname")
     if host == "localhost":
         raise Refusal(SELF, IS_SELF, ret=0)
@@ -80,7 +81,7 @@ async def probe(call: Call) -> Values:
         if error.code == "is-self" or (error.code == "unreachable" and host in LOOPBACK):
             raise Refusal(SELF, IS_SELF, ret=0) from None
         raise
-    if found.id == call.api.peer_id:  # it has learnt another name of its own
+    if found.id == call.api.peer_id:  # This peer has learned another of its own names.
         raise Refusal(SELF, IS_SELF, ret=0)
     return {}
 

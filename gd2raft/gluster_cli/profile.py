@@ -1,4 +1,4 @@
-"""`gluster volume profile` and `top`: what bricks count."""
+"""Handles `gluster volume profile` and `gluster volume top`."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ async def profile(call: Call) -> Values:
 
 
 def by_brick(found: list[BrickAnswer], row: Callable[[BrickAnswer], Values]) -> Values:
-    rows = [row(one) for one in found if not one.error]  # glusterd leaves them out, too
+    rows = [row(one) for one in found if not one.error]  # glusterd also omits failed bricks.
     return {"count": str(len(rows))} | {
         f"{number}-{key}": value
         for number, each in enumerate(rows, 1)
@@ -61,7 +61,7 @@ def counted(one: BrickAnswer, option: str) -> Values:
 
 
 def stats(interval: str, found: Mapping[str, Any]) -> Values:
-    """Latencies are in nanoseconds here."""
+    """Return one interval's entries, with latencies in nanoseconds as `gluster` expects."""
     row = {
         "duration": found["duration-s"],
         "total-read": found["read-bytes"],

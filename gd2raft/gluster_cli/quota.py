@@ -1,4 +1,4 @@
-"""`gluster volume quota`. A list it makes itself, of files that quota_list.py writes."""
+"""Handles `gluster volume quota`. For `list`, `gluster` reads files that quota_list.py writes."""
 
 from __future__ import annotations
 

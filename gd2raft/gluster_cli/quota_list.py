@@ -1,7 +1,8 @@
-"""What `gluster volume quota V list` reads by itself, in places that are compiled into it: which
-directories have limits, whether quotad runs, and the volume, mounted.
+"""Provides the files and the mount that `gluster volume quota VOLUME list` uses directly.
 
-With paths it reads their limits in the mount; without, it asks quotad about each directory.
+At paths that are compiled into it, `gluster` expects the list of directories with limits, quotad's
+pid file and a mount of the volume. If it is given paths, it reads their limits from the mount.
+Otherwise it queries quotad for each directory.
 """
 
 from __future__ import annotations
@@ -20,12 +21,12 @@ from gd2raft.process.mount import MountFailed, MountPlace
 
 RUN = Path("/var/run/gluster")
 WORKDIR = "/var/lib/glusterd"
-"""Where scripts look for glusterd's files (hooks, groups), and `gluster` for quota.conf."""
+"""The directory where scripts look for hooks and groups, and `gluster` looks for quota.conf."""
 CLIENT_PID = -5
-"""What glusterfs calls a client that may read limits."""
+"""The special client pid that GlusterFS allows to read limits."""
 MOUNT_S, READ_S, POLL_S = 12.0, 30.0, 0.02
 START_S, RECONNECT_S = 15.0, 3.5
-"""`gluster` tries to connect to quotad every 3 s, and fails if it has to ask before it is connected."""
+"""`gluster` retries its connection to quotad every 3 s and fails if it queries before that."""
 
 Serve = Callable[[model.Volume, float], Awaitable[bool]]
 
@@ -33,7 +34,7 @@ log = structlog.get_logger("gluster-cli")
 
 
 class QuotaList:
-    """`quotad`: pid file of this peer's. `serve`: Reconciler.serve_quota."""
+    """Prepares quota listings. `quotad` is quotad's pid file, `serve` is Reconciler.serve_quota."""
 
     def __init__(self, mounts: MountPlace, quotad: Path, serve: Serve) -> None:
         self._serve = serve
@@ -44,8 +45,11 @@ class QuotaList:
         self._writing = asyncio.Lock()
 
     def link(self) -> None:
-        """`gluster` talks to quotad only if it finds this file when it starts. So it is there,
-        empty, while quotad doesn't run."""
+        """Link quotad's pid file to the place where `gluster` looks for it.
+
+        `gluster` contacts quotad only if the file exists when it starts. The file therefore exists,
+        empty, even while quotad is not running.
+        """
         place = RUN / "quotad" / "quotad.pid"
         try:
             place.parent.mkdir(parents=True, exist_ok=True)
@@ -53,22 +57,27 @@ class QuotaList:
             self._quotad.touch()
             if place.is_symlink() or (place.exists() and not place.read_bytes()):
                 place.unlink()
-            if not place.exists():  # else it is a glusterd's
+            if not place.exists():  # Otherwise the file belongs to a glusterd.
                 place.symlink_to(self._quotad)
         except OSError as error:
             log.warning("`gluster volume quota ... list` won't find quotad", cause=str(error))
 
     async def await_quotad(self, volume: model.Volume) -> None:
-        """On a peer without a brick of the volume, the first list starts one. Raises OSError."""
+        """Wait until quotad serves the volume. Raises OSError.
+
+        On a peer without a brick of the volume, the first listing starts quotad.
+        """
         async with self._starting:
             if await self._serve(volume, START_S):
                 await asyncio.sleep(RECONNECT_S)
 
     async def prepare(self, volume: str, limits: list[QuotaLimit]) -> None:
-        """When the last mount is gone: each `gluster` unmounts the one folder and removes it, and
-        complains if it isn't mounted, even when it has read nothing there.
+        """Write quota.conf and mount the volume, after any previous mount has gone.
 
-        Raises MountFailed, OSError."""
+        Every `gluster` process unmounts and removes the same directory. It complains if the
+        directory is not mounted, even when it has read nothing there. Raises MountFailed or
+        OSError.
+        """
         async with self._writing:
             await asyncio.to_thread(write, Path(WORKDIR) / "vols" / volume / "quota.conf", limits)
         while (last := self._held.get(volume)) is not None:
@@ -79,9 +88,9 @@ class QuotaList:
         await asyncio.shield(mounted)
 
     async def _hold(self, volume: str, folder: Path, mounted: asyncio.Future[None]) -> None:
-        """Until `gluster` has unmounted it; not for ever if it never does."""
+        """Keep the volume mounted until `gluster` unmounts it, or for at most READ_S."""
         try:
-            if is_mounted(folder):  # by an earlier daemon
+            if is_mounted(folder):  # An earlier daemon left it mounted.
                 mounted.set_result(None)
                 return
             async with self._mounts.mounted(

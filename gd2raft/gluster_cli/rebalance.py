@@ -1,4 +1,4 @@
-"""`gluster volume rebalance`, and `remove-brick ... status|stop`, which asks in the same way."""
+"""Handles `gluster volume rebalance` and `remove-brick ... status|stop`, which share an RPC."""
 
 from __future__ import annotations
 
@@ -27,9 +27,9 @@ STATUSES = {
     jobs.Status.UNKNOWN: 1,
 }
 BRIEFLY = {"wait": "10"}
-"""So long glusterd takes to start one, and by then a small one is over: scripts rely on that."""
+"""How long glusterd takes to start a rebalance. Scripts expect a small one to be done by then."""
 FIXED_LAYOUT = 4
-"""Is added to the status of a fix-layout."""
+"""The offset that is added to the status number of a fix-layout."""
 
 
 async def rebalance(call: Call) -> Values:
@@ -53,7 +53,7 @@ async def rebalance(call: Call) -> Values:
 
 
 async def emptying(call: Call, name: str, what: int) -> Values:
-    """Bricks that are to be removed."""
+    """Handle `remove-brick ... status` and `remove-brick ... stop`."""
     path = "/v1/volumes/{volume}/remove-brick"
     if what == STOP:
         bricks = [value for key, value in call.values.items() if key.startswith("brick")]
@@ -66,7 +66,7 @@ async def emptying(call: Call, name: str, what: int) -> Values:
 
 
 def owned(call: Call, bricks: Iterable[tuple[str, str]]) -> set[tuple[str, str]]:
-    """With the ids of their peers, which may have several names."""
+    """Return the bricks as (peer id, path), because a peer may have several names."""
     view = call.view()
     return {
         (peer.id if (peer := view.find_owner(host)) else host, path.rstrip("/"))
@@ -75,7 +75,7 @@ def owned(call: Call, bricks: Iterable[tuple[str, str]]) -> set[tuple[str, str]]
 
 
 async def stop(call: Call, path: str, body: Mapping[str, Any]) -> JobInfo:
-    """What has ended by itself is shown, as if this had stopped it."""
+    """Stop a job. If it has already finished, return it as if this call had stopped it."""
     name = call.text("volname")
     try:
         job: JobInfo = await call.change("POST", f"{path}/stop", body, volume=name)
@@ -87,7 +87,10 @@ async def stop(call: Call, path: str, body: Mapping[str, Any]) -> JobInfo:
 
 
 def progress(call: Call, job: JobInfo) -> Values:
-    """Each peer's, this one's last. One that has no part has not started, and isn't shown."""
+    """Return the progress of every peer, with this peer last.
+
+    A peer without a part in the job is reported as not started, so `gluster` does not show it.
+    """
     parts = {part.peer_id: part for part in job.parts}
     me = call.api.peer_id
     peers = other_peers(call)
@@ -118,7 +121,7 @@ def counted(part: JobPart | None, option: str) -> Values:
 
 
 def status_of(status: jobs.Status, option: str) -> int:
-    """GlusterFS's number.
+    """Return GlusterFS's number for a job status.
 
     >>> status_of(jobs.Status.COMPLETED, ""), status_of(jobs.Status.RUNNING, "fix-layout")
     (3, 5)
@@ -128,5 +131,5 @@ def status_of(status: jobs.Status, option: str) -> int:
 
 
 def is_task(job: JobInfo) -> bool:
-    """glusterd forgets what was stopped or committed."""
+    """Return whether glusterd would list the job. It forgets stopped and committed jobs."""
     return job.status not in (jobs.Status.STOPPED, jobs.Status.COMMITTED)

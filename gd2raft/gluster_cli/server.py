@@ -1,7 +1,8 @@
-"""The RPC program that `gluster` calls: a dict in, a command of `table.py`, a dict out.
+"""The RPC program that `gluster` calls. It decodes a dict and runs a procedure from table.py.
 
-Every call gets an answer, whatever happens: without one `gluster` says that there is no daemon. What
-its user gave up waiting for goes on, and the same command again gets the answer of the first.
+Every call must get a response, because `gluster` otherwise reports that no daemon is running. A
+command keeps running if its user stops waiting, and repeating the command returns the result of the
+first attempt.
 """
 
 from __future__ import annotations
@@ -23,16 +24,16 @@ from gd2raft.rest.backend import Api
 from gd2raft.sunrpc.backend import Caller
 
 WAITS_S = 120
-"""So long `gluster` waits, unless its request says more."""
+"""How long `gluster` waits for a response, unless its request specifies a timeout."""
 SPARE_S = 10
-"""Before it stops waiting it is told that a command goes on."""
+"""How long before its timeout `gluster` is notified that a command is still running."""
 LONGEST_S = 600
 
 log = structlog.get_logger("gluster-cli")
 
 
 class GlusterCli:
-    """Implements gd2raft.sunrpc's Program. `new_key`: a new Idempotency-Key."""
+    """Implements gd2raft.sunrpc's Program. `new_key` returns a new Idempotency-Key."""
 
     name, number, version = wire.NAME, wire.NUMBER, wire.VERSION
 
@@ -90,7 +91,7 @@ class GlusterCli:
 
 
 def patience(values: Values) -> int:
-    """Seconds that a change may take.
+    """Return how many seconds a change may take.
 
     >>> patience({}), patience({"timeout": "300"})
     (110, 290)

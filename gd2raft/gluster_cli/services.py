@@ -1,7 +1,7 @@
 """The self-heal, quota and bitrot daemons that `gluster` lists for a volume.
 
-gd2raft runs them on the peers of the volume's bricks. glusterd runs them on all peers, and those
-that it has left behind at a takeover are listed too.
+gd2raft runs them on the peers that have the volume's bricks. glusterd runs them on all peers, so
+the list also includes those that glusterd left running at a takeover.
 """
 
 from __future__ import annotations
@@ -26,7 +26,10 @@ async def own_services(call: Call, volume: model.Volume) -> list[ServiceStatus]:
 
 
 async def left_by_glusterd(call: Call, volume: model.Volume) -> list[ServiceStatus]:
-    """Peers without a brick are asked only if this one was taken over since its machine started."""
+    """Return the services that glusterd left running on peers without a brick of the volume.
+
+    Those peers are queried only if this peer was taken over since its machine last booted.
+    """
     api = call.api
     own = await api.ask(volume, "services", {}, peers=[api.peer_id], timeout_s=SERVICES_S)
     if not (expected(volume) and own[api.peer_id].value.get("inherited")):

@@ -1,4 +1,4 @@
-"""`gluster volume status`, with what its bricks tell of themselves."""
+"""Handles `gluster volume status`, including the details that the bricks report."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from gd2raft.rest.v1.self_heal import SHD_OPTIONS
 
 DETAIL, TASKS, CLIENT_LIST = 32, 64, 128
 TOLD = {1: "mem", 2: "clients", 4: "inode", 8: "fd", 16: "callpool"}
-"""What a brick's process has to be asked."""
+"""The flags for details that require a query to the brick process."""
 EVERY_VOLUME, ONE_BRICK = 0x200, 0x400
 HEALS = "Self-heal Daemon"
 SERVICES = {
@@ -35,7 +35,7 @@ SERVICES = {
     0x4000: "Snapshot Daemon",
 }
 NO_CLIENTS = "the brick refused it"
-"""What daemons before 0.5.0 say of a brick without a client."""
+"""The error that daemons before 0.5.0 report for a brick without clients."""
 NFS = 0x800
 FEATURES = {
     "Quota Daemon": "quota",
@@ -48,7 +48,7 @@ TASK_NAMES = {jobs.Kind.REBALANCE: "Rebalance", jobs.Kind.REMOVE_BRICK: "Remove 
 
 
 async def volume_status(call: Call) -> Values:
-    """`gluster` asks for the names of all volumes first, then for one after the other."""
+    """Return one volume's status, or the names of all volumes, which `gluster` requests first."""
     cmd = call.number("cmd")
     if cmd & EVERY_VOLUME:
         names = [volume.name for volume in call.view().volumes()]
@@ -68,7 +68,8 @@ async def volume_status(call: Call) -> Values:
     others: list[dict[str, str]] = []
     if service:
         others = await service_rows(call, volume, service)
-    elif plain:  # both ask the same peers: one wait, also for a peer that hangs
+    # Both query the same peers. Run them together so that a hung peer delays only once.
+    elif plain:
         asked = brick_rows(call, volume, cmd), service_rows(call, volume, "")
         bricks, others = await asyncio.gather(*asked)
     else:
@@ -91,7 +92,7 @@ async def volume_status(call: Call) -> Values:
 
 
 def why_not(service: str, volume: model.Volume) -> str:
-    """Why the volume doesn't have this service, or ""."""
+    """Return the reason why the volume does not have this service, or "" if it does."""
     if service == HEALS:
         if (option := SHD_OPTIONS.get(volume.kind)) is None:
             return f"Volume {volume.name} is not Self-heal compatible"
@@ -109,12 +110,12 @@ def numbered(rows: Mapping[int, Values]) -> Values:
 
 
 async def brick_rows(call: Call, volume: model.Volume, cmd: int) -> dict[int, dict[str, str]]:
-    """By the number of the brick."""
+    """Return the rows of the bricks, keyed by brick number."""
     found: list[BrickStatus] = await call.get("/v1/volumes/{volume}/bricks", volume=volume.name)
     rows = {
         number: brick_row(brick, detail=bool(cmd & DETAIL))
         for number, brick in enumerate(found)
-        if brick.known  # glusterd leaves out what it can't ask, too
+        if brick.known  # glusterd also omits the bricks that it cannot query.
     }
     if what := next((what for flag, what in TOLD.items() if cmd & flag), ""):
         path = "/v1/volumes/{volume}/status/{what}"
@@ -132,7 +133,10 @@ async def brick_rows(call: Call, volume: model.Volume, cmd: int) -> dict[int, di
 
 
 def details(told: BrickAnswer, row: Values, what: str) -> Values:
-    """`gluster --xml` prints nothing at all when those of a brick that is online are missing."""
+    """Return a brick's details, or raise Refusal if an online brick did not supply them.
+
+    `gluster --xml` would print nothing at all in that case.
+    """
     if not told.error or row["status"] == "0":
         return flat(told.details)
     if what == "clients" and told.error == NO_CLIENTS:
@@ -165,7 +169,7 @@ def brick_row(brick: BrickStatus, *, detail: bool) -> dict[str, str]:
 
 
 def flat(details: Mapping[str, Any], above: str = "") -> dict[str, str]:
-    """The keys of GlusterFS again, which REST shows as levels and lists.
+    """Flatten REST's nested objects and lists back into GlusterFS's keys.
 
     >>> flat({"clientcount": 1, "client": [{"name": "fuse"}], "mallinfo": {"arena": 5}})
     {'clientcount': '1', 'client0.name': 'fuse', 'mallinfo.arena': '5'}
@@ -183,7 +187,7 @@ def flat(details: Mapping[str, Any], above: str = "") -> dict[str, str]:
 
 
 async def service_rows(call: Call, volume: model.Volume, only: str) -> list[dict[str, str]]:
-    """This peer's first, then those that joined last."""
+    """Return the rows of the services: this peer first, then the most recently joined peers."""
     found = await volume_services(call, volume)
     me = call.api.peer_id
     order = [me, *(peer.id for peer in reversed(other_peers(call)))]
@@ -206,7 +210,7 @@ def service_row(service: ServiceStatus, me: str) -> dict[str, str]:
 
 
 async def tasks(call: Call, volume: model.Volume) -> Values:
-    """The volume's long work, if it has any that isn't over and done with."""
+    """Return the volume's job as a task, unless it was stopped or committed."""
     none = {"tasks": "0"}
     if jobs.of_volume(call.view(), volume) is None:
         return none
@@ -226,7 +230,7 @@ async def tasks(call: Call, volume: model.Volume) -> Values:
 
 
 async def client_list(call: Call, volume: model.Volume) -> Values:
-    """Each client once, though it is connected to several bricks."""
+    """List each client once, although it is connected to several bricks."""
     path = "/v1/volumes/{volume}/status/clients"
     told: list[BrickAnswer] = await call.get(path, volume=volume.name)
     most: Counter[str] = Counter()

@@ -1,5 +1,6 @@
-"""Which option may have been meant, found as glusterd finds it: the nearest section first, then the
-nearest names in it. PURE.
+"""Suggestions for a misspelled option name, computed as glusterd computes them.
+
+The closest section is chosen first, and then the closest names within it.
 """
 
 from __future__ import annotations
@@ -7,11 +8,11 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 COMPARED_MAX = 100
-"""Letters: no name is longer, and each costs time."""
+"""Maximum number of characters to compare. No name is longer, and each character costs time."""
 
 
 def did_you_mean(options: Iterable[str], given: str) -> str:
-    """A question, or "".
+    """Return a suggestion as a question, or "" if there is none.
 
     >>> did_you_mean(["dht.force-readdirp", "performance.io-cache"], "foo.bar")
     'Did you mean dht.force-readdirp?'
@@ -29,13 +30,13 @@ def did_you_mean(options: Iterable[str], given: str) -> str:
 
 
 def nearest(words: Iterable[str], given: str, count: int) -> list[str]:
-    """Several only if they are equally near."""
+    """Return the closest word, or up to `count` words if they are equally close."""
     found = sorted((distance(word, given[:COMPARED_MAX]), word) for word in words)[:count]
     return [word for far, word in found if far == found[0][0]]
 
 
 def distance(one: str, other: str) -> int:
-    """How many letters have to be changed, added or left out.
+    """Return the edit distance between two strings.
 
     >>> distance("cache", "cash")
     2

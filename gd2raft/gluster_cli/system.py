@@ -1,4 +1,4 @@
-"""`gluster system:: ...`: what this peer is."""
+"""Handles the `gluster system:: ...` commands, which describe this peer."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ async def uuid_reset(call: Call) -> Values:
 
 
 async def fsm_log(call: Call) -> Values:
-    """Peers join by one commit: there are no states in between."""
+    """Return an empty log. A peer joins in a single commit, with no intermediate states."""
     if (name := call.values.get("name", "")) and not call.view().find_peers(name):
         raise Refusal(f"{name} is not a peer", 0)
     return {"count": "0"}

@@ -1,4 +1,6 @@
-"""Procedure -> what makes of its dict requests to REST, and of the replies the dict that `gluster`
+"""The table that maps each RPC procedure of `gluster` to its handler.
+
+A handler translates the request's dict into REST requests and returns the dict that `gluster`
 prints.
 """
 
@@ -29,9 +31,11 @@ from gd2raft.gluster_cli.wire import Values
 
 
 class Procedure(NamedTuple):
-    """`for_all`: also over TCP, where nobody knows who asks. `changes`: it must not be done twice.
+    """A handler and its properties.
 
-    `echo`: the request's dict goes back with the answer, as `gluster` wants it nearly everywhere.
+    `for_all` also allows the procedure over TCP, where the caller is not authenticated. `changes`
+    marks a procedure that must not run twice. `echo` includes the request's dict in the response,
+    which `gluster` expects from nearly every procedure.
     """
 
     run: Callable[[Call], Awaitable[Values]]

@@ -1,4 +1,4 @@
-"""Commands whose user gave up waiting: they go on, and a second try must not do them twice."""
+"""Tracks commands that keep running after their user gave up, so that a retry runs them once."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ Command = tuple[int, tuple[tuple[str, str], ...]]
 
 
 class _Run(msgspec.Struct):
-    """`key`: the leader knows by it what was done already (Idempotency-Key)."""
+    """One run of a command. `key` is the Idempotency-Key by which the leader detects a repeat."""
 
     key: str
     task: asyncio.Task[Answer]
@@ -28,7 +28,7 @@ class _Run(msgspec.Struct):
 
 
 class Unheard:
-    """Holds a command from its start until its answer was heard."""
+    """Remembers each command from its start until a caller has received its answer."""
 
     def __init__(self, new_key: Callable[[], str], clock: Callable[[], float]) -> None:
         self._new_key = new_key
@@ -42,12 +42,12 @@ class Unheard:
         values: Values,
         run: Callable[[str], Awaitable[Answer]],
     ) -> Answer:
-        """The answer to a command; of the first try when that was given up."""
+        """Run a command, or return the result of an earlier attempt that its caller abandoned."""
         command = (procedure, tuple(sorted(values.items())))
         earlier = self._runs.get(command)
         if earlier is not None and earlier.ended is None:
             if not earlier.given_up():
-                return await run(self._new_key())  # two users who both want it
+                return await run(self._new_key())  # Two users issued the same command.
             earlier.callers.append(caller)
             return await asyncio.shield(earlier.task)
         self._forget(about(values))
@@ -61,7 +61,7 @@ class Unheard:
         return answer
 
     def _forget(self, volume: str) -> None:
-        """What ended long ago, and what another command about the same volume has overtaken."""
+        """Forget finished commands that are old or superseded by a command for the same volume."""
         now = self._clock()
         for command, run in list(self._runs.items()):
             if run.ended is not None and (

@@ -1,4 +1,4 @@
-"""`gluster volume statedump, log rotate, clear-locks, sync`."""
+"""Handles `gluster volume statedump`, `log rotate`, `clear-locks` and `sync`."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from gd2raft.rest.v1.maintenance import ClearedLocks, RotatedLog
 
 
 async def statedump(call: Call) -> Values:
-    """Of the bricks, or of quotad; `options` are words with blanks between."""
+    """Dump the state of the bricks or of quotad. `options` is a space-separated list."""
     words = call.values.get("options", "").split()
     if unknown := [word for word in words if word not in (*SECTIONS, "quotad")]:
         raise Refusal(f"statedump has no option {unknown[0]}")
@@ -41,7 +41,7 @@ async def clear_locks(call: Call) -> Values:
 
 
 async def sync(call: Call) -> Values:
-    """Done already: peers of a pool have one state."""
+    """Validate the arguments and do nothing else, because all peers already share one state."""
     view = call.view()
     if lookup.peer(view, call.text("hostname")).id == call.api.peer_id:
         raise Refusal("sync from localhost not allowed", 0)

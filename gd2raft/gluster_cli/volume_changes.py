@@ -1,5 +1,6 @@
-"""`gluster volume create, start, stop, delete`, and changes of its bricks: each is one request to
-REST.
+"""Handles `gluster volume create`, `start`, `stop`, `delete` and the commands that change bricks.
+
+Each command becomes one REST request.
 """
 
 from __future__ import annotations
@@ -15,9 +16,9 @@ from gd2raft.rest.schemas import VolumeInfo
 from gd2raft.rest.v1.jobs import JobInfo
 
 BRIEFLY = {"wait": "6"}
-"""glusterd takes so long to begin to empty bricks, and by then few files have moved."""
+"""How long glusterd takes to start a remove-brick. A small number of files has moved by then."""
 FORCE = 1
-"""Flag of start, stop and detach."""
+"""The force flag of start, stop and detach."""
 SHAPE = {
     "replica": "replica-count",
     "arbiter": "arbiter-count",
@@ -26,9 +27,9 @@ SHAPE = {
     "disperse-redundancy": "redundancy-count",
 }
 AS_GLUSTERD = {"create-brick-dir": True}
-"""glusterd makes the folders of bricks without being forced."""
+"""glusterd creates brick directories even without force."""
 START, COMMIT, FORCED = 1, 2, 5
-"""remove-brick's `command`."""
+"""The values of `command` in a remove-brick request."""
 
 
 async def create(call: Call) -> Values:
@@ -73,7 +74,7 @@ async def add_brick(call: Call) -> Values:
 
 
 async def remove_brick(call: Call) -> Values:
-    """start, commit and force; status and stop come with rebalance's (rebalance.py)."""
+    """Handle start, commit and force. Status and stop arrive in rebalance.py."""
     what = call.number("command")
     bricks = [call.text(f"brick{n}") for n in range(1, call.number("count") + 1)]
     name = call.text("volname")
@@ -134,7 +135,7 @@ async def barrier(call: Call) -> Values:
 
 
 async def change(call: Call, what: str, body: dict[str, Any]) -> Values:
-    """POST /v1/volumes/VOLUME/`what`, whose reply is the volume."""
+    """Send POST /v1/volumes/VOLUME/`what` and return the id of the volume in the reply."""
     volume: VolumeInfo = await call.change("POST", f"/v1/volumes/{{volume}}/{what}", body)
     return {"vol-id": volume.id}
 
@@ -144,5 +145,5 @@ def forced(call: Call) -> bool:
 
 
 def shape(call: Call, *words: str) -> dict[str, int]:
-    """The counts of these words of SHAPE, as far as they were given."""
+    """Return the counts that the request specifies for these keys of SHAPE."""
     return {word: count for word in words if (count := call.number(SHAPE[word]))}

@@ -1,4 +1,4 @@
-"""`gluster volume info` and `volume list`."""
+"""Handles `gluster volume info` and `gluster volume list`."""
 
 from __future__ import annotations
 
@@ -10,16 +10,16 @@ from gd2raft.rest import schemas
 from gd2raft.rest.schemas import VolumeInfo
 
 COUNTS_SETS = 110000
-"""From GlusterFS 11 on `dist_count` is the number of sets; before, of the bricks of one."""
+"""From GlusterFS 11 on, `dist_count` is the number of subvolumes. Earlier it is their size."""
 HIDDEN = (
     "snap-max-hard-limit",
     "snap-max-soft-limit",
     "features.limit-usage",
     "features.soft-limit",
 )
-"""Options that glusterd stores, but leaves out here."""
+"""Options that glusterd stores but does not show in `volume info`."""
 ONE, NEXT = 2, 3
-"""Flags: the volume that is named, or the one after it."""
+"""The flags that select the named volume or the one after it."""
 
 
 async def volume_list(call: Call) -> Values:
@@ -28,7 +28,7 @@ async def volume_list(call: Call) -> Values:
 
 
 async def volume_info(call: Call) -> Values:
-    """Of all volumes: `gluster` asks for one after the other, until there is none."""
+    """Describe one volume. To show all volumes, `gluster` requests the next until none is left."""
     view, name = call.view(), call.values.get("volname", "")
     if call.number("flags", ONE) == NEXT:
         following = view.reader.list(model.VOLUMES, after=model.VOLUMES + name, limit=1)
@@ -48,7 +48,7 @@ async def volume_info(call: Call) -> Values:
 
 
 def described(info: VolumeInfo, options: dict[str, str], op_version: int) -> dict[str, str]:
-    """`op_version`: of the GlusterFS on this peer, whose `gluster` asks."""
+    """Return a volume's entries. `op_version` is that of the GlusterFS installed on this peer."""
     first = info.subvols[0]
     bricks = [brick for subvol in info.subvols for brick in subvol.bricks]
     size = 1 if first.type == "Distribute" else len(first.bricks)

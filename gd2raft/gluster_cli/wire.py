@@ -1,7 +1,7 @@
-"""What `gluster` sends and expects, byte by byte (cli1-xdr.x of GlusterFS): a dict in nearly all
-procedures, and a few shapes of their own.
+"""The wire format of `gluster`'s requests and responses (GlusterFS's cli1-xdr.x).
 
-Pure. Knows no command.
+Nearly all procedures exchange a dict, and a few have structures of their own. This module performs
+no I/O and knows nothing about individual commands.
 """
 
 from __future__ import annotations
@@ -24,9 +24,10 @@ Values = Mapping[str, str]
 
 
 class Answer(msgspec.Struct, frozen=True):
-    """`ret` 0: done, -1: refused, and `error` says why. `errno` of GlusterFS, or of the system.
+    """A response to `gluster`.
 
-    `settled` False: whether it was done isn't known yet.
+    `ret` is 0 for success, or -1 for a refusal that `error` explains. `errno` is an error number of
+    GlusterFS or of the system. `settled` is False if the command's outcome is not known yet.
     """
 
     values: Values = {}
@@ -37,7 +38,7 @@ class Answer(msgspec.Struct, frozen=True):
 
 
 def decode(procedure: int, args: bytes) -> dict[str, str]:
-    """The request's dict; what other shapes have beside it gets names. Raises XdrError."""
+    """Decode a request into a dict, adding any other fields under names. Raises XdrError."""
     reader = Reader(args)
     found = _REQUESTS[procedure](reader) if procedure in _REQUESTS else _dict(reader)
     try:
@@ -48,7 +49,7 @@ def decode(procedure: int, args: bytes) -> dict[str, str]:
 
 
 def encode(procedure: int, answer: Answer) -> bytes:
-    """`gluster` lists what has no number in the reverse of this order: so ours is reversed."""
+    """Encode a response. The dict is reversed because `gluster` lists unnumbered keys backwards."""
     values = encode_dict(dict(reversed(list(answer.values.items()))))
     writer = Writer().i32(answer.ret).i32(answer.errno)
     if procedure == LIST_PEERS:

@@ -1,7 +1,7 @@
-"""Refusals in glusterd's words, which scripts look for.
+"""Translation of REST errors into glusterd's wording, which scripts look for.
 
-REST says the same in its own words, with a code that stays: the tables go by that. What isn't in them
-is said as REST says it, with its hint.
+The tables are keyed by REST's stable error codes. An error that is not in the tables keeps its REST
+message and hint.
 """
 
 from __future__ import annotations
@@ -22,11 +22,11 @@ PROFILE, QUOTA, HEAL, STATEDUMP, CLEAR_LOCKS = 23, 24, 31, 32, 34
 BARRIER, GET, BITROT, RESET_BRICK = 40, 41, 43, 47
 
 Words = str | Callable[[Call, CommandError], str]
-"""A text has keys of the request in braces."""
+"""A message, or a function that returns one. Keys of the request may appear in braces."""
 
 
 class Said(NamedTuple):
-    """Words with other numbers than usual, which are in the XML and in the exit code."""
+    """A message with an unusual errno or return value, which show in the XML and the exit code."""
 
     words: Words
     errno: int = FAILED
@@ -210,16 +210,16 @@ WITHOUT_ERRNO = (REPLACE_BRICK, RESET_BRICK, GET)
 
 
 def refusal_of(call: Call, procedure: int, error: CommandError) -> Refusal:
-    """What glusterd would say, or what REST says with its hint."""
+    """Return a refusal with glusterd's message, or else with REST's message and hint."""
     found = OF_PROCEDURE.get(procedure, {}).get(error.code) or OF_ALL.get(error.code, "")
     usual = 0 if procedure in WITHOUT_ERRNO else FAILED
     words, number, ret = found if isinstance(found, Said) else Said(found, usual)
     text = (
         words(call, error) if callable(words) else words.format_map(defaultdict(str, call.values))
     )
-    if text == bricks.HAS_ARBITER:  # glusterd finds it later than other wrong counts
+    if text == bricks.HAS_ARBITER:  # glusterd detects this later than other wrong counts.
         number = FAILED
-    if "takeover" in error.fields:  # glusterd's words would hide the reason
+    if "takeover" in error.fields:  # glusterd's message would hide the reason.
         text = ""
     ours = f"{error.message} ({error.hint})" if error.hint else error.message
     values = {"count": "0"} if procedure in (PROFILE, QUOTA) else None
