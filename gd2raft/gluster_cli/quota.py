@@ -65,8 +65,8 @@ async def listed(call: Call) -> Values:
     volume = quotas.quota_volume(plan.View(view.reader), call.text("volname"))
     if call.quota_list is None:
         raise Refusal(
-            "the list needs the socket /run/glusterd.socket, and this daemon has another one "
-            f"(gd2 volume quota {volume.name} list)"
+            "`gluster` can list quotas only through /run/glusterd.socket, but this daemon uses "
+            f"another socket; run `gd2 volume quota {volume.name} list` instead"
         )
     try:
         found = limits(view, volume.name)

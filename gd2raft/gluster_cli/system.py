@@ -22,7 +22,7 @@ async def uuid_reset(call: Call) -> Values:
     if len(call.view().peers()) > 1:
         text = "Please detach this peer from the pool and reset its uuid."
         raise Refusal(f"trusted storage pool has been already formed. {text}", 0)
-    raise Refusal("the UUID of a peer is for life in gd2raft", NOT_SUPPORTED)
+    raise Refusal("gd2raft does not support resetting the UUID of a peer", NOT_SUPPORTED)
 
 
 async def fsm_log(call: Call) -> Values:

@@ -94,7 +94,7 @@ async def remove_brick(call: Call) -> Values:
 async def replace_brick(call: Call) -> Values:
     operation = call.text("operation")
     if operation != "GF_REPLACE_OP_COMMIT_FORCE":
-        raise Refusal("replace-brick: only commit force is possible")
+        raise Refusal("replace-brick: only commit force is supported")
     source, target = place(call.text("src-brick")), place(call.text("dst-brick"))
     body = {
         "src-peerid": source[0],

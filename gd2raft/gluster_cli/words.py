@@ -70,8 +70,8 @@ OF_ALL: Table = {
     "already-started": "Volume {volname} already started",
     "no-quorum": NO_QUORUM,
     "no-server-quorum": NO_QUORUM,
-    "outcome-unknown": "It did not end in time, and may or may not happen: "
-    "the same command again tells how it ended",
+    "outcome-unknown": "The command timed out and may or may not take effect. Run the same command again to see its "
+    "result",
 }
 NEW_BRICKS: Table = {
     "peer-not-found": "Pre-validation failed on localhost. Please check log file for details",
