@@ -32,7 +32,7 @@ from gd2raft.rest.schemas import BrickStatus, VolumeInfo, brick_status, hosts_of
 from gd2raft.rest.v1.diagnostics import ServiceStatus
 from gd2raft.rest.v1.jobs import JobInfo
 
-FOLDER = "/var/run/gluster"
+DEFAULT_DIRECTORY = "/var/run/gluster"
 DETAIL, VOLUME_OPTIONS = 1, 2
 NO_JOB = "00000000-0000-0000-0000-000000000000"
 REBALANCED = (
@@ -69,15 +69,15 @@ class VolumeState(msgspec.Struct, frozen=True, kw_only=True):
 
 
 async def get_state(call: Call) -> Values:
-    folder = Path(call.values.get("odir") or FOLDER)
-    if folder == Path(FOLDER):
-        folder.mkdir(parents=True, exist_ok=True)
-    if folder.is_file():
-        raise Refusal(f"Output directory does not exist. {folder} points to a file.", 0)
-    if not folder.is_dir():
-        raise Refusal(f"Output directory {folder} does not exist.", 0)
+    directory = Path(call.values.get("odir") or DEFAULT_DIRECTORY)
+    if directory == Path(DEFAULT_DIRECTORY):
+        directory.mkdir(parents=True, exist_ok=True)
+    if directory.is_file():
+        raise Refusal(f"Output directory does not exist. {directory} points to a file.", 0)
+    if not directory.is_dir():
+        raise Refusal(f"Output directory {directory} does not exist.", 0)
     name = call.values.get("filename") or time.strftime("glusterd_state_%Y%m%d_%H%M%S")
-    path, what = folder / Path(name).name, call.number("getstate-cmd")
+    path, what = directory / Path(name).name, call.number("getstate-cmd")
     if what == VOLUME_OPTIONS:
         lines = await option_lines(call)
     else:

@@ -74,13 +74,13 @@ def described(core: ctypes.CDLL, entry: Entry) -> tuple[bytes | None, bytes | No
 
 
 def main() -> None:
-    folder = subprocess.check_output(["glusterfsd", "--print-xlatordir"], text=True).strip()
+    directory = subprocess.check_output(["glusterfsd", "--print-xlatordir"], text=True).strip()
     core = ctypes.CDLL("libglusterfs.so.0", ctypes.RTLD_GLOBAL)
     # This sets up the allocator and does not connect.
     ctypes.CDLL("libgfapi.so.0").glfs_new(b"help")
     found = [
         ["(null)" if text is None else text.decode() for text in (entry.key, *texts)]
-        for entry in entries(Path(folder, "mgmt", "glusterd.so").resolve())
+        for entry in entries(Path(directory, "mgmt", "glusterd.so").resolve())
         if entry.type not in UNDOCUMENTED and (texts := described(core, entry))
     ]
     json.dump(found, sys.stdout)

@@ -83,22 +83,22 @@ class QuotaList:
         while (last := self._held.get(volume)) is not None:
             await asyncio.wait([last])
         mounted = asyncio.get_running_loop().create_future()
-        folder = RUN.resolve() / f"{volume}_quota_list"
-        self._held[volume] = asyncio.create_task(self._hold(volume, folder, mounted))
+        directory = RUN.resolve() / f"{volume}_quota_list"
+        self._held[volume] = asyncio.create_task(self._hold(volume, directory, mounted))
         await asyncio.shield(mounted)
 
-    async def _hold(self, volume: str, folder: Path, mounted: asyncio.Future[None]) -> None:
+    async def _hold(self, volume: str, directory: Path, mounted: asyncio.Future[None]) -> None:
         """Keep the volume mounted until `gluster` unmounts it, or for at most READ_S."""
         try:
-            if is_mounted(folder):  # An earlier daemon left it mounted.
+            if is_mounted(directory):  # An earlier daemon left it mounted.
                 mounted.set_result(None)
                 return
             async with self._mounts.mounted(
-                volume, client_pid=CLIENT_PID, timeout_s=MOUNT_S, folder=folder
+                volume, client_pid=CLIENT_PID, timeout_s=MOUNT_S, folder=directory
             ):
                 mounted.set_result(None)
                 for _ in range(int(READ_S / POLL_S)):
-                    if folder.name not in os.listdir(folder.parent):
+                    if directory.name not in os.listdir(directory.parent):
                         break
                     await asyncio.sleep(POLL_S)
         except (MountFailed, OSError) as error:
