@@ -1,3 +1,3 @@
-"""The daemon's process: it starts and stops everything, joins the other packages, and answers REST
-and other peers.
+"""The daemon process: starts and stops all components, wires the other packages together, and
+serves REST and the peer RPC.
 """

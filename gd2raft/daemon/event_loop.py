@@ -1,9 +1,9 @@
-"""The daemon's event loop: uvloop's, but the standard library starts its children. It must not know
-what runs on it.
+"""The daemon's event loop: uvloop, with child processes started by the standard library.
 
-uvloop's own children inherit descriptors of the daemon (a lock, or the end of a pipe, would be held
-for as long as something that a hook script leaves behind), and to prevent that is to run Python
-between fork and exec, where another thread's lock may be held for ever.
+Children started by uvloop inherit the daemon's file descriptors, so anything that a hook script
+leaves running would keep a lock or a pipe open. Preventing that in uvloop requires running Python
+between fork and exec, which can deadlock on another thread's lock. This module must not depend on
+what runs on the loop.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ class Loop(uvloop.Loop):
     async def subprocess_exec(
         self, protocol_factory: Callable[[], Any], *words: Any, **options: Any
     ) -> Any:
-        """As asyncio's."""
+        """Start a child process in the same way as asyncio's subprocess_exec."""
         options = {
             "stdin": subprocess.PIPE,
             "stdout": subprocess.PIPE,
@@ -51,10 +51,10 @@ class Loop(uvloop.Loop):
 
 
 class _End:
-    """The end of a pipe that only libuv closes.
+    """A pipe end that only libuv closes.
 
-    uvloop closes the file object that it was given when libuv has closed its descriptor. A thread
-    that opens a file between the two gets the same number, and loses its file: the log did.
+    uvloop closes the file object after libuv has already closed its descriptor. A thread that opens
+    a file in between gets the same descriptor number and loses its file.
     """
 
     def __init__(self, pipe: Any) -> None:
@@ -65,11 +65,11 @@ class _End:
         return self._descriptor
 
     def close(self) -> None:
-        """libuv has."""
+        """Do nothing, because libuv has already closed the descriptor."""
 
 
 class _Child(BaseSubprocessTransport):
-    """A process that tells of its end by a descriptor (pidfd_open(2))."""
+    """A child process whose exit is detected through a descriptor (pidfd_open(2))."""
 
     _loop: asyncio.AbstractEventLoop
     _proc: subprocess.Popen[bytes]
@@ -100,6 +100,6 @@ class _Child(BaseSubprocessTransport):
 
 
 def run(main: Coroutine[Any, Any, Result]) -> Result:
-    """As asyncio.run()."""
+    """Run a coroutine like asyncio.run(), but on this module's loop."""
     with asyncio.Runner(loop_factory=Loop) as runner:
         return runner.run(main)

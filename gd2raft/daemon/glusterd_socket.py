@@ -1,4 +1,4 @@
-"""The unix socket where `gluster`, glfsheal and gfapi of this machine look for glusterd."""
+"""Serves the Unix socket at which the local `gluster`, glfsheal and gfapi expect glusterd."""
 
 from __future__ import annotations
 
@@ -18,15 +18,17 @@ from gd2raft.port_mux import Handoff, PortMux
 from gd2raft.process.mount import MountPlace
 
 QUIET_S = 86_400.0
-"""`gluster` without a command connects, and then waits for its user."""
-CREDENTIALS = struct.Struct("3i")  # of the other end: pid, uid, gid
+"""Idle timeout. An interactive `gluster` connects first and then waits for input."""
+CREDENTIALS = struct.Struct("3i")  # The client's pid, uid and gid.
 
 log = structlog.get_logger("glusterd-socket")
 
 
 def quota_list(path: str, mounts: MountPlace, serve_quota: Serve) -> QuotaList | None:
-    """The places that it writes to are compiled into `gluster`: they are for one daemon only, that
-    which has glusterd's own socket."""
+    """Return the helper for `gluster volume quota list` if this daemon owns glusterd's socket.
+
+    The helper's paths are compiled into `gluster`, so only one daemon per machine can use them.
+    """
     if path != Config().glusterdsocket:
         return None
     return QuotaList(
@@ -37,13 +39,13 @@ def quota_list(path: str, mounts: MountPlace, serve_quota: Serve) -> QuotaList |
 async def serve(
     config: Config, *, http: Handoff, sunrpc: Handoff, quota: QuotaList | None, info: GlusterdInfo
 ) -> None:
-    """Until cancelled. Somebody else's socket is left alone: the daemon goes on without it."""
+    """Serve the socket until cancelled. If another process owns it, continue without it."""
     path = config.glusterdsocket
     if not path or (listener := listen(Path(path))) is None:
         return
     if quota is not None:
         quota.link()
-    # a daemon on a loopback address is one of several on its machine
+    # A daemon on a loopback address shares its machine with other daemons.
     if path == Config().glusterdsocket and not is_loopback(config.peer_host):
         info.keep_in(Path(WORKDIR))
 
@@ -68,12 +70,12 @@ async def serve(
         await mux.run()
     finally:
         with contextlib.suppress(OSError):
-            if os.stat(path).st_ino == inode:  # nobody else's
+            if os.stat(path).st_ino == inode:  # Do not remove another process's socket.
                 os.unlink(path)
 
 
 def listen(path: Path) -> socket.socket | None:
-    """None, and a line in the log that says why, when it can't be had."""
+    """Listen on the socket. If that fails, log the reason and return None."""
     if (why := in_the_way(path)) is not None:
         log.warning("the `gluster` command can't reach this daemon", path=str(path), why=why)
         return None
@@ -81,7 +83,8 @@ def listen(path: Path) -> socket.socket | None:
     try:
         path.unlink(missing_ok=True)
         listener.bind(str(path))
-        path.chmod(0o755)  # nobody connects before it listens; to connect is to write
+        # Connecting requires write permission, and is impossible before listen().
+        path.chmod(0o755)
         listener.listen(64)
     except OSError as error:
         listener.close()
@@ -91,7 +94,7 @@ def listen(path: Path) -> socket.socket | None:
 
 
 def in_the_way(path: Path) -> str | None:
-    """What is at the path, unless it is a socket that nobody listens on any more."""
+    """Return why the path cannot be used, or None if it is free or holds a stale socket."""
     if not os.path.lexists(path):
         return None
     if not path.is_socket():

@@ -1,4 +1,4 @@
-"""Makes glibc give freed memory back to the system. With another C library it does nothing."""
+"""Makes glibc return freed memory to the system. With other C libraries this does nothing."""
 
 from __future__ import annotations
 
@@ -14,8 +14,9 @@ _IS_GLIBC = hasattr(_libc, "mallopt") and hasattr(_libc, "malloc_trim")
 
 
 def limit_free_memory() -> None:
-    """By default a big piece that is freed once makes it keep as much for ever, in an arena for
-    each thread.
+    """Limit how much free memory glibc keeps.
+
+    By default, freeing one large block makes glibc keep that much forever, in each thread's arena.
     """
     if _IS_GLIBC:
         _libc.mallopt(M_ARENA_MAX, 1)
@@ -24,13 +25,16 @@ def limit_free_memory() -> None:
 
 
 class Trim:
-    """By itself it gives back only the heap's end. Joins and snapshots leave holes in the middle."""
+    """Returns free memory from the middle of the heap, where joins and snapshots leave holes.
+
+    Without this, glibc only returns memory at the end of the heap.
+    """
 
     def __init__(self) -> None:
         self._timer: asyncio.TimerHandle | None = None
 
     def later(self, _: object = None) -> None:
-        """Once, QUIET_S after the last call."""
+        """Schedule a single trim for QUIET_S after the last call."""
         if self._timer is not None:
             self._timer.cancel()
         if _IS_GLIBC:

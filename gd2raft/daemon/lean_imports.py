@@ -1,10 +1,9 @@
-"""Imports of libraries that would load much more than the daemon uses, without that part. Imported
-first, by main.py.
+"""Imports libraries without their large unused parts. main.py imports this module first.
 
-PyJWT loads cryptography (7 MB) for algorithms that we refuse, pysyncobj for a transport that we
-don't use, and structlog loads rich (5 MB) for coloured consoles; aiohttp loads its client, which
-reads all certificate authorities of the system (2 MB, and 60 ms of each start in all). And the C
-library is told to give freed memory back.
+PyJWT loads cryptography (7 MB) for algorithms that we refuse, and pysyncobj loads it for a
+transport that we do not use. structlog loads rich (5 MB) for coloured consoles. aiohttp loads its
+client, which reads all of the system's certificate authorities (2 MB). Together they add 60 ms to
+each start. This module also makes the C library return freed memory.
 """
 
 from __future__ import annotations
@@ -17,7 +16,7 @@ from gd2raft.daemon import heap
 
 
 def import_without(name: str, unused: str) -> None:
-    """Import a library as if another one, which it can do without, were not installed."""
+    """Import a library as if its optional dependency `unused` were not installed."""
     if name in sys.modules or unused in sys.modules:
         return
     sys.modules[unused] = None  # type: ignore[assignment]
@@ -28,8 +27,9 @@ def import_without(name: str, unused: str) -> None:
 
 
 def import_parts_of(name: str, *parts: str) -> None:
-    """Import these modules of a package without what the package itself would import: that follows
-    when somebody asks the package for a name.
+    """Import submodules without running their package's `__init__`.
+
+    The `__init__` runs later, when a name is first looked up in the package.
     """
     spec = None if name in sys.modules else importlib.util.find_spec(name)
     if spec is None or spec.loader is None:
@@ -37,13 +37,13 @@ def import_parts_of(name: str, *parts: str) -> None:
     package, loader = importlib.util.module_from_spec(spec), spec.loader
 
     def complete(wanted: str) -> object:
-        if wanted.startswith("__"):  # Python's own questions
+        if wanted.startswith("__"):  # Lookups by the import system.
             raise AttributeError(f"module {name!r} has no attribute {wanted!r}")
         del package.__dict__["__getattr__"]
         loader.exec_module(package)
         return getattr(package, wanted)
 
-    package.__dict__["__version__"] = ""  # its modules want one
+    package.__dict__["__version__"] = ""  # The submodules import this name.
     sys.modules[name] = package
     for part in parts:
         importlib.import_module(f"{name}.{part}")

@@ -1,7 +1,7 @@
-"""Structured logs: one line an event, key=value, with the request id where there is one.
+"""Structured logging: one key=value line per event, with the request id if there is one.
 
-Whoever logs goes on, whatever becomes of the line: a log that can't be written loses lines, and
-says so once it can be written again.
+Logging never raises an error in the caller. Lines that cannot be written to the file are lost, and
+their number is logged once the file is writable again.
 """
 
 from __future__ import annotations
@@ -21,8 +21,10 @@ MISSING = "level='warning' event='lines are missing here: the log could not be w
 
 
 class LogStream(io.TextIOBase, TextIO):
-    """Writes each line at once: to the file, or to stderr when that can't be written (or is None).
-    The file is tried again with the next line.
+    """Writes each line immediately, to the file or else to stderr.
+
+    stderr is used if there is no file or the write fails. The file is tried again for the next
+    line.
     """
 
     def __init__(self, path: Path | None) -> None:
@@ -74,7 +76,7 @@ def set_up(logdir: str, logfile: str, level: str) -> None:
         logger_factory=structlog.WriteLoggerFactory(file=stream),
         cache_logger_on_first_use=True,
     )
-    handler = logging.StreamHandler(stream)  # the store's lines, and those of libraries
+    handler = logging.StreamHandler(stream)  # For the store and for libraries.
     handler.setFormatter(
         structlog.stdlib.ProcessorFormatter(
             foreign_pre_chain=[

@@ -1,8 +1,7 @@
-"""What the daemon counts besides its REST requests, for Prometheus: the log, the pool, bricks,
-messages between daemons.
+"""Prometheus metrics for the log, the pool, processes and peer RPC traffic.
 
-Numbers only, read when they are asked for. Labels are names from the code (methods of the RPC),
-never of volumes or peers: a pool of a thousand peers must not make a thousand time series a peer.
+Values are read at scrape time. Labels come from the code, such as RPC method names, and never name
+volumes or peers. Otherwise each peer in a pool of a thousand would export a thousand series.
 """
 
 from __future__ import annotations
@@ -48,7 +47,10 @@ class DaemonMetrics:
         return member, member.current, status, member.online(), running, leads and self._muted()
 
     def validity(self) -> Validity:
-        """Only a learner is told of every change: a voter's quorum ends with time alone."""
+        """Return how long cached metrics stay valid.
+
+        Only a learner is notified of every change. A voter's quorum can expire without any event.
+        """
         member = self._pool.member
         if not member.current or member.store.status().role != "learner":
             return Validity()

@@ -1,8 +1,8 @@
-"""Asks the peers whether they and the clients reach what they need: for `health`, after a probe, and
-after bricks were started. Also answers these questions for this peer.
+"""Runs connectivity checks on peers, and answers such requests for this peer.
 
-Nothing runs unless somebody asks. A peer that can't be asked, or is too old, reports nothing.
-core/monitoring/reachability.py chooses the checks, peers/reach.py makes them.
+The checks run only on demand: for `health`, after a probe, and after bricks were started. A peer
+that cannot be queried, or is too old, reports nothing. core/monitoring/reachability.py chooses the
+checks, and peers/reach.py performs them.
 """
 
 from __future__ import annotations
@@ -46,17 +46,20 @@ from gd2raft.rpc.dispatch import Handlers
 from gd2raft.rpc.fields import cut
 
 CHECKS_PER_S, CHECKS_SAVED_MAX = 1.0, 150
-"""The budget of `health`, which a dashboard asks for all the time. While it is used up, only what
-has failed is tried again.
+"""Rate and burst limit for the checks of `health`, which a dashboard calls constantly.
+
+While the limit is exceeded, only checks that have failed are repeated.
 """
 LARGE_POOL_S = 1800.0
-"""In a pool of more than ASKED_MAX, peers try each other no more often: those of a new sample have
-no connections yet, and their handshakes would cost more than all else that a dashboard does.
+"""Minimum interval between peer-to-peer checks in a pool of more than ASKED_MAX peers.
+
+The peers of a new sample are not connected yet, and their handshakes would cost more than
+everything else that a dashboard does.
 """
 OFFLINE_MAX, OFFLINE_S = 4, 1.0
-"""So many offline peers are given so long to show that their daemons run."""
+"""Number of offline peers that are contacted to see whether their daemons run, and the timeout."""
 CONFIRM_S = 0.5
-"""A client that is just mounting or unmounting lacks bricks for a moment."""
+"""Delay before confirming a client problem. A client briefly lacks bricks while (un)mounting."""
 AFFECT_BRICKS = (
     VolumeStart,
     VolumeExpand,
@@ -68,7 +71,7 @@ AFFECT_BRICKS = (
 
 
 class NetworkChecks:
-    """`own_clients`: what this peer knows of a volume's clients."""
+    """Runs the checks. `own_clients` returns a volume's clients as this peer knows them."""
 
     def __init__(
         self,
@@ -84,7 +87,7 @@ class NetworkChecks:
         self._machine = machine
         self._own_clients = own_clients
         self._failed: dict[Check, str] = {}
-        self._troubled: dict[str, list[str]] = {}  # volume -> the peers that told of its clients
+        self._troubled: dict[str, list[str]] = {}  # The reporting peers of each troubled volume.
         self._clocks = PeerClocks(pool, lambda peer_id: self._ask(peer_id, ()))
         self._next_sample = 0.0
         self._next_peer_checks = 0.0
@@ -95,13 +98,13 @@ class NetworkChecks:
             self._running.cancel()
 
     async def findings(self) -> list[Finding]:
-        """For `health`. Those who ask at the same time share the work."""
+        """Return the connectivity findings for `health`. Concurrent callers share one run."""
         if self._running is None or self._running.done():
             self._running = asyncio.create_task(self._find())
         return await asyncio.shield(self._running)
 
     async def check(self, request: Request) -> None:
-        """Before a command: no change of TLS begins that a mount or self-heal would not follow. Raises Refused."""
+        """Raise Refused for a TLS change that a mount or self-heal could not follow."""
         if not isinstance(request, VolumeTls) or request.force:
             return
         view = self._pool.view()
@@ -124,12 +127,12 @@ class NetworkChecks:
             )
 
     async def explain(self, request: Request, error: Failed) -> None:
-        """Self-heal can't fill a new brick that it doesn't reach: add that to the error."""
+        """Add connectivity problems to the hint if self-heal could not populate a new brick."""
         if error.fields.get("step") == FILL_REPLICA.name and (why := await self.warnings(request)):
             error.hint = "; ".join(("mend this first: " + "; ".join(why), error.hint))
 
     async def warnings(self, request: Request) -> list[str]:
-        """After a command: what it has added, and can't be reached or written."""
+        """Return warnings about peers or bricks of the command that are unreachable or read-only."""
         if not (checks := self._checks_after(request)):
             return []
         failed, read_only = await asyncio.gather(self._run(checks), self._read_only(checks))
@@ -137,7 +140,7 @@ class NetworkChecks:
         return [f.what for f in reachability.of_checks(self._pool.view(), failed)] + read_only
 
     async def _read_only(self, checks: Sequence[Check]) -> list[str]:
-        """Of the checked bricks, those that `health` would report as read-only."""
+        """Return a warning for each checked brick that `health` would report as read-only."""
         view, me = self._pool.view(), self._pool.peer_id
         found = (reachability.find_brick(view, c.volume, c.target) for c in checks if c.volume)
         bricks = list(filter(None, found))
@@ -151,7 +154,7 @@ class NetworkChecks:
         ]
 
     def _checks_after(self, request: Request) -> list[Check]:
-        """Bricks, the last ones of the volume, are tried by this peer alone."""
+        """Choose the checks to run after a command. Only this peer checks the newest bricks."""
         view = self._pool.view()
         if isinstance(request, PeersAdd):
             return reachability.probe_checks(view, [f.id for f in request.found], self._online())
@@ -167,7 +170,7 @@ class NetworkChecks:
         return []
 
     def _online(self) -> list[str]:
-        """This peer, the voters, and the others in any order."""
+        """Return the online peers: this peer, then the voters, then the rest in random order."""
         online = self._pool.online()
         voters = [peer for peer in self._pool.member.known_voters() if peer in online]
         others = random.sample(list(online), len(online))
@@ -190,7 +193,7 @@ class NetworkChecks:
         return [*unreached, *of_clients, *await self._clocks.findings()]
 
     async def _ask_offline(self) -> dict[Check, str]:
-        """A daemon that runs may be offline because it can't reach the leader."""
+        """Check whether offline peers are in fact running but cannot reach the leader."""
         view, target = self._pool.view(), self._pool.store.status().leader or self._pool.peer_id
         offline = list(self._pool.member.members() - self._pool.online() - {target})
 
@@ -221,7 +224,7 @@ class NetworkChecks:
         return checks, volumes
 
     def _is_possible(self, check: Check) -> bool:
-        """Whether both ends are there: what is offline or stopped is reported as that."""
+        """Return whether both ends are up. Offline and stopped ones are reported elsewhere."""
         view, target = self._pool.view(), check.target
         if check.volume:
             volume = view.volume(check.volume)
@@ -234,7 +237,7 @@ class NetworkChecks:
         return {check.by, target} <= self._pool.online()
 
     async def _run(self, checks: Iterable[Check]) -> dict[Check, str]:
-        """Those that fail, and why. One message to each peer."""
+        """Run the checks with one message per peer, and return the failures with their reasons."""
         by_peer: dict[str, list[Check]] = {}
         for check in dict.fromkeys(checks):
             by_peer.setdefault(check.by, []).append(check)
@@ -272,7 +275,11 @@ class NetworkChecks:
     async def _without_daemon(
         self, volume: model.Volume, reports: dict[str, VolumeClients]
     ) -> list[Finding]:
-        """Any peer may serve a mount, so the others are asked too, if these don't account for all."""
+        """Return findings about mounts that are not connected to any daemon.
+
+        Any peer may serve a mount, so the other peers are queried if `reports` leaves some
+        unexplained.
+        """
         view, online = self._pool.view(), self._pool.online()
         if len(online) > ASKED_MAX or not reachability.without_daemon(view, volume, reports):
             return []
@@ -288,7 +295,7 @@ class NetworkChecks:
             return await self._own_clients(volume)
         return await self._peers.clients(peer_id, volume.name)
 
-    # this peer's part
+    # Requests from other peers
 
     def handlers(self) -> Handlers:
         return {methods.PEER_REACH: self.on_reach, methods.VOLUME_CLIENTS: self.on_clients}

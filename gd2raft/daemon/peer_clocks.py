@@ -1,6 +1,6 @@
-"""How far the clocks of other peers are from ours: each answer to reach checks tells the time.
+"""Measures other peers' clock offsets from the timestamps in their connectivity check replies.
 
-core/monitoring/clock_skew.py says whose clock is wrong.
+core/monitoring/clock_skew.py decides which clock is wrong.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from gd2raft.membership import Membership
 
 
 class PeerClocks:
-    """`ask(peer_id)` gets an answer from that peer, whose time is given to `heard`."""
+    """Tracks clock offsets. `ask(peer_id)` must query the peer and pass its time to `heard`."""
 
     def __init__(self, membership: Membership, ask: Callable[[str], Awaitable[object]]) -> None:
         self._membership = membership
@@ -26,7 +26,7 @@ class PeerClocks:
         self._ahead_s[peer_id] = clock_skew.ahead_s(time_s, asked_at, time.time())
 
     async def findings(self) -> list[Finding]:
-        """Where clocks differed, they are read again."""
+        """Return clock skew findings, measuring again first if any clock differed."""
         online = self._membership.online()
         known = [peer for peer in self._ahead_s if peer in online][-reachability.GROUP_MAX :]
         self._ahead_s = {peer: self._ahead_s[peer] for peer in known}

@@ -1,8 +1,7 @@
-"""What other peers may ask of this one as a member of their pool: the log, commands and steps.
-Messages of the RPC to the daemon's own types and back.
+"""The server side of the peer RPC for the log, commands and steps.
 
-Other parts answer for themselves: each has `handlers()`, and parts.py joins them. How this peer
-asks others is in peers/peer_client.py.
+This module converts between RPC messages and the daemon's types. Other components serve their own
+methods through `handlers()`, which parts.py registers. The client side is in peers/peer_client.py.
 """
 
 from __future__ import annotations
@@ -36,7 +35,7 @@ JOINING_S = 0.5
 
 
 class PeerRpc:
-    """`state`: the daemon's folder; `stop` ends it, with the reason."""
+    """Serves members. `state` is the state directory. `stop` stops the daemon with a reason."""
 
     def __init__(
         self,
@@ -100,8 +99,9 @@ class PeerRpc:
     def on_follow(
         self, connection: Connection, request: methods.FollowRequest
     ) -> methods.FollowReply | Awaitable[methods.FollowReply]:
-        """At once, before anything that follows it on this connection; but a newcomer's waits until
-        this peer knows it.
+        """Answer a follow request before any later message on the connection.
+
+        The request of a new peer is deferred until this peer has its record.
         """
         reply = self._pool.member.followers.on_follow(connection, request)
         return (
@@ -147,7 +147,7 @@ class PeerRpc:
             {one.host: tuple(one.addresses) for one in m.resolved},
         )
         done = await self._pool.member.commands.run(call)
-        # it answers its client when it has the change
+        # The initiator cannot answer its client until it has the change.
         self._pool.member.log.tell(connection.peer.peer_id)
         return methods.DoneMessage(
             done.revision,
@@ -167,7 +167,7 @@ class PeerRpc:
         )
         self._pool.member.missed.offer(m.frames)
         outcome = await self._steps.run(call)
-        if outcome.problem and outcome.problem.unreachable:  # it wasn't tried
+        if outcome.problem and outcome.problem.unreachable:  # The step was not attempted.
             raise RpcRefusal(BUSY, outcome.problem.error)
         error, hint, away = (
             (outcome.problem.error, outcome.problem.hint, outcome.problem.away)
@@ -177,7 +177,7 @@ class PeerRpc:
         return methods.StepReply(msgspec.json.encode(outcome.facts), cut(error), cut(hint), away)
 
     async def on_state(self, connection: Connection, request: methods.Empty) -> methods.PeerState:
-        """A newcomer answers as soon as it has the state, so that who waits for it need not poll."""
+        """Return this peer's state. A joining peer first waits for it, to save the caller polling."""
         if self._pool.identity.role == "invited":
             await self._pool.member.member_list.arrives(self._pool.peer_id, JOINING_S)
         own = await self._machine.notices()

@@ -1,4 +1,4 @@
-"""The daemon as REST sees it (`Api` of rest/backend.py)."""
+"""The daemon's implementation of the REST backend (`Api` in rest/backend.py)."""
 
 from __future__ import annotations
 
@@ -65,8 +65,7 @@ from gd2volgen.tables import option_table_of
 ONLINE_S, ONLINE_EVERY_S = 2.0, 0.01
 CATCH_UP_S = 10.0
 SETTLE_S = 3.0
-"""After its start a peer's answers wait so long, at most, for what was decided while it was away.
-"""
+"""Maximum time after startup for which replies wait for this peer to catch up."""
 KEEP_S = 10.0
 ADD_PEER_S = 90.0
 
@@ -97,7 +96,7 @@ class DaemonApi:
         self._reach = reach
         self.version = __version__
         self.log_level = config.loglevel.upper()
-        # what other parts answer as REST asks it
+        # Methods that are delegated unchanged to other components.
         self.view = pool.view
         self.ask = queries.ask
         self.brick_facts = queries.brick_facts
@@ -138,11 +137,11 @@ class DaemonApi:
 
     async def join(self, token: str) -> None:
         await self._tokens.join(token)
-        # it has joined in any case; a late answer is marked as stale
+        # The join has succeeded either way. If catching up is slow, the reply is marked as stale.
         await wait_event(self._pool.member.became_current, CATCH_UP_S)
 
     async def add_peer(self, request: PeerAdd | PeerReplace, user: str) -> None:
-        """As if this user had asked for it. Raises CommandError."""
+        """Add or replace a peer on behalf of the user. Raises CommandError."""
         context = RequestContext(
             request_id=str(uuid.uuid4()),
             user=user,
@@ -175,7 +174,7 @@ class DaemonApi:
 
     async def full_disks(self) -> frozenset[str]:
         member = self._pool.member
-        unknown = not member.store.status().leader  # only a leader knows who is online
+        unknown = not member.store.status().leader  # Only a leader knows who is online.
         voters = [
             p
             for p in (member.known_voters() if member.replicates else ())
@@ -186,7 +185,7 @@ class DaemonApi:
         return frozenset(mine | {p for p, is_full in zip(voters, full, strict=True) if is_full})
 
     async def notices(self) -> Sequence[Mapping[str, str]]:
-        """In a large pool only the leader and the voters are asked."""
+        """Collect health notices from online peers, or in a large pool from the voters only."""
         member = self._pool.member
         others = set(member.online())
         if len(others) > ASKED_MAX:
@@ -285,7 +284,7 @@ class DaemonApi:
         return msgspec.structs.replace(done, warnings=(*done.warnings, *said))
 
     async def _come_online(self, peer_ids: Set[str]) -> None:
-        """Who has just joined shall not be listed as offline: its first lease is on its way."""
+        """Wait briefly for the first leases of new peers, so that they are not listed as offline."""
         for _ in range(int(ONLINE_S / ONLINE_EVERY_S)):
             if peer_ids <= self._pool.online():
                 return
@@ -334,7 +333,7 @@ def _without_secrets(pieces: Iterator[bytes]) -> Iterator[bytes]:
 
 
 class _Watch:
-    """The store's watch, with the error that REST knows."""
+    """Wraps the store's watch and converts its error to the one that REST expects."""
 
     def __init__(self, watch: StoreWatch) -> None:
         self._watch = watch

@@ -1,5 +1,5 @@
-"""What must be had before any part of the daemon is made: its folders, with a lock so that no second
-daemon uses them, and the port of its clients.
+"""Acquires what the daemon needs before anything else: its directories, a lock against a second
+daemon, and the client port.
 """
 
 from __future__ import annotations
@@ -20,11 +20,14 @@ log = structlog.get_logger("daemon")
 
 
 class CantStart(Exception):
-    """One clear line: what is wrong and what to do."""
+    """The daemon cannot start. The message is one line that gives the problem and the remedy."""
 
 
 def make_folders(config: Config) -> int:
-    """The descriptor of the lock: close it last. Raises CantStart."""
+    """Create the directories and lock the state directory. Raises CantStart.
+
+    Return the lock's file descriptor, which must be closed last.
+    """
     for folder in (Path(config.rundir), Path(config.logdir), config.state):
         try:
             folder.mkdir(parents=True, exist_ok=True)
@@ -50,7 +53,7 @@ def make_folders(config: Config) -> int:
 
 
 def listen(config: Config) -> list[socket.socket]:
-    """On the clients' address; without one, on all of IPv4 and of IPv6. Raises CantStart."""
+    """Listen on the client address, or else on all IPv4 and IPv6 addresses. Raises CantStart."""
     if config.client_host:
         family = socket.AF_INET6 if ":" in config.client_host else socket.AF_INET
         return [_listener(config, family, config.client_host)]

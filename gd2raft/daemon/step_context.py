@@ -1,4 +1,4 @@
-"""What steps can do to the world of this peer: the daemon's side of StepContext."""
+"""The daemon's implementation of StepContext, through which steps act on this peer."""
 
 from __future__ import annotations
 
@@ -32,12 +32,12 @@ from gd2raft.sunrpc.brickop import BrickOpFailed
 from gd2raft.transaction.step_runner import StepError
 
 SEEDS_MAX = 8
-"""So many peers' addresses go with an invitation: one of them will be there."""
+"""Maximum number of member addresses in an invitation, enough for one to be reachable."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class StepWorld:
-    """The parts of the daemon that steps use."""
+    """The daemon's components that steps use."""
 
     config: Config
     pool: PoolMembership
@@ -69,7 +69,7 @@ class Context:
         self.peer_id = world.pool.peer_id
         self.localstatedir = world.config.state
         self.rundir = Path(world.config.rundir)
-        # what other parts do as steps ask for it
+        # Methods that are delegated unchanged to other components.
         self.view = world.pool.view
         self.follow_volume = world.gluster.follow_volume
         self.unhold_brick = world.gluster.unhold

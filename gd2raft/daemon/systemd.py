@@ -1,8 +1,7 @@
-"""What systemd wants to hear of a service of Type=notify: ready, stopping, and that it is alive
-(sd_notify(3), sd_watchdog_enabled(3)).
+"""Sends ready, stopping and watchdog notifications to systemd (Type=notify).
 
-Datagrams on the socket that NOTIFY_SOCKET names; without it, nothing. It must not know what the
-daemon does.
+They are datagrams to the socket named by NOTIFY_SOCKET, and nothing is sent if it is unset. See
+sd_notify(3) and sd_watchdog_enabled(3). This module must not depend on what the daemon does.
 """
 
 from __future__ import annotations
@@ -13,12 +12,15 @@ import socket
 from collections.abc import MutableMapping
 
 PINGS_PER_PERIOD = 3
-"""systemd's advice is two: one late tick of a busy event loop must not look like a hang."""
+"""systemd recommends two. With three, one late tick of a busy loop is not mistaken for a hang."""
 MICROSECONDS = 1_000_000
 
 
 class Supervisor:
-    """systemd, when it started this process. `address`: of its socket, "" for none; `watchdog_s`: how long it bears silence, 0 for ever.
+    """The connection to systemd, if it started this process.
+
+    `address` is its socket, or "" if there is none. `watchdog_s` is the watchdog timeout, or 0 if
+    the watchdog is disabled.
 
     >>> Supervisor("", 0.0).say("READY=1")
     False
@@ -30,18 +32,16 @@ class Supervisor:
 
     @classmethod
     def of(cls, environment: MutableMapping[str, str], pid: int) -> Supervisor:
-        """Takes its variables out of the environment: a brick or a hook script must not speak for
-        the daemon.
-        """
+        """Read and remove systemd's variables, so that bricks and hook scripts cannot use them."""
         address = environment.pop("NOTIFY_SOCKET", "")
         period, whose = environment.pop("WATCHDOG_USEC", ""), environment.pop("WATCHDOG_PID", "")
         meant = whose in ("", str(pid)) and period.isascii() and period.isdigit()
         return cls(address, int(period) / MICROSECONDS if address and meant else 0.0)
 
     def say(self, message: str) -> bool:
-        """Whether it was sent.
+        """Send a notification and return whether it was sent.
 
-        Never waits: a supervisor that doesn't read must not stop the pool.
+        This never blocks, so a supervisor that does not read cannot stall the daemon.
         """
         if not self.address:
             return False
@@ -56,7 +56,7 @@ class Supervisor:
         return False
 
     async def ping(self) -> None:
-        """Say that the event loop turns, as long as it does; returns at once where nobody watches."""
+        """Ping the watchdog while the event loop runs. Return at once if it is disabled."""
         while self.watchdog_s:
             self.say("WATCHDOG=1")
             await asyncio.sleep(self.watchdog_s / PINGS_PER_PERIOD)

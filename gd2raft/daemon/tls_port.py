@@ -1,8 +1,8 @@
-"""TLS on port 24007: decrypt, look at the first clear bytes as the port does without TLS, and hand
-the stream to HTTP or ONC RPC.
+"""Terminates TLS on port 24007 and passes the stream to HTTP or ONC RPC, based on its first bytes.
 
-HTTPS is shown the pool's certificate. On a machine with secure-access, GlusterFS's processes are
-shown the machine's glusterfs.pem, which is what they trust: their hello names no protocol (ALPN).
+HTTPS clients get the pool's certificate. On a machine with secure-access, GlusterFS processes get
+the machine's glusterfs.pem, which is the certificate that they trust. They are recognized by a TLS
+hello that names no protocol (ALPN).
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ OTHER_NAME = "the certificate is for another name"
 NOT_VALID_YET = "for the client the certificate is not valid yet"
 ADDRESS_OR_CLOCK = "the client refuses the certificate's addresses or its date"
 LOG_EVERY_S = 10.0
-"""For each cause: others decide how often they fail, not how much is logged."""
+"""Minimum interval between log lines for one cause, so that clients cannot flood the log."""
 
 log = structlog.get_logger("tls")
 
@@ -38,7 +38,7 @@ MakeProtocol = Callable[[], asyncio.Protocol]
 
 
 class TlsPort:
-    """`protocols`: by what `classify` says; each makes the protocol that serves one connection."""
+    """Accepts TLS connections. `protocols` maps each result of `classify` to a protocol factory."""
 
     def __init__(self, tls: ServiceTls, protocols: Mapping[str, MakeProtocol]) -> None:
         self._tls = tls
@@ -76,21 +76,23 @@ class TlsPort:
         self, remote: str, error: OSError, hello: bytes, here: str, *, glusterfs: bool
     ) -> None:
         if not isinstance(error, ssl.SSLError | FileNotFoundError):
-            return  # the client is gone
+            return  # The client has disconnected.
         cause = getattr(error, "verify_message", "") or alert_of(error)
         asked = ""
-        if "bad certificate" in cause and not glusterfs:  # OpenSSL has one alert for both
+        # OpenSSL uses one alert for a wrong name and a wrong date.
+        if "bad certificate" in cause and not glusterfs:
             name = server_name(hello)
             asked = canonical(name or here)
             cause = OTHER_NAME
             if asked in map(canonical, self._tls.hosts()):
-                # a hello tells no address, and NAT may have changed the one that was dialled
+                # The hello contains no IP address, and NAT may have changed the one that was
+                # dialled.
                 cause = NOT_VALID_YET if name else ADDRESS_OR_CLOCK
         now = loop_time()
         if cause in self._logged_at and now < self._logged_at[cause] + LOG_EVERY_S:
             return
         self._logged_at[cause] = now
-        self._tls.wake()  # if this peer's clock was set, it needs another certificate
+        self._tls.wake()  # If this peer's clock was changed, it needs a new certificate.
         hint = self._hint(cause, asked, glusterfs=glusterfs)
         log.warning("TLS handshake with a client failed", remote=remote, cause=cause, hint=hint)
 
@@ -116,18 +118,21 @@ class TlsPort:
 
 
 def server_name(hello: bytes) -> str:
-    """The name that a client asks for (SNI); "" when it uses an address."""
+    """Return the name that the client requested (SNI), or "" if it used an IP address."""
     names: list[str | None] = [None]
     context, incoming = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), ssl.MemoryBIO()
     context.sni_callback = lambda _stream, name, _context: names.append(name)
     incoming.write(hello)
-    with contextlib.suppress(ssl.SSLError):  # it has no certificate to go on with
+    with contextlib.suppress(ssl.SSLError):  # The handshake fails, as there is no certificate.
         context.wrap_bio(incoming, ssl.MemoryBIO(), server_side=True).do_handshake()
     return names[-1] or ""
 
 
 def is_of_glusterfs(hello: bytes) -> bool:
-    """A hello that doesn't come in one piece is a browser's: GlusterFS's has some hundred bytes."""
+    """Return whether a TLS hello comes from GlusterFS.
+
+    GlusterFS sends only a few hundred bytes, so a fragmented hello comes from a browser.
+    """
     whole = len(hello) >= 5 + int.from_bytes(hello[3:5], "big")
     return whole and b"\x08http/1." not in hello
 
@@ -140,7 +145,7 @@ class _FirstBytes(asyncio.Protocol):
         self._timer: asyncio.TimerHandle | None = None
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        # uvloop's isn't derived from it
+        # uvloop's transport does not inherit from asyncio.Transport.
         self._transport = cast(asyncio.Transport, transport)
         self._timer = asyncio.get_running_loop().call_later(DECIDE_S, self._transport.abort)
 

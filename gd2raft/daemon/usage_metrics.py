@@ -1,7 +1,8 @@
-"""The metrics that change at rest too: messages between daemons, processor time, memory.
+"""The metrics that change even on an idle peer: peer RPC traffic, CPU time and memory.
 
-They are read at every scrape, but at rest only the heartbeat's methods count on. So the text is a
-template with the numbers of all other methods written into it, made again when one of those moves.
+They are read at every scrape, but on an idle peer only the heartbeat methods' counters advance. The
+text is therefore a template that contains the other methods' values, and it is rebuilt when one of
+those changes.
 """
 
 from __future__ import annotations
@@ -16,8 +17,9 @@ from gd2raft.core.monitoring.exposition import gauge, head, series
 from gd2raft.rpc.traffic import Tally, Traffic
 
 MEMORY_CPU_MS = 50
-"""Memory and descriptors are read again when the daemon has worked so long: they don't grow without
-work, and /proc costs as much as the rest of a scrape.
+"""CPU time after which memory and descriptor usage are read again.
+
+They do not grow while the daemon is idle, and reading /proc costs as much as the rest of a scrape.
 """
 PAGE_BYTES = resource.getpagesize()
 STARTED = time.time()
@@ -35,8 +37,8 @@ class Usage:
         self._memory = b""
         self._memory_due = 0
         self._template = b""
-        self._frames: dict[str, tuple[int, int]] = {}  # by method, when the template was made
-        self._quiet_frames = -1  # the sum of those that are written into it
+        self._frames: dict[str, tuple[int, int]] = {}  # Counts when the template was built.
+        self._quiet_frames = -1  # The sum of the counts that are fixed in the template.
         self._busy: tuple[Tally, ...] = ()
 
     def text(self) -> bytes:
@@ -55,12 +57,12 @@ class Usage:
         if total != self._traffic.frames:
             self._make_template()
             return self.text()
-        # digit by digit: "%03d" is not on the fast path of formatting
+        # Format digit by digit, because "%03d" is not on Python's fast path.
         rest = cpu_ms // 1000, cpu_ms // 100 % 10, cpu_ms // 10 % 10, cpu_ms % 10, self._memory
         return self._template % (frames + sizes + rest)
 
     def _make_template(self) -> None:
-        """With placeholders for the methods that were used since the last one."""
+        """Rebuild the template, with placeholders for the methods used since the last rebuild."""
         methods = sorted(self._traffic.by_method.items())
         before = self._frames
         self._frames = {name: (tally.frames_in, tally.frames_out) for name, tally in methods}
@@ -91,7 +93,7 @@ def _memory_template() -> bytes:
 
 
 class ProcFiles:
-    """Kept open: finding them in /proc costs more than reading them."""
+    """Keeps the /proc files open, because opening them costs more than reading them."""
 
     def __init__(self) -> None:
         self._template = _memory_template()
@@ -105,7 +107,7 @@ class ProcFiles:
 
     def text(self) -> bytes:
         virtual, resident, _ = os.pread(self._statm, 200, 0).split(None, 2)
-        # since Linux 6.2 the size of the folder is their number
+        # Since Linux 6.2, the directory's size is the number of open descriptors.
         fds = os.fstat(self._fds).st_size or len(os.listdir(self._fds))
         fds_max, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
         return self._template % (

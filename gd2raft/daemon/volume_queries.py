@@ -1,7 +1,7 @@
-"""What has to be asked of the peers of a volume, since the replicated state doesn't say it: whether
-bricks run, how far a job is, and all questions of gluster/diagnostics.
+"""Queries a volume's peers for facts that are not in the replicated state.
 
-Each is answered here for this peer, and asked of the others by RPC.
+These are brick status, job progress and the queries in gluster/diagnostics. This peer's part is
+answered locally, and other peers are queried by RPC.
 """
 
 from __future__ import annotations
@@ -58,7 +58,7 @@ class VolumeQueries:
         peers: Sequence[str],
         timeout_s: float,
     ) -> Mapping[str, Answered]:
-        """The answer of each of these peers, by id."""
+        """Run a query on each of the peers and return the answers by peer id."""
         online = self._pool.online()
 
         async def one(peer_id: str) -> Answered:
@@ -73,7 +73,7 @@ class VolumeQueries:
     async def brick_facts(
         self, volume: model.Volume, *, own_only: bool = False
     ) -> Mapping[str, BrickFacts]:
-        """By brick id, without those of peers that can't be asked."""
+        """Return the status of the bricks by id, omitting those of unreachable peers."""
         me, online = self._pool.peer_id, self._pool.online()
         others = [] if own_only else [p for p in volume.peer_ids() if p != me and p in online]
         replies = await asyncio.gather(*(self._peers.bricks(p, volume.name) for p in others))
@@ -84,7 +84,7 @@ class VolumeQueries:
         return found
 
     async def job_progress(self, job: jobs.Job) -> Mapping[str, jobs.Progress]:
-        """What is stored counts; the peers that haven't ended are asked."""
+        """Return each peer's progress: its stored result, or its live answer if unfinished."""
         known = jobs.results(self._pool.view(), job)
         online = self._pool.online()
         asked = [p for p in job.peers if p not in known and p in online]
@@ -99,7 +99,7 @@ class VolumeQueries:
         return await self._peers.job(peer_id, job.id)
 
     async def pending_heals(self, volume: model.Volume, peers: Sequence[str]) -> dict[str, int]:
-        """Entries that wait for self-heal, by brick id; without those that can't be asked."""
+        """Return the number of entries pending heal by brick id, omitting unreachable bricks."""
         answers = await self.ask(volume, "heal-count", {}, peers=peers, timeout_s=HEAL_S)
         counts = {
             brick: told.get("entries")
@@ -109,11 +109,11 @@ class VolumeQueries:
         return {brick: int(count) for brick, count in counts.items() if count is not None}
 
     async def launch_heal(self, volume: model.Volume, number: int, peers: Sequence[str]) -> None:
-        """Let the self-heal daemons of these peers look at set `number` of the volume now."""
+        """Start an index heal of subvolume `number` on these peers."""
         arguments = {"type": "index", "sets": {peer: [number] for peer in peers}}
         await self.ask(volume, "heal-launch", arguments, peers=peers, timeout_s=HEAL_S)
 
-    # this peer's part
+    # Answers for this peer
 
     def handlers(self) -> Handlers:
         return {

@@ -1,3 +1,3 @@
-"""A peer whose daemon is stopped: going on without the others, following a pool that did, restoring
-a backup.
+"""Offline disaster recovery: continuing without lost peers, following a recovered pool, and
+restoring a backup.
 """

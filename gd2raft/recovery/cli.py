@@ -1,6 +1,6 @@
-"""`gd2raft offline ...`: what can be done to a peer whose daemon is stopped.
+"""Implements `gd2raft offline ...`, the commands for a peer whose daemon is stopped.
 
-`gd2 cluster recover` and its like hand over to it.
+`gd2 cluster recover` and related commands delegate to it.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ What the lost peers had acknowledged after that IS GIVEN UP for good. Before you
 
 
 def main(arguments: list[str]) -> int:
-    """Exit status: 0 done, 1 refused or failed, 2 usage."""
+    """Run a command. Return 0 on success, 1 if it is refused or fails, and 2 for wrong usage."""
     options = parser().parse_args(arguments)
     state = Path()
     try:
@@ -51,7 +51,7 @@ def main(arguments: list[str]) -> int:
 
 
 def reason_of(error: Exception, state: Path) -> str:
-    """With the place: what the system says of a write names none."""
+    """Describe the error, adding the state directory if a write error names no file."""
     trouble = recover.disk_trouble(error)
     return (
         str(error)
@@ -92,8 +92,9 @@ def described(found: Salvaged) -> dict[str, object]:
 
 
 def missing(found: Salvaged) -> int:
-    """Entries at the end of the log that were committed and are not there: its daemon refuses to
-    start on it.
+    """Return how many committed entries are missing at the end of the log.
+
+    The daemon refuses to start if any are missing.
     """
     return max(0, found.committed - found.index)
 
@@ -184,7 +185,7 @@ def begun_at(state: Path) -> str:
 
 
 def went_on(state: Path, invitation: recover.PoolInvitation, since: str = "") -> Outcome:
-    """`since`: when it was begun, if that was another command."""
+    """Return the next steps. `since` is when an earlier command began the recovery, if one did."""
     file = state / recover.INVITATION
     following = (
         "`gd2 cluster recover follow FILE`"
@@ -223,7 +224,7 @@ def follow(state: Path, options: argparse.Namespace) -> Outcome:
 
 
 def own_log(state: Path) -> list[str]:
-    """What this peer's log of the old pool holds, for who wants to know what is given up with it."""
+    """Describe this peer's log of the old pool, so that the user knows what is given up."""
     try:
         _, found = recover.look(state)
     except (RecoveryRefused, StorageError, IdentityError):
@@ -240,7 +241,7 @@ def verify(state: Path, options: argparse.Namespace) -> Outcome:
 
 
 def export_in(file: Path) -> Salvaged:
-    """Raises RecoveryRefused: the way out of a damaged log snapshot is none for an export."""
+    """Read an export. Raises RecoveryRefused, with advice for exports instead of log snapshots."""
     try:
         return offline_log.read_file(file)
     except SnapshotCorrupt as error:

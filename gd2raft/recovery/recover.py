@@ -1,10 +1,12 @@
-"""Disaster recovery of a peer whose daemon is stopped: going on alone with what its folder holds,
-following a pool that did, restoring.
+"""Disaster recovery on a peer whose daemon is stopped.
 
-The pool that goes on is a new one (id and key), so that no peer of the old one can vote in it or be
-counted: its peers keep their ids, names and bricks, and take part again with the invitation that is
-written here. One write of peer.json decides, as when joining; what fails before it leaves the
-folder as it was.
+The peer can continue alone with its own state, follow a pool that was recovered elsewhere, or
+restore an export.
+
+A recovered pool has a new id and key, so no peer of the old pool can vote in it or count towards
+its quorum. The peers keep their ids, names and bricks, and rejoin with the invitation file that is
+written here. As when joining, a single write of peer.json commits the change. A failure before that
+leaves the state directory unchanged.
 """
 
 from __future__ import annotations
@@ -41,11 +43,11 @@ FOLLOW_AS = "gd2 cluster recover follow FILE as PEER"
 
 
 class RecoveryRefused(Exception):
-    """It can't be done with this folder or file: says why, and what to do."""
+    """The directory or file does not allow the operation. The message says why and what to do."""
 
 
 class Known(msgspec.Struct, frozen=True, kw_only=True):
-    """A peer that the pool knows."""
+    """A peer of the recovered pool."""
 
     id: str
     name: str
@@ -54,20 +56,20 @@ class Known(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class PoolInvitation(msgspec.Struct, frozen=True, kw_only=True):
-    """What a peer needs to follow the pool that goes on. Secret."""
+    """Everything that a peer needs to follow the recovered pool. It must be kept secret."""
 
     pool_id: str
     pool_key: str
     secret: str
     seeds: tuple[str, ...]
-    former: tuple[Former, ...]  # pools that this one goes on from
+    former: tuple[Former, ...]  # The pools that this pool was recovered from.
     peers: tuple[Known, ...]
     checksum: str = ""
 
 
 @contextlib.contextmanager
 def stopped(state: Path) -> Iterator[None]:
-    """Keep daemons away from the folder. Raises RecoveryRefused when one runs."""
+    """Lock the state directory against daemons. Raises RecoveryRefused if one is running."""
     if not state.is_dir():
         raise RecoveryRefused(
             f"{state} is no folder: name the daemon's configuration with config FILE. "
@@ -84,9 +86,9 @@ def stopped(state: Path) -> Iterator[None]:
 
 
 def look(state: Path) -> tuple[Identity, Salvaged]:
-    """Who this peer is, and what its log holds.
+    """Return this peer's identity and the contents of its log.
 
-    Raises RecoveryRefused, IdentityError, StorageError.
+    Raises RecoveryRefused, IdentityError or StorageError.
     """
     identity = identities.load(state)
     if identity is None:
@@ -100,7 +102,7 @@ def look(state: Path) -> tuple[Identity, Salvaged]:
 
 
 async def begin(state: Path) -> PoolInvitation:
-    """Make this peer a pool of one with all that its log holds. Raises what look() does."""
+    """Form a single-peer pool from everything in this peer's log. Raises the same as look()."""
     identity, found = look(state)
     check_not_recovered(state, identity.pool_id)
     secret = identities.load_secret(state, first_start=False)
@@ -112,8 +114,9 @@ async def begin(state: Path) -> PoolInvitation:
 
 
 def begun(state: Path, identity: Identity, found: Salvaged) -> PoolInvitation | None:
-    """The invitation of a recovery that was begun on this peer and whose daemon has written nothing
-    since; made again if it is lost.
+    """Return the invitation of a recovery begun here, if the daemon has written nothing since.
+
+    A lost invitation file is recreated.
     """
     if found.voters != (identity.peer_id,) or found.index != identity.joined_index:
         return None
@@ -128,8 +131,9 @@ def begun(state: Path, identity: Identity, found: Salvaged) -> PoolInvitation | 
 
 
 def check_not_recovered(state: Path, pool_id: str) -> None:
-    """Raises RecoveryRefused when this peer was told that its pool goes on elsewhere: a second one
-    would be a second truth.
+    """Raise RecoveryRefused if this peer was notified that its pool was recovered elsewhere.
+
+    A second recovery would fork the pool's history.
     """
     way_out = f"To give that one up, and go on with what this peer has, remove {state / recovery_notice.TOLD} first"
     try:
@@ -148,10 +152,11 @@ def check_not_recovered(state: Path, pool_id: str) -> None:
 async def restore(
     state: Path, file: Path, text: str, *, revoke: bool
 ) -> tuple[PoolInvitation, str]:
-    """Make a pool of one of an exported log snapshot, in an empty folder, as the peer that `text`
-    names (id, name or address). `revoke`: without its users and certificates of client machines.
+    """Form a single-peer pool from an export, in an empty state directory.
 
-    Also says who has access again, "" for nobody.
+    `text` is the id, name or address of the peer that this machine becomes. `revoke` drops the
+    export's users and client certificates. Return the invitation and a description of who regains
+    access, which is "" if nobody does.
     """
     if not (state / identities.FILE).exists():
         _sweep(state)
@@ -170,7 +175,7 @@ async def restore(
 
 
 def _sweep(state: Path) -> None:
-    """Remove what a restore left that was killed."""
+    """Remove the remains of an interrupted restore."""
     for mark in (state / "raft").glob(f"*/{offline_log.UNFINISHED}"):
         shutil.rmtree(mark.parent)
 
@@ -183,7 +188,7 @@ async def _go_on(
     secret: str,
     former: tuple[Former, ...],
 ) -> PoolInvitation:
-    """`secret`: "" for a new one."""
+    """Create the recovered pool from `found`. An empty `secret` generates a new one."""
     known = peers_of(found.frozen)
     if all(peer.id != peer_id for peer in known):
         raise RecoveryRefused(
@@ -213,7 +218,7 @@ async def _go_on(
 
 
 def _invite(state: Path, member: Identity, secret: str, known: tuple[Known, ...]) -> PoolInvitation:
-    """Write the invitation to the pool of `member`, who is alone in it. Raises OSError."""
+    """Write the invitation to the pool in which `member` is the only peer. Raises OSError."""
     invitation = PoolInvitation(
         pool_id=member.pool_id,
         pool_key=member.pool_key,
@@ -231,9 +236,11 @@ def _invite(state: Path, member: Identity, secret: str, known: tuple[Known, ...]
 
 @contextlib.contextmanager
 def _all_or_nothing(state: Path, pool_id: str) -> Iterator[list[Path]]:
-    """When what is done fails before peer.json names the pool, the secret and the invitation are as
-    before, and the folders that were put into the list are gone. What the disk says is raised as
-    StorageError."""
+    """Roll back if the block fails before peer.json names the new pool.
+
+    The secret and the invitation are restored, and the directories that were added to the yielded
+    list are removed. Disk errors are raised as StorageError.
+    """
     files = (state / INVITATION, state / identities.AUTH)
     before = {file: _second_name(file) for file in files}
     made: list[Path] = []
@@ -251,7 +258,7 @@ def _all_or_nothing(state: Path, pool_id: str) -> Iterator[list[Path]]:
 
 
 def _second_name(file: Path) -> Path | None:
-    """Needs no space, as a copy would. None: there is no such file."""
+    """Back up a file as a hard link, which needs no space. Return None if it does not exist."""
     kept = file.with_name(f".{file.name}.before")
     kept.unlink(missing_ok=True)
     try:
@@ -265,7 +272,7 @@ def _gone_over(state: Path, pool_id: str) -> bool:
     try:
         identity = identities.load(state)
     except IdentityError:
-        return True  # unreadable: nothing is removed that it may name
+        return True  # The identity is unreadable, so keep anything that it might refer to.
     return identity is not None and identity.pool_id == pool_id
 
 
@@ -281,11 +288,12 @@ def _take_back(state: Path, before: dict[Path, Path | None], made: list[Path]) -
                 file.unlink()
             else:
                 kept.replace(file)
-                kept.unlink(missing_ok=True)  # a rename of two names of one file does nothing
+                # rename() does nothing if both names link to one file.
+                kept.unlink(missing_ok=True)
 
 
 def disk_trouble(error: BaseException) -> OSError | None:
-    """What the disk said, if that is what went wrong."""
+    """Return the OSError behind the error, if there is one."""
     cause = error.__cause__ if isinstance(error, DiskFull | IdentityError) else error
     return cause if isinstance(cause, OSError) else None
 
@@ -297,8 +305,9 @@ def told(trouble: OSError, state: Path) -> str:
 
 
 def follow(state: Path, file: Path, text: str = "") -> str:
-    """Take part in the pool that went on, under the old id: this peer's, or the one that `text`
-    names in an empty folder. The id.
+    """Join the recovered pool under an existing peer id, and return that id.
+
+    The id is this peer's own or, in an empty directory, that of the peer named by `text`.
     """
     invitation = read_invitation(file)
     identity = identities.load(state)
@@ -346,8 +355,9 @@ def _check_follows(state: Path, identity: Identity, invitation: PoolInvitation, 
 
 
 def archive(state: Path, pool_id: str, made: list[Path]) -> None:
-    """Give the log of a pool a second name: the next start removes what is left of pools that this
-    peer is not in. Its folder is put into `made`.
+    """Archive a pool's log as hard links, and add the new directory to `made`.
+
+    The next start removes the logs of all pools that this peer has left.
     """
     source = raft_folder(state, pool_id)
     if not source.is_dir():
@@ -410,8 +420,10 @@ def _named(peers: tuple[Known, ...], text: str) -> Known:
 
 
 def _renamed(state: KeyValueState, pool_id: str) -> Operation:
-    """Its peers come to it with the new pool's key, and maybe on other machines: what they show first
-    is the key that they are known by from then on.
+    """Return the operation that gives the pool its new id and clears the peers' keys.
+
+    The peers rejoin with the new pool key, possibly from other machines. The first public key that
+    each one presents is recorded as its own.
     """
     item = state.get(model.CLUSTER)
     if item is None:

@@ -1,1 +1,1 @@
-"""What the initiator checks or looks up before a command is planned, and warns of afterwards."""
+"""Checks and lookups that the initiator runs before planning a command, and warnings after it."""

@@ -1,7 +1,7 @@
-"""Changes that would break a client that has the volume mounted are refused.
+"""Refuses changes that would break a client that has the volume mounted.
 
-The bricks know every client, whichever peer gave it its volfile, so only the volume's own peers are
-asked.
+The bricks know every client, whichever peer served its volfile, so only the volume's own peers are
+queried.
 """
 
 from __future__ import annotations
@@ -19,18 +19,18 @@ from gd2raft.daemon.volume_queries import VolumeQueries
 ASK_S = 10.0
 NAMES_SHOWN = 5
 EVERY_CLIENT = 40100
-"""No brick is asked for options up to GlusterFS 4.1, which are nearly all."""
+"""Options up to this op-version (GlusterFS 4.1) are not checked. That covers nearly all of them."""
 SERVICES = frozenset({"glustershd", "rebalance", "quotad", "bitd", "scrub"})
-"""Clients of bricks that have volfiles of their own."""
+"""Brick clients that use their own volfiles and are therefore not affected."""
 
 
 async def check_options(
     view: View, queries: VolumeQueries, volume_name: str, names: Iterable[str]
 ) -> None:
-    """Raises Refused with the clients that can't read one of these options: they would be refused
-    their next volfile, and exit.
+    """Raise Refused, naming the clients, if any client is too old for one of these options.
 
-    All else that is wrong with the request is left for its plan to say.
+    Such a client would be refused its next volfile and exit. Other problems with the request are
+    left for the planner to report.
     """
     newest = _newest(view, names)
     if newest is None or not EVERY_CLIENT < newest.op_version <= lookup.op_version(view):
@@ -57,10 +57,10 @@ async def check_options(
 
 
 async def check_copies(view: View, queries: VolumeQueries, request: VolumeExpand) -> None:
-    """Raises Refused if a mounted volume is to go from one copy to three or more, without force.
+    """Raise Refused if a mounted volume would go from one copy to three or more without force.
 
-    A client takes its open files to the new graph by their gfid, which needs a quorum of copies that
-    have them. A lookup by name makes the missing ones first.
+    A client moves its open files to the new graph by gfid, which requires a quorum of copies that
+    have those files. Only a lookup by name creates the missing copies first.
     """
     volume = view.volume(request.volume)
     if request.force or request.replica < 3 or volume is None or volume.kind != "distribute":
@@ -89,7 +89,7 @@ def _newest(view: View, names: Iterable[str]) -> options.Option | None:
 
 
 async def _clients(queries: VolumeQueries, volume: model.Volume) -> set[tuple[str, int]]:
-    """Address and op-version, from the bricks that answer."""
+    """Return the address and op-version of each client of the bricks that answer."""
     answers = await queries.ask(
         volume, "brick-status", {"of": "clients"}, peers=list(volume.peer_ids()), timeout_s=ASK_S
     )

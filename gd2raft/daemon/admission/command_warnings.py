@@ -1,6 +1,6 @@
-"""What a user should know after a command that has succeeded, as far as this peer can tell.
+"""Produces warnings for a successful command from this peer's own knowledge.
 
-What takes asking other peers is in daemon/network_checks.py.
+Warnings that require querying other peers are in daemon/network_checks.py.
 """
 
 from __future__ import annotations
@@ -32,16 +32,16 @@ from gd2raft.peers.reach import Reach
 
 SHARED_STORAGE, MULTIPLEX = "cluster.enable-shared-storage", "cluster.brick-multiplex"
 NAMES_MAX = 16
-"""Of auth.allow and auth.reject, that are looked up."""
+"""Maximum number of names in auth.allow and auth.reject that are looked up."""
 
 
 def has_option(request: VolumeCreate | VolumeSet | VolumeReset, option: str) -> bool:
-    """By its full name or its short one."""
+    """Return whether the request names the option by its full or short name."""
     return not {option, option.partition(".")[2]}.isdisjoint(request.options)
 
 
 async def of_client_lists(view: model.View, request: Request, reach: Reach) -> list[str]:
-    """Where auth.allow and auth.reject won't do what was meant."""
+    """Return warnings about auth.allow and auth.reject entries that will not work as intended."""
     if not isinstance(request, VolumeCreate | VolumeSet):
         return []
     given = [o for o in (ALLOW, REJECT) if has_option(request, o)]
@@ -85,7 +85,7 @@ def _is_overheard(url: str) -> bool:
 
 
 def _joined_in_clear(request: Request) -> Iterator[str]:
-    """Possible only while the pool is upgraded from 0.1.0."""
+    """Warn about peers that joined without TLS, which only happens during an upgrade from 0.1.0."""
     one = [request.found] if isinstance(request, PeerAdd | PeerReplace) else []
     for found in request.found if isinstance(request, PeersAdd) else one:
         if found is not None and not found.tls_key:

@@ -1,8 +1,8 @@
-"""A detach that is answered at its commit, as `gluster` expects it: glusterd answers first and
-tells the leaver afterwards.
+"""Answers a detach as soon as it is committed, as the `gluster` command expects.
 
-From that commit on the command is completed by whoever leads. What is left is to tell the leaver,
-which takes its new identity to its disk.
+glusterd also answers first and notifies the departing peer afterwards. Once the detach is
+committed, any leader will complete it. All that remains is to notify the departing peer, which then
+writes its new identity to disk.
 """
 
 from __future__ import annotations
@@ -23,12 +23,12 @@ class EarlyDetach:
         self._running = Tasks()
 
     async def answer(self, store: Store, peer_id: str, detach: Coroutine[Any, Any, Done]) -> Done:
-        """Returns when the peer's record is gone from this peer's state; `detach` goes on.
+        """Return once the peer's record is gone from the local state, while `detach` continues.
 
-        Raises what that raises before.
+        An error that `detach` raises before that point is propagated.
         """
         running, changed = self._running.spawn(detach, "detach"), asyncio.Event()
-        # the leader has logged what it raises later
+        # Errors raised later have already been logged by the leader.
         running.add_done_callback(lambda _: running.cancelled() or running.exception())
         running.add_done_callback(lambda _: changed.set())
         with contextlib.closing(store.watch(model.PEERS)) as watch:
@@ -41,6 +41,6 @@ class EarlyDetach:
         return running.result()
 
     async def finished(self) -> None:
-        """Returns when all leavers have been told: one of them may be probed next."""
+        """Wait until all detached peers have been notified, since one may be probed next."""
         if self._running:
             await asyncio.wait(self._running)

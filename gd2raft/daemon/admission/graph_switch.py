@@ -1,8 +1,9 @@
-"""A command that gives clients a new graph waits for a daemon that is being restarted.
+"""Delays a command that gives clients a new graph until a restarting daemon is back.
 
-The new graph connects anew, and asks the daemon of each brick for its port. Until that answers the
-client lacks the brick, though it runs; where the volume can't spare it, I/O fails or copies diverge.
-A daemon that stays away doesn't stop the command: its user is warned.
+A new graph reconnects to every brick and asks the brick's daemon for its port. Until the daemon
+answers, the client cannot use the brick even though it is running. If the volume cannot spare that
+brick, I/O fails or the copies diverge. If the daemon stays offline, the command runs anyway and
+returns a warning.
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ from gd2raft.tasks import loop_time
 from gd2volgen.graph import options_of_client_xlators
 
 WAIT_S = 10.0
-"""Enough for an upgrade, and for systemd's restart after a crash."""
+"""Long enough for an upgrade, or for systemd to restart the daemon after a crash."""
 ELECTION_S = 2.0
 """A pool that is without a quorum for longer refuses the command: that is not put off."""
 ERRORS = "calls on their files may fail"
@@ -39,7 +40,7 @@ SPLIT_BRAIN = "let self-heal finish before another daemon or brick stops, or the
 async def await_daemons(
     membership: Membership, peers: PeerClient, request: Request, timeout_s: float
 ) -> list[str]:
-    """Before the command, within half of its time. The warning, if they have not come."""
+    """Wait up to half of the timeout for needed daemons. Return a warning if they stay down."""
     view, began = membership.view(), loop_time()
     volume = view.volume(_with_new_graph(request))
     if volume is None or volume.state is not model.VolumeState.STARTED:
@@ -47,7 +48,7 @@ async def await_daemons(
     try:
         leaving = _leaving(view, volume, request)
     except Refused:
-        return []  # the leader will say why
+        return []  # The leader will report the error.
     lost = await _lost(membership, peers, volume, leaving)
     while not can_spare(volume, ids := {brick.id for brick in lost}, leaving):
         limit_s = WAIT_S if membership.store.status().quorum else ELECTION_S
@@ -63,7 +64,7 @@ async def await_daemons(
 
 
 def _with_new_graph(request: Request) -> str:
-    """The name of the volume whose clients may get one; "" for none."""
+    """Return the name of the volume whose clients may get a new graph, or ""."""
     if isinstance(request, VolumeSet | VolumeReset):
         many = request.group if isinstance(request, VolumeSet) else request.all
         named = any(has_option(request, option) for option in options_of_client_xlators())
@@ -74,7 +75,7 @@ def _with_new_graph(request: Request) -> str:
 
 
 def _leaving(view: model.View, volume: model.Volume, request: Request) -> set[str]:
-    """Ids of the bricks that the command takes away. Raises Refused."""
+    """Return the ids of the bricks that the command removes. Raises Refused."""
     if isinstance(request, VolumeReplaceBrick):
         return {brick_change.find(view, volume, request.src_peerid, request.src_brickpath).brick.id}
     if isinstance(request, RemoveBrickCommit):
@@ -85,8 +86,10 @@ def _leaving(view: model.View, volume: model.Volume, request: Request) -> set[st
 async def _lost(
     membership: Membership, peers: PeerClient, volume: model.Volume, leaving: set[str]
 ) -> list[model.Brick]:
-    """The bricks that stay and whose daemon is down. One that has just stopped is still seen
-    online, so those are asked that the volume can't spare.
+    """Return the remaining bricks whose daemon is down.
+
+    A daemon that has just stopped still appears online, so the peers that the volume cannot spare
+    are contacted directly.
     """
     staying = [brick for brick in volume.bricks() if brick.id not in leaving]
     others = {brick.peer_id for brick in staying} - {membership.peer_id}

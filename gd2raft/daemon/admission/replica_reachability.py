@@ -1,8 +1,8 @@
-"""A new copy that self-heal could not fill is refused before anything is changed.
+"""Refuses a new replica that self-heal could not reach, before anything is changed.
 
-Its brick doesn't run yet. So its peer listens on a port of the bricks' range for a moment, and asks
-the peers of the good copies to connect by the name that clients would be told. Peers that can't be
-asked don't count, and a silent DNS is no reason to refuse.
+The new brick is not running yet. Its peer therefore listens briefly on a port in the brick range,
+and asks the peers of the existing copies to connect to it by the name that clients would use. Peers
+that cannot be queried are ignored, and a DNS timeout does not cause a refusal.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ from gd2raft.process.specs import Refusal
 
 
 class NewCopies:
-    """Asks with `check`, and answers for this peer."""
+    """Runs the check on the initiator, and answers the queries that it sends to other peers."""
 
     def __init__(self, config: Config, queries: VolumeQueries, names: Names) -> None:
         self._config = config
@@ -38,7 +38,7 @@ class NewCopies:
         queries.asks |= {"be-reached": self._be_reached, "reach": self._reach}
 
     async def check(self, view: View, request: VolumeExpand | VolumeReplaceBrick) -> None:
-        """Raises Refused. All else that is wrong with the request is left for its plan to say."""
+        """Raise Refused if a new brick is unreachable. Other problems are left for the planner."""
         try:
             volume = lookup.started_volume(view, request.volume)
             placed = [new_bricks.resolve(view, place) for place in _places(volume, request)]
@@ -65,7 +65,7 @@ class NewCopies:
     async def _be_reached(
         self, here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]
     ) -> Answer:
-        """Why each of the peers `by` doesn't reach this one as `host`; "" for one that does."""
+        """Return why each of the peers in `by` cannot reach this peer as `host`, or "" if it can."""
         by = [peer for peer in arguments["by"] if peer != here.peer_id] or [here.peer_id]
         async with self._brick_port() as ports:
             asked = {"host": arguments["host"], "ports": [self._config.client_port, *ports]}
@@ -82,7 +82,7 @@ class NewCopies:
 
     @contextlib.asynccontextmanager
     async def _brick_port(self) -> AsyncIterator[Sequence[int]]:
-        """One that takes connections meanwhile; none if none is free."""
+        """Listen on a free brick port and yield it, or yield no port if none is free."""
         config = self._config
         try:
             port = PortRange(config.baseport, config.maxport).choose(config.client_host, 0, ())
@@ -99,7 +99,7 @@ class NewCopies:
 def _places(
     volume: model.Volume, request: VolumeExpand | VolumeReplaceBrick
 ) -> list[layout.BrickPlace]:
-    """The named bricks that are to be filled from others."""
+    """Return the bricks named in the request that will be healed from other bricks."""
     if isinstance(request, VolumeReplaceBrick):
         named = request.dst_peerid and volume.kind != "distribute"
         return [layout.BrickPlace(request.dst_peerid, request.dst_brickpath)] if named else []

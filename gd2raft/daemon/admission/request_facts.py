@@ -1,8 +1,8 @@
-"""What has to be asked of the world before a command can be planned: who answers at an address,
-which directory a path is.
+"""Adds external facts to a request before it is planned.
 
-A plan is pure. What it needs beyond the state comes into its request here, on the peer that was
-asked, once. Most commands need nothing.
+Planning is a pure function of the state and the request. Anything else that a plan needs, such as
+which daemon answers at an address or which directory a path refers to, is looked up here once, on
+the initiator. Most commands need nothing.
 """
 
 from __future__ import annotations
@@ -55,15 +55,13 @@ from gd2raft.transaction.results import unavailable
 from gd2volgen.tables import option_table
 
 ASKED_AT_ONCE = 16
-"""Of the addresses of many newcomers: one that doesn't answer takes its time, and each is a
-handshake.
-"""
+"""Maximum number of concurrent probes. Each needs a handshake, and a silent address is slow."""
 HOSTS_MAX = 1024
-"""Names of one request that are looked up."""
+"""Maximum number of host names that are resolved for one request."""
 
 
 class RequestFacts:
-    """See the module's docstring."""
+    """Completes each kind of request with the facts that its plan needs."""
 
     def __init__(
         self,
@@ -96,23 +94,21 @@ class RequestFacts:
         }
 
     async def complete(self, request: Request) -> Request:
-        """The request with what was found. Raises CommandError."""
+        """Return the request with the facts filled in. Raises CommandError."""
         find = self._finders.get(type(request))
         return request if find is None else await find(request)
 
     async def looked_up_hosts(self, request: Request) -> Mapping[str, tuple[str, ...]]:
-        """What the names in the request stand for here. A new volume needs them all, for its
-        address family.
-        """
+        """Resolve the request's host names. A new volume needs all, to pick its address family."""
         hosts, view = lookup.hosts_in(request), self._pool.view()
         if isinstance(request, PeerAdd) and request.found and view.peer(request.found.id):
-            return await self._names.addresses([request.found.hostname])  # one more name of it
+            return await self._names.addresses([request.found.hostname])  # Another name for a peer.
         if isinstance(request, VolumeCreate):
             return await self._names.addresses(h for h in hosts[:HOSTS_MAX] if not view.peer(h))
         return await self.look_up(hosts)
 
     async def look_up(self, hosts: Sequence[str]) -> Mapping[str, tuple[str, ...]]:
-        """Addresses of those names by which no single peer is known."""
+        """Resolve the names that do not identify exactly one peer."""
         view = self._pool.view()
         unknown = [
             model.host_of(host) for host in hosts if host and len(view.find_peers(host)) != 1
@@ -120,7 +116,7 @@ class RequestFacts:
         return await self._names.addresses(unknown[:HOSTS_MAX]) if unknown else {}
 
     async def found(self, request: PeerAdd | PeerReplace) -> Request:
-        """Ask the address who answers there."""
+        """Probe the request's addresses and add the peer that answers."""
         await self._check_quorum()
         possible = isinstance(request, PeerAdd) or enabled(self._pool.view(), "replace-tokens")
         if possible and not request.invitation:
@@ -131,7 +127,7 @@ class RequestFacts:
         return msgspec.structs.replace(request, found=answered)
 
     async def all_found(self, request: PeersAdd) -> Request:
-        """Ask all addresses, some at a time."""
+        """Probe the addresses of all new peers, a few at a time."""
         await self._check_quorum()
         self._check_probing()
         few = asyncio.Semaphore(ASKED_AT_ONCE)
@@ -148,7 +144,7 @@ class RequestFacts:
             raise all_of(problems, len(request.peers))
         answered = [answer for answer in answers if isinstance(answer, FoundPeer)]
         instances: dict[str, str] = {}
-        for number, found in enumerate(answered):  # newcomers may be clones of each other
+        for number, found in enumerate(answered):  # New peers may be clones of each other.
             if instances.setdefault(found.id, found.instance) != found.instance:
                 answered[number] = await self._prober.renew(found)
         if others := [found for found in answered if found.id != self._pool.peer_id]:
@@ -156,7 +152,7 @@ class RequestFacts:
         return msgspec.structs.replace(request, found=answered)
 
     async def _find(self, addresses: Sequence[str]) -> FoundPeer:
-        """Who answers; a clone of a peer only after it has taken an id of its own."""
+        """Return the peer that answers. A clone of a member must first take a new id."""
         found = await self._prober.find(addresses)
         if found.id == self._pool.peer_id:
             cloned = bool(found.instance) and found.instance != self._instance
@@ -176,7 +172,10 @@ class RequestFacts:
             )
 
     async def _check_quorum(self) -> None:
-        """A peer that gets or loses its vote, as after a probe or detach, knows of none for a moment."""
+        """Raise Unavailable if there is no quorum after a short grace period.
+
+        A peer that gains or loses its vote, as after a probe or detach, briefly sees no quorum.
+        """
         now = asyncio.get_running_loop().time
         deadline = now() + QUORUM_GRACE_S
         while not self._pool.store.status().quorum and now() < deadline:  # noqa: ASYNC110
@@ -188,7 +187,7 @@ class RequestFacts:
             )
 
     async def placed(self, request: PeerEdit) -> Request:
-        """Ask the peer itself at its new address."""
+        """Query the peer at its new address and add its details to the request."""
         if not request.address:
             return request
         view = self._pool.view()
@@ -196,11 +195,11 @@ class RequestFacts:
         return await self._movers.placed(meant(view, request), request)
 
     async def fit_for_clients(self, request: VolumeSet) -> Request:
-        """Ask the bricks whether they and their clients can read the options."""
+        """Check that the bricks and their clients support the options."""
         request = await self.with_group(request)
         view = View(self._pool.view().reader, options=option_table())
         names = list(request.options)
-        with contextlib.suppress(NotFound):  # the leader may know the group already
+        with contextlib.suppress(NotFound):  # The leader may already know the group.
             names += group_options(view, request.group)
         await client_compatibility.check_options(view, self._queries, request.volume, names)
         await self._check_xlators(view, request.volume, list(user_xlators(names)))
@@ -218,7 +217,7 @@ class RequestFacts:
         return request
 
     async def _check_xlators(self, view: View, name: str, options: Sequence[str]) -> None:
-        """A volume that isn't started is checked at its start."""
+        """Check that the user xlators are installed. A stopped volume is checked when it starts."""
         volume = view.volume(name) if options else None
         if volume is None or volume.state is not model.VolumeState.STARTED:
             return
@@ -238,7 +237,7 @@ class RequestFacts:
                 )
 
     async def with_group(self, request: VolumeSet) -> VolumeSet:
-        """The group's options, if it is a file of this machine."""
+        """Expand the option group into options, if the group is a file on this machine."""
         if not request.group:
             return request
         found = await asyncio.to_thread(option_groups.read, self._config.hooksdir, request.group)
@@ -247,7 +246,7 @@ class RequestFacts:
         return msgspec.structs.replace(request, options={**found, **request.options}, group="")
 
     async def looked_up(self, request: QuotaSetLimit | QuotaRemove) -> Request:
-        """Ask the volume which directory the path is."""
+        """Resolve the request's path to the directory's gfid."""
         volume = quota.quota_volume(View(self._pool.view().reader), request.volume)
         path = quota.check_path(request.path)
         answered = await self._queries.answer(volume.name, "quota-resolve", {"path": path})
@@ -263,8 +262,10 @@ class RequestFacts:
         return msgspec.structs.replace(request, gfid=gfid)
 
     async def _know_own_address(self, other: FoundPeer) -> None:
-        """A peer that listens everywhere is known by its host name until it meets another one: then by
-        the address used for that. Where the other's name has both, IPv4 comes first, as for volumes.
+        """Record the address through which this peer reaches the first peer that it probes.
+
+        Until then, a peer that listens on all addresses is known by its host name. If the other
+        peer has both IPv4 and IPv6 addresses, IPv4 is preferred, as it is for volumes.
         """
         if self._config.peer_host:
             return
