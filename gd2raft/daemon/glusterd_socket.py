@@ -77,7 +77,7 @@ async def serve(
 def listen(path: Path) -> socket.socket | None:
     """Listen on the socket. If that fails, log the reason and return None."""
     if (why := in_the_way(path)) is not None:
-        log.warning("the `gluster` command can't reach this daemon", path=str(path), why=why)
+        log.warning("the `gluster` command cannot reach this daemon", path=str(path), why=why)
         return None
     listener = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
     try:
@@ -88,7 +88,9 @@ def listen(path: Path) -> socket.socket | None:
         listener.listen(64)
     except OSError as error:
         listener.close()
-        log.warning("the `gluster` command can't reach this daemon", path=str(path), why=str(error))
+        log.warning(
+            "the `gluster` command cannot reach this daemon", path=str(path), why=str(error)
+        )
         return None
     return listener
 
@@ -98,7 +100,7 @@ def in_the_way(path: Path) -> str | None:
     if not os.path.lexists(path):
         return None
     if not path.is_socket():
-        return "there is a file that is no socket"
+        return "the path exists and is not a socket"
     with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as probe:
         probe.setblocking(False)
         try:
@@ -107,7 +109,10 @@ def in_the_way(path: Path) -> str | None:
             return None
         except OSError as error:
             return str(error)
-    return "glusterd or another gd2raft listens there; glusterdsocket sets another path"
+    return (
+        "glusterd or another gd2raft is listening there; stop it, or set glusterdsocket to "
+        "another path"
+    )
 
 
 def user_of(sock: socket.socket) -> int:

@@ -69,8 +69,8 @@ class DaemonMetrics:
         return {mute.code for mute in mutes.holding(self._pool.view(), time.time())} - ALWAYS_TOLD
 
     def _of_health(self) -> str:
-        """Only the leader's: a thousand peers would all say the same."""
-        text = "Findings of `gd2 health` that aren't muted, by code. Only the leader says it."
+        """Return the health metrics. Only the leader has samples, as all peers would agree."""
+        text = "Number of unmuted `gd2 health` findings by code. Only the leader reports this."
         family = head(HEALTH, "gauge", text)
         if not self._pool.leads():
             return family
@@ -92,21 +92,21 @@ class DaemonMetrics:
     def _of_log(self) -> list[Number]:
         status = self._pool.store.status()
         return [
-            Number("leader", "1 while this peer leads.", status.role == "leader"),
-            Number("voter", "1 while this peer votes.", self._pool.peer_id in status.voters),
+            Number("leader", "1 if this peer is the leader.", status.role == "leader"),
+            Number("voter", "1 if this peer is a voter.", self._pool.peer_id in status.voters),
             Number(
                 "quorum",
-                "1 while this peer knows a leader with a majority of the voters.",
+                "1 if this peer knows a leader that has a majority of the voters.",
                 status.quorum,
             ),
-            Number("term", "Term of the log.", status.term),
+            Number("term", "Current Raft term.", status.term),
             Number("log_index", "Index of the last entry of this peer's log.", status.log_index),
             Number(
                 "applied_index",
-                "Index of the last entry that is in this peer's state.",
+                "Index of the last log entry applied to this peer's state.",
                 status.applied,
             ),
-            Number("disk_full", "1 while the disk of the log is full.", status.disk_full),
+            Number("disk_full", "1 if the state disk is full.", status.disk_full),
         ]
 
     def _of_pool(self) -> list[Number]:
@@ -118,21 +118,21 @@ class DaemonMetrics:
         left = sum(key.count("/") == 2 for key, _ in view.reader.list(model.LEFTOVERS))
         volumes = view.volumes()
         return [
-            Number("peers", "Peers of the pool.", len(self._pool.member.members())),
-            Number("peers_online", "Peers that are online.", len(self._pool.online())),
-            Number("volumes", "Volumes of the pool.", len(volumes)),
+            Number("peers", "Number of peers in the pool.", len(self._pool.member.members())),
+            Number("peers_online", "Number of online peers.", len(self._pool.online())),
+            Number("volumes", "Number of volumes in the pool.", len(volumes)),
             Number(
                 "volumes_started",
-                "Volumes that are started.",
+                "Number of started volumes.",
                 sum(v.state is model.VolumeState.STARTED for v in volumes),
             ),
-            Number("transactions", "Commands that are under way.", len(found)),
+            Number("transactions", "Number of commands in progress.", len(found)),
             Number(
                 "transactions_stuck",
-                "Commands that could not be undone and hold locks.",
+                "Number of commands that could not be undone and still hold locks.",
                 sum(t.phase is Phase.STUCK for t in found),
             ),
-            Number("undos_left", "Undos that peers still have to do.", left),
+            Number("undos_left", "Number of undo steps that peers have yet to run.", left),
         ]
 
     def _of_processes(self) -> list[Number]:
@@ -140,19 +140,30 @@ class DaemonMetrics:
         bricks = [s for s in statuses if s.key.startswith("/")]
         services = [s for s in statuses if not s.key.startswith("/")]
         return [
-            Number("bricks", "Bricks that should run here, or still do.", len(bricks)),
             Number(
-                "bricks_online", "Bricks of this peer that serve.", sum(s.online for s in bricks)
+                "bricks",
+                "Number of bricks on this peer that are running or should be running.",
+                len(bricks),
+            ),
+            Number(
+                "bricks_online",
+                "Number of online bricks on this peer.",
+                sum(s.online for s in bricks),
             ),
             Number(
                 "services",
-                "Services (self-heal and the like) that should run here, or still do.",
+                "Number of services, such as self-heal, on this peer that are running or should "
+                "be running.",
                 len(services),
             ),
-            Number("services_online", "Those of them that run.", sum(s.online for s in services)),
+            Number(
+                "services_online",
+                "Number of running services on this peer.",
+                sum(s.online for s in services),
+            ),
             Number(
                 "restarts",
-                "Unasked-for restarts of these processes since the daemon started.",
+                "Number of automatic restarts of bricks and services since the daemon started.",
                 sum(s.restarts for s in statuses),
             ),
         ]

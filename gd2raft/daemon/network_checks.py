@@ -111,7 +111,11 @@ class NetworkChecks:
         volume = view.volume(request.volume)
         of_pool = request.tls == "on" and volume and not has_own_certificates(volume)
         if of_pool and (outdated := tls_files.secure_access_outdated(view)):
-            raise Refused(f"this peer: {outdated}", hint="then repeat this", code="not-possible")
+            raise Refused(
+                f"this peer: {outdated}",
+                hint="fix that, then repeat the command",
+                code="not-possible",
+            )
         if (
             volume is None
             or any(b.tls for b in volume.bricks())
@@ -121,15 +125,16 @@ class NetworkChecks:
         peers = reachability.sample_volumes([volume], self._online()).get(volume.name, [])
         if lost := await self._without_daemon(volume, await self.reports(peers, volume)):
             raise Refused(
-                f"{lost[0].what}: it would lose the volume",
-                hint=f"mount anew there; or go on without it: gd2 volume tls {volume.name} {request.tls} force",
+                f"{lost[0].what}; that client would lose access to the volume",
+                hint="remount the volume on that client, or continue without it: gd2 volume tls "
+                f"{volume.name} {request.tls} force",
                 code="not-possible",
             )
 
     async def explain(self, request: Request, error: Failed) -> None:
         """Add connectivity problems to the hint if self-heal could not populate a new brick."""
         if error.fields.get("step") == FILL_REPLICA.name and (why := await self.warnings(request)):
-            error.hint = "; ".join(("mend this first: " + "; ".join(why), error.hint))
+            error.hint = "; ".join(("fix this first: " + "; ".join(why), error.hint))
 
     async def warnings(self, request: Request) -> list[str]:
         """Return warnings about peers or bricks of the command that are unreachable or read-only."""
@@ -148,7 +153,8 @@ class NetworkChecks:
         asked = (self._machine.notices() if p == me else self._peers.notices(p) for p in peers)
         told = dict(zip(peers, await asyncio.gather(*asked), strict=True))
         return [
-            f"brick {brick_name(view, b)} is on a read-only disk: writes to it fail until that is mounted writable"
+            f"brick {brick_name(view, b)} is on a read-only disk; writes to it fail until the "
+            "disk is remounted read-write"
             for b in bricks
             if any(READ_ONLY_BRICK.format(b.path) in notice.what for notice in told[b.peer_id])
         ]

@@ -123,10 +123,8 @@ class PeerRpc:
         if news.former == self._pool.pool_id:
             try:
                 await asyncio.to_thread(remember, self._state, news)
-            except OSError as error:  # it must end all the same; it will be told again
-                log.warning(
-                    "the notice that the pool was recovered can't be written", why=str(error)
-                )
+            except OSError as error:  # Stop anyway. The leader will send the notice again.
+                log.warning("cannot save the notice that the pool was recovered", why=str(error))
             self._stop(told(news))
         return methods.Empty()
 

@@ -204,7 +204,8 @@ class DaemonApi:
         except OSError as error:
             raise Unavailable(
                 f"this peer has no certificate for HTTPS: {error.strerror}",
-                hint="restart its daemon: it makes one, or its log says why it can't",
+                hint="restart its daemon to create one; if that fails, the daemon's log gives the "
+                "reason",
             ) from error
 
     def export(self, *, with_secrets: bool) -> Iterator[bytes]:
@@ -218,7 +219,7 @@ class DaemonApi:
         try:
             return log.export() if with_secrets else _without_secrets(log.export())
         except StoreError as error:
-            raise Unavailable(str(error), hint="ask another peer") from error
+            raise Unavailable(str(error), hint="try another peer") from error
 
     async def wait_revision(self, revision: int, timeout_s: float) -> None:
         member = self._pool.member
@@ -234,7 +235,8 @@ class DaemonApi:
             code = "no-quorum" if isinstance(error, NoQuorum) else "no-leader"
             raise Unavailable(
                 str(error),
-                hint="without ?consistency=linearizable it is this peer's own state that is read (`gd2 cluster export FILE local`)",
+                hint="omit ?consistency=linearizable to read this peer's local state (`gd2 "
+                "cluster export FILE local`)",
                 code=code,
             ) from error
         finally:
@@ -302,11 +304,15 @@ class DaemonApi:
         try:
             result = await store.commit(commit, timeout_s=KEEP_S)
         except StoreOutcomeUnknown as error:
-            raise OutcomeUnknown(str(error), hint="look before you try again") from error
+            raise OutcomeUnknown(
+                str(error), hint="check whether the change was applied before you retry"
+            ) from error
         except StoreError as error:
             raise unavailable(error) from error
         if result.outcome != "done":
-            raise Moved("it was changed by another request meanwhile", hint="try again", http=409)
+            raise Moved(
+                "another request changed the record in the meantime", hint="try again", http=409
+            )
 
     def volume_size(self, volume: model.Volume, facts: Mapping[str, BrickFacts]) -> SizeInfo:
         return volume_size(self.view(), volume, dict(facts))

@@ -33,13 +33,14 @@ def make_folders(config: Config) -> int:
             folder.mkdir(parents=True, exist_ok=True)
         except OSError as error:
             if folder == config.state:
-                raise CantStart(f"folder {folder} can't be made: {error.strerror}") from error
-            log.warning("a folder can't be made", folder=str(folder), error=error.strerror)
-    if stat.S_IMODE(config.state.stat().st_mode) != 0o700:  # the disk may be read-only
+                raise CantStart(f"cannot create directory {folder}: {error.strerror}") from error
+            log.warning("cannot create a directory", folder=str(folder), error=error.strerror)
+    if stat.S_IMODE(config.state.stat().st_mode) != 0o700:  # The disk may be read-only.
         config.state.chmod(0o700)
     if config.state.stat().st_uid != os.geteuid():
         raise CantStart(
-            f"folder {config.state} belongs to user {config.state.stat().st_uid}: chown it to the user that runs gd2raft"
+            f"directory {config.state} belongs to user {config.state.stat().st_uid}: chown it to "
+            "the user that runs gd2raft"
         )
     lock = open_lock(config.state)
     try:
@@ -77,12 +78,12 @@ def _listener(config: Config, family: socket.AddressFamily, host: str) -> socket
     except OSError as error:
         listener.close()
         hint = (
-            "is glusterd or another gd2raft running?"
+            "check whether glusterd or another gd2raft is running"
             if error.errno == errno.EADDRINUSE
-            else "is it an address of this machine?"
+            else "check that the address belongs to this machine"
         )
         raise CantStart(
-            f"clientaddress {config.clientaddress} can't be listened on: {error.strerror}; {hint}"
+            f"cannot listen on clientaddress {config.clientaddress}: {error.strerror}; {hint}"
         ) from error
     listener.listen(512)
     listener.setblocking(False)

@@ -111,8 +111,8 @@ class Context:
             return await self._world.gluster.mounted_from(volume, path)
         except BrickOpFailed as error:
             hint = (
-                f"try again when brick {path} answers: gd2 volume status {volume} shows whether it "
-                "runs, `gd2 health` after two minutes whether it hangs"
+                f"try again when brick {path} responds; `gd2 volume status {volume}` shows "
+                "whether it is running, and `gd2 health` reports a hung brick after two minutes"
             )
             raise StepFailed(str(error), hint=hint) from error
 
@@ -122,7 +122,9 @@ class Context:
                 await self._world.healing.heal(found)
         except BrickOpFailed as error:
             raise StepFailed(
-                str(error), hint=f"gd2 volume status {volume} shows whether self-heal runs"
+                str(error),
+                hint=f"run `gd2 volume status {volume}` to see whether the self-heal daemon is "
+                "running",
             ) from error
 
     async def pending_heals(self, volume: model.Volume) -> int:

@@ -27,8 +27,8 @@ from gd2raft.tasks import loop_time
 DECIDE_S = 10.0
 HELLO_BYTES_MAX = 1 << 14
 OTHER_NAME = "the certificate is for another name"
-NOT_VALID_YET = "for the client the certificate is not valid yet"
-ADDRESS_OR_CLOCK = "the client refuses the certificate's addresses or its date"
+NOT_VALID_YET = "the client considers the certificate not valid yet"
+ADDRESS_OR_CLOCK = "the client rejects the certificate's addresses or its dates"
 LOG_EVERY_S = 10.0
 """Minimum interval between log lines for one cause, so that clients cannot flood the log."""
 
@@ -97,24 +97,35 @@ class TlsPort:
         log.warning("TLS handshake with a client failed", remote=remote, cause=cause, hint=hint)
 
     def _hint(self, cause: str, asked: str, *, glusterfs: bool) -> str:
-        clock = time.strftime("this peer's clock says %Y-%m-%d %H:%M UTC", time.gmtime())
+        clock = time.strftime("this peer's clock reads %Y-%m-%d %H:%M UTC", time.gmtime())
         if glusterfs:
-            return f"with secure-access each machine needs a valid glusterfs.pem that the other's glusterfs.ca knows; {clock}"
+            return (
+                "with secure-access, each machine needs a valid glusterfs.pem that the other "
+                f"machine's glusterfs.ca trusts; {clock}"
+            )
         if "expired" in cause:
-            return f"for the client the certificate has expired: compare the clocks, {clock}"
+            return f"the client considers the certificate expired; compare the clocks ({clock})"
         hosts = ", ".join(self._tls.hosts())
         if cause == ADDRESS_OR_CLOCK:
             return (
-                f"if it uses a translated address (NAT), let it use one of {hosts}. If it uses {asked}, "
-                f"its clock is behind or this one is ahead; {clock}. The client's own message says which"
+                f"if the client connects through a translated address (NAT), use one of {hosts} "
+                f"instead. If it connects to {asked}, its clock is behind or this peer's is "
+                f"ahead; {clock}. The client's own error message shows which case applies"
             )
         if cause == OTHER_NAME:
-            return f"the client asks for {asked!r}: let it use one of {hosts}"
+            return f"the client connected to {asked!r}; use one of {hosts} instead"
         if cause == NOT_VALID_YET:
-            return f"the certificate fits {asked}, so the client's clock is behind or this one is ahead: set it; {clock}"
+            return (
+                f"the certificate matches {asked}, so the client's clock is behind or this peer's "
+                f"is ahead; correct the wrong clock ({clock})"
+            )
         if "unknown" in cause:
-            return "the client doesn't trust the pool's authority: give it tls/services/ca.pem. GlusterFS with secure-access needs that on this peer too"
-        return "the client has to speak TLS 1.3, and trust tls/services/ca.pem"
+            return (
+                "the client does not trust the pool's certificate authority; give it "
+                "tls/services/ca.pem. With secure-access, GlusterFS needs that file on this peer "
+                "too"
+            )
+        return "the client must support TLS 1.3 and trust tls/services/ca.pem"
 
 
 def server_name(hello: bytes) -> str:

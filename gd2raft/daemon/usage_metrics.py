@@ -74,14 +74,17 @@ class Usage:
                 for direction, field in zip(("in", "out"), of_directions, strict=True):
                     value = "%d" if name in busy else getattr(tally, field)
                     lines.append(f"{series(family, method=name, direction=direction)} {value}.0\n")
-        lines += head(CPU, "counter", "User and system time."), f"{CPU} %d.%d%d%d\n%b"
+        lines += (
+            head(CPU, "counter", "User and system CPU time in seconds."),
+            f"{CPU} %d.%d%d%d\n%b",
+        )
         self._template = "".join(lines).encode()
         self._busy = tuple(tally for name, tally in methods if name in busy)
         self._quiet_frames = self._traffic.frames - sum(sum(self._frames[name]) for name in busy)
 
 
 def _memory_template() -> bytes:
-    lines = [gauge("gd2raft_process_start_time_seconds", "Start, since the epoch.", STARTED)]
+    lines = [gauge("Start time in seconds since the epoch.", "Start, since the epoch.", STARTED)]
     for name, text in (
         ("gd2raft_process_virtual_memory_bytes", "Virtual memory."),
         ("gd2raft_process_resident_memory_bytes", "Resident memory."),

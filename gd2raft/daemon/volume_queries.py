@@ -90,7 +90,7 @@ class VolumeQueries:
         asked = [p for p in job.peers if p not in known and p in online]
         replies = await asyncio.gather(*(self._ask_job(p, job) for p in asked))
         found = {p: reply for p, reply in zip(asked, replies, strict=True) if reply is not None}
-        lost = jobs.Progress(status=jobs.Status.UNKNOWN, note="the peer can't be asked")
+        lost = jobs.Progress(status=jobs.Status.UNKNOWN, note="the peer cannot be queried")
         return {p: known.get(p) or found.get(p) or lost for p in job.peers}
 
     async def _ask_job(self, peer_id: str, job: jobs.Job) -> jobs.Progress | None:
@@ -125,10 +125,13 @@ class VolumeQueries:
     async def answer(self, name: str, ask: str, arguments: Mapping[str, Any]) -> Answered:
         volume = self._pool.view().volume(name)
         if volume is None:
-            return Answered(error=f"this peer knows no volume {name}")
+            return Answered(error=f"this peer does not know volume {name}")
         if (answer := self.asks.get(ask)) is None:
-            return Answered(error=f"this peer's daemon knows no ask {ask!r}: upgrade it")
-        if volume.tls:  # glfsheal needs them, also on a peer without a brick of it
+            return Answered(
+                error=f"this peer's daemon does not support the query {ask!r}; upgrade it"
+            )
+        # glfsheal needs the certificates, even on a peer without a brick of the volume.
+        if volume.tls:
             try:
                 await self._gluster.certificates.ready(volume.tls)
             except (CannotIssue, OSError) as error:
@@ -159,7 +162,7 @@ class VolumeQueries:
         self, connection: Connection, request: methods.VolumeAsk
     ) -> methods.VolumeAnswer:
         if request.ask in ACTS and not self._pool.is_member(connection):
-            raise RpcRefusal(errors.NO_MEMBER, f"{request.ask} is for members of the pool")
+            raise RpcRefusal(errors.NO_MEMBER, f"only members of the pool may run {request.ask}")
         arguments = msgspec.json.decode(request.arguments, type=dict[str, Any])
         answered = await self.answer(request.volume, request.ask, arguments)
         return methods.VolumeAnswer(msgspec.json.encode(answered.value), cut(answered.error))

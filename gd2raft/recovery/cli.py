@@ -25,11 +25,13 @@ from gd2raft.store.raft.errors import NEWER, SnapshotCorrupt, StorageError
 from gd2raft.store.raft.offline_log import Salvaged
 
 WARNING = """\
-This peer goes on ALONE, as a new pool, with what its log holds ({summary}).
-What the lost peers had acknowledged after that IS GIVEN UP for good. Before you go on:
- * `gd2 cluster recover show` on EVERY peer that is left: begin only on the one with the highest term, then the highest index;
- * the daemons of all other peers must be stopped, and stay so until `gd2 cluster recover follow`. If a majority of the
-   voters still lives anywhere, do NOT go on: bring it back instead.
+This peer will continue ALONE, as a new pool, with the contents of its log ({summary}).
+Any later changes that the lost peers acknowledged will be PERMANENTLY LOST. Before you continue:
+ * Run `gd2 cluster recover show` on EVERY surviving peer. Begin only on the peer with the highest
+   term, then the highest index.
+ * Stop the daemons of all other peers. Keep each one stopped until you have run
+   `gd2 cluster recover follow` there.
+ * If a majority of the voters still exists anywhere, do NOT continue. Bring those voters back.
 """
 
 
@@ -122,7 +124,7 @@ def show(state: Path, options: argparse.Namespace) -> Outcome:
     lines = [
         f"Peer:      {identity.peer_id}",
         *lines_of(found),
-        "Of several peers, the one with the highest term, then the highest index, has most.",
+        "The peer with the highest term, then the highest index, has the most recent state.",
     ]
     return lines, {"peer": identity.peer_id, **described(found)}
 
@@ -137,15 +139,17 @@ def begin(state: Path, options: argparse.Namespace) -> Outcome:
         print(WARNING.format(summary=summary), file=sys.stderr)
         if lost := missing(found):
             print(
-                f"This log is DAMAGED: {lost} committed entries after {found.index} are missing. Go on with another peer if there is one.",
+                f"This log is DAMAGED: {lost} committed entries after {found.index} are missing. "
+                "Recover from another peer if there is one.",
                 file=sys.stderr,
             )
         if lost and options.yes:
             raise RecoveryRefused(
-                "committed changes are missing in this log: without -y it asks whether to go on all the same"
+                "committed changes are missing from this log; to continue anyway, run the "
+                "command without -y and confirm"
             )
         if not options.yes:
-            print("Type RECOVER to go on: ", end="", file=sys.stderr, flush=True)
+            print("Type RECOVER to continue: ", end="", file=sys.stderr, flush=True)
             if sys.stdin.readline().strip() != "RECOVER":
                 raise RecoveryRefused("nothing was done")
         invitation = asyncio.run(recover.begin(state))
@@ -155,7 +159,8 @@ def begin(state: Path, options: argparse.Namespace) -> Outcome:
 def restore(state: Path, options: argparse.Namespace) -> Outcome:
     if not options.peer:
         raise RecoveryRefused(
-            "say as which peer of the pool this one begins (as PEER: id, name or address)"
+            "specify which peer of the exported pool this machine becomes: add `as PEER` (an id, "
+            "name or address)"
         )
     found = export_in(needed(options))
     state.mkdir(parents=True, exist_ok=True, mode=0o700)
@@ -165,11 +170,14 @@ def restore(state: Path, options: argparse.Namespace) -> Outcome:
     lines, data = went_on(state, invitation)
     if revived:
         lines.append(
-            f"Warning: {revived}. To begin without them, move {state} away and repeat this with `revoke`."
+            f"Warning: {revived}. To restore without them, move {state} away and repeat the "
+            "command with `revoke`."
         )
     if volume_authority.KEY in found.frozen.items:
         which = "" if options.revoke else " that got their certificate after the export"
-        lines.append(f"Client machines{which} need new files: `gd2 client certificate NAME`.")
+        lines.append(
+            f"Client machines{which} need new certificates: run `gd2 client certificate NAME`."
+        )
     return [*lines, *caveats(found)], data
 
 
@@ -188,21 +196,26 @@ def went_on(state: Path, invitation: recover.PoolInvitation, since: str = "") ->
     """Return the next steps. `since` is when an earlier command began the recovery, if one did."""
     file = state / recover.INVITATION
     following = (
-        "`gd2 cluster recover follow FILE`"
+        "run `gd2 cluster recover follow FILE`"
         if invitation.former
-        else "move its state folder away, `gd2 cluster recover follow FILE as PEER` (PEER: its name in the export)"
+        else "move its state directory away, run `gd2 cluster recover follow FILE as PEER` (PEER "
+        "is its name in the export)"
     )
     lines = [
         *(
             [
-                f"This was begun already, at {since}, and the daemon has not been started since. Nothing was changed; it goes on so:"
+                f"This recovery was already begun at {since}, and the daemon has not been started "
+                "since. Nothing was changed. Continue as follows:"
             ]
             if since
             else []
         ),
-        f"This peer is a pool of one now ({invitation.pool_id}). Start its daemon: volumes and bricks are as they were.",
-        f"On every other peer: copy {file} there (it is secret), stop the daemon, {following}, start the daemon.",
-        "Peers that are gone for good: `gd2 peer detach PEER force`, after their bricks were replaced.",
+        f"This peer now forms a single-peer pool ({invitation.pool_id}). Start its daemon. "
+        "Volumes and bricks are unchanged.",
+        f"On every other peer: copy {file} there (keep it secret), stop the daemon, {following}, "
+        "and start the daemon.",
+        "For each permanently lost peer, replace its bricks and then run `gd2 peer detach PEER "
+        "force`.",
     ]
     return lines, {
         "pool": invitation.pool_id,
@@ -218,7 +231,7 @@ def follow(state: Path, options: argparse.Namespace) -> Outcome:
         given_up = own_log(state)
         peer = recover.follow(state, needed(options), options.peer)
     return [
-        f"Peer {peer} follows the recovered pool. Start its daemon; delete the file.",
+        f"Peer {peer} follows the recovered pool. Start its daemon and delete the invitation file.",
         *given_up,
     ], {"peer": peer}
 
@@ -230,14 +243,15 @@ def own_log(state: Path) -> list[str]:
     except (RecoveryRefused, StorageError, IdentityError):
         return []
     return [
-        f"Its old log (term {found.term}, index {found.index}, revision {found.frozen.revision}) is kept below {state / recover.ARCHIVE}: "
-        "what it holds and the pool that went on doesn't is given up."
+        f"Its old log (term {found.term}, index {found.index}, revision {found.frozen.revision}) "
+        f"is kept in {state / recover.ARCHIVE}. Any changes in it that the recovered pool lacks "
+        "are given up."
     ]
 
 
 def verify(state: Path, options: argparse.Namespace) -> Outcome:
     found = export_in(needed(options))
-    return ["The file is whole.", *lines_of(found), *caveats(found)], described(found)
+    return ["The file is intact.", *lines_of(found), *caveats(found)], described(found)
 
 
 def export_in(file: Path) -> Salvaged:
@@ -248,16 +262,17 @@ def export_in(file: Path) -> Salvaged:
         way_out = (
             "upgrade gd2raft on this machine"
             if NEWER in error.trouble
-            else "it is no whole export. Take another copy, or make a new one while a peer of the pool runs: gd2 cluster export FILE"
+            else "it is not a complete export. Use another copy, or make a new one on a running "
+            "peer: gd2 cluster export FILE"
         )
         raise RecoveryRefused(f"{file} {error.trouble}: {way_out}") from error
     except OSError as error:
-        raise RecoveryRefused(f"{file} can't be read: {error.strerror}") from error
+        raise RecoveryRefused(f"cannot read {file}: {error.strerror}") from error
 
 
 def needed(options: argparse.Namespace) -> Path:
     if options.file is None:
-        raise RecoveryRefused("a file is needed")
+        raise RecoveryRefused("this command needs a FILE argument")
     path: Path = options.file
     return path
 

@@ -72,15 +72,17 @@ def stopped(state: Path) -> Iterator[None]:
     """Lock the state directory against daemons. Raises RecoveryRefused if one is running."""
     if not state.is_dir():
         raise RecoveryRefused(
-            f"{state} is no folder: name the daemon's configuration with config FILE. "
-            f"If it was lost or moved away, follow a recovered pool: {FOLLOW_AS}"
+            f"{state} is not a directory. Specify the daemon's configuration with `config FILE`. "
+            f"If the directory was lost or moved away, follow a recovered pool: {FOLLOW_AS}"
         )
     descriptor = os.open(state / "lock", os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
     try:
         fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
         yield
     except BlockingIOError:
-        raise RecoveryRefused(f"a daemon uses {state}: stop it first (its bricks run on)") from None
+        raise RecoveryRefused(
+            f"a daemon uses {state}: stop it first (its bricks keep running)"
+        ) from None
     finally:
         os.close(descriptor)
 
@@ -96,7 +98,7 @@ def look(state: Path) -> tuple[Identity, Salvaged]:
     folder = raft_folder(state, identity.pool_id)
     if (folder / IN_ETCD).exists():
         raise RecoveryRefused(
-            "this pool keeps its state in etcd: recover that (etcdctl snapshot restore)"
+            "this pool keeps its state in etcd; recover etcd instead (etcdctl snapshot restore)"
         )
     return identity, offline_log.read_folder(folder, identity.peer_id)
 
@@ -135,17 +137,22 @@ def check_not_recovered(state: Path, pool_id: str) -> None:
 
     A second recovery would fork the pool's history.
     """
-    way_out = f"To give that one up, and go on with what this peer has, remove {state / recovery_notice.TOLD} first"
+    way_out = (
+        "To abandon that pool and recover from this peer's state instead, remove "
+        f"{state / recovery_notice.TOLD} first"
+    )
     try:
         news = recovery_notice.remembered(state, pool_id)
     except (OSError, msgspec.MsgspecError) as error:
         raise RecoveryRefused(
-            f"{state / recovery_notice.TOLD}, which says that this pool goes on elsewhere, can't be read ({error}). {way_out}"
+            f"{state / recovery_notice.TOLD} shows that this pool was recovered elsewhere, but "
+            f"the file cannot be read ({error}). {way_out}"
         ) from error
     if news is not None:
         raise RecoveryRefused(
-            f"this peer was told that its pool goes on as {news.pool}, begun by peer {news.by}: follow that one "
-            f"(gd2 cluster recover follow, with {INVITATION} from that peer's state folder). {way_out}"
+            f"this peer's pool was already recovered by peer {news.by} and continues as "
+            f"{news.pool}. Follow that pool: run `gd2 cluster recover follow` with {INVITATION} "
+            f"from that peer's state directory. {way_out}"
         )
 
 
@@ -162,7 +169,8 @@ async def restore(
         _sweep(state)
     if (state / identities.FILE).exists() or any((state / "raft").glob("*/*")):
         raise RecoveryRefused(
-            f"{state} holds a peer already, nothing is overwritten: move the folder away, or name another one"
+            f"{state} already holds a peer, and nothing was overwritten. Move the directory away, "
+            "or configure another localstatedir"
         )
     found = offline_log.read_file(file)
     peer = _named(peers_of(found.frozen), text)
@@ -192,7 +200,8 @@ async def _go_on(
     known = peers_of(found.frozen)
     if all(peer.id != peer_id for peer in known):
         raise RecoveryRefused(
-            f"the state that was found does not know the peer {peer_id}: it can't go on with it. Begin on another peer"
+            f"the recovered state does not contain peer {peer_id}, so this peer cannot use it. "
+            "Run the recovery on another peer"
         )
     pool_id, key = str(uuid.uuid4()), secrets.token_hex(32)
     frozen = offline_log.changed(found.frozen, lambda old: _renamed(old, pool_id))
@@ -300,8 +309,11 @@ def disk_trouble(error: BaseException) -> OSError | None:
 
 def told(trouble: OSError, state: Path) -> str:
     if trouble.errno in FULL:
-        return f"{state} has no space left ({trouble.strerror}). Nothing was changed: make room there, and repeat the command"
-    return f"{trouble.filename or state} can't be written: {trouble.strerror}. Nothing was changed"
+        return (
+            f"{state} has no space left ({trouble.strerror}). Nothing was changed. Free some "
+            "space there and repeat the command"
+        )
+    return f"cannot write {trouble.filename or state}: {trouble.strerror}. Nothing was changed"
 
 
 def follow(state: Path, file: Path, text: str = "") -> str:
@@ -312,7 +324,9 @@ def follow(state: Path, file: Path, text: str = "") -> str:
     invitation = read_invitation(file)
     identity = identities.load(state)
     if identity is None and not text:
-        raise RecoveryRefused(f"{state} holds no peer: say which one this shall be (as PEER)")
+        raise RecoveryRefused(
+            f"{state} holds no peer: specify which peer this machine becomes (as PEER)"
+        )
     if identity is not None:
         _check_follows(state, identity, invitation, text)
     peer = _named(invitation.peers, identity.peer_id if identity is not None else text)
@@ -335,22 +349,28 @@ def follow(state: Path, file: Path, text: str = "") -> str:
 
 
 def _check_follows(state: Path, identity: Identity, invitation: PoolInvitation, text: str) -> None:
-    """Raises RecoveryRefused. A daemon that was started on an empty folder has made a peer in it."""
-    way_out = f"To give up what the folder holds, move it away; then: {FOLLOW_AS}"
+    """Raise RecoveryRefused unless the peer in this directory can follow the recovered pool.
+
+    Starting a daemon on an empty directory creates a new peer, which cannot.
+    """
+    way_out = f"To give up the directory's contents, move it away and run: {FOLLOW_AS}"
     if text and identity.peer_id != _named(invitation.peers, text).id:
         raise RecoveryRefused(
-            f"{state} holds the peer {identity.peer_id}: it can't become another one. {way_out}"
+            f"{state} holds peer {identity.peer_id}, which cannot become a different peer. "
+            f"{way_out}"
         )
     if identity.pool_id == invitation.pool_id:
-        raise RecoveryRefused("this peer is in that pool already: start its daemon")
+        raise RecoveryRefused("this peer is already in that pool; start its daemon")
     if all(identity.pool_id != pool.pool_id for pool in invitation.former):
         raise RecoveryRefused(
-            f"the peer in {state} is in the pool {identity.pool_id}, from which that one does not go on: nothing was changed. {way_out}"
+            f"the peer in {state} belongs to pool {identity.pool_id}, which is not the pool that "
+            f"was recovered. Nothing was changed. {way_out}"
         )
     if all(identity.peer_id != peer.id for peer in invitation.peers):
         raise RecoveryRefused(
-            f"the pool that went on does not know the peer {identity.peer_id}, which joined too late. "
-            f"To give up what it has, move {state} away, start the daemon, and probe it from that pool"
+            f"the recovered pool does not know peer {identity.peer_id}, which joined too late. To "
+            f"give up this peer's state, move {state} away, start the daemon, and probe it from "
+            "the recovered pool"
         )
 
 
@@ -376,10 +396,11 @@ def read_invitation(file: Path) -> PoolInvitation:
     try:
         invitation = msgspec.json.decode(file.read_bytes(), type=PoolInvitation)
     except OSError as error:
-        raise RecoveryRefused(f"{file} can't be read: {error.strerror}") from error
+        raise RecoveryRefused(f"cannot read {file}: {error.strerror}") from error
     except msgspec.MsgspecError as error:
         raise RecoveryRefused(
-            f"{file} is no invitation of a recovered pool ({error}): copy {INVITATION} from its state folder"
+            f"{file} is not the invitation of a recovered pool ({error}); copy {INVITATION} from "
+            "the recovered peer's state directory"
         ) from error
     if _sealed(invitation).checksum != invitation.checksum:
         raise RecoveryRefused(f"{file} is damaged: its checksum is wrong. Copy {INVITATION} again")
@@ -414,7 +435,8 @@ def _named(peers: tuple[Known, ...], text: str) -> Known:
     if len(found) != 1:
         names = ", ".join(p.name for p in peers[:10])
         raise RecoveryRefused(
-            f"the pool knows {len(found) or 'no'} peer{'s' * (len(found) != 1)} {text!r}; its peers: {names}"
+            f"{text!r} matches {len(found) or 'no'} peer{'s' * (len(found) != 1)} of the pool; "
+            f"its peers are: {names}"
         )
     return found[0]
 
@@ -427,7 +449,7 @@ def _renamed(state: KeyValueState, pool_id: str) -> Operation:
     """
     item = state.get(model.CLUSTER)
     if item is None:
-        raise RecoveryRefused("the state that was found has no record of a pool")
+        raise RecoveryRefused("the recovered state contains no pool record")
     cluster = msgspec.structs.replace(
         model.load(model.CLUSTER, item.value, model.Cluster), id=pool_id
     )

@@ -180,4 +180,4 @@ def test_secrets_of_a_webhook_are_not_repeated_and_their_way_in_clear_is_told(
     assert "hush" not in peer.gd2("webhook", "add", "http://ann:hush@localhost/").err
     for host, warned in ((peer.address, True), ("localhost", False), ("[::1]", False)):
         added = peer.gd2_done("webhook", "add", f"http://{host}:9/", "token", "hush")
-        assert ("in clear" in added.err) == warned
+        assert ("unencrypted" in added.err) == warned

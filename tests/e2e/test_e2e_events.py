@@ -163,7 +163,10 @@ def test_a_killed_brick_is_told_within_a_second_and_nothing_is_lost_with_the_lea
         "volume set v1: options user.a=1, by gd2" in by.gd2_done("events", "v1", "since", "2h").out
     )
     assert "nosuch" in by.gd2_done("events", "nosuch").err
-    assert "still counts" in by.gd2_done("health", "mute", "VOLUME_OFFLINE", "for", "2h").err
+    assert (
+        "still affects the health status"
+        in by.gd2_done("health", "mute", "VOLUME_OFFLINE", "for", "2h").err
+    )
     by.gd2_done("health", "unmute", "VOLUME_OFFLINE")
     for _ in range(2):
         by.must("POST", "/v1/events/webhook/test", {"url": receiver.url, "secret": SECRET})

@@ -48,7 +48,7 @@ def test_a_volume_that_needs_the_brick_is_changed_when_its_daemon_is_back_and_no
         pause(2.0)
         assert graph.readlink() == before
         pool[1].start()
-        assert "can't reach" not in asked.result().err
+        assert "cannot reach" not in asked.result().err
         until(lambda: graph.readlink() != before, "the client has the new graph")
         writer.more()
     writer.check()
@@ -66,7 +66,7 @@ def test_a_daemon_that_stays_down_is_warned_of_and_a_refusal_does_not_wait_for_i
     pool[1].kill()
     assert not pool[2].gd2_done("volume", "set", "v", "performance.cache-size", "8MB").err
     warned = pool[2].gd2_done(*NEW_GRAPH).err
-    assert f"can't reach the bricks of {pool[1]} until the daemon there is back" in warned
+    assert f"cannot reach the bricks of {pool[1]} until the daemon there is back" in warned
 
     pool[2].kill()
     until(lambda: not pool[0].status["quorum"], "the quorum is lost")

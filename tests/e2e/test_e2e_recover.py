@@ -74,10 +74,10 @@ def test_a_pool_of_five_that_lost_three_goes_on_and_the_three_can_not_come_back_
     found = shown(alone)
     assert (found["volumes"], len(found["peers"]), len(found["voters"])) == (["precious"], 5, 3)
     ran = done(recover(alone, "begin"))
-    assert "IS GIVEN UP" in ran.err
+    assert "PERMANENTLY LOST" in ran.err
     assert "follow FILE" in ran.out
     again = done(recover(alone, "begin"))
-    assert "begun already" in again.out
+    assert "already begun" in again.out
     assert ran.out in again.out, "another pool was made"
     invitation = alone.state / "recovered-pool.json"
     assert invitation.stat().st_mode & 0o077 == 0
@@ -98,7 +98,7 @@ def test_a_pool_of_five_that_lost_three_goes_on_and_the_three_can_not_come_back_
         assert "recovered from a loss of quorum" in peer.log_tail()
         if peer in (follows, lost[0]):  # the other two are as the second
             assert alone.id in recover(peer, "begin").err, "a second recovery is refused"
-        assert "is given up" in done(recover(peer, "follow", invitation)).out
+        assert "are given up" in done(recover(peer, "follow", invitation)).out
         if peer is follows:
             assert recover(peer, "follow", invitation).code == 1, "twice is refused"
         peer.start().ready()
@@ -125,7 +125,7 @@ def test_an_exported_pool_is_checked_and_restored_elsewhere_with_its_peers_and_v
     file = tmp_path / "pool.export"
     first.gd2_done("user", "add", "ann", "role", "viewer")
     first.gd2_done("cluster", "export", file)
-    assert first.gd2("cluster", "export", file).code == 1, "nothing is overwritten"
+    assert first.gd2("cluster", "export", file).code == 1, "nothing was overwritten"
     assert file.stat().st_mode & 0o077 == 0
     found = json.loads(done(offline(first, "--json", "cluster", "verify", file)).out)
     assert (found["volumes"], len(found["peers"])) == (["kept"], 2)
@@ -143,7 +143,7 @@ def test_an_exported_pool_is_checked_and_restored_elsewhere_with_its_peers_and_v
     first.kill(signal.SIGTERM)
     ran = offline(first, *restore)
     assert ran.code == 1
-    assert "nothing is overwritten" in ran.err
+    assert "nothing was overwritten" in ran.err
     other.kill(signal.SIGTERM)
     for peer in pool.peers:
         peer.state.rename(peer.folder / "lost-state")
@@ -163,7 +163,7 @@ def test_an_exported_pool_is_checked_and_restored_elsewhere_with_its_peers_and_v
     assert "KEYS_RESTORED" not in str(first.get("/v1/health"))
     pool.remove("kept")
     first.kill(signal.SIGTERM)
-    assert "begun already" not in done(recover(first, "begin")).out, (
+    assert "already begun" not in done(recover(first, "begin")).out, (
         "its daemon went on since the restore"
     )
 

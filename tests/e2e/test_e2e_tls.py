@@ -188,7 +188,7 @@ def test_port_24007_answers_https_and_glusterfs_within_tls(make_pool: MakePool) 
         until(lambda: daemon in peer.log.read_text(), f"the daemon says {daemon!r}")
 
     trusting = "--cacert", str(authority)
-    both_say("give --cacert a copy", "doesn't trust the pool's authority")
+    both_say("give --cacert a copy", "does not trust the pool's certificate authority")
     # another name that needs no name server: the address as one number
     number = int.from_bytes(bytes(map(int, peer.address.split("."))), "big")
     both_say(

@@ -199,7 +199,7 @@ class Upgrade:
         self.guest.start().ready()
         probed = by.gd2_done("peer", "probe", self.guest)
         if by.program != self.old:
-            assert ("secret in clear" in probed.err) == ("SHA256" not in probed.out)
+            assert ("sent to it unencrypted" in probed.err) == ("SHA256" not in probed.out)
         self.pool.whole()
         by.gd2_done("peer", "detach", self.guest)
         self.pool.whole(self.members)

@@ -57,7 +57,7 @@ def test_a_daemon_that_starts_loads_no_library_for_what_it_does_not_do(tmp_path:
     )
     status, *loaded = done.stdout.split()
     assert status == "1", done.stderr
-    assert "can't be made" in done.stderr
+    assert "cannot create directory" in done.stderr
     assert done.returncode == 0, done.stderr
     assert {"aiohttp", "aiohttp.web", "pysyncobj", "gd2raft.daemon.daemon"} <= set(loaded)
     unused = {

@@ -51,7 +51,9 @@ def test_a_pool_is_restored_where_the_service_looks(
 ) -> None:
     assert cli.main(["restore", str(export), "--as", "one"]) == 0
     assert recover.look(state)[0].peer_id == ONE
-    assert "folder away, `gd2 cluster recover follow FILE as PEER`" in capsys.readouterr().out
+    assert (
+        "directory away, run `gd2 cluster recover follow FILE as PEER`" in capsys.readouterr().out
+    )
 
 
 def test_a_damaged_export_is_not_taken_for_a_damaged_state_folder(
@@ -60,7 +62,7 @@ def test_a_damaged_export_is_not_taken_for_a_damaged_state_folder(
     export.write_bytes(export.read_bytes()[:-9])
     assert cli.main(["restore", str(export), "--as", "one"]) == 1
     told = capsys.readouterr().err
-    assert "Take another copy" in told
+    assert "Use another copy" in told
     assert "peer replace" not in told
     assert not state.exists()
 
@@ -78,7 +80,9 @@ def test_a_peer_that_can_not_follow_with_its_folder_does_without(
     held = identities.Identity(peer_id=peer_id, pool_id=POOL, pool_key="b" * 64, role="member")
     identities.save(state, held)
     assert cli.main([*follow, *words]) == 1
-    assert "move it away; then: gd2 cluster recover follow FILE as PEER" in capsys.readouterr().err
+    assert (
+        "move it away and run: gd2 cluster recover follow FILE as PEER" in capsys.readouterr().err
+    )
     state.rename(state.with_name("away"))
     assert cli.main([*follow, "--as", "two"]) == 0
     followed = identities.load(state)

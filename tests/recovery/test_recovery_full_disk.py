@@ -205,9 +205,9 @@ def test_begin_again_before_the_daemon_was_started_changes_nothing_and_says_when
     assert run(state, "begin") == 0
     second = capsys.readouterr()
     assert content(state) == before, "another pool was made"
-    assert "begun already, at 20" in second.out
+    assert "already begun at 20" in second.out
     assert first.out in second.out
-    assert "IS GIVEN UP" not in second.err
+    assert "PERMANENTLY LOST" not in second.err
     (state / recover.INVITATION).unlink()
     assert run(state, "begin") == 0
     assert content(state) == before, "an invitation that was lost is there again"

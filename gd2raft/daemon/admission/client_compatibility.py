@@ -51,7 +51,8 @@ async def check_options(
         more = f", and {len(old) - NAMES_SHOWN} more are too old" if old[NAMES_SHOWN:] else ""
         raise Refused(
             f"option {newest.name} needs {release(newest.op_version)} on all clients of volume {volume.name}: {', '.join(old[:NAMES_SHOWN])}{more}",
-            hint=f"unmount the volume there, or upgrade GlusterFS and mount it again; `gd2 volume status {volume.name} clients` lists all",
+            hint="unmount the volume on those clients, or upgrade GlusterFS there and remount; "
+            f"`gd2 volume status {volume.name} clients` lists all clients",
             code="old-client",
         )
 
@@ -70,9 +71,11 @@ async def check_copies(view: View, queries: VolumeQueries, request: VolumeExpand
     if hosts := sorted({host for host, _ in await _clients(queries, volume)}):
         more = f" and {len(hosts) - NAMES_SHOWN} more" if hosts[NAMES_SHOWN:] else ""
         raise Refused(
-            f"volume {volume.name} is mounted on {', '.join(hosts[:NAMES_SHOWN])}{more}: from one copy to "
-            f"{request.replica} in one step, files that are open there fail until they are opened again",
-            hint="unmount it, or add force; or keep them open: replica 2, wait until `heal info` is empty, then raise it again",
+            f"volume {volume.name} is mounted on {', '.join(hosts[:NAMES_SHOWN])}{more}. Going "
+            f"from one copy to {request.replica} in one step makes open files there fail until "
+            "they are reopened",
+            hint="unmount the volume, or add force; to keep files open, go to replica 2 first, "
+            "wait until `heal info` is empty, then raise the count again",
             code="copies-first",
         )
 

@@ -50,7 +50,7 @@ async def of_client_lists(view: model.View, request: Request, reach: Reach) -> l
         return []
     hosts = [host for option in given for host in host_names(volume.options.get(option, ""))]
     problems = await asyncio.gather(*map(reach.name_problem, hosts[:NAMES_MAX]))
-    said = [f"{why}: until that is mended it matches no client" for why in problems if why]
+    said = [f"{why}, so it matches no client until that is fixed" for why in problems if why]
     rejected = rejected_peers(volume, filter(None, map(view.peer, volume.peer_ids())))
     return [*said, rejected] if rejected else said
 
@@ -62,9 +62,12 @@ def after(view: model.View, request: Request) -> list[str]:
 def _after(view: model.View, request: Request) -> Iterator[str]:
     yield from _joined_in_clear(request)
     if isinstance(request, HealthMute) and request.code in ALWAYS_TOLD:
-        yield f"{request.code} still counts: a pool isn't healthy while clients may be unable to use a volume"
+        yield (
+            f"{request.code} still affects the health status, because clients may be unable to "
+            "use a volume"
+        )
     elif isinstance(request, WebhookAdd) and request.token and _is_overheard(request.url):
-        yield "the token crosses the network in clear with each event: use an https:// URL"
+        yield "the token is sent unencrypted with each event; use an https:// URL"
     elif isinstance(request, ClusterSet):
         yield from _idle_pool_options(view, request)
     elif isinstance(request, PeerRemove):
@@ -89,12 +92,18 @@ def _joined_in_clear(request: Request) -> Iterator[str]:
     one = [request.found] if isinstance(request, PeerAdd | PeerReplace) else []
     for found in request.found if isinstance(request, PeersAdd) else one:
         if found is not None and not found.tls_key:
-            yield f"{found.hostname} runs a gd2raft without TLS, and was sent the pool's secret in clear: when all peers are upgraded, run `gd2 cluster rekey`"
+            yield (
+                f"{found.hostname} runs a gd2raft without TLS, so the pool's secret was sent to "
+                "it unencrypted; run `gd2 cluster rekey` once all peers are upgraded"
+            )
 
 
 def _idle_pool_options(view: model.View, request: ClusterSet) -> Iterator[str]:
     given = {name if "." in name else f"cluster.{name}" for name in request.options}
     if SHARED_STORAGE in given:
-        yield f"{SHARED_STORAGE}: stored without effect; create and mount, or delete, the volume gluster_shared_storage like any other"
+        yield (
+            f"{SHARED_STORAGE}: stored without effect; create, mount or delete the volume "
+            "gluster_shared_storage like any other volume"
+        )
     if MULTIPLEX in given and truth(view.global_options().get(MULTIPLEX, "off")):
-        yield f"{MULTIPLEX}: stored without effect, since every brick has a process of its own"
+        yield f"{MULTIPLEX}: stored without effect, because every brick runs in its own process"

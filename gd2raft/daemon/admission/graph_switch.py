@@ -32,9 +32,11 @@ from gd2volgen.graph import options_of_client_xlators
 WAIT_S = 10.0
 """Long enough for an upgrade, or for systemd to restart the daemon after a crash."""
 ELECTION_S = 2.0
-"""A pool that is without a quorum for longer refuses the command: that is not put off."""
-ERRORS = "calls on their files may fail"
-SPLIT_BRAIN = "let self-heal finish before another daemon or brick stops, or the copies diverge"
+"""The wait without a quorum. The command will be refused after that, so do not delay it further."""
+ERRORS = "operations on their files may fail"
+SPLIT_BRAIN = (
+    "let self-heal finish before stopping another daemon or brick, or the copies will diverge"
+)
 
 
 async def await_daemons(
@@ -56,7 +58,8 @@ async def await_daemons(
             hosts = listed(sorted({view.host(brick.peer_id) for brick in lost}), 5)
             cost = SPLIT_BRAIN if usable(volume, ids) and not leaving else ERRORS
             return [
-                f"clients of volume {volume.name} can't reach the bricks of {hosts} until the daemon there is back: {cost}"
+                f"clients of volume {volume.name} cannot reach the bricks of {hosts} until the "
+                f"daemon there is back: {cost}"
             ]
         await asyncio.sleep(AGAIN_S)
         lost = await without_port(view, lost)

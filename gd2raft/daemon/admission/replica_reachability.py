@@ -57,8 +57,9 @@ class NewCopies:
         if problems and all(problems.values()):
             who = "; ".join(f"from {view.host(by)}: {why}" for by, why in problems.items())
             raise Refused(
-                f"self-heal could not fill a new brick on {host}, which can't be reached {who}",
-                hint="name it as all peers and clients reach it, and open port 24007 and the ports of bricks (baseport to maxport) there",
+                f"self-heal could not populate a new brick on {host}, which is unreachable {who}",
+                hint="use a name that all peers and clients can reach, and open port 24007 and "
+                "the brick ports (baseport to maxport) on that host",
                 code="unreachable",
             )
 

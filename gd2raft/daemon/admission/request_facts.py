@@ -166,8 +166,9 @@ class RequestFacts:
     def _check_probing(self) -> None:
         if self._config.joinneedstoken:
             raise Refused(
-                "peers join this pool with a token only (joinneedstoken in this peer's configuration)",
-                hint="gd2 peer invite prints one (with `replace PEER` for the place of a lost peer); type gd2 peer join TOKEN on the new machine",
+                "peers can only join this pool with a token (joinneedstoken is set on this peer)",
+                hint="run `gd2 peer invite` to get a token (add `replace PEER` to replace a lost "
+                "peer), then run `gd2 peer join TOKEN` on the new machine",
                 code="needs-token",
             )
 
@@ -182,7 +183,7 @@ class RequestFacts:
             await asyncio.sleep(RETRY_EVERY_S)
         if not self._pool.store.status().quorum:
             raise Unavailable(
-                "no quorum: no peer can join now, nothing was changed",
+                "no quorum: no peer can join now, and nothing was changed",
                 hint=REGAIN_QUORUM,
             )
 
@@ -256,7 +257,7 @@ class RequestFacts:
         if not gfid and isinstance(request, QuotaSetLimit):
             raise NotFound(
                 f"there is no directory {path} in volume {volume.name}",
-                hint="the path in the volume, not that of a mount",
+                hint="give the path inside the volume, not the path on a mount",
                 code="no-directory",
             )
         return msgspec.structs.replace(request, gfid=gfid)
