@@ -28,13 +28,13 @@ def make_folders(config: Config) -> int:
 
     Return the lock's file descriptor, which must be closed last.
     """
-    for folder in (Path(config.rundir), Path(config.logdir), config.state):
+    for directory in (Path(config.rundir), Path(config.logdir), config.state):
         try:
-            folder.mkdir(parents=True, exist_ok=True)
+            directory.mkdir(parents=True, exist_ok=True)
         except OSError as error:
-            if folder == config.state:
-                raise CantStart(f"cannot create directory {folder}: {error.strerror}") from error
-            log.warning("cannot create a directory", folder=str(folder), error=error.strerror)
+            if directory == config.state:
+                raise CantStart(f"cannot create directory {directory}: {error.strerror}") from error
+            log.warning("cannot create a directory", folder=str(directory), error=error.strerror)
     if stat.S_IMODE(config.state.stat().st_mode) != 0o700:  # The disk may be read-only.
         config.state.chmod(0o700)
     if config.state.stat().st_uid != os.geteuid():

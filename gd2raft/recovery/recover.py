@@ -95,12 +95,12 @@ def look(state: Path) -> tuple[Identity, Salvaged]:
     identity = identities.load(state)
     if identity is None:
         raise RecoveryRefused(f"{state} holds no peer: there is no {identities.FILE}")
-    folder = raft_folder(state, identity.pool_id)
-    if (folder / IN_ETCD).exists():
+    directory = raft_folder(state, identity.pool_id)
+    if (directory / IN_ETCD).exists():
         raise RecoveryRefused(
             "this pool keeps its state in etcd; recover etcd instead (etcdctl snapshot restore)"
         )
-    return identity, offline_log.read_folder(folder, identity.peer_id)
+    return identity, offline_log.read_folder(directory, identity.peer_id)
 
 
 async def begin(state: Path) -> PoolInvitation:
@@ -214,14 +214,14 @@ async def _go_on(
         joined_index=max(1, found.index),
         former=former or msgspec.UNSET,
     )
-    folder = raft_folder(state, pool_id)
+    directory = raft_folder(state, pool_id)
     with _all_or_nothing(state, pool_id) as made:
-        made.append(folder)
-        await offline_log.plant(folder, pool_id, peer_id, found.index, found.term, frozen)
+        made.append(directory)
+        await offline_log.plant(directory, pool_id, peer_id, found.index, found.term, frozen)
         invitation = _invite(state, member, secret or identities.new_secret(state), known)
         for one in former:
             archive(state, one.pool_id, made)
-        (folder / offline_log.UNFINISHED).unlink()
+        (directory / offline_log.UNFINISHED).unlink()
         identities.save(state, member)
     return invitation
 
@@ -286,8 +286,8 @@ def _gone_over(state: Path, pool_id: str) -> bool:
 
 
 def _take_back(state: Path, before: dict[Path, Path | None], made: list[Path]) -> None:
-    for folder in made:
-        shutil.rmtree(folder, ignore_errors=True)
+    for directory in made:
+        shutil.rmtree(directory, ignore_errors=True)
     for parent in ("raft", ARCHIVE):
         with contextlib.suppress(OSError):
             (state / parent).rmdir()
