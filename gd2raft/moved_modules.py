@@ -13,6 +13,7 @@ from importlib.machinery import ModuleSpec
 from types import ModuleType
 
 MOVED = {
+    "gd2raft.commands.registry": "gd2raft.daemon.registry",
     "gd2raft.core.availability": "gd2raft.core.volumes.availability",
     "gd2raft.core.brick_layout": "gd2raft.core.volumes.brick_layout",
     "gd2raft.core.client_addresses": "gd2raft.core.volumes.client_addresses",
@@ -62,6 +63,7 @@ MOVED = {
     "gd2raft.core.volume_tls": "gd2raft.core.security.volume_tls",
     "gd2raft.core.webhooks": "gd2raft.core.monitoring.webhooks",
     "gd2raft.core.workdir": "gd2raft.core.glusterd.workdir",
+    "gd2raft.steps.registry": "gd2raft.daemon.registry",
 }
 """Maps the path of a module in an earlier release to its current path."""
 

@@ -75,14 +75,12 @@ def _load() -> None:
 
     import gd2raft.daemon.lean_imports  # noqa: F401
     from gd2raft.certificates import authority  # noqa: F401  # else each daemon starts a child
-    from gd2raft.commands.registry import commands
     from gd2raft.daemon import daemon, logs  # noqa: F401
-    from gd2raft.steps.registry import steps
+    from gd2raft.daemon.registry import registry
     from gd2raft.takeover import first_start  # noqa: F401
     from gd2volgen.tables import option_table
 
-    commands()
-    steps()
+    registry()
     option_table()
 
 

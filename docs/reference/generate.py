@@ -21,6 +21,7 @@ from gd2raft import config
 from gd2raft.core.findings import ALWAYS_TOLD, CODES, ON_REQUEST, Code
 from gd2raft.core.monitoring.conditions import EVENTS
 from gd2raft.core.volumes.options import Option
+from gd2raft.daemon.registry import registry
 from gd2raft.rest.openapi import openapi
 from gd2raft.rest.routes import Endpoint
 from gd2raft.rest.server import RestServer
@@ -185,7 +186,7 @@ def rest() -> str:
 
 async def _endpoints() -> tuple[Endpoint, ...]:
     """Those of a server that nobody can reach: none of them is asked."""
-    server = RestServer(cast(Any, None))
+    server = RestServer(cast(Any, None), registry().endpoints)
     await server.start()
     return server.endpoints
 

@@ -1,6 +1,4 @@
-"""What other packages bring, by entry points (docs/porting-guide.md): loaded, or refused in words
-that name the package. PURE but for importing.
-"""
+"""Loads what other packages offer through entry points (docs/porting-guide.md)."""
 
 from __future__ import annotations
 
@@ -13,20 +11,22 @@ T = TypeVar("T")
 
 
 def load_all(group: str, type_: type[T]) -> list[T]:
-    """Raises BadExtension."""
+    """Import the entry points of a group. Raises BadExtension with the name of a broken package."""
     found = []
     for entry in sorted(entry_points(group=group), key=lambda e: e.name):
-        what = f"{entry.value} (entry point {entry.name!r} of {group}, package {entry.dist.name if entry.dist else '?'})"
+        package = entry.dist.name if entry.dist else "?"
+        what = f"{entry.value} (entry point {entry.name!r} of {group}, package {package})"
         try:
             thing = entry.load()
-        except (Exception, SystemExit) as error:
-            # its sys.exit() would end the daemon without a word
+        except (Exception, SystemExit) as error:  # sys.exit() would stop the daemon silently
             raise BadExtension(
-                f"{what} can't be imported: {type(error).__name__}: {error}; mend it, or uninstall the package"
+                f"{what} cannot be imported: {type(error).__name__}: {error}; "
+                "fix or uninstall the package"
             ) from error
         if not isinstance(thing, type_):
             raise BadExtension(
-                f"{what} is not a {type_.__name__} but a {type(thing).__name__}; mend it, or uninstall the package"
+                f"{what} is not a {type_.__name__} but a {type(thing).__name__}; "
+                "fix or uninstall the package"
             )
         found.append(thing)
     return found

@@ -36,8 +36,9 @@ from gd2raft.daemon.machine import Machine
 from gd2raft.daemon.metrics import DaemonMetrics
 from gd2raft.daemon.network_checks import NetworkChecks
 from gd2raft.daemon.peer_rpc import PeerRpc
+from gd2raft.daemon.registry import registry
 from gd2raft.daemon.rest_backend import DaemonApi
-from gd2raft.daemon.step_context import StepWorld
+from gd2raft.daemon.step_context import StepDependencies
 from gd2raft.daemon.volume_queries import VolumeQueries
 from gd2raft.devices.manager import MOUNTS, Storage
 from gd2raft.gluster import tls_files
@@ -52,7 +53,7 @@ from gd2raft.gluster_cli.server import GlusterCli
 from gd2raft.observe.observer import Observer
 from gd2raft.peers.address_change import Mover, Movers
 from gd2raft.peers.duplicate_identity import RUNS_TWICE, DuplicateIdentity
-from gd2raft.peers.member import Surroundings
+from gd2raft.peers.member import MemberDependencies
 from gd2raft.peers.names import Names
 from gd2raft.peers.own_info import OwnInfo
 from gd2raft.peers.peer_client import PeerClient, explain
@@ -75,7 +76,6 @@ from gd2raft.rpc.pool import ConnectionPool
 from gd2raft.rpc.server import RpcServer
 from gd2raft.rpc.traffic import Traffic
 from gd2raft.steps import notes
-from gd2raft.steps.registry import steps
 from gd2raft.sunrpc.brickop import BrickOpClient
 from gd2raft.sunrpc.server import SunRpcServer
 from gd2raft.tasks import loop_time
@@ -103,6 +103,7 @@ class Parts:
     ) -> None:
         self.config = config
         self.pool = pool
+        self.registry = registry()
         self._spawn = spawn
         self._stop = stop
         self.service_tls = ServiceTls(config.state, self._shown, public=Path(config.rundir))
@@ -114,7 +115,7 @@ class Parts:
             membership=pool,
             on_change=lambda: pool.member.renew(),
         )
-        self.own_info = OwnInfo(config, pool, self.hooks)
+        self.own_info = OwnInfo(config, pool, self.hooks, self.registry.abilities)
 
         self._make_peer_rpc(config, pool)
         self._make_peer_changes(config, pool)
@@ -235,7 +236,7 @@ class Parts:
             forbidden=(config.state, Path(config.rundir)),
             on_mounted=lambda: self.gluster.changed(None),
         )
-        world = StepWorld(
+        steps = StepDependencies(
             config=config,
             pool=pool,
             gluster=self.gluster,
@@ -245,15 +246,16 @@ class Parts:
             storage=self.storage,
             prober=self.prober,
             queries=self.queries,
+            steps=self.registry.steps,
         )
-        kinds, locks = {name: step.kind for name, step in steps().items()}, StepLocks()
-        self.undo_worker = UndoWorker(pool, world.do, kinds, locks, notes.NotesOnDisk(config.state))
+        kinds, locks = self.registry.step_kinds, StepLocks()
+        self.undo_worker = UndoWorker(pool, steps.do, kinds, locks, notes.NotesOnDisk(config.state))
         self.step_runner = StepRunner(
-            pool, world.do, kinds, locks, self.undo_worker.make_way, lambda: pool.member.expedite()
+            pool, steps.do, kinds, locks, self.undo_worker.make_way, lambda: pool.member.expedite()
         )
 
     def _make_pool_switch(self, config: Config, pool: PoolMembership) -> None:
-        surroundings = Surroundings(
+        dependencies = MemberDependencies(
             connections=self.connections,
             peers=self.peers,
             steps=self.step_runner,
@@ -261,13 +263,16 @@ class Parts:
             hooks=self.hooks,
             names=self.names,
             options=option_table(),
+            commands=self.registry.commands,
+            step_kinds=self.registry.step_kinds,
+            abilities=self.registry.abilities,
             changed=self._state_changed,
             pool_changed=self._pool_changed,
         )
         self.switch = PoolSwitch(
             config,
             pool,
-            surroundings,
+            dependencies,
             self.rpc,
             self.duplicates,
             switched=self._switched,
@@ -303,6 +308,7 @@ class Parts:
         )
         self.rest = RestServer(
             self.api,
+            self.registry.endpoints,
             auth_required=config.restauth,
             heketi_keys=Keys(admin=config.heketi_admin_key, user=config.heketi_user_key),
             metrics=DaemonMetrics(pool, self.processes, self.traffic),
@@ -312,7 +318,13 @@ class Parts:
             config.glusterdsocket, self.mounts, self.gluster.serve_quota
         )
         self.glusterd_info = GlusterdInfo(pool)
-        cli = GlusterCli(self.api, self.rest.ask, lambda: secrets.token_hex(16), self.quota_list)
+        cli = GlusterCli(
+            self.registry.procedures,
+            self.api,
+            self.rest.ask,
+            lambda: secrets.token_hex(16),
+            self.quota_list,
+        )
         self.sunrpc = SunRpcServer(
             self.gluster.volfiles, log=structlog.get_logger("sunrpc"), programs=[cli]
         )
@@ -343,7 +355,7 @@ class Parts:
             key_rotation.certificate_renewal(self.gluster.certificates),
             self.stale.controller(),
         )
-        self.controllers = ControllerRunner(self.context, built_in)
+        self.controllers = ControllerRunner(self.context, (*built_in, *self.registry.controllers))
 
     def _connect(self, config: Config, pool: PoolMembership) -> None:
         """Which parts answer peers, follow the state, have work of their own, and are closed."""

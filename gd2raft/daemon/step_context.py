@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import itertools
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -26,8 +26,7 @@ from gd2raft.process import procfs
 from gd2raft.process.mount import MountFailed, MountPlace
 from gd2raft.rpc import methods
 from gd2raft.steps import calling
-from gd2raft.steps.registry import steps
-from gd2raft.steps.step import DiskAway, RunningBrick, StepFailed
+from gd2raft.steps.step import DiskAway, RunningBrick, StepCode, StepFailed
 from gd2raft.sunrpc.brickop import BrickOpFailed
 from gd2raft.transaction.step_runner import StepError
 
@@ -36,7 +35,7 @@ SEEDS_MAX = 8
 
 
 @dataclass(frozen=True, kw_only=True)
-class StepWorld:
+class StepDependencies:
     """The daemon's components that steps use."""
 
     config: Config
@@ -48,46 +47,47 @@ class StepWorld:
     storage: Storage
     prober: Prober
     queries: VolumeQueries
+    steps: Mapping[str, StepCode[Any]]
 
     async def do(self, name: str, transaction: str, arguments: Any, undo: bool) -> dict[str, Any]:
         """Run the code of a step. Raises StepError."""
         try:
             return await calling.call(
-                steps()[name], Context(self, transaction), arguments, undo=undo
+                self.steps[name], DaemonStepContext(self, transaction), arguments, undo=undo
             )
         except StepFailed as error:
             raise StepError(str(error), error.hint, away=isinstance(error, DiskAway)) from error
 
 
-class Context:
+class DaemonStepContext:
     """Implements StepContext for one run of one step."""
 
-    def __init__(self, world: StepWorld, transaction: str) -> None:
-        self._world = world
+    def __init__(self, daemon: StepDependencies, transaction: str) -> None:
+        self._daemon = daemon
         self.transaction = transaction
-        self.storage = world.storage
-        self.peer_id = world.pool.peer_id
-        self.localstatedir = world.config.state
-        self.rundir = Path(world.config.rundir)
+        self.storage = daemon.storage
+        self.peer_id = daemon.pool.peer_id
+        self.localstatedir = daemon.config.state
+        self.rundir = Path(daemon.config.rundir)
         # Methods that are delegated unchanged to other components.
-        self.view = world.pool.view
-        self.follow_volume = world.gluster.follow_volume
-        self.unhold_brick = world.gluster.unhold
-        self.brick_online = world.gluster.brick_online
-        self.release_brick = world.gluster.release_brick
-        self.run_hooks = world.hooks.before
+        self.view = daemon.pool.view
+        self.follow_volume = daemon.gluster.follow_volume
+        self.unhold_brick = daemon.gluster.unhold
+        self.brick_online = daemon.gluster.brick_online
+        self.release_brick = daemon.gluster.release_brick
+        self.run_hooks = daemon.hooks.before
 
     async def hold_brick(self, path: str, timeout_s: float) -> list[str]:
-        return await self._world.gluster.hold(path, self.transaction, timeout_s)
+        return await self._daemon.gluster.hold(path, self.transaction, timeout_s)
 
     def keep_healing(self, volume: str) -> None:
-        self._world.healing.begin(volume)
+        self._daemon.healing.begin(volume)
 
     @contextlib.asynccontextmanager
     async def mounted(
         self, volume: str, client_pid: int, timeout_s: float, *, shared: bool = False
     ) -> AsyncIterator[Path]:
-        mounts, record = self._world.mounts, self._world.pool.view().volume(volume)
+        mounts, record = self._daemon.mounts, self._daemon.pool.view().volume(volume)
         mount = (
             mounts.shared(record, client_pid=client_pid, timeout_s=timeout_s)
             if shared and record is not None
@@ -108,7 +108,7 @@ class Context:
 
     async def mounted_from(self, volume: str, path: str) -> set[str]:
         try:
-            return await self._world.gluster.mounted_from(volume, path)
+            return await self._daemon.gluster.mounted_from(volume, path)
         except BrickOpFailed as error:
             hint = (
                 f"try again when brick {path} responds; `gd2 volume status {volume}` shows "
@@ -118,8 +118,8 @@ class Context:
 
     async def heal(self, volume: str) -> None:
         try:
-            if (found := self._world.pool.view().volume(volume)) is not None:
-                await self._world.healing.heal(found)
+            if (found := self._daemon.pool.view().volume(volume)) is not None:
+                await self._daemon.healing.heal(found)
         except BrickOpFailed as error:
             raise StepFailed(
                 str(error),
@@ -130,7 +130,7 @@ class Context:
     async def pending_heals(self, volume: model.Volume) -> int:
         try:
             return await glfsheal.pending(
-                self._world.gluster.volfiles.client_volfile(volume), volume
+                self._daemon.gluster.volfiles.client_volfile(volume), volume
             )
         except AskFailed as error:
             hint = error.hint or f"gd2 volume heal {volume.name} info"
@@ -139,14 +139,16 @@ class Context:
     async def ask(
         self, volume: model.Volume, ask: str, arguments: dict[str, Any], peers: list[str]
     ) -> dict[str, Any]:
-        found = await self._world.queries.ask(volume, ask, arguments, peers=peers, timeout_s=HEAL_S)
+        found = await self._daemon.queries.ask(
+            volume, ask, arguments, peers=peers, timeout_s=HEAL_S
+        )
         return {k: v for one in found.values() if not one.error for k, v in one.value.items()}
 
     async def job_ended(self, volume: str, job: str, timeout_s: float) -> bool:
-        return await self._world.gluster.rebalances.ended(job, timeout_s)
+        return await self._daemon.gluster.rebalances.ended(job, timeout_s)
 
     async def invite(self, address: str, peer_id: str) -> None:
-        pool = self._world.pool
+        pool = self._daemon.pool
         view, online = pool.view(), pool.online()
         voters = first_upstreams(peer_id, pool.member.voters() & online)
         wanted = dict.fromkeys([*voters, self.peer_id, *itertools.islice(online, SEEDS_MAX)])
@@ -160,18 +162,18 @@ class Context:
             seeds=[address for peer in seeds for address in peer.addresses][:SEEDS_MAX],
             address=address,
             peer_id=peer_id,
-            store=self._world.config.store,
+            store=self._daemon.config.store,
             seed_keys=keys if all(keys) and enabled(view, "seed-keys") else [],
         )
-        await self._world.prober.invite(address, invitation)
+        await self._daemon.prober.invite(address, invitation)
 
     async def uninvite(self, address: str, peer_id: str) -> None:
-        await self._world.prober.revoke(address, peer_id, self._world.pool.pool_id)
+        await self._daemon.prober.revoke(address, peer_id, self._daemon.pool.pool_id)
 
     async def welcome(self, address: str, peer_id: str, timeout_s: float) -> None:
-        await self._world.prober.wait_for(
-            address, peer_id, self._world.pool.store.revision, timeout_s
+        await self._daemon.prober.wait_for(
+            address, peer_id, self._daemon.pool.store.revision, timeout_s
         )
 
     async def dismiss(self, address: str, peer_id: str) -> None:
-        await self._world.prober.dismiss(address, peer_id, self._world.pool.pool_id)
+        await self._daemon.prober.dismiss(address, peer_id, self._daemon.pool.pool_id)

@@ -8,15 +8,15 @@ first attempt.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 
 import structlog
 
 from gd2raft.core.plan import CommandError, OutcomeUnknown
 from gd2raft.gluster_cli import wire
 from gd2raft.gluster_cli.call import FAILED, NOT_SUPPORTED, Ask, Call, Refusal
+from gd2raft.gluster_cli.procedure import Procedure
 from gd2raft.gluster_cli.quota_list import QuotaList
-from gd2raft.gluster_cli.table import PROCEDURES, Procedure
 from gd2raft.gluster_cli.unheard import Unheard
 from gd2raft.gluster_cli.wire import Answer, Values
 from gd2raft.gluster_cli.words import refusal_of
@@ -38,15 +38,21 @@ class GlusterCli:
     name, number, version = wire.NAME, wire.NUMBER, wire.VERSION
 
     def __init__(
-        self, api: Api, ask: Ask, new_key: Callable[[], str], quota_list: QuotaList | None = None
+        self,
+        procedures: Mapping[int, Procedure],
+        api: Api,
+        ask: Ask,
+        new_key: Callable[[], str],
+        quota_list: QuotaList | None = None,
     ) -> None:
+        self._procedures = procedures
         self._api = api
         self._quota_list = quota_list
         self._ask = ask
         self._unheard = Unheard(new_key, asyncio.get_running_loop().time)
 
     async def answer(self, caller: Caller, procedure: int, args: bytes) -> bytes | None:
-        command = PROCEDURES.get(procedure)
+        command = self._procedures.get(procedure)
         if not caller.connection.is_unix and (command is None or not command.for_all):
             return None
         values = wire.decode(procedure, args)
@@ -78,9 +84,11 @@ class GlusterCli:
             values = {**echo, **refusal.values}
             return Answer(values, refusal.ret, refusal.errno, str(refusal))
         except CommandError as error:
-            said = refusal_of(call, procedure, error)
+            said = refusal_of(call, procedure, error, command.refusals)
             settled = error.code != OutcomeUnknown.code
-            return Answer({**echo, **said.values}, said.ret, said.errno, str(said), settled)
+            return Answer(
+                {**echo, **command.refusal_values}, said.ret, said.errno, str(said), settled
+            )
         except Exception as error:
             log.error(
                 "internal error in a `gluster` command",

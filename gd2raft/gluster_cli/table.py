@@ -6,9 +6,8 @@ prints.
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Mapping
 from functools import partial
-from typing import NamedTuple
 
 from gd2raft.gluster_cli import (
     bitrot,
@@ -26,23 +25,7 @@ from gd2raft.gluster_cli import (
     volume_changes,
     volume_info,
 )
-from gd2raft.gluster_cli.call import Call
-from gd2raft.gluster_cli.wire import Values
-
-
-class Procedure(NamedTuple):
-    """A handler and its properties.
-
-    `for_all` also allows the procedure over TCP, where the caller is not authenticated. `changes`
-    marks a procedure that must not run twice. `echo` includes the request's dict in the response,
-    which `gluster` expects from nearly every procedure.
-    """
-
-    run: Callable[[Call], Awaitable[Values]]
-    for_all: bool = False
-    changes: bool = False
-    echo: bool = True
-
+from gd2raft.gluster_cli.procedure import Procedure
 
 PROCEDURES: Mapping[int, Procedure] = {
     1: Procedure(peers.probe, changes=True, echo=False),
@@ -62,26 +45,30 @@ PROCEDURES: Mapping[int, Procedure] = {
     19: Procedure(upkeep.sync),
     20: Procedure(options.reset_options, changes=True),
     21: Procedure(system.fsm_log, echo=False),
-    22: Procedure(missing.geo_replication),
-    23: Procedure(profile.profile, changes=True),
-    24: Procedure(quota.quota, changes=True),
+    23: Procedure(profile.profile, changes=True, refusal_values={"count": "0"}),
+    24: Procedure(quota.quota, changes=True, refusal_values={"count": "0"}),
     26: Procedure(system.getwd, for_all=True),
     27: Procedure(status.volume_status, for_all=True),
-    29: Procedure(missing.mount, for_all=True),
-    30: Procedure(missing.mount, for_all=True),
     31: Procedure(heal.heal, changes=True),
     32: Procedure(upkeep.statedump),
     33: Procedure(volume_info.volume_list, for_all=True, echo=False),
     34: Procedure(upkeep.clear_locks),
     35: Procedure(system.uuid_reset),
     36: Procedure(system.uuid_get, for_all=True, echo=False),
-    37: Procedure(partial(missing.refused, "copying files to all peers is")),
-    38: Procedure(partial(missing.refused, "running commands on all peers is")),
-    39: Procedure(missing.snapshot),
     40: Procedure(volume_changes.barrier, changes=True),
     41: Procedure(options.get_options),
-    42: Procedure(partial(missing.refused, "NFS-Ganesha is")),
     43: Procedure(bitrot.bitrot, changes=True),
     46: Procedure(get_state.get_state),
     47: Procedure(volume_changes.reset_brick, changes=True),
 }
+
+PLACEHOLDERS: dict[int, Procedure] = {
+    22: Procedure(missing.geo_replication),
+    29: Procedure(missing.mount, for_all=True),
+    30: Procedure(missing.mount, for_all=True),
+    37: Procedure(partial(missing.refused, "copying files to all peers is")),
+    38: Procedure(partial(missing.refused, "running commands on all peers is")),
+    39: Procedure(missing.snapshot),
+    42: Procedure(partial(missing.refused, "NFS-Ganesha is")),
+}
+"""Procedures that only refuse. A feature may replace them."""

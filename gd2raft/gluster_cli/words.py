@@ -209,9 +209,12 @@ OF_PROCEDURE: Mapping[int, Table] = {
 WITHOUT_ERRNO = (REPLACE_BRICK, RESET_BRICK, GET)
 
 
-def refusal_of(call: Call, procedure: int, error: CommandError) -> Refusal:
-    """Return a refusal with glusterd's message, or else with REST's message and hint."""
-    found = OF_PROCEDURE.get(procedure, {}).get(error.code) or OF_ALL.get(error.code, "")
+def refusal_of(call: Call, procedure: int, error: CommandError, own: Table) -> Refusal:
+    """Return a refusal with glusterd's message, or else with REST's message and hint.
+
+    `own` is the wording that the procedure brings itself.
+    """
+    found = {**OF_ALL, **OF_PROCEDURE.get(procedure, {}), **own}.get(error.code, "")
     usual = 0 if procedure in WITHOUT_ERRNO else FAILED
     words, number, ret = found if isinstance(found, Said) else Said(found, usual)
     text = (
@@ -222,5 +225,4 @@ def refusal_of(call: Call, procedure: int, error: CommandError) -> Refusal:
     if "takeover" in error.fields:  # glusterd's message would hide the reason.
         text = ""
     ours = f"{error.message} ({error.hint})" if error.hint else error.message
-    values = {"count": "0"} if procedure in (PROFILE, QUOTA) else None
-    return Refusal(text or ours, number, values, ret=ret)
+    return Refusal(text or ours, number, ret=ret)

@@ -10,14 +10,15 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
+from typing import Any
 
 import msgspec
 import structlog
 
-from gd2raft.commands.registry import commands
 from gd2raft.core import model
 from gd2raft.core.changes import Changes
 from gd2raft.core.kv import Commit, Event, Expect, Put
+from gd2raft.core.plan import Command, StepKind
 from gd2raft.core.pool import feature_levels
 from gd2raft.core.pool.membership import FAN_OUT, VotersWished
 from gd2raft.core.transactions.phases import StepOutcome
@@ -48,7 +49,6 @@ from gd2raft.replication.snapshot_transfer import SnapshotServer
 from gd2raft.rpc import methods
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.pool import ConnectionPool
-from gd2raft.steps.registry import abilities, steps
 from gd2raft.store.interface import StoreError
 from gd2raft.store.raft.raft_store import RaftStore
 from gd2raft.store.state_watch import StateWatch
@@ -65,7 +65,7 @@ log = structlog.get_logger("member")
 
 
 @dataclass(frozen=True, kw_only=True)
-class Surroundings:
+class MemberDependencies:
     """The daemon's components that a member uses. They outlive the member.
 
     `changed` receives each state change, or None if anything may have changed.
@@ -78,6 +78,9 @@ class Surroundings:
     hooks: Hooks
     names: Names
     options: OptionTable
+    commands: dict[str, Command[Any]]
+    step_kinds: dict[str, StepKind[Any]]
+    abilities: tuple[str, ...]
     changed: Callable[[Changes | None], None]
     pool_changed: Callable[[], None]  # Called when the role or the online peers change.
 
@@ -100,7 +103,7 @@ class Member:
         store: PoolStore,
         log: RaftStore | None,
         transport: RaftTransport,
-        surroundings: Surroundings,
+        dependencies: MemberDependencies,
         *,
         tls_key: str,
         joined: Callable[[int], None],
@@ -118,7 +121,7 @@ class Member:
         self.identity = identity
         self.store = store
         self.transport = transport
-        self._around = surroundings
+        self._dependencies = dependencies
         self._tls_key = tls_key
         self._joined = joined
         self._detached = detached
@@ -133,30 +136,30 @@ class Member:
         self.feed = Feed(self, self.log, self.liveness)
         self.snapshots = SnapshotServer(self.log)
         self._watch = StateWatch(store, self._state_changed)
-        self.following = Following(self, self._watch, surroundings.connections, detached)
+        self.following = Following(self, self._watch, dependencies.connections, detached)
         self.follower = self.following.follower
-        self.followers = Followers(self, surroundings.pool_changed)
-        self.reads = RelayedReads(self, self.log, self.follower, surroundings.peers)
-        self.missed = Missed(self.following, self, surroundings.connections)
-        self.autopilot = Autopilot(self.log, VoteCandidates(self, surroundings.peers))
+        self.followers = Followers(self, dependencies.pool_changed)
+        self.reads = RelayedReads(self, self.log, self.follower, dependencies.peers)
+        self.missed = Missed(self.following, self, dependencies.connections)
+        self.autopilot = Autopilot(self.log, VoteCandidates(self, dependencies.peers))
         self.health_notices = HealthNotices(
-            self, surroundings.prober.ask, identity.is_ours, transport.instance_of
+            self, dependencies.prober.ask, identity.is_ours, transport.instance_of
         )
         self.upgrade = PoolUpgrade(self, loop_time)
         self.engine = LeaderEngine(
             self,
             self._run_step,
-            commands=commands(),
-            step_kinds={name: step.kind for name, step in steps().items()},
-            options=surroundings.options,
+            commands=dependencies.commands,
+            step_kinds=dependencies.step_kinds,
+            options=dependencies.options,
         )
         self.commands = LeaderCommands(
-            self, store, self.engine, self.autopilot, surroundings.peers, self.liveness
+            self, store, self.engine, self.autopilot, dependencies.peers, self.liveness
         )
         self.initiator = Initiator(
             store,
             self.commands,
-            surroundings.peers.forward_command,
+            dependencies.peers.forward_command,
             peer_id=identity.peer_id,
             expedite=self.expedite,
         )
@@ -210,7 +213,7 @@ class Member:
         None means that anything may have changed.
         """
         self.online_peers.validity.invalidate()
-        self._around.changed(changes)
+        self._dependencies.changed(changes)
         if changes is None or changes.under(model.CLUSTER) or changes.under(model.PEERS):
             self.upgrade.wake()
         if changes is None or changes.under(model.CLUSTER):
@@ -237,7 +240,7 @@ class Member:
             try:
                 await self.store.linearizable(timeout_s=5.0)
                 self.became_current.set()
-                self._around.changed(None)
+                self._dependencies.changed(None)
             except StoreError:
                 await asyncio.sleep(CURRENT_RETRY_S)
         while True:
@@ -247,7 +250,7 @@ class Member:
             if len(self.members()) > FAN_OUT and not self.votes():
                 # Otherwise the leader keeps a TLS connection to each of the thousands of peers that
                 # may start together.
-                self._around.connections.release(self.address_of(self.store.status().leader))
+                self._dependencies.connections.release(self.address_of(self.store.status().leader))
             await self._renewal.wait()
 
     def renew(self) -> None:
@@ -265,9 +268,9 @@ class Member:
             known = model.load(key, item.value, model.Peer)
             now = msgspec.structs.replace(
                 known,
-                steps=abilities(),
-                hooks=self._around.hooks.names,
-                own_names=self._around.names.own,
+                steps=self._dependencies.abilities,
+                hooks=self._dependencies.hooks.names,
+                own_names=self._dependencies.names.own,
                 op_version_min=model.OP_VERSION_MIN,
                 op_version_max=installed.op_version(),
                 tls_key=self._tls_key,
@@ -288,7 +291,7 @@ class Member:
         # Forget failed dials to these addresses. An edited peer may have moved, and a new peer may
         # use an address at which another peer was unreachable.
         touched = came if events is None else {event.key[len(model.PEERS) :] for event in events}
-        self._around.connections.forget(self.address_of(peer_id) for peer_id in touched)
+        self._dependencies.connections.forget(self.address_of(peer_id) for peer_id in touched)
         if went or events is None:
             self.liveness.forget(self.members())
         for peer_id in went:
@@ -321,8 +324,8 @@ class Member:
 
     async def _run_step(self, peer_id: str, call: StepCall) -> StepOutcome:
         if peer_id == self.peer_id:
-            return await self._around.steps.run(call)
-        return await self._around.peers.run_step(peer_id, call, self.feed.held_back())
+            return await self._dependencies.steps.run(call)
+        return await self._dependencies.peers.run_step(peer_id, call, self.feed.held_back())
 
     def leads(self) -> bool:
         return self.store.status().role == "leader"
@@ -357,7 +360,7 @@ class Member:
             self.upgrade.wake()
             self.feed.tell_all()
             self._resumer.role_changed()
-            self._around.pool_changed()
+            self._dependencies.pool_changed()
 
     def missing(self) -> dict[str, str]:
         """Map the ids of offline members to their addresses. Empty unless this peer leads."""

@@ -16,7 +16,6 @@ from gd2raft.peers.pool_membership import PoolMembership
 from gd2raft.process import installed
 from gd2raft.rpc import methods
 from gd2raft.rpc.hello import HelloInfo, key_id_of
-from gd2raft.steps.registry import abilities
 
 log = structlog.get_logger("joining")
 
@@ -24,10 +23,13 @@ log = structlog.get_logger("joining")
 class OwnInfo:
     """This peer's self-description. `instance` identifies the process and changes on restart."""
 
-    def __init__(self, config: Config, pool: PoolMembership, hooks: Hooks) -> None:
+    def __init__(
+        self, config: Config, pool: PoolMembership, hooks: Hooks, abilities: tuple[str, ...]
+    ) -> None:
         self._config = config
         self._pool = pool
         self._hooks = hooks
+        self._abilities = abilities
         self.instance = secrets.token_hex(8)
 
     def hello(self) -> HelloInfo:
@@ -52,7 +54,7 @@ class OwnInfo:
             zone=self._config.zone,
             op_version_min=model.OP_VERSION_MIN,
             op_version_max=installed.op_version(),
-            steps=list(abilities()),
+            steps=list(self._abilities),
             refusal=refusal,
             client_host=self._config.client_host,
             peer_port=self._config.peer_port,

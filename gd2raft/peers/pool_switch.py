@@ -22,14 +22,13 @@ from gd2raft.peers import identity as identities
 from gd2raft.peers import store_backend, takeover_arrival
 from gd2raft.peers.duplicate_identity import DuplicateIdentity
 from gd2raft.peers.identity import Identity
-from gd2raft.peers.member import Member, Surroundings
+from gd2raft.peers.member import Member, MemberDependencies
 from gd2raft.peers.pool_membership import PoolMembership
 from gd2raft.peers.store_backend import PoolStore
 from gd2raft.process import installed
 from gd2raft.replication.raft_transport import RaftTransport
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.server import RpcServer
-from gd2raft.steps.registry import abilities
 from gd2raft.store.interface import StoreError
 from gd2raft.store.raft.commit_index_file import CommitHint
 from gd2raft.store.raft.disk import RealDisk
@@ -53,7 +52,7 @@ class PoolSwitch:
         self,
         config: Config,
         pool: PoolMembership,
-        surroundings: Surroundings,
+        dependencies: MemberDependencies,
         server: RpcServer,
         duplicates: DuplicateIdentity,
         *,
@@ -64,7 +63,7 @@ class PoolSwitch:
         self._config = config
         self._state = config.state
         self.pool = pool
-        self._surroundings = surroundings
+        self._dependencies = dependencies
         self._server = server
         self._duplicates = duplicates
         self._switched = switched
@@ -113,7 +112,7 @@ class PoolSwitch:
             store,
             log,
             transport,
-            self._surroundings,
+            self._dependencies,
             tls_key=self.pool.tls.key,
             joined=self._joined,
             detached=self._detached,
@@ -139,7 +138,7 @@ class PoolSwitch:
         opened: list[RaftStore] = []  # Holds the store once it is open.
         links = Links(
             send=transport.send,
-            forward=self._surroundings.peers.forward_operation,
+            forward=self._dependencies.peers.forward_operation,
             forward_read=lambda *asked: self.pool.member.reads.forward(*asked),
             on_committed=lambda entries: self._committed(entries, hint, opened),
             on_kept=lambda: self._kept(hint, opened),
@@ -251,9 +250,9 @@ class PoolSwitch:
             zone=self._config.zone,
             op_version_max=installed.op_version(),
             op_version_min=model.OP_VERSION_MIN,
-            steps=abilities(),
-            hooks=self._surroundings.hooks.names,
-            own_names=self._surroundings.names.own,
+            steps=self._dependencies.abilities,
+            hooks=self._dependencies.hooks.names,
+            own_names=self._dependencies.names.own,
             tls_key=self.pool.tls.key,
         )
 
@@ -310,7 +309,7 @@ class PoolSwitch:
             if not connection.join_mode:
                 connection.abort("this peer has left the pool")
         await self.pool.open_tls()
-        await self._surroundings.connections.reset("this peer is in another pool now")
+        await self._dependencies.connections.reset("this peer is in another pool now")
         await self.open()
         await self.start()
         identities.forget_other_pools(self._state, identity.pool_id)
@@ -341,7 +340,7 @@ class PoolSwitch:
         self._spawn(leave())
 
     async def _dial_voter(self, address: str, peer_id: str) -> Connection:
-        return await self._surroundings.connections.dial(
+        return await self._dependencies.connections.dial(
             address, expect_peer_id=peer_id, timeout_s=2.0
         )
 

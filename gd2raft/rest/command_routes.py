@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
-from typing import Any, TypeVar
+from typing import Any, NamedTuple, TypeVar
 from urllib.parse import quote
 
 from gd2raft.commands import lookup
@@ -36,18 +36,29 @@ class Gone(CommandError):
     code = "gone-since"
 
 
-def endpoint_of(command: Command[Any]) -> Endpoint:
+class ReplyKind(NamedTuple):
+    """Defines what a command answers when its route names this kind of reply."""
+
+    body: Any
+    """The type of the body, for the API description."""
+    make: Callable[[Call, model.View, Done], tuple[Any, str, int]] | None
+    """Builds the reply from `Done.result` and the state after the command. Returns the body, the
+    name for the Location header of a 201 reply, and the revision for the ETag (0 for none).
+    """
+
+
+def endpoint_of(command: Command[Any], replies: Mapping[str, ReplyKind]) -> Endpoint:
     route = command.route
-    if route.reply not in _REPLIES:
+    if route.reply not in replies:
         raise BadExtension(
             f"command {command.name!r}: its route has the reply type {route.reply!r}, which is "
-            f"not one of {', '.join(_REPLIES)}"
+            f"not one of {', '.join(replies)}"
         )
     in_path = {name: encoded_name(command, name) for name in fields_of(route.path)}
     internal = tuple(encoded_name(command, name) for name in route.internal)
 
     async def handle(call: Call) -> Reply:
-        return await run(call, command, in_path, internal)
+        return await run(call, command, replies[route.reply], in_path, internal)
 
     return Endpoint(
         name=command.name,
@@ -56,7 +67,7 @@ def endpoint_of(command: Command[Any]) -> Endpoint:
         handler=handle,
         summary=command.summary,
         status=route.status,
-        reply=_REPLIES[route.reply][0],
+        reply=replies[route.reply].body,
         request=command.request,
         not_in_body=(*in_path.values(), *internal),
         statuses=tuple({200, 202} - {route.status}) if route.reply == "job" else (),
@@ -83,7 +94,11 @@ def encoded_name(command: Command[Any], field: str) -> str:
 
 
 async def run(
-    call: Call, command: Command[Any], in_path: Mapping[str, str], internal: tuple[str, ...]
+    call: Call,
+    command: Command[Any],
+    reply: ReplyKind,
+    in_path: Mapping[str, str],
+    internal: tuple[str, ...],
 ) -> Reply:
     given = body.decode_object(await call.body())
     for name in (*in_path.values(), *internal):
@@ -111,7 +126,7 @@ async def run(
     await call.reach(done.revision)
     if command.route.reply == "job":
         return await reply_with_job(call, command, done)
-    return reply_to(call, command, done)
+    return reply_to(call, command, reply, done)
 
 
 async def reply_with_job(call: Call, command: Command[Any], done: Done) -> Reply:
@@ -134,11 +149,10 @@ async def reply_with_job(call: Call, command: Command[Any], done: Done) -> Reply
     )
 
 
-def reply_to(call: Call, command: Command[Any], done: Done) -> Reply:
+def reply_to(call: Call, command: Command[Any], reply: ReplyKind, done: Done) -> Reply:
     route = command.route
     view = call.view()
-    _, make = _REPLIES[route.reply]
-    thing, identity, etag = make(call, view, done) if make else (None, "", 0)
+    thing, identity, etag = reply.make(call, view, done) if reply.make else (None, "", 0)
     headers = {"ETag": f'"{etag}"'} if etag else {}
     if route.status == 201 and identity:
         headers["Location"] = f"{call.raw_path}/{quote(identity, safe='')}"
@@ -193,20 +207,19 @@ def _voters(call: Call, view: model.View, done: Done) -> tuple[Any, str, int]:
     return schemas.voters_info(view, call.api.cluster_status()), "", 0
 
 
-_Make = Callable[[Call, model.View, Done], tuple[Any, str, int]]
-_REPLIES: dict[str, tuple[Any, _Make | None]] = {
-    "volume": (schemas.VolumeInfo, _volume),
-    "job": (jobs.JobInfo, None),  # Built by reply_with_job.
-    "peer": (schemas.PeerInfo, _peer),
-    "peers": (list[schemas.PeerInfo], _peers),
-    "options": (list[schemas.GlobalOptionInfo], _options),
-    "transaction": (transactions.TransactionInfo, _transaction),
-    "voters": (schemas.VotersInfo, _voters),
-    "device": (devices.DeviceInfo, _device),
-    "user": (accounts.UserInfo, accounts.with_secret),
-    "none": (None, None),
+REPLIES = {
+    "volume": ReplyKind(schemas.VolumeInfo, _volume),
+    "job": ReplyKind(jobs.JobInfo, None),  # Built by reply_with_job.
+    "peer": ReplyKind(schemas.PeerInfo, _peer),
+    "peers": ReplyKind(list[schemas.PeerInfo], _peers),
+    "options": ReplyKind(list[schemas.GlobalOptionInfo], _options),
+    "transaction": ReplyKind(transactions.TransactionInfo, _transaction),
+    "voters": ReplyKind(schemas.VotersInfo, _voters),
+    "device": ReplyKind(devices.DeviceInfo, _device),
+    "user": ReplyKind(accounts.UserInfo, accounts.with_secret),
+    "none": ReplyKind(None, None),
 }
-"""Maps a route's `reply` to the type of the body and the function that builds the body."""
+"""The built-in values of `Route.reply`."""
 
 
 # If-Match

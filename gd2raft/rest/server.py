@@ -13,19 +13,17 @@ import asyncio
 import contextlib
 import socket
 from collections.abc import Callable, Iterable, Sequence
-from typing import Any, cast
+from typing import cast
 
 import structlog
 from aiohttp import web
 from structlog.typing import FilteringBoundLogger as Log
 
-from gd2raft.commands.registry import commands as all_commands
 from gd2raft.core.kv import Event
-from gd2raft.core.plan import Command, CommandError, NotFound, OutcomeUnknown, Unavailable
+from gd2raft.core.plan import CommandError, NotFound, OutcomeUnknown, Unavailable
 from gd2raft.rest import auth, bitrot, plain_http, quota
 from gd2raft.rest.backend import Api, Limits
 from gd2raft.rest.call import Call, base_headers, request_id
-from gd2raft.rest.command_routes import endpoint_of
 from gd2raft.rest.heketi import replies as heketi_replies
 from gd2raft.rest.heketi.server import HeketiServer
 from gd2raft.rest.heketi.tokens import Keys
@@ -73,12 +71,13 @@ class RestServer:
 
     If `auth_required` is False (restauth = false), every client has full access. `heketi_keys`
     holds the keys of heketi's roles. `metrics` supplies the metrics of the daemon's other
-    components.
+    components. `registered` holds the routes of all commands and features.
     """
 
     def __init__(
         self,
         api: Api,
+        registered: Iterable[Endpoint],
         *,
         auth_required: bool = True,
         heketi_keys: Keys | None = None,
@@ -86,14 +85,13 @@ class RestServer:
         log: Log | None = None,
         metrics: OfDaemon | None = None,
         quorum_lost_at: Callable[[], float] = float,
-        commands: Iterable[Command[Any]] | None = None,
     ) -> None:
         self.api = api
         self.auth_required = auth_required
         self.limits = limits or Limits()
         self.log: Log = log or structlog.get_logger("rest")
         self._of_daemon = metrics
-        self._commands = list(all_commands().values() if commands is None else commands)
+        self._registered = tuple(registered)
         self._heketi_keys = (heketi_keys or Keys()) if auth_required else None
         self._health = health.HealthRoutes(quorum_lost_at)
         self._closing = False
@@ -108,7 +106,7 @@ class RestServer:
         endpoints = [
             *read_routes.ROUTES,
             *jobs.ROUTES,
-            *map(endpoint_of, self._commands),
+            *self._registered,
             *self_heal.ROUTES,
             *split_brain.ROUTES,
             *diagnostics.ROUTES,

@@ -9,7 +9,6 @@ from typing import Any
 import msgspec
 import pytest
 
-from gd2raft.commands import registry as command_registry
 from gd2raft.commands import volume_start
 from gd2raft.core.plan import (
     Arguments,
@@ -22,13 +21,27 @@ from gd2raft.core.plan import (
     StepKind,
     View,
 )
-from gd2raft.rest.command_routes import endpoint_of
+from gd2raft.daemon import registry
+from gd2raft.rest.command_routes import REPLIES, endpoint_of
 from gd2raft.rest.routes import Router
 from gd2raft.steps import brick_check
-from gd2raft.steps import registry as step_registry
 from gd2raft.steps.step import StepCode
 
 pytestmark = pytest.mark.fast
+
+
+def install(monkeypatch: pytest.MonkeyPatch, *things: object) -> None:
+    """Let the entry points offer these commands, steps and features."""
+    monkeypatch.setattr(
+        registry, "load_all", lambda _, type_: [each for each in things if isinstance(each, type_)]
+    )
+
+
+def loaded() -> registry.Registry:
+    """Load the registry as a starting daemon does, which also builds the router."""
+    found = registry.registry.__wrapped__()
+    Router(found.endpoints)
+    return found
 
 
 def plan_of_a_package(view: View, request: Any, ids: Ids) -> Plan:
@@ -43,24 +56,24 @@ def test_two_commands_of_one_name_are_refused_with_both_modules(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     theirs: Command[Any] = msgspec.structs.replace(volume_start.COMMAND, plan=plan_of_a_package)
-    monkeypatch.setattr(command_registry, "load_all", lambda *_: [theirs])
+    install(monkeypatch, theirs)
     with pytest.raises(
         BadExtension,
-        match=f"'volume-start', in gd2raft.commands.volume_start and {__name__}; rename one",
+        match=f"'volume-start' is defined twice, in gd2raft.commands.volume_start and {__name__}; rename one",
     ):
-        command_registry.commands.__wrapped__()
+        loaded()
 
 
 def test_two_steps_of_one_name_are_refused_with_both_modules(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    theirs: StepCode[Any] = StepCode(brick_check.STEP.kind, do_of_a_package)
-    monkeypatch.setattr(step_registry, "load_all", lambda *_: [theirs])
+    theirs: StepCode[Any] = StepCode(brick_check.STEP.kind, do_of_a_package, do_of_a_package)
+    install(monkeypatch, theirs)
     with pytest.raises(
         BadExtension,
-        match=f"'brick.check', in gd2raft.steps.brick_check and {__name__}; rename one",
+        match=f"'brick.check' is defined twice, in gd2raft.steps.brick_check and {__name__}; rename one",
     ):
-        step_registry.steps.__wrapped__()
+        loaded()
 
 
 class TheirRequest(Request, frozen=True, kw_only=True):
@@ -119,20 +132,18 @@ KIND = StepKind(
         ({"route": Route("POST", "/v1/theirs", 999)}, "status 999"),
         (
             {"route": Route("POST", "/v1/volumes/{volume}/start")},
-            "'volume-start' and 'their-word' have one route",
+            "'their-word' (/v1/volumes/{volume}/start) have",
         ),
     ],
 )
 def test_a_command_of_a_package_that_cannot_work_is_refused_at_the_start(
     wrong: dict[str, Any], why: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(command_registry, "load_all", lambda *_: [THEIRS])
-    assert command_registry.commands.__wrapped__()["their-word"] is THEIRS
-    monkeypatch.setattr(
-        command_registry, "load_all", lambda *_: [msgspec.structs.replace(THEIRS, **wrong)]
-    )
+    install(monkeypatch, THEIRS)
+    assert loaded().commands["their-word"] is THEIRS
+    install(monkeypatch, msgspec.structs.replace(THEIRS, **wrong))
     with pytest.raises(BadExtension) as caught:
-        command_registry.commands.__wrapped__()
+        loaded()
     assert why in str(caught.value) and len(str(caught.value)) < 600
 
 
@@ -142,7 +153,7 @@ def test_a_command_of_a_package_that_cannot_work_is_refused_at_the_start(
         ({"name": "Their Step"}, {}, "consist of lowercase letters"),
         ({"arguments": dict}, {}, "a subclass of gd2raft.core.plan.Arguments"),
         ({"timeout_s": -1}, {}, "timeout_s -1"),
-        ({"left": "{where} is left"}, {}, "its 'left' wants {where}"),
+        ({"left": "{where} is left"}, {}, "its 'left' refers to {where}"),
         ({"missed": "{path is bare"}, {}, "its 'missed' is not a valid format string"),
         ({}, {"do": sync_do}, "its do is not an async function"),
         ({}, {"do": None}, "its do is not an async function"),
@@ -154,12 +165,12 @@ def test_a_step_of_a_package_that_cannot_work_is_refused_at_the_start(
     wrong: dict[str, Any], code: dict[str, Any], why: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     theirs: StepCode[Any] = StepCode(KIND, do_of_a_package, do_of_a_package)
-    monkeypatch.setattr(step_registry, "load_all", lambda *_: [theirs])
-    assert step_registry.steps.__wrapped__()["their.step"] is theirs
+    install(monkeypatch, theirs)
+    assert loaded().steps["their.step"] is theirs
     bad = msgspec.structs.replace(theirs, kind=msgspec.structs.replace(KIND, **wrong), **code)
-    monkeypatch.setattr(step_registry, "load_all", lambda *_: [bad])
+    install(monkeypatch, bad)
     with pytest.raises(BadExtension) as caught:
-        step_registry.steps.__wrapped__()
+        loaded()
     assert why in str(caught.value)
 
 
@@ -168,16 +179,16 @@ def test_a_step_of_a_package_that_cannot_work_is_refused_at_the_start(
     [
         (
             Route("POST", "/v1/volumes/{volume}/theirs", 200, "nonsense"),
-            "reply 'nonsense' of its route",
+            "reply type 'nonsense'",
         ),
-        (Route("POST", "/v1/volumes/{nosuch}/theirs"), "has no field 'nosuch'"),
+        (Route("POST", "/v1/volumes/{nosuch}/theirs"), "refers to 'nosuch'"),
     ],
 )
 def test_a_route_that_fits_neither_its_request_nor_any_reply_is_refused(
     route: Route, why: str
 ) -> None:
     with pytest.raises(BadExtension, match=why):
-        endpoint_of(msgspec.structs.replace(THEIRS, route=route))
+        endpoint_of(msgspec.structs.replace(THEIRS, route=route), REPLIES)
 
 
 def test_two_routes_that_differ_in_the_name_of_a_field_only_are_refused_with_both() -> None:
@@ -188,11 +199,11 @@ def test_two_routes_that_differ_in_the_name_of_a_field_only_are_refused_with_bot
     with pytest.raises(
         BadExtension, match=r"'ours' .* and 'their-word' .* have one route for POST"
     ):
-        Router(map(endpoint_of, [ours, theirs]))
+        Router(endpoint_of(command, REPLIES) for command in (ours, theirs))
 
 
 def test_what_the_user_is_told_of_a_step_names_only_arguments_that_it_has() -> None:
-    for name, code in step_registry.steps().items():
+    for name, code in registry.steps().items():
         kind = code.kind
         fields = {field.name: "x" for field in msgspec.structs.fields(kind.arguments)}
         for text in (kind.missed, kind.left):

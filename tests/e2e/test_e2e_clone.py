@@ -291,9 +291,10 @@ def test_a_clone_whose_leader_dies_in_the_middle_is_undone_and_writes_go_on(equi
 
 
 WITHOUT_CLONES = """
-from gd2raft.steps import registry, storage_steps
+from gd2raft.daemon.registry import registry
+from gd2raft.steps import storage_steps
 storage_steps.STEPS = tuple(code for code in storage_steps.STEPS if code.kind.name != "storage.copy")
-registry.steps.cache_clear()
+registry.cache_clear()
 """
 
 

@@ -35,8 +35,7 @@ def with_package(peer: Peer, installed: Path) -> Peer:
     """Start a daemon that finds the package. As a fork it has to look for packages once more."""
     peer.altered(
         f"import sys; sys.path.insert(0, {str(installed)!r})\n"
-        "from gd2raft.commands.registry import commands; commands.cache_clear()\n"
-        "from gd2raft.steps.registry import steps; steps.cache_clear()",
+        "from gd2raft.daemon.registry import registry; registry.cache_clear()",
         after_imports=True,
     )
     return peer.start()

@@ -36,11 +36,12 @@ def promises() -> set[str]:
 
 def described() -> Json:
     """REST as OpenAPI, of a server that nobody asks."""
+    from gd2raft.daemon.registry import registry
     from gd2raft.rest.openapi import openapi
     from gd2raft.rest.server import RestServer
 
     async def endpoints() -> Any:
-        server = RestServer(cast(Any, None))
+        server = RestServer(cast(Any, None), registry().endpoints)
         await server.start()
         return server.endpoints
 

@@ -28,12 +28,12 @@ from gd2raft.commands.peer_replace import PeerReplace
 from gd2raft.commands.peers_add import PeersAdd
 from gd2raft.commands.quota_limit import QuotaSetLimit
 from gd2raft.commands.quota_remove import QuotaRemove
-from gd2raft.commands.registry import commands
 from gd2raft.core import kv, model, plan
 from gd2raft.core.pool.feature_levels import FEATURE_LEVEL, marks
 from gd2raft.core.security.volume_authority import Authority
 from gd2raft.core.volumes import jobs
 from gd2raft.daemon.event_loop import Loop
+from gd2raft.daemon.registry import commands, registry
 from gd2raft.rest.backend import Answered, BrickFacts, Compacted, Limits, RequestContext, SizeInfo
 from gd2raft.rest.server import RestServer
 from gd2volgen.tables import option_table
@@ -357,7 +357,12 @@ class Rest:
         self._thread.start()
         self.api: MemoryApi = self.do(MemoryApi)
         self.server = RestServer(
-            self.api, auth_required=auth_required, limits=limits, log=self.log, **options
+            self.api,
+            registry().endpoints,
+            auth_required=auth_required,
+            limits=limits,
+            log=self.log,
+            **options,
         )
         self.api.on_events = self.server.on_events
         self._listener = socket.create_server((ADDRESS, 0), backlog=128)

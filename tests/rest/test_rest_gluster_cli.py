@@ -14,6 +14,7 @@ from rest_kit import OTHER, PEER, Rest
 
 from gd2raft.core.quota_conf import HEADER
 from gd2raft.core.quotas import Bound, QuotaLimit
+from gd2raft.daemon.registry import registry
 from gd2raft.gluster_cli import wire
 from gd2raft.gluster_cli.get_state import brick_lines
 from gd2raft.gluster_cli.quota_list import write
@@ -39,7 +40,7 @@ class Gluster:
         keys = (f"key{n}" for n in itertools.count())
         self.rest = rest
         self.cli: GlusterCli = rest.do(
-            lambda: GlusterCli(rest.api, rest.server.ask, lambda: next(keys))
+            lambda: GlusterCli(registry().procedures, rest.api, rest.server.ask, lambda: next(keys))
         )
 
     def __call__(self, procedure: int, values: dict[str, str], **caller: Any) -> Any:

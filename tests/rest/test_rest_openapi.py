@@ -15,6 +15,7 @@ from gd2raft.core import model
 from gd2raft.core.plan import Command, Ids, Plan, Request, Route, View
 from gd2raft.core.plan import Failed as FailedError
 from gd2raft.core.transactions.phases import Leftover, Phase, Transaction
+from gd2raft.rest.command_routes import REPLIES, endpoint_of
 from gd2raft.rest.server import RestServer
 
 pytestmark = pytest.mark.fast
@@ -464,7 +465,7 @@ def test_a_new_command_gets_its_route_without_a_change_here(rest: Rest) -> None:
             "POST", "/v1/volumes/{volume}/frobnicate", 200, "volume", internal=("secret_field",)
         ),
     )
-    server = RestServer(rest.api, commands=[command])
+    server = RestServer(rest.api, [endpoint_of(command, REPLIES)])
     rest.wait(server.start())
     endpoint = next(e for e in server.endpoints if e.name == "frobnicate")
     assert (endpoint.if_match, endpoint.etag, endpoint.not_in_body) == (
@@ -484,7 +485,7 @@ def test_a_command_whose_route_names_no_field_of_it_stops_the_server_from_starti
     ):
         command = Command(name="frobnicate", request=Frobnicate, plan=plan_frobnicate, route=route)
         try:
-            rest.wait(RestServer(rest.api, commands=[command]).start())
+            rest.wait(RestServer(rest.api, [endpoint_of(command, REPLIES)]).start())
         except ValueError as error:
             assert "frobnicate" in str(error)
         else:

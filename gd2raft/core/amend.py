@@ -1,0 +1,53 @@
+"""Lets a feature extend or refuse the plan of a command that it does not own."""
+
+from __future__ import annotations
+
+import functools
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from msgspec.structs import replace
+
+from gd2raft.core import model
+from gd2raft.core.plan import Command, Ids, Plan, View
+
+Amend = Callable[[View, Any, Plan], Plan]
+"""Receives the view, the request and the command's plan. Returns the plan to run, or raises Refused.
+
+It runs on the leader, and follows the same rules as a plan. It may only append to `Plan.before`,
+because changes refer to those steps by position.
+"""
+
+
+def amended(command: Command[Any], amend: Amend) -> Command[Any]:
+    """Return a copy of the command whose plans pass through `amend`."""
+
+    @functools.wraps(command.plan)
+    def plan(view: View, request: Any, ids: Ids) -> Plan:
+        original = command.plan(view, request, ids)
+        changed = amend(view, request, original)
+        assert changed.before[: len(original.before)] == original.before, (
+            f"{amend.__module__} may only append to the steps before the changes"
+        )
+        return changed
+
+    return replace(command, plan=plan)
+
+
+def planned_options(plan: Plan, volume: str) -> dict[str, str]:
+    """Return the options that the plan's changes give to a volume. The plan must store it."""
+    key = model.volume_key(volume)
+    (record,) = (change.record for change in plan.changes if change.key == key)
+    return dict((record or {}).get("options", {}))
+
+
+def with_planned_options(plan: Plan, volume: str, options: Mapping[str, str]) -> Plan:
+    """Return a copy of the plan whose changes give the volume these options instead."""
+    key = model.volume_key(volume)
+    changes = (
+        replace(change, record={**change.record, "options": dict(options)})
+        if change.key == key and change.record is not None
+        else change
+        for change in plan.changes
+    )
+    return replace(plan, changes=tuple(changes))

@@ -1,0 +1,135 @@
+"""Finds the built-in parts and the features, checks them, and merges them into one registry.
+
+The daemon builds the registry once and hands its parts down, so no lower layer names a feature.
+"""
+
+from __future__ import annotations
+
+import importlib
+import pkgutil
+from collections.abc import Callable, Iterable, Sequence
+from functools import cache
+from types import ModuleType
+from typing import Any, TypeVar
+
+import gd2raft.commands
+import gd2raft.features
+import gd2raft.steps
+from gd2raft import __version__
+from gd2raft.core.amend import amended
+from gd2raft.core.extensions import load_all
+from gd2raft.core.plan import BadExtension, Command
+from gd2raft.core.pool import feature_levels
+from gd2raft.extension.checks import check_feature
+from gd2raft.extension.feature import Feature
+from gd2raft.gluster_cli.table import PLACEHOLDERS, PROCEDURES
+from gd2raft.rest.command_routes import REPLIES, endpoint_of
+from gd2raft.steps.step import StepCode
+
+K = TypeVar("K")
+T = TypeVar("T")
+
+
+class Registry:
+    """The parts of all features. Raises BadExtension if two of them conflict."""
+
+    def __init__(self, features: Sequence[Feature]) -> None:
+        def index(what: str, parts: Callable[[Feature], Iterable[tuple[K, T]]]) -> dict[K, T]:
+            return _index(what, features, parts)
+
+        self.features = index("feature", lambda f: [(f.name, f)])
+        self.commands = index("command", lambda f: ((c.name, c) for c in f.commands))
+        self.steps = index("step", lambda f: ((s.kind.name, s) for s in f.steps))
+        self.procedures = PLACEHOLDERS | index("procedure", lambda f: f.gluster_cli.items())
+        records = index("key prefix", lambda f: ((r.prefix, r) for r in f.records))
+        replies = index("reply kind", lambda f: f.replies.items())
+
+        self.step_kinds = {name: step.kind for name, step in self.steps.items()}
+        self.abilities = tuple(sorted((*self.steps, *feature_levels.marks(__version__))))
+        """What this daemon reports to the pool: its steps, its version and its feature level."""
+        self.records = tuple(records.values())
+        self.admission = tuple(entry for f in features for entry in f.admission)
+        self.controllers = tuple(entry for f in features for entry in f.controllers)
+        self.endpoints = (
+            *(endpoint_of(command, replies) for command in self.commands.values()),
+            *(endpoint for f in features for endpoint in f.routes),
+        )
+        for feature in features:
+            self._amend(feature)
+
+    def _amend(self, feature: Feature) -> None:
+        for name, amend in feature.amend.items():
+            if name not in self.commands:
+                raise BadExtension(
+                    f"feature {feature.name!r} amends the command {name!r}, which does not exist"
+                )
+            self.commands[name] = amended(self.commands[name], amend)
+
+
+@cache
+def registry() -> Registry:
+    """Return the registry of this installation. Raises BadExtension."""
+    manifests = _modules(gd2raft.features, ".manifest")
+    installed = [_single_parts(), *load_all("gd2raft.features", Feature)]
+    for feature in installed:
+        check_feature(feature)
+    return Registry([_built_in(), *(manifest.FEATURE for manifest in manifests), *installed])
+
+
+def commands() -> dict[str, Command[Any]]:
+    return registry().commands
+
+
+def steps() -> dict[str, StepCode[Any]]:
+    return registry().steps
+
+
+def abilities() -> tuple[str, ...]:
+    return registry().abilities
+
+
+def _built_in() -> Feature:
+    """Collect every `COMMAND` of `gd2raft.commands`, and every `STEP` or `STEPS` of `gd2raft.steps`."""
+    step_modules = _modules(gd2raft.steps)
+    return Feature(
+        name="gd2raft",
+        commands=[m.COMMAND for m in _modules(gd2raft.commands) if hasattr(m, "COMMAND")],
+        steps=[
+            *(module.STEP for module in step_modules if hasattr(module, "STEP")),
+            *(step for module in step_modules for step in getattr(module, "STEPS", ())),
+        ],
+        replies=REPLIES,
+        gluster_cli=PROCEDURES,
+    )
+
+
+def _single_parts() -> Feature:
+    """Collect the commands and steps that other packages offer without a manifest."""
+    return Feature(
+        name="entry-points",
+        commands=load_all("gd2raft.commands", Command),
+        steps=load_all("gd2raft.steps", StepCode),
+    )
+
+
+def _modules(package: ModuleType, suffix: str = "") -> list[ModuleType]:
+    names = (module.name for module in pkgutil.iter_modules(package.__path__))
+    return [importlib.import_module(f"{package.__name__}.{name}{suffix}") for name in names]
+
+
+def _index(
+    what: str, features: Sequence[Feature], parts: Callable[[Feature], Iterable[tuple[K, T]]]
+) -> dict[K, T]:
+    found: dict[K, T] = {}
+    owners: dict[K, str] = {}
+    for feature in features:
+        for key, part in parts(feature):
+            code = getattr(part, "plan", None) or getattr(part, "do", None)
+            owner = code.__module__ if code else f"feature {feature.name}"
+            if key in found:
+                raise BadExtension(
+                    f"the {what} {key!r} is defined twice, in {owners[key]} and {owner}; "
+                    "rename one, or uninstall its package"
+                )
+            found[key], owners[key] = part, owner
+    return found

@@ -1,0 +1,44 @@
+"""The manifest in which a feature lists everything that it adds to the daemon."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+import msgspec
+
+from gd2raft.core.amend import Amend
+from gd2raft.core.keyspace import KeySpace
+from gd2raft.core.plan import Command
+from gd2raft.extension.admission import Admission
+from gd2raft.extension.controller import Controller
+from gd2raft.gluster_cli.procedure import Procedure
+from gd2raft.rest.command_routes import ReplyKind
+from gd2raft.rest.routes import Endpoint
+from gd2raft.steps.step import StepCode
+
+
+class Feature(msgspec.Struct, frozen=True, kw_only=True):
+    """A feature sets only the fields that it needs. Each field's type documents its rules."""
+
+    name: str
+
+    # These parts are pure functions of the state.
+    records: Sequence[KeySpace] = ()
+    """The records that it stores. Their keys start with `features/NAME/`."""
+    commands: Sequence[Command[Any]] = ()
+    amend: Mapping[str, Amend] = {}
+    """Changes to the plans of other commands, by command name."""
+
+    # These parts run on the peer that received the request.
+    admission: Sequence[Admission] = ()
+    routes: Sequence[Endpoint] = ()
+    """REST routes that do not change the state. Each command brings its own route."""
+    replies: Mapping[str, ReplyKind] = {}
+    """Additional values for `Route.reply`."""
+    gluster_cli: Mapping[int, Procedure] = {}
+    """Procedures of the `gluster` command, by number."""
+
+    # These parts run on every peer.
+    steps: Sequence[StepCode[Any]] = ()
+    controllers: Sequence[Controller] = ()

@@ -1,0 +1,25 @@
+"""Describes one procedure of the RPC program that the `gluster` command calls."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Mapping
+from typing import NamedTuple
+
+from gd2raft.gluster_cli.call import Call
+from gd2raft.gluster_cli.wire import Values
+from gd2raft.gluster_cli.words import Table
+
+
+class Procedure(NamedTuple):
+    run: Callable[[Call], Awaitable[Values]]
+    """Turns the request's dictionary into REST requests, and returns the dictionary to print."""
+    for_all: bool = False
+    """It is also served over TCP, where the caller is unknown."""
+    changes: bool = False
+    """It changes something, so a repeated call must not run it twice."""
+    echo: bool = True
+    """The reply repeats the request's dictionary, as `gluster` expects almost everywhere."""
+    refusals: Table = {}
+    """glusterd's wording of refusals, by error code. Scripts depend on it."""
+    refusal_values: Mapping[str, str] = {}
+    """Values that `gluster` needs in the reply to print a refusal."""
