@@ -1,3 +1,5 @@
-"""A running GlusterFS cluster goes from glusterd to gd2raft, peer by peer, and back: glusterd's
-folder is read and written, its daemon ended and started; bricks and clients run on.
+"""Migration of a running GlusterFS cluster from glusterd to gd2raft and back, one peer at a time.
+
+This package reads and writes glusterd's working directory, and stops and starts both daemons.
+Bricks and clients keep running throughout.
 """

@@ -1,8 +1,10 @@
-"""This peer goes back to glusterd: gd2raft's daemon ends, what was changed is written into glusterd's
-folder, and glusterd finds all bricks running.
+"""`gd2 takeover undo`, which returns this peer to glusterd.
 
-Every step may be repeated. What is to be written is decided once and kept, because the folder that it
-follows from changes with it. glusterd's volfile gets its name back last.
+It stops gd2raft's daemon, writes the configuration changes into glusterd's working directory, and
+starts glusterd, which finds all bricks running.
+
+Every step can be repeated. The files to write are computed once and saved, because writing them
+changes the directory that they are computed from. glusterd's volfile is renamed back last.
 """
 
 from __future__ import annotations
@@ -47,16 +49,19 @@ END_S, POLL_S = 30.0, 0.05
 
 
 class Decided(msgspec.Struct, frozen=True):
-    """`quorum`: volumes that ask for a server quorum."""
+    """The saved plan for the undo. `quorum` lists the volumes that use server quorum."""
 
     files: way_back.Files
     quorum: tuple[str, ...]
 
 
 def undo(config: Config) -> Journal:
-    """Raises TakeoverRefused, JournalError, FolderError, ServiceError, StorageError, OSError."""
+    """Return this peer to glusterd.
+
+    Raises TakeoverRefused, JournalError, FolderError, ServiceError, StorageError or OSError.
+    """
     state = config.state
-    if journals.load(state) is None and services.glusterd_runs():  # nothing was begun
+    if journals.load(state) is None and services.glusterd_runs():  # No takeover was started.
         workdir = str(settings.workdir(settings.read()))
         return Journal(phase="glusterd", pool="", workdir=workdir, volfile=services.VOLFILE)
     journal = journals.load(state) or _of_newcomer(state)
@@ -97,7 +102,7 @@ def _go_back(config: Config, journal: Journal) -> Journal:
 
 
 def _of_newcomer(state: Path) -> Journal:
-    """A peer that has joined the pool after the takeover goes to glusterd with the others."""
+    """Create a journal for a peer that joined after the takeover, so that it can move too."""
     identity, workdir = identities.load(state), settings.workdir(settings.read())
     if identity is None:
         raise TakeoverRefused(f"this peer can't go back: {state} has no takeover")
@@ -121,7 +126,10 @@ def _write_folder(state: Path, journal: Journal) -> Journal:
 
 
 def complete_folder(state: Path, journal: Journal) -> None:
-    """For a peer that stays after all: a later `undo` begins with a whole folder, and decides anew."""
+    """Finish the writes of an interrupted `undo` on a peer that stays with gd2raft after all.
+
+    A later `undo` then starts from a consistent directory and computes a new plan.
+    """
     if (state / DECIDED).exists():
         _write_folder(state, journal)
         (state / DECIDED).unlink()
@@ -136,7 +144,8 @@ def _decided(state: Path, journal: Journal) -> Decided:
         if journals.load(state) is None
         else way_back.of_peer(view, glusterd.read(workdir), journal.quotas, identity.peer_id)
     )
-    # `gluster volume quota list` leaves folders, and glusterd does not start with one that is no volume
+    # `gluster volume quota list` leaves directories behind, and glusterd does not start if one of
+    # them is not a volume.
     stray = [path.parent.name for path in workdir.glob("vols/*/quota.conf")]
     files |= {f"vols/{name}": None for name in stray if view.volume(name) is None}
     files |= quotad_filter.prepare(view, identity.peer_id, state)
@@ -144,9 +153,12 @@ def _decided(state: Path, journal: Journal) -> Decided:
 
 
 def _last_state(state: Path) -> model.View | None:
-    """None: this peer went over, and has never been in the pool. Raises TakeoverRefused.
+    """Return the stopped daemon's state. Raise TakeoverRefused if it does not allow an undo.
 
-    While peers are glusterd's nothing is changed: then nobody need be told before.
+    Returns None if this peer was taken over but never joined the pool.
+
+    The pool refuses changes while any peer still runs glusterd. In that case the pool does not have
+    to be notified before the undo.
     """
     try:
         view = model.View(Items(recover.look(state)[1].frozen.items))
@@ -172,7 +184,7 @@ def _last_state(state: Path) -> model.View | None:
 def write(workdir: Path, changes: way_back.Files) -> None:
     for name, data in changes.items():
         path = workdir / name
-        for draft in path.parent.glob(".*.new"):  # glusterd would take one for a peer
+        for draft in path.parent.glob(".*.new"):  # glusterd would mistake one for a peer's file.
             draft.unlink()
         if data is not None:
             write_durably(path, data)
@@ -185,7 +197,7 @@ def write(workdir: Path, changes: way_back.Files) -> None:
 
 
 def end_gd2raft(state: Path) -> None:
-    """Its bricks run on. Raises ServiceError."""
+    """Stop gd2raft's daemon and leave its bricks running. Raises ServiceError."""
     services.stop_gd2raft()
     deadline = time.monotonic() + END_S
     for pid in daemons(state):
@@ -200,7 +212,7 @@ def end_gd2raft(state: Path) -> None:
 
 
 def daemons(state: Path) -> Iterator[int]:
-    """Pids of who has locked the state folder, by /proc/locks (proc(5))."""
+    """Yield the pids that hold the lock on the state directory, according to /proc/locks."""
     lock = state / "lock"
     inode = str(lock.stat().st_ino) if lock.exists() else ""
     for line in Path("/proc/locks").read_text().splitlines():
@@ -210,7 +222,7 @@ def daemons(state: Path) -> Iterator[int]:
 
 
 def _has_open(pid: str, file: Path) -> bool:
-    """Another file system may have an inode of the same number."""
+    """Return whether the process has the file open. Inode numbers repeat across file systems."""
     with contextlib.suppress(OSError):
         for link in Path(f"/proc/{pid}/fd").iterdir():
             with contextlib.suppress(OSError):

@@ -1,6 +1,6 @@
-"""What stands against taking this cluster over: everything at once, each with a way out. PURE.
+"""The checks before a takeover. They report all problems at once, each with a remedy.
 
-`Facts` is what was looked up on this machine (look.py); nothing is asked or changed here.
+This module performs no I/O. It works on the `Facts` that look.py collects on this machine.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ HERE = "this peer"
 STARTED, QUOTAD = "1", "gluster/quotad"
 ALLOW = "auth.allow "
 NOT_STORED = ("nfs.", f"old.{ALLOW}")
-"""glusterd 11 shows these only until it is restarted, so peers that agree may differ in them."""
+"""glusterd 11 shows these only until it restarts, so peers that agree may differ in them."""
 NOT_COMPARED = (
     *NOT_STORED,
     f"{server_quorum.TYPE} ",
@@ -32,11 +32,13 @@ NOT_COMPARED = (
     "features.limit-usage ",
     "features.soft-limit ",
 )
-"""With the pool: the server quorum is off on the way; the last three glusterd stores, but doesn't
-show."""
+"""Options that are ignored when comparing with the pool.
+
+Server quorum is off during the takeover, and glusterd stores but does not show the last three.
+"""
 
 Copies = dict[str, dict[str, frozenset[str]]]
-"""By peer and volume: what its glusterd says of it."""
+"""Maps a peer and a volume name to the lines with which that peer describes the volume."""
 
 
 class Problem(msgspec.Struct, frozen=True):
@@ -46,7 +48,7 @@ class Problem(msgspec.Struct, frozen=True):
 
 
 class OtherPeer(msgspec.Struct, frozen=True):
-    """As glusterd sees it. `over`: gd2raft answers there, as this very peer."""
+    """Another peer as glusterd sees it. `over` is True if gd2raft responds there with its id."""
 
     id: str
     name: str
@@ -56,13 +58,21 @@ class OtherPeer(msgspec.Struct, frozen=True):
 
 
 class Facts(msgspec.Struct, frozen=True, kw_only=True):
-    """`peers`: None when glusterd doesn't run, and can't say.
+    """What is known about this machine and its cluster before a takeover.
 
-    `geo_replication`: sessions. `rebalancing`, `healing`: volumes. `multiplexed`: pids of bricks
-    that serve several. `port`: that glusterd listens on. `config`: that gd2raft is going to have;
-    `cannot_listen`: why not on its address for peers. `quota_at_risk`: see quotad_filter.py.
-    `copies`: of glusterds; `pool_copies`: of some peers that are over. `running`: of this machine,
-    the paths of bricks and the volfile ids of other processes; None when nobody has looked.
+    peers            the other peers, or None if glusterd is not running
+    copies           the volumes as each glusterd describes them
+    pool_copies      the volumes as some of the peers that already run gd2raft describe them
+    geo_replication  the names of geo-replication sessions
+    rebalancing      the volumes that are being rebalanced
+    healing          the volumes with pending heals
+    multiplexed      the pids of processes that serve several bricks
+    port             the port that glusterd listens on
+    config           the configuration that gd2raft will have
+    cannot_listen    the reason why gd2raft cannot listen on its peer address
+    quota_at_risk    see quotad_filter.py
+    running          the paths of this machine's running bricks and the volfile ids of its other
+                     GlusterFS processes, or None if they are unknown
     """
 
     folder: GlusterdFolder
@@ -94,7 +104,7 @@ def problems(facts: Facts) -> list[Problem]:
 
 
 def notices(facts: Facts) -> Iterator[Problem]:
-    """What does not stand against it, but should be known before."""
+    """Yield warnings that do not prevent the takeover."""
     if facts.running is not None:
         yield from _of_processes(facts.folder, facts.running)
     for name in facts.healing:
@@ -133,7 +143,10 @@ def notices(facts: Facts) -> Iterator[Problem]:
 
 
 def _of_processes(folder: GlusterdFolder, running: frozenset[str]) -> Iterator[Problem]:
-    """glusterd stores nothing about `reset-brick start`: such a brick looks like one that died."""
+    """Warn about bricks and a quota daemon that are not running.
+
+    glusterd does not record `reset-brick start`, so such a brick looks like one that crashed.
+    """
     started = [v for v in folder.volumes if v.info.get("status") == STARTED]
     for volume in started:
         if down := [path for path in folder.own_bricks(volume) if path not in running]:
@@ -152,8 +165,10 @@ def _of_processes(folder: GlusterdFolder, running: frozenset[str]) -> Iterator[P
 
 
 def _of_copies(copies: Copies) -> Iterator[Problem]:
-    """glusterds that meet take over the higher version of a volume by themselves. So copies that
-    still differ have the same version, and the newest is that of the peers that stayed together.
+    """Report volumes whose definitions differ between glusterds.
+
+    Connected glusterds automatically adopt the higher version of a volume. Copies that still differ
+    therefore have the same version, and the newest is that of the peers that stayed connected.
     """
     for name in sorted({name for volumes in copies.values() for name in volumes}):
         holders: dict[frozenset[str], list[str]] = {}
@@ -179,12 +194,15 @@ def _of_copies(copies: Copies) -> Iterator[Problem]:
 
 
 def _of_allow_lists(name: str, copies: list[frozenset[str]]) -> Problem | None:
-    """Where they differ in nothing else. When bricks change, each glusterd 11 adds the other peers."""
+    """Report copies that differ only in auth.allow.
+
+    When the bricks change, each glusterd 11 adds the other peers to that option.
+    """
     differing = frozenset.union(*copies) - frozenset.intersection(*copies)
     if not differing or not all(line.startswith(ALLOW) for line in differing):
         return None
     lists = sorted(line.removeprefix(ALLOW) for line in differing)
-    if len(lists) < len(copies):  # one has none, and lets everybody in
+    if len(lists) < len(copies):  # One copy has no list and so allows every client.
         return None
     everybody = ",".join(dict.fromkeys(host for hosts in lists for host in hosts.split(",")))
     return Problem(
@@ -196,7 +214,7 @@ def _of_allow_lists(name: str, copies: list[frozenset[str]]) -> Problem | None:
 
 
 def _of_pool(facts: Facts, peer: str) -> Iterator[Problem]:
-    """What the glusterds were told after the first peer had left them."""
+    """Report changes that were made through glusterd after the first peer was taken over."""
     own, pool = facts.copies.get(HERE), facts.pool_copies[peer]
     if own is None or not pool:
         return
@@ -371,4 +389,4 @@ REFUSED: tuple[tuple[str, Callable[[GlusterdVolume], bool], str], ...] = (
     ("nfs-ganesha", lambda v: v.info.get("ganesha.enable") in ON, "is exported by NFS-Ganesha through gluster"),
     ("uss", lambda v: v.info.get("features.uss") in ON, "shows its snapshots to users (features.uss)"),
 )  # fmt: skip
-"""Code, whether a volume has it, and how it is told."""
+"""The unsupported features, as (problem code, test of a volume, description)."""

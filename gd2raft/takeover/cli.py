@@ -1,4 +1,4 @@
-"""`gd2raft takeover ...`, to which `gd2 takeover` hands over: check, run, status, undo, finish."""
+"""`gd2raft takeover check|run|status|undo|finish`, which `gd2 takeover` executes."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ from gd2raft.takeover.journal import JournalError, TakeoverRefused
 from gd2raft.takeover.services import ServiceError
 
 Outcome = tuple[int, list[str], dict[str, object]]
-"""Exit status, lines, and the same as data."""
+"""The exit status, the lines to print, and the same result as data for --json."""
 TROUBLE = (
     TakeoverRefused,
     RecoveryRefused,
@@ -45,9 +45,10 @@ TROUBLE = (
 
 
 def main(arguments: list[str]) -> int:
-    """Exit status: 0 done, 1 refused or failed, 2 usage."""
+    """Run a takeover command. Return 0 for success, 1 for a refusal or failure, 2 for misuse."""
     options = parser().parse_args(arguments)
-    structlog.configure(logger_factory=structlog.ReturnLoggerFactory())  # stdout is for the result
+    # Keep stdout for the result.
+    structlog.configure(logger_factory=structlog.ReturnLoggerFactory())
     try:
         config = configuration.of_daemon(options.config)
         status, lines, data = _WORK[options.work](config, options)
@@ -67,7 +68,7 @@ def parser() -> argparse.ArgumentParser:
     made.add_argument("code", nargs="?", default="")
     made.add_argument("--config", default="")
     made.add_argument("--json", action="store_true")
-    made.add_argument("--yes", action="store_true")  # gd2 has asked already
+    made.add_argument("--yes", action="store_true")  # gd2 has already asked for confirmation.
     return made
 
 
@@ -126,7 +127,7 @@ def undo(config: Config, options: argparse.Namespace) -> Outcome:
     journal = going_back.undo(config)
     lines = ["This peer is glusterd's again; its bricks and clients run on."]
     last = False
-    with contextlib.suppress(FolderError):  # glusterd is writing in there
+    with contextlib.suppress(FolderError):  # glusterd may be writing to its directory.
         last = all(peer.owner == "glusterd" for peer in states.owners(config))
     lines.append(
         "All peers are glusterd's."

@@ -1,7 +1,7 @@
-"""No new pool begins on a machine that is glusterd's.
+"""Prevents a new pool from being created on a machine that glusterd manages.
 
-An enabled gd2raft has the name glusterd.service. After a boot it would run alone and be healthy, as
-a pool without volumes, while nobody starts glusterd's bricks.
+Once enabled, gd2raft's unit also has the name glusterd.service. After a reboot it would run as a
+healthy pool without volumes, and nothing would start glusterd's bricks.
 """
 
 from __future__ import annotations
@@ -17,9 +17,10 @@ from gd2raft.takeover.services import VOLFILE
 
 
 def refusal(config: Config, volfile: Path = Path(VOLFILE), workdir: Path = Path(WORKDIR)) -> str:
-    """Why the daemon must not start, and the ways out; "" when it may.
+    """Return why the daemon must not start and what to do, or "" if it may start.
 
-    One with a state folder of its own is not the machine's service, and may run beside glusterd.
+    A daemon with a non-default state directory is not the machine's service. It may run alongside
+    glusterd.
     """
     if config.localstatedir != default_of("localstatedir") or not os.path.exists(volfile):
         return ""

@@ -1,8 +1,7 @@
-"""glusterd's folder (/var/lib/glusterd) as values: what it knows of this peer, the others, and the
-volumes. Read and written without a loss: keys that nobody here knows are kept.
+"""Parsing of glusterd's working directory (/var/lib/glusterd): this peer, other peers, volumes.
 
-Its files are lines KEY=VALUE (glusterd 9 to 11 differ in keys only). It must not know what the keys
-mean.
+The files consist of KEY=VALUE lines, and glusterd 9 to 11 differ only in their keys. Reading and
+writing preserve unknown keys. This module must not interpret the keys.
 """
 
 from __future__ import annotations
@@ -16,16 +15,18 @@ Values = dict[str, str]
 
 WORKDIR = "/var/lib/glusterd"
 UPGRADE = "glusterd.upgrade"
-"""Without this file in its folder glusterd makes all volfiles anew when it starts."""
+"""If this file is missing from its directory, glusterd regenerates all volfiles at startup."""
 
 
 class FolderError(Exception):
-    """glusterd's folder can't be read: names the file."""
+    """glusterd's working directory cannot be read. The message names the file."""
 
 
 class GlusterdVolume(msgspec.Struct, frozen=True, kw_only=True):
-    """`bricks`: by the name of their file. `quota`: bytes of quota.conf, b"" for none;
-    `quota_sum`: quota.cksum.
+    """The files of one volume.
+
+    `bricks` is keyed by file name. `quota` is the content of quota.conf, or b"" if there is none.
+    `quota_sum` holds the values of quota.cksum.
     """
 
     name: str
@@ -37,9 +38,10 @@ class GlusterdVolume(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class GlusterdFolder(msgspec.Struct, frozen=True, kw_only=True):
-    """`peers`: of the others, by the name of their file. `options`: of all volumes.
+    """The contents of glusterd's working directory.
 
-    `op_version_max`: of the GlusterFS that is installed, 0 when glusterd has not noted it.
+    `peers` holds the other peers, keyed by file name. `options` holds the global options.
+    `op_version_max` is that of the installed GlusterFS, or 0 if glusterd has not recorded it.
     """
 
     own: Values
@@ -54,7 +56,7 @@ class GlusterdFolder(msgspec.Struct, frozen=True, kw_only=True):
         return int(self.own.get("operating-version", "0"))
 
     def own_bricks(self, volume: GlusterdVolume) -> list[str]:
-        """Paths of those on this peer."""
+        """Return the paths of the volume's bricks on this peer."""
         listed = [name for key, name in volume.info.items() if key.startswith("brick-")]
         bricks = [volume.bricks.get(name, {}) for name in listed]
         return [brick.get("path", "") for brick in bricks if brick.get("uuid") == self.own["UUID"]]
@@ -74,7 +76,7 @@ def text_of(values: Mapping[str, str]) -> str:
 
 
 def read(workdir: Path) -> GlusterdFolder:
-    """Raises FolderError."""
+    """Read glusterd's working directory. Raises FolderError."""
     try:
         return GlusterdFolder(
             own=parse((workdir / "glusterd.info").read_text()),
@@ -105,7 +107,7 @@ def _volume(folder: Path) -> GlusterdVolume:
 
 
 def _all(folder: Path) -> dict[str, Values]:
-    """Without the drafts that glusterd (NAME.tmp) or write_durably (.NAME...) may have left."""
+    """Parse a directory's files, except the temporary ones of glusterd and write_durably."""
     files = sorted(folder.iterdir()) if folder.is_dir() else []
     files = [file for file in files if file.suffix != ".tmp" and not file.name.startswith(".")]
     return {file.name: parse(file.read_text()) for file in files}

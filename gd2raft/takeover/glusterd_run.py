@@ -1,5 +1,7 @@
-"""glusterd's run folder (/var/run/gluster): it finds running bricks by their pid files and sockets in
-there. Bricks that gd2raft has started get both, so that glusterd goes on with them.
+"""Hands running bricks over to glusterd through its run directory (/var/run/gluster).
+
+glusterd finds running bricks by the pid files and sockets in that directory. This module creates
+both for the bricks that gd2raft started, so that glusterd adopts them.
 """
 
 from __future__ import annotations
@@ -19,7 +21,7 @@ SERVICES = ("shd/", "gluster/")
 
 
 def hand_over(workdir: Path, rundir: Path) -> None:
-    """Of what gd2raft has started bricks stay; services of its own end, glusterd starts its own."""
+    """Hand gd2raft's bricks to glusterd, and stop gd2raft's services so glusterd starts its own."""
     ours = {
         pid: line
         for pid, line in procfs.running()
@@ -35,7 +37,7 @@ def hand_over(workdir: Path, rundir: Path) -> None:
             _give(file, values, *found)
     for pid, line in ours.items():
         if line.volfile_id == "gluster/quotad":
-            # writes wait while there is none: glusterd replaces it within a moment
+            # Writes block while no quotad runs, so leave it for glusterd to replace shortly.
             place = Path(GLUSTER_RUN) / "quotad" / "quotad.pid"
             place.parent.mkdir(exist_ok=True)
             place.unlink(missing_ok=True)
@@ -68,7 +70,7 @@ def pid_file_of(volume: str, host: str, path: str) -> str:
 
 
 def socket_of(volume: str, host: str, path: str) -> str:
-    """Its name is a hash of a path that nothing is at.
+    """Return the path of a brick's socket, whose name is the hash of a nonexistent path.
 
     >>> socket_of("v1", "node1", "/bricks/b1")
     '/var/run/gluster/a9d3dae8657111dd.socket'

@@ -1,6 +1,6 @@
-"""The token that a peer prints for the next ones, and asking for the pool's keys with it.
+"""The token that a peer prints for the next peers, and its use to fetch the pool's keys.
 
-This is the side of the command; the daemon that answers is in peers/takeover_arrival.py.
+This is the client side. The daemon's side is in peers/takeover_arrival.py.
 """
 
 from __future__ import annotations
@@ -28,11 +28,11 @@ from gd2raft.rpc.hello import HelloInfo, HelloPolicy, JoinDial
 from gd2raft.takeover.journal import TakeoverRefused
 
 ANSWER_S, RETRY_S = 20.0, 0.2
-"""A daemon that was started a moment ago is waited for."""
+"""The timeout allows for a daemon that has only just been started."""
 
 
 def invite(state: Path, identity: Identity) -> str:
-    """A token that is valid for an hour from now; the same as last time, unless that has ended."""
+    """Return a token that is valid for an hour. An unexpired token is extended and reused."""
     now, last = time.time(), takeover_arrival.invitation(state)
     fresh = secrets.token_hex(invitations.SECRET_BYTES)
     secret = last.secret if last is not None and now < last.until else fresh
@@ -42,7 +42,10 @@ def invite(state: Path, identity: Identity) -> str:
 
 
 def keys(state: Path, word: str, peer_id: str, digest: str) -> tuple[Identity, str]:
-    """Who this peer is in the token's pool, and the secret of REST. Raises TakeoverRefused."""
+    """Fetch this peer's identity in the token's pool and the REST secret.
+
+    Raises TakeoverRefused.
+    """
     try:
         token = invitations.token_of(word)
     except Refused as error:
@@ -63,7 +66,7 @@ def keys(state: Path, word: str, peer_id: str, digest: str) -> tuple[Identity, s
 
 
 def announce(word: str, peer_id: str, address: str) -> None:
-    """Have this peer's own daemon tell the pool that the peer is gd2raft's."""
+    """Make this peer's daemon notify the pool that the peer now runs gd2raft."""
     token = invitations.token_of(word)
     asyncio.run(_ask(Token(token.secret, token.authority, (address,)), peer_id, ""))
 

@@ -1,6 +1,7 @@
-"""How far the takeover of this peer is: one small file in gd2raft's state folder, replaced as a whole.
+"""The progress of this peer's takeover, kept in one small file in the state directory.
 
-Whose the peer is at a boot is decided by one rename of glusterd's volfile (services.py), not here.
+The file is always replaced as a whole. It does not decide which daemon starts at boot. The name of
+glusterd's volfile decides that (see services.py).
 """
 
 from __future__ import annotations
@@ -19,13 +20,20 @@ Phase = Literal["glusterd", "gd2raft", "finished"]
 
 
 class Journal(msgspec.Struct, frozen=True, kw_only=True):
-    """`phase`: whose the peer is, or is to become. `pool`: that it went to.
+    """The recorded state of a takeover.
 
-    `workdir`, `volfile`, `command`: of the glusterd that ran here. `checked`: nothing stood against
-    the takeover that is being made. `joins`: the pool is another peer's, whose keys this one has.
-    `quorum`: volumes whose server quorum is off on the way (quorum.py). `own_names`: by which the
-    others know this peer; `order`: their ids, as glusterd lists them. `quotas`: quota.conf by
-    volume, as glusterd left it; `gluster volume quota list` has it overwritten.
+    phase      the daemon that manages this peer or is about to, or "finished"
+    pool       the id of the pool that this peer moved to
+    workdir    the working directory of the glusterd that ran here
+    volfile    the path of that glusterd's volfile
+    command    that glusterd's command line
+    checked    True if the checks passed for the current takeover
+    joins      True if another peer created the pool and this peer has fetched its keys
+    quorum     the volumes whose server quorum is temporarily off (see quorum.py)
+    own_names  the names by which the other peers know this peer
+    order      the ids of the peers, in the order in which glusterd lists them
+    quotas     each volume's quota.conf as glusterd left it, because `gluster volume quota list`
+               causes that file to be overwritten
     """
 
     phase: Phase
@@ -41,21 +49,24 @@ class Journal(msgspec.Struct, frozen=True, kw_only=True):
     quotas: dict[str, bytes] = {}
 
     def is_gd2rafts(self) -> bool:
-        """Also in the moment before the rename, and when a package has put the volfile back."""
+        """Return whether gd2raft manages this peer.
+
+        This is also true just before the volfile is renamed, and if a package has restored it.
+        """
         went = self.phase != "glusterd" and not services.glusterd_runs()
         return went or services.is_gd2rafts(Path(self.volfile))
 
 
 class TakeoverRefused(Exception):
-    """It can't be done, or not now: says why, and what to do."""
+    """The command cannot run, at least not now. The message says why and what to do."""
 
 
 class JournalError(Exception):
-    """The journal can't be read or written: names the file."""
+    """The journal cannot be read or written. The message names the file."""
 
 
 def load(state: Path) -> Journal | None:
-    """None: nothing was begun. Raises JournalError."""
+    """Return the journal, or None if no takeover was started. Raises JournalError."""
     try:
         return msgspec.json.decode((state / FILE).read_bytes(), type=Journal)
     except FileNotFoundError:

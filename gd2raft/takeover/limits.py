@@ -1,5 +1,7 @@
-"""Quota limits of glusterd's volumes: which directories have one is in quota.conf, how much is on the
-bricks, as an extended attribute.
+"""Imports the quota limits of glusterd's volumes.
+
+quota.conf lists the directories that have a limit. The limits themselves are extended attributes on
+the bricks.
 """
 
 from __future__ import annotations
@@ -19,7 +21,7 @@ from gd2raft.takeover.folder import GlusterdFolder, GlusterdVolume
 
 
 def records(folder: GlusterdFolder) -> dict[str, model.Record]:
-    """By key. A directory that is gone has no limit any more."""
+    """Return the records of all limits by key, omitting directories that no longer exist."""
     found: dict[str, model.Record] = {}
     for volume in folder.volumes:
         buckets: dict[str, tuple[QuotaLimit, ...]] = {}
@@ -38,7 +40,7 @@ def of(volume: GlusterdVolume, bricks: list[Path]) -> list[QuotaLimit]:
 
 
 def counted(state: Path, folder: GlusterdFolder) -> None:
-    """glusterd has had this peer's bricks counted: gd2raft need not look at every file again."""
+    """Record that glusterd has crawled this peer's bricks, so that gd2raft does not repeat it."""
     for volume in folder.volumes:
         if volume.info.get(quotas.ON) == "on":
             version = int(volume.info.get("quota-version", "0"))

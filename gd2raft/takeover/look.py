@@ -1,4 +1,4 @@
-"""What is to be known of this machine before it is taken over. Changes nothing."""
+"""Collects the facts about this machine that the takeover checks need. It changes nothing."""
 
 from __future__ import annotations
 
@@ -20,11 +20,11 @@ from gd2raft.takeover.records import is_option
 from gd2volgen import tables
 
 POOL_ASKED = 3
-"""Peers that are over have the same state, but one that has just come may not have it yet."""
+"""How many gd2raft peers to query. They share one state, but a new one may not have it yet."""
 
 
 def facts(config: Config) -> Facts:
-    """Raises FolderError, JournalError."""
+    """Inspect this machine and its cluster. Raises FolderError or JournalError."""
     options = settings.read()
     workdir, config = settings.workdir(options), settings.applied(config, options)
     known = folder.read(workdir)
@@ -44,7 +44,7 @@ def facts(config: Config) -> Facts:
         if peers
         else {},
         pool_copies=_copies([p.name for p in peers or () if p.over][:POOL_ASKED]),
-        # folders only: the files beside them are keys, which outlive their session
+        # Only directories are sessions. The files next to them are keys, which outlive a session.
         geo_replication=tuple(
             sorted(p.name for p in workdir.glob("geo-replication/*_*_*") if p.is_dir())
         ),
@@ -58,7 +58,7 @@ def facts(config: Config) -> Facts:
         lost_settings=tuple(name for name in options if name.startswith(settings.LOST)),
         unknown_options=tuple(sorted(itertools.filterfalse(is_user_option, unknown))),
         quota_at_risk=quotad_filter.at_risk(known),
-        running=None if shared else running,  # a shared process names its first brick only
+        running=None if shared else running,  # A shared process names only its first brick.
     )
 
 
@@ -69,7 +69,7 @@ def _copies(hosts: list[str]) -> Copies:
 
 
 def _heals(brick: str) -> bool:
-    """Whether a brick here has noted files that another one lacks."""
+    """Return whether a local brick has marked files that another brick is missing."""
     with contextlib.suppress(OSError), os.scandir(f"{brick}/{INDEX}") as entries:
         return any(is_entry(entry.name) for entry in entries)
     return False

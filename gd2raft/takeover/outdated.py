@@ -1,8 +1,8 @@
-"""Volumes that were changed on other glusterds while this peer was gd2raft's.
+"""Handles volumes that were changed on other glusterds while this peer ran gd2raft.
 
-A glusterd that fetches a newer copy of a started volume restarts its bricks. If its own copy says
-"stopped" it has none to stop, and adopts the running ones by their pid files. So such a volume is
-handed back as stopped, with a version that loses against every other.
+A glusterd that fetches a newer copy of a started volume restarts its bricks. If its own copy is
+marked as stopped, it has no bricks to stop and adopts the running ones by their pid files. Such a
+volume is therefore handed back as stopped, with a version lower than any other.
 """
 
 from __future__ import annotations
@@ -19,11 +19,11 @@ from gd2raft.takeover.way_back import Files
 STARTED, STOPPED = "1", "2"
 
 Copies = Mapping[str, frozenset[str]]
-"""By volume, as `stock.volumes` describes them."""
+"""Maps a volume name to its description, as `stock.volumes` returns it."""
 
 
 def of_another_glusterd(workdir: Path) -> Copies:
-    """Empty when none runs, or this peer never had one."""
+    """Return the volumes of another running glusterd, or {} if there is none or it is unknown."""
     try:
         peers = folder.read(workdir).peers.values()
     except folder.FolderError:
@@ -46,7 +46,7 @@ def files(known: GlusterdFolder, theirs: Copies) -> Files:
 
 
 def _differs(known: GlusterdFolder, volume: GlusterdVolume, theirs: frozenset[str]) -> bool:
-    """Only of a volume that is started on both sides."""
+    """Return whether the volume is started on both sides and their definitions differ."""
     same = {f"id {volume.info['volume-id']}", "Started"}
     if volume.info["status"] != STARTED or not same <= theirs:
         return False

@@ -1,6 +1,7 @@
-"""Server quorum while peers change hands one by one: to the glusterds that are left (or back already)
-the others are gone, and they would end their bricks. So volumes that ask for a server quorum don't
-while the cluster is on its way. Done with the stock `gluster` command, on all glusterds at once.
+"""Turns server quorum off while the peers switch daemons one at a time, and restores it.
+
+To a glusterd, the peers that run gd2raft appear to be down, so it could lose server quorum and stop
+its bricks. The option is changed with the `gluster` command, which applies it to all glusterds.
 """
 
 from __future__ import annotations
@@ -16,9 +17,9 @@ from gd2raft.takeover.services import ServiceError
 
 CONNECT_S, POLL_S = 30.0, 0.3
 SETTLE_S = 4.0
-"""The others connect to this glusterd by themselves, at their next try: every three seconds."""
+"""Time for the other glusterds to connect to this one. They retry every three seconds."""
 TRIES, PAUSE_S = 5, 2.0
-"""glusterds that have just found each other may be comparing volumes yet."""
+"""Retries are needed because newly connected glusterds may still be comparing volumes."""
 
 
 def asking(folder: GlusterdFolder) -> tuple[str, ...]:
@@ -26,7 +27,7 @@ def asking(folder: GlusterdFolder) -> tuple[str, ...]:
 
 
 def set_type(volumes: Sequence[str], value: str) -> None:
-    """Raises ServiceError."""
+    """Set the server quorum type of the volumes. Raises ServiceError."""
     for volume in volumes:
         for left in reversed(range(TRIES)):
             try:
@@ -39,7 +40,11 @@ def set_type(volumes: Sequence[str], value: str) -> None:
 
 
 def restore(volumes: Sequence[str]) -> bool:
-    """Once all glusterds are there. False: one is away, and no peer is left that will see to it."""
+    """Turn server quorum on again once all peers run glusterd and are connected.
+
+    If a peer still runs gd2raft, its own undo will do this. Returns False if a peer is offline and
+    no other peer is left to restore the option.
+    """
     deadline = time.monotonic() + CONNECT_S
     while time.monotonic() < deadline:
         peers = stock.other_peers()

@@ -1,9 +1,9 @@
-"""Keeps the quota daemon of a glusterd 11 alive after the way back.
+"""Keeps the quota daemon of glusterd 11 from crashing after a return to glusterd.
 
-With several volumes it corrupts its memory (gluster/node_services.py has the cause), and glusterd
-does not restart it. glusterd runs the programs of its folder `filter` on each volfile that it writes:
-one in there gives quotad the graph that gd2raft gives it. It needs nothing of gd2raft, which may be
-removed.
+With several volumes, that daemon corrupts its memory (gluster/node_services.py explains why), and
+glusterd does not restart it. glusterd runs the programs in its `filter` directory on every volfile
+that it writes. This module installs one that gives quotad the same graph as gd2raft does. The
+filter does not depend on gd2raft, which may be uninstalled.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ esac
 
 
 def at_risk(folder: GlusterdFolder) -> tuple[str, ...]:
-    """The volumes of this glusterd's quota daemon, if it has the fault."""
+    """Return the volumes that this glusterd's quota daemon serves if it has the bug, else ()."""
     names = [
         volume.name
         for volume in folder.volumes
@@ -50,16 +50,17 @@ def at_risk(folder: GlusterdFolder) -> tuple[str, ...]:
 
 
 def places() -> list[Path]:
-    """Beside the xlators of the installed glusterd."""
+    """Return the filter's paths, next to the xlators of each installed glusterd."""
     found = (Path("/usr").glob(f"{lib}/glusterfs/*/xlator/mgmt/glusterd.so") for lib in LIBRARIES)
     return sorted({file.resolve().parents[2] / "filter" / NAME for some in found for file in some})
 
 
 def prepare(view: model.View, peer_id: str, state: Path) -> dict[str, bytes]:
-    """Installs the filter where it is needed: what is to be written to glusterd's folder.
+    """Install the filter if it is needed, and return the files for glusterd's directory.
 
-    Until a glusterd has met another one it leaves quotad running, and serves it the volfile that is
-    in its folder: that must not be the one from before the takeover. Raises TakeoverRefused.
+    Until a glusterd has connected to another one, it leaves quotad running and serves it the
+    volfile in its directory. That must not be the volfile from before the takeover. Raises
+    TakeoverRefused.
     """
     started = (v for v in view.volumes() if v.state is model.VolumeState.STARTED)
     volumes = [v for v in started if truth(v.options.get(quotas.ON, "off"))]

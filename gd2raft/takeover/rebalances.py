@@ -1,5 +1,6 @@
-"""A volume's last rebalance, which `volume status` goes on showing: glusterd's node_state.info as a
-job that has ended, and back. PURE.
+"""Converts a volume's last rebalance between glusterd's node_state.info and a finished job.
+
+`volume status` keeps showing that rebalance. This module performs no I/O.
 """
 
 from __future__ import annotations
@@ -10,10 +11,10 @@ from gd2raft.takeover.folder import GlusterdFolder, GlusterdVolume, Values
 
 NO_ID = "00000000-0000-0000-0000-000000000000"
 REBALANCE = "19"
-"""glusterd's number of the operation; a remove-brick has another."""
+"""glusterd's operation number for a rebalance. A remove-brick has a different number."""
 STATUS = {2: jobs.Status.STOPPED, 3: jobs.Status.COMPLETED, 4: jobs.Status.FAILED}
 FIX_LAYOUT = 4
-"""Is added to the status of a rebalance that moves no data."""
+"""The offset that is added to the status of a rebalance that only fixes the layout."""
 COUNTS = {
     "rebalanced-files": "files",
     "size": "size",
@@ -25,13 +26,16 @@ COUNTS = {
 
 
 def id_of(volume: GlusterdVolume) -> str:
-    """Empty when there was none."""
+    """Return the id of the volume's last rebalance, or "" if there was none."""
     found = volume.node_state.get("rebalance-id", NO_ID)
     return found if found != NO_ID and volume.node_state.get("rebalance_op") == REBALANCE else ""
 
 
 def records(old: GlusterdVolume, volume: model.Volume) -> dict[str, model.Record]:
-    """Every peer's part has ended, so that none begins again; each brings its counts (`own_parts`)."""
+    """Return the records of the job with every peer's part finished, so that none restarts.
+
+    Each peer supplies its own counts when it joins (see `own_parts`).
+    """
     if not volume.job:
         return {}
     hows = {str(how.value): how for how in jobs.How}
@@ -66,7 +70,7 @@ def _progress(state: Values) -> jobs.Progress:
 
 
 def node_state(view: model.View, volume: model.Volume, peer_id: str) -> Values:
-    """Of this peer."""
+    """Return the values of node_state.info for the volume on the given peer."""
     job = jobs.of_volume(view, volume)
     if job is None or job.kind is not jobs.Kind.REBALANCE:
         zeros = dict.fromkeys(["rebalance_status", "status", "rebalance_op", *COUNTS], "0")

@@ -1,7 +1,7 @@
-"""From what glusterd knows to the records of gd2raft's state. PURE.
+"""Converts glusterd's configuration into the records of gd2raft's state, without I/O.
 
-Ids, names, credentials, numbers of bricks and options stay as they are. What glusterd keeps besides
-(op-versions, snapshot limits, unknown keys) stays in its folder, where the way back finds it.
+Ids, names, credentials, brick numbers and options are preserved. glusterd's other data, such as
+op-versions, snapshot limits and unknown keys, stays in its directory for a later undo.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ OPTIONS_VERSION = "global-option-version"
 def records(
     folder: GlusterdFolder, pool_id: str, own_names: Sequence[str], config: Config
 ) -> dict[str, model.Record]:
-    """By key, without guard keys. All peers are taken to have the ports of `config`."""
+    """Return the records by key, without guard keys. All peers get the ports of `config`."""
     others = tuple(peer["uuid"] for peer in folder.peers.values())
     found: dict[str, model.Record] = {
         model.CLUSTER: model.Cluster(
@@ -52,7 +52,7 @@ def records(
 
 
 def state_of(found: Mapping[str, model.Record], order: Sequence[str] = ()) -> KeyValueState:
-    """The state that has these records. `order`: ids of peers, the oldest first."""
+    """Build a state that contains these records. `order` lists the peer ids, oldest first."""
     puts = {key: model.dump(record) for key, record in found.items()}
     puts |= {guard: b"1" for key in found if (guard := model.guard_of(key)) is not None}
     first = [(Put(key, puts.pop(key)),) for key in map(model.peer_key, order) if key in puts]
@@ -63,7 +63,10 @@ def state_of(found: Mapping[str, model.Record], order: Sequence[str] = ()) -> Ke
 
 
 def peers(folder: GlusterdFolder, own_names: Sequence[str], config: Config) -> Iterator[model.Peer]:
-    """This peer first. Each has the name that it was probed by; its bricks keep theirs."""
+    """Yield the peers, this one first, each under the name that it was probed by.
+
+    Bricks keep their own host names.
+    """
     named = names_in_bricks(folder)
     others = {values["uuid"]: probed_names(values) for values in folder.peers.values()}
     for peer_id, probed in {folder.own["UUID"]: own_names, **others}.items():
@@ -85,7 +88,7 @@ def probed_names(peer: Values) -> list[str]:
 
 
 def names_in_bricks(folder: GlusterdFolder) -> Mapping[str, Iterable[str]]:
-    """By peer: the names that volumes were made with, the most frequent first."""
+    """Map each peer id to the host names that its bricks use, most frequent first."""
     counts: dict[str, Counter[str]] = {}
     for volume in folder.volumes:
         for brick in _listed(volume):
@@ -94,7 +97,7 @@ def names_in_bricks(folder: GlusterdFolder) -> Mapping[str, Iterable[str]]:
 
 
 def _listed(old: GlusterdVolume) -> list[Values]:
-    """Its bricks in their order: not the thin arbiter, nor files that glusterd has left behind."""
+    """Return the volume's bricks in order, without the thin arbiter or leftover brick files."""
     return [old.bricks[old.info[f"brick-{number}"]] for number in range(int(old.info["count"]))]
 
 
@@ -122,7 +125,7 @@ def volume_of(old: GlusterdVolume) -> model.Volume:
 
 
 def is_option(key: str) -> bool:
-    """Options have a dot in their name, what glusterd keeps of a volume besides has none.
+    """Return whether a key of a volume's info file is an option. Only options contain a dot.
 
     >>> is_option("auth.allow"), is_option("volume-id"), is_option("brick-0")
     (True, False, False)
@@ -131,7 +134,7 @@ def is_option(key: str) -> bool:
 
 
 def layout_of(info: Values) -> Layout:
-    """How its bricks make subvolumes."""
+    """Return the layout that groups the volume's bricks into subvolumes."""
     return Layout(
         type=TYPES[info["type"]],
         set_size=max(1, int(info["sub_count"])),
@@ -156,5 +159,5 @@ def _bricks(old: GlusterdVolume) -> Iterator[model.Brick]:
 
 
 def brick_id(volume_id: str, brick: Values) -> str:
-    """glusterd has none: the same every time that it is asked for."""
+    """Derive a stable id for a brick, because glusterd does not have one."""
     return str(uuid.uuid5(uuid.UUID(volume_id), f"{brick['uuid']}:{brick['path']}"))

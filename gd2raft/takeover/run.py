@@ -1,9 +1,10 @@
-"""This peer goes over to gd2raft: the first one makes the pool of what its glusterd knows, the others
-join it with a token.
+"""`gd2 takeover run`, which moves this peer from glusterd to gd2raft.
 
-Every step may be repeated, and `run` begins with the first again after whatever ended it. Until
-glusterd's volfile has its other name the peer is glusterd's, and what was written for gd2raft is
-written anew; from then on it is gd2raft's.
+The first peer creates the pool from its glusterd's configuration. The others join with a token.
+
+Every step can be repeated, and `run` starts from the first step again after any interruption. Until
+glusterd's volfile is renamed, the peer belongs to glusterd and gd2raft's files are rewritten on
+each attempt. After the rename it belongs to gd2raft.
 """
 
 from __future__ import annotations
@@ -50,11 +51,11 @@ from gd2raft.takeover import journal as journals
 from gd2raft.takeover.journal import Journal, TakeoverRefused
 
 FIRST = 1
-"""Index and term of the log that the pool begins with."""
+"""The index and term at which the pool's log starts."""
 
 
 class Over(msgspec.Struct, frozen=True):
-    """`started`: the daemon runs. `code`: the token for the next peers."""
+    """The result. `started` is True if the daemon runs. `code` is the token for the next peers."""
 
     started: bool
     pool: str
@@ -62,7 +63,10 @@ class Over(msgspec.Struct, frozen=True):
 
 
 def run(config: Config, code: str) -> Over:
-    """Raises TakeoverRefused, JournalError, FolderError, ServiceError, CannotIssue."""
+    """Take over this peer. `code` is the token from an earlier peer, or "" on the first.
+
+    Raises TakeoverRefused, JournalError, FolderError, ServiceError or CannotIssue.
+    """
     state = config.state
     journal = journals.load(state)
     if journal is not None and journal.phase == "finished":
@@ -73,7 +77,7 @@ def run(config: Config, code: str) -> Over:
             journal = _begin(config, journal, code)
         with stopped(state):
             journal = _go_over(config, journal)
-    back.complete_folder(state, journal)  # of an `undo` that was interrupted
+    back.complete_folder(state, journal)  # An `undo` may have been interrupted.
     settings.save(state, settings.read())
     known = glusterd.read(Path(journal.workdir))
     inherited.begin(Path(config.rundir), [v.name for v in known.volumes if not known.own_bricks(v)])
@@ -100,9 +104,9 @@ def _start(config: Config) -> Over:
 
 
 def _begin(config: Config, before: Journal | None, code: str) -> Journal:
-    """All that may be refused, while glusterd runs.
+    """Perform every step that can be refused, while glusterd is still running.
 
-    `before`: of a takeover that was interrupted, or went back.
+    `before` is the journal of an earlier takeover that was interrupted or undone.
     """
     if before is not None and not services.glusterd_runs():
         _resume_glusterd(before)
@@ -134,7 +138,7 @@ def _begin(config: Config, before: Journal | None, code: str) -> Journal:
 
 
 def _resume_glusterd(journal: Journal) -> None:
-    """An `undo` was interrupted before it started glusterd, which alone knows how its peers are."""
+    """Start glusterd after an interrupted `undo`, because only it knows the state of its peers."""
     alone = not glusterd.read(Path(journal.workdir)).peers
     services.start_glusterd(journal.command)
     deadline = time.monotonic() + quorum.CONNECT_S
@@ -147,13 +151,14 @@ def _resume_glusterd(journal: Journal) -> None:
 
 
 def _join(config: Config, journal: Journal, known: glusterd.GlusterdFolder, code: str) -> Journal:
-    """A peer that was in this pool before it went back goes on with its log: it may have voted."""
+    """Fetch the pool's keys. A former member of this pool keeps its log, as it may have voted."""
     state = config.state
     found = records.records(known, journal.pool, journal.own_names, config)
     digest = takeover.digest(model.View(records.state_of(found)))
     identity, secret = joining.keys(state, code, known.own["UUID"], digest)
     with stopped(state):
-        journals.save(state, journal)  # an identity without a journal would be another pool's
+        # An identity without a journal would look like that of another pool.
+        journals.save(state, journal)
         identities.save_secret(state, secret)
         if (old := identities.load(state)) is None or old.pool_id != identity.pool_id:
             _forget_pool(state)
@@ -162,7 +167,7 @@ def _join(config: Config, journal: Journal, known: glusterd.GlusterdFolder, code
 
 
 def _go_over(config: Config, journal: Journal) -> Journal:
-    """glusterd is ended first, so that what is read is all that it knew."""
+    """Stop glusterd, then convert its configuration, which can no longer change."""
     state, workdir = config.state, Path(journal.workdir)
     (state / back.DECIDED).unlink(missing_ok=True)
     if services.glusterd_runs():
@@ -188,7 +193,7 @@ def _forget_pool(state: Path) -> None:
 
 
 def _found_pool(state: Path, journal: Journal, found: dict[str, model.Record]) -> None:
-    """The pool has all peers of the cluster from the first moment on; they come one by one."""
+    """Create the pool with all peers of the cluster as members. They connect one at a time."""
     _forget_pool(state)
     pool, peer_id = journal.pool, journal.order[0]
     for key in map(model.volume_key, journal.quorum):

@@ -1,8 +1,10 @@
-"""The two daemons as services of this machine: ending glusterd without its bricks, keeping it from
-starting again, starting either.
+"""Controls glusterd and gd2raft as system services.
 
-glusterd can't start without its volfile (/etc/glusterfs/glusterd.vol), whoever starts it. So its
-name decides whose the peer is: one rename gives it to gd2raft, one gives it back.
+This module starts either daemon, stops glusterd without stopping its bricks, and prevents glusterd
+from starting again.
+
+glusterd cannot start without its volfile (/etc/glusterfs/glusterd.vol). The name of that file
+therefore decides which daemon manages the peer, and a single rename switches between them.
 """
 
 from __future__ import annotations
@@ -21,14 +23,14 @@ VOLFILE = "/etc/glusterfs/glusterd.vol"
 AWAY = ".taken-over-by-gd2raft"
 SYSTEMD = Path("/run/systemd/system")
 KEEP_BRICKS = "[Service]\nKillMode=process\n"
-"""Debian's unit has KillMode=control-group: with glusterd systemd would end every brick."""
+"""Debian's unit has KillMode=control-group, so stopping glusterd would stop every brick."""
 END_S = 20.0
 COMMAND_S = 90.0
 POLL_S = 0.05
 
 
 class ServiceError(Exception):
-    """A daemon could not be started or ended: says which, and why."""
+    """A daemon could not be started or stopped. The message names it and gives the reason."""
 
 
 def has_systemd() -> bool:
@@ -36,7 +38,7 @@ def has_systemd() -> bool:
 
 
 def glusterds() -> Iterator[int]:
-    """Pids of glusterd on this machine, those in containers left out."""
+    """Yield the pids of glusterd on this machine, excluding those in containers."""
     for entry in Path("/proc").iterdir():
         if not entry.name.isdigit():
             continue
@@ -50,13 +52,13 @@ def glusterd_runs() -> bool:
 
 
 def lives_here(process: Path) -> bool:
-    """Whether a thread of /proc/PID is left, in our namespaces. Raises OSError when it is gone.
+    """Return whether the process /proc/PID still has a thread and shares our namespaces.
 
-    A killed process looks like a zombie once its first thread has ended, but one that hangs on a
-    disk keeps its ports and files open.
+    A killed process looks like a zombie once its first thread has exited, but a thread that is
+    blocked on a disk keeps its ports and files open. Raises OSError if the process is gone.
     """
     for thread in (process / "task").iterdir():
-        with contextlib.suppress(OSError):  # one that has ended has no namespaces
+        with contextlib.suppress(OSError):  # A thread that has exited has no namespaces.
             return all(_same(thread, name) for name in ("mnt", "net"))
     return False
 
@@ -73,13 +75,16 @@ def command_of(pid: int) -> tuple[str, ...]:
 
 
 def end_glusterd() -> None:
-    """Its bricks, self-heal daemons and mounts run on. Raises ServiceError."""
+    """Stop glusterd and leave its bricks, self-heal daemons and mounts running.
+
+    Raises ServiceError.
+    """
     if has_systemd():
         drop_in = SYSTEMD / "glusterd.service.d" / "gd2raft.conf"
         drop_in.parent.mkdir(exist_ok=True)
         drop_in.write_text(KEEP_BRICKS)
         _run("systemctl", "daemon-reload")
-        # not what requires it: mounts of fstab
+        # Do not stop the units that require it, such as mounts from fstab.
         _run("systemctl", "stop", "--job-mode=ignore-dependencies", "glusterd.service")
     for number in (signal.SIGTERM, signal.SIGKILL):
         for pid in glusterds():
@@ -103,9 +108,10 @@ def _gone() -> bool:
 
 
 def give_to_gd2raft(volfile: Path) -> None:
-    """From here on glusterd does not start.
+    """Enable gd2raft and prevent glusterd from starting.
 
-    Nor does its unit: one of gd2raft's has the name glusterd.service once that is enabled.
+    glusterd's unit does not start either, because an enabled gd2raft takes the name
+    glusterd.service.
     """
     if has_systemd():
         _run("systemctl", "unmask", "gd2raft.service", "glusterd.service")
@@ -116,12 +122,12 @@ def give_to_gd2raft(volfile: Path) -> None:
 
 
 def give_to_glusterd(volfile: Path) -> None:
-    """From here on it can start. The volfile first: at a boot one of the two must be able to."""
+    """Enable glusterd. The volfile is restored first, so that one daemon can always boot."""
     if _away(volfile).exists():
         _away(volfile).replace(volfile)
         sync_folder(volfile.parent)
     if has_systemd():
-        _run("systemctl", "disable", "gd2raft.service")  # gives the name glusterd.service back
+        _run("systemctl", "disable", "gd2raft.service")  # This frees the name glusterd.service.
         _run("systemctl", "unmask", "glusterd.service")
         _run("systemctl", "enable", "glusterd.service")
         _run("systemctl", "mask", "gd2raft.service")
@@ -132,7 +138,7 @@ def is_gd2rafts(volfile: Path) -> bool:
 
 
 def present(volfile: Path) -> Path | None:
-    """The volfile, under whichever name it has now."""
+    """Return the path of the volfile under its current name, or None if it does not exist."""
     return next((path for path in (volfile, _away(volfile)) if path.exists()), None)
 
 
@@ -141,20 +147,20 @@ def _away(volfile: Path) -> Path:
 
 
 def start_gd2raft() -> bool:
-    """False: this machine has no systemd, so somebody else has to. Raises ServiceError."""
+    """Start gd2raft's service. Return False if there is no systemd. Raises ServiceError."""
     if has_systemd():
         _run("systemctl", "start", "gd2raft.service")
     return has_systemd()
 
 
 def stop_gd2raft() -> None:
-    """If this machine's service manager runs it. Raises ServiceError."""
+    """Stop gd2raft's service if this machine has systemd. Raises ServiceError."""
     if has_systemd():
         _run("systemctl", "stop", "gd2raft.service")
 
 
 def start_glusterd(command: Sequence[str]) -> None:
-    """`command`: what it was started with. Raises ServiceError."""
+    """Start glusterd, using its earlier `command` if there is no systemd. Raises ServiceError."""
     if has_systemd():
         _run("systemctl", "start", "glusterd.service")
     else:
@@ -163,7 +169,7 @@ def start_glusterd(command: Sequence[str]) -> None:
 
 
 def _run(*command: str) -> None:
-    """What it starts must not hold our pipes: glusterd's bricks inherit them."""
+    """Run a command without pipes, which glusterd's bricks would inherit and hold open."""
     try:
         done = subprocess.run(
             command,

@@ -1,7 +1,8 @@
-"""The options of glusterd.vol, and the keys of gd2raft's configuration that say the same.
+"""Translates the options of glusterd.vol into the equivalent keys of gd2raft's configuration.
 
-They are kept in a file of the state folder, which the daemon reads before its configuration file
-(config.FROM_GLUSTERD): that one is the administrator's, or is written anew by Ansible.
+The keys are saved in the state directory (config.FROM_GLUSTERD), and the daemon reads them before
+its configuration file. That file is not modified, because it belongs to the administrator and
+Ansible may overwrite it.
 """
 
 from __future__ import annotations
@@ -20,11 +21,11 @@ from gd2raft.takeover import folder, services
 PORT, BIND = "transport.socket.listen-port", "transport.socket.bind-address"
 FAMILY, SOCKET = "transport.address-family", "glusterd-sockfile"
 LOST = ("mountbroker", "rpc-auth", "run-with-valgrind", "transport.socket.ssl")
-"""How the options begin that somebody may miss. The rest tunes glusterd's own threads and timers."""
+"""Prefixes of options whose loss may matter. The others tune glusterd's threads and timers."""
 
 
 def read(volfile: Path = Path(services.VOLFILE)) -> dict[str, str]:
-    """Also while the file has its other name."""
+    """Return the options in glusterd's volfile, even if the file has been renamed."""
     found = services.present(volfile)
     lines = found.read_text(errors="replace").splitlines() if found else []
     words = [line.partition("#")[0].split(maxsplit=2) for line in lines]
@@ -49,7 +50,7 @@ def _number(options: Mapping[str, str], name: str, default: int) -> int:
 
 
 def keys(options: Mapping[str, str]) -> dict[str, str | int]:
-    """Those that differ from gd2raft's defaults.
+    """Return the configuration keys whose values differ from gd2raft's defaults.
 
     >>> keys({"base-port": "50000", "max-port": "60999", BIND: "fd00::1"})
     {'baseport': 50000, 'clientaddress': '[fd00::1]:24007', 'peeraddress': '[fd00::1]:24008'}
@@ -67,7 +68,7 @@ def keys(options: Mapping[str, str]) -> dict[str, str | int]:
 
 
 def applied(config: Config, options: Mapping[str, str]) -> Config:
-    """What the daemon is going to have: the administrator's own keys win."""
+    """Return the daemon's future configuration. The administrator's own keys take precedence."""
     unset = {k: v for k, v in keys(options).items() if getattr(config, k) == default_of(k)}
     return msgspec.structs.replace(config, **unset)
 

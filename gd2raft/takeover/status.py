@@ -1,4 +1,4 @@
-"""Who runs each peer of the cluster now, as this peer sees it; and giving up the way back."""
+"""`gd2 takeover status`, which shows each peer's daemon, and `gd2 takeover finish`."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from gd2raft.takeover.stock import Owner
 
 ARCHIVE = "glusterd.tar.gz"
 SHARED_STORAGE = "glusterd/ss_brick"
-"""In the archive: the brick of the volume gluster_shared_storage, which clients go on writing to."""
+"""The brick of gluster_shared_storage. It is not archived, because clients keep writing to it."""
 
 
 class PeerOwner(msgspec.Struct, frozen=True):
@@ -30,11 +30,12 @@ class PeerOwner(msgspec.Struct, frozen=True):
 
 
 def owners(config: Config) -> list[PeerOwner]:
-    """This peer first. Raises FolderError, JournalError."""
+    """Return the daemon of each peer, this peer first. Raises FolderError or JournalError."""
     journal = journals.load(config.state)
     known = glusterd.read(settings.workdir(settings.read()))
     runs = any(back.daemons(config.state)) and not services.glusterd_runs()
-    is_gd2rafts = runs if journal is None else journal.is_gd2rafts()  # None: never taken over
+    # Without a journal, this peer was never taken over.
+    is_gd2rafts = runs if journal is None else journal.is_gd2rafts()
     own: Owner = "gd2raft" if is_gd2rafts else "glusterd"
     ids = [peer["uuid"] for peer in known.peers.values()]
     names = [peer["hostname1"] for peer in known.peers.values()]
@@ -45,7 +46,10 @@ def owners(config: Config) -> list[PeerOwner]:
 
 
 def finish(config: Config) -> Path:
-    """Keep glusterd's folder as an archive. Raises TakeoverRefused, JournalError, OSError."""
+    """Make the takeover final and archive glusterd's working directory.
+
+    Raises TakeoverRefused, JournalError or OSError.
+    """
     state = Path(config.localstatedir)
     journal = journals.load(state)
     if journal is None or journal.phase == "glusterd":
@@ -72,5 +76,5 @@ def _unless_brick(member: tarfile.TarInfo) -> tarfile.TarInfo | None:
 
 
 def _private(path: Path) -> int:
-    """Passwords of volumes are in it."""
+    """Open a file that only its owner can read, because the archive contains volume passwords."""
     return os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, 0o600)

@@ -1,4 +1,4 @@
-"""Asking glusterds, this machine's and those of the other peers, with the stock `gluster` command."""
+"""Queries the glusterds of this machine and of other peers with the `gluster` command."""
 
 from __future__ import annotations
 
@@ -16,13 +16,16 @@ from gd2raft.takeover.services import ServiceError
 ANSWER_S, REMOTE_S, PING_S = 130.0, 20.0, 3.0
 AT_ONCE = 16
 REBALANCE_RUNS = ("1", "5")
-"""Status of one that moves data, and of one that fixes the layout."""
+"""The status numbers of a running rebalance and of a running fix-layout."""
 
 Owner = Literal["gd2raft", "glusterd", "no answer"]
 
 
 def gluster(*words: str, host: str = "") -> ET.Element:
-    """The answer of this machine's glusterd, or that of `host`. Raises ServiceError."""
+    """Run `gluster` against the local glusterd or `host`, and return its XML.
+
+    Raises ServiceError.
+    """
     options = settings.read()
     flags = ["--mode=script", "--xml"]
     if host:
@@ -55,7 +58,7 @@ def _elements(tag: str, *words: str, host: str = "") -> list[ET.Element] | None:
 
 
 def other_peers() -> tuple[OtherPeer, ...] | None:
-    """None: glusterd does not answer."""
+    """Return the other peers, or None if glusterd does not respond."""
     if (found := _elements("peer", "peer", "status")) is None:
         return None
     with ThreadPoolExecutor(AT_ONCE) as threads:
@@ -63,7 +66,10 @@ def other_peers() -> tuple[OtherPeer, ...] | None:
 
 
 def _peer(element: ET.Element) -> OtherPeer:
-    """Every three seconds glusterd calls a gd2raft connected for a moment: so each one is asked."""
+    """Describe a peer, and check directly whether it runs gd2raft.
+
+    glusterd's status is not enough. It briefly shows a gd2raft as connected every three seconds.
+    """
     peer_id, name = element.findtext("uuid", ""), element.findtext("hostname", "")
     return OtherPeer(
         id=peer_id,
@@ -75,7 +81,7 @@ def _peer(element: ET.Element) -> OtherPeer:
 
 
 def is_over(peer_id: str, name: str) -> bool:
-    """Whether gd2raft answers in the place of the peer's glusterd."""
+    """Return whether gd2raft responds in place of the peer's glusterd."""
     connection = http.client.HTTPConnection(name, settings.port(settings.read()), timeout=PING_S)
     try:
         connection.request("GET", "/ping")
@@ -97,7 +103,7 @@ def owner(peer_id: str, name: str) -> Owner:
 
 
 def names_of(peer_id: str, host: str) -> tuple[str, ...]:
-    """By which the glusterd of `host` knows that peer. No glusterd keeps its own names."""
+    """Return the names by which `host` knows the peer. A glusterd does not store its own names."""
     for peer in _elements("peer", "peer", "status", host=host) or ():
         if peer.findtext("uuid") == peer_id:
             return tuple(dict.fromkeys(name.text or "" for name in peer.iter("hostname")))
@@ -105,7 +111,7 @@ def names_of(peer_id: str, host: str) -> tuple[str, ...]:
 
 
 def volumes(host: str) -> dict[str, frozenset[str]] | None:
-    """By name, what the glusterd of `host` ("" for this machine) says of each. None: no answer."""
+    """Return each volume's description from `host` ("" for this machine), or None on failure."""
     if (found := _elements("volume", "volume", "info", host=host)) is None:
         return None
     return {volume.findtext("name", ""): _described(volume) for volume in found}
@@ -119,6 +125,6 @@ def _described(volume: ET.Element) -> frozenset[str]:
 
 
 def rebalances(volume: str) -> bool:
-    """On any peer."""
+    """Return whether the volume is being rebalanced on any peer."""
     nodes = _elements("node", "volume", "rebalance", volume, "status") or ()
     return any(node.findtext("status") in REBALANCE_RUNS for node in nodes)

@@ -1,9 +1,8 @@
-"""From gd2raft's state to glusterd's folder: what was changed since the takeover, in glusterd's own
-format. PURE.
+"""Converts the changes since the takeover into files for glusterd's working directory.
 
-Every peer writes the same, since all have the same state and continue from the same versions;
-glusterds that differ reject each other. What has not changed is not touched. Keys that only glusterd
-knows stay as they were.
+glusterds whose files differ reject each other. Every peer writes the same files, because all have
+the same state and continue from the same version numbers. Unchanged files and keys that only
+glusterd knows are left alone. This module performs no I/O.
 """
 
 from __future__ import annotations
@@ -34,7 +33,7 @@ from gd2raft.takeover.records import (
 )
 
 Files = dict[str, bytes | None]
-"""By path below glusterd's folder; None: it is to be removed, a folder with all in it."""
+"""Maps a path in glusterd's directory to its content. None removes the file or directory tree."""
 
 NEW_VOLUME: Values = {
     "version": "0",
@@ -46,7 +45,7 @@ NEW_VOLUME: Values = {
     "restored_from_snap": "00000000-0000-0000-0000-000000000000",
     "snap-max-hard-limit": "256",
 }
-"""What glusterd 10.3 writes for a volume of its own."""
+"""The values that glusterd 10.3 writes for a new volume."""
 OP_VERSIONS = ("op-version", "client-op-version")
 NEW_BRICK: Values = {
     "listen-port": "0",
@@ -55,14 +54,17 @@ NEW_BRICK: Values = {
     "snap-status": "0",
 }
 NOT_IN_11 = ("nfs.",)
-"""Options that glusterd 11 drops when it stores a volume again, soon after its start. The checksum
-changes with that, and a glusterd that has done so rejects one that has not."""
+"""Options that glusterd 11 drops when it rewrites a volume shortly after starting.
+
+That changes the checksum, and a glusterd that has dropped them rejects one that has not.
+"""
 
 
 def files(view: model.View, known: GlusterdFolder, left: Mapping[str, bytes]) -> Files:
-    """What is to be written and removed; nothing when nothing was changed.
+    """Return the files to write and remove. The result is empty if nothing has changed.
 
-    `left`: quota.conf by volume, as glusterd left it. Even the order in it must be everybody's.
+    `left` holds each volume's quota.conf as glusterd left it. Even the order of its entries must be
+    the same on all peers.
     """
     own_versions = versions(known, left)
     latest = newest(view.reader, own_versions)
@@ -70,7 +72,7 @@ def files(view: model.View, known: GlusterdFolder, left: Mapping[str, bytes]) ->
     if (going := takeover.of(view.reader)) is not None and going.unchanged:
         for kept in known.volumes:
             here, last = (v.volumes[kept.info["volume-id"]] for v in (own_versions, latest))
-            # what really differs glusterd has to fetch from the others
+            # If the contents really differ, glusterd has to fetch them from the others.
             if (here.info.digest, here.quota.digest) == (last.info.digest, last.quota.digest):
                 found |= _renumbered(kept, last) | _quota_sum(kept.name, kept, last)
         overwritten = [v.name for v in known.volumes if left.get(v.name, v.quota) != v.quota]
@@ -108,7 +110,7 @@ def files(view: model.View, known: GlusterdFolder, left: Mapping[str, bytes]) ->
 
 
 def versions(known: GlusterdFolder, left: Mapping[str, bytes]) -> Versions:
-    """Those in this peer's folder. `left`: see `files`."""
+    """Return the version numbers in this peer's directory. For `left`, see `files`."""
     options = dict(known.options)
     number = int(options.pop(OPTIONS_VERSION, "0"))
     volumes = {}
@@ -150,19 +152,21 @@ def _renumbered(old: GlusterdVolume, last: VolumeVersion) -> Files:
 
 
 def _quota_sum(name: str, old: GlusterdVolume | None, last: VolumeVersion) -> Files:
-    """glusterd computes the checksum when it starts, but reads the version."""
+    """Update the version in quota.cksum. glusterd recomputes only the checksum at startup."""
     before = {"cksum": "0", "version": "0", **(old.quota_sum if old else {})}
     values = {**before, "version": str(last.quota.number)}
     return {} if values == before else {f"vols/{name}/quota.cksum": text_of(values).encode()}
 
 
 def whole_folder(view: model.View, peer_id: str) -> Files:
-    """For a peer that never had a glusterd. It writes the same as the others. Where the pool has not
-    recorded what only their folders have, it writes version 0: then it is not rejected, but takes
-    their copy when they meet.
+    """Return a complete working directory for a peer that never ran glusterd.
 
-    Volumes without a brick here are left out, and fetched as after a probe: a glusterd that replaces
-    a volume while it starts may lose track of its self-heal daemon.
+    The files are the same as on the other peers. If the pool has not recorded data that only their
+    directories contain, a volume gets version 0. This peer is then not rejected, and adopts their
+    copy when they connect.
+
+    Volumes without a brick on this peer are omitted, and glusterd fetches them as after a probe. A
+    glusterd that replaces a volume during startup may lose track of its self-heal daemon.
     """
     nothing = GlusterdFolder(own={"UUID": peer_id}, peers={}, options={}, volumes=())
     found = files(view, nothing, {})
@@ -179,8 +183,10 @@ def whole_folder(view: model.View, peer_id: str) -> Files:
 def of_peer(
     view: model.View, known: GlusterdFolder, left: Mapping[str, bytes], peer_id: str
 ) -> Files:
-    """As `files`. A peer that was detached and has joined again has another id than its folder: all
-    in there is of the past, and it goes to glusterd as one that never had one.
+    """Return the files for a peer as `files` does, replacing a directory that is obsolete.
+
+    A peer that was detached and has rejoined has a different id from the one in its directory. It
+    is treated like a peer that never ran glusterd.
     """
     if known.own["UUID"] == peer_id:
         return files(view, known, left)
@@ -190,7 +196,7 @@ def of_peer(
 
 
 def _peers(view: model.View, known: GlusterdFolder) -> Files:
-    """Those that came, left or moved since."""
+    """Return the files of the peers that joined, left or changed their name since the takeover."""
     now = {peer.id: peer for peer in view.peers() if peer.id != known.own["UUID"]}
     before = {values["uuid"]: name for name, values in known.peers.items()}
     found: Files = {f"peers/{name}": None for peer, name in before.items() if peer not in now}
@@ -236,7 +242,7 @@ def _volume(
 
 
 def essence(volume: model.Volume) -> model.Volume:
-    """What glusterd knows of it. Its server quorum is off until all glusterds are there."""
+    """Return the part of a volume that glusterd stores, with server quorum turned off."""
     return model.Volume(
         id=volume.id,
         name=volume.name,
@@ -261,8 +267,9 @@ def _bare(brick: model.Brick) -> model.Brick:
 
 
 def options_of(volume: model.Volume) -> Values:
-    """While peers go one by one, each glusterd is alone at first: with a server quorum it would stop
-    its bricks.
+    """Return the volume's options with server quorum turned off.
+
+    While peers return one at a time, each glusterd is alone at first and would stop its bricks.
     """
     wanted = volume.options
     return {**wanted, QUORUM_TYPE: "none"} if wanted.get(QUORUM_TYPE) == "server" else dict(wanted)
@@ -301,7 +308,7 @@ def _brick(view: model.View, volume: model.Volume, brick: model.Brick) -> Values
 
 
 def _quota_conf(limits: Sequence[quotas.QuotaLimit], before: bytes) -> bytes:
-    """As it was, when the same directories have limits."""
+    """Return the content of quota.conf, unchanged if the same directories have limits."""
     entries = sorted(quota_conf.entries(limits))
     same = entries == sorted(quota_conf.parse(before))
     return before if same else quota_conf.HEADER + b"".join(entries)
