@@ -66,10 +66,12 @@ def undo(config: Config) -> Journal:
         return Journal(phase="glusterd", pool="", workdir=workdir, volfile=services.VOLFILE)
     journal = journals.load(state) or _of_newcomer(state)
     if journal.phase == "finished":
-        raise TakeoverRefused("the way back was given up by `gd2 takeover finish`")
-    theirs = outdated.of_another_glusterd(
-        Path(journal.workdir)
-    )  # while a daemon still answers here
+        raise TakeoverRefused(
+            "this peer cannot return to glusterd, because `gd2 takeover finish` has made the "
+            "takeover final"
+        )
+    # Query the other peers while a daemon still responds here.
+    theirs = outdated.of_another_glusterd(Path(journal.workdir))
     if not services.glusterd_runs():
         end_gd2raft(state)
         try:
@@ -105,10 +107,13 @@ def _of_newcomer(state: Path) -> Journal:
     """Create a journal for a peer that joined after the takeover, so that it can move too."""
     identity, workdir = identities.load(state), settings.workdir(settings.read())
     if identity is None:
-        raise TakeoverRefused(f"this peer can't go back: {state} has no takeover")
+        raise TakeoverRefused(
+            f"this peer cannot return to glusterd: {state} has no takeover to undo"
+        )
     if any(workdir.glob("vols/*/info")) or any(workdir.glob("peers/*")):
         raise TakeoverRefused(
-            f"{workdir} has volumes or peers that were not taken over: move vols and peers away"
+            f"{workdir} has volumes or peers that were not taken over: move its directories vols "
+            "and peers elsewhere, then repeat this command"
         )
     return Journal(
         phase="gd2raft", pool=identity.pool_id, workdir=str(workdir), volfile=services.VOLFILE
@@ -171,13 +176,16 @@ def _last_state(state: Path) -> model.View | None:
     going = takeover.of(view.reader)
     if going is None or not (going.under_way or len(view.peers()) == 1):
         raise TakeoverRefused(
-            "this peer doesn't know yet that the cluster goes back: start its daemon, and repeat gd2 takeover undo"
+            "this peer has not yet learned that the cluster is returning to glusterd: start its "
+            "daemon, and repeat gd2 takeover undo"
         )
     obstacles = list(takeover.against_going_back(view))
     if view.reader.list(model.TRANSACTIONS):
         obstacles.append("a command is not finished (gd2 transaction list)")
     if obstacles:
-        raise TakeoverRefused(f"{'; '.join(obstacles)}. Start the daemon, see to that, and repeat")
+        raise TakeoverRefused(
+            f"{'; '.join(obstacles)}. Start the daemon, resolve this, and repeat the command"
+        )
     return view
 
 
@@ -206,7 +214,8 @@ def end_gd2raft(state: Path) -> None:
     while holders := list(daemons(state)):
         if time.monotonic() > deadline:
             raise services.ServiceError(
-                f"gd2raft (pid {holders[0]}) does not end: kill -9 {holders[0]}, and repeat"
+                f"gd2raft (pid {holders[0]}) did not stop: run `kill -9 {holders[0]}` and repeat "
+                "this command"
             )
         time.sleep(POLL_S)
 

@@ -18,8 +18,14 @@ from gd2raft.takeover.records import TYPES, volume_of
 
 IN_CLUSTER = "Peer in Cluster"
 ON = ("on", "enable", "yes", "true", "1")
-RESTART = "kill glusterd alone, and start it again (on Debian its service ends the bricks too, unless it has KillMode=process)"
-DETACH = "replace or remove its bricks, then: gluster peer detach {0} (with `force` if further peers are down or rejected)"
+RESTART = (
+    "kill only the glusterd process and start it again (on Debian, stopping its service also "
+    "stops the bricks, unless the unit has KillMode=process)"
+)
+DETACH = (
+    "replace or remove its bricks, then run: gluster peer detach {0} (add `force` if other peers "
+    "are also down or rejected)"
+)
 HERE = "this peer"
 STARTED, QUOTAD = "1", "gluster/quotad"
 ALLOW = "auth.allow "
@@ -110,17 +116,18 @@ def notices(facts: Facts) -> Iterator[Problem]:
     for name in facts.healing:
         yield Problem(
             "heal",
-            f"volume {name} has files that wait for self-heal or are being written; healing goes on",
+            f"volume {name} has files that wait for self-heal or are being written; healing "
+            "continues during the takeover",
             f"if a brick is down, start it and let it heal first: gluster volume heal {name} info summary",
         )
     if facts.quota_at_risk:
         yield Problem(
             "quota-daemon",
-            "the quota daemon of GlusterFS 11 crashes when it has several volumes: gd2raft restarts "
-            f"it with a graph that avoids this, and writes to {', '.join(facts.quota_at_risk)} may "
-            "wait for some seconds",
-            "where `gluster volume status` has a Quota Daemon offline already: "
-            f"gluster volume start {facts.quota_at_risk[0]} force",
+            "the quota daemon of GlusterFS 11 crashes when it serves several volumes. gd2raft "
+            "restarts it with a graph that avoids the crash, so writes to "
+            f"{', '.join(facts.quota_at_risk)} may pause for a few seconds",
+            "if `gluster volume status` already shows a Quota Daemon offline, run: gluster "
+            f"volume start {facts.quota_at_risk[0]} force",
         )
     if facts.lost_settings:
         yield Problem(
@@ -131,14 +138,15 @@ def notices(facts: Facts) -> Iterator[Problem]:
     if facts.unknown_options:
         yield Problem(
             "unknown-options",
-            f"options of volumes that are kept, but have no effect: {', '.join(facts.unknown_options)}",
+            "volume options that are kept but have no effect in gd2raft: "
+            f"{', '.join(facts.unknown_options)}",
             "keep glusterd if you depend on them",
         )
     if facts.config.client_host:
         yield Problem(
             "bind-address",
             f"gd2raft will listen on {facts.config.clientaddress} only",
-            f"tell gd2 where it is: export GD2_ENDPOINTS=http://{facts.config.clientaddress}",
+            f"point gd2 to that address: export GD2_ENDPOINTS=http://{facts.config.clientaddress}",
         )
 
 
@@ -152,15 +160,18 @@ def _of_processes(folder: GlusterdFolder, running: frozenset[str]) -> Iterator[P
         if down := [path for path in folder.own_bricks(volume) if path not in running]:
             yield Problem(
                 "brick-down",
-                f"bricks of volume {volume.name} don't run here, and gd2raft will start them: {', '.join(down)}",
-                f"if their disks are being worked on, end that first; then: gluster volume reset-brick {volume.name} BRICK BRICK commit force",
+                f"bricks of volume {volume.name} are not running here, and gd2raft will start "
+                f"them: {', '.join(down)}",
+                "if you are working on their disks, finish that first and then run: gluster "
+                f"volume reset-brick {volume.name} BRICK BRICK commit force",
             )
     limited = [v.name for v in started if v.info.get(quotas.ON) in ON and folder.own_bricks(v)]
     if limited and QUOTAD not in running:
         yield Problem(
             "quota-daemon-down",
-            f"the quota daemon doesn't run here: writes below the limits of {', '.join(limited)} fail",
-            f"gd2raft will start it; until then: gluster volume start {limited[0]} force",
+            "the quota daemon is not running here, so writes to directories with limits fail on "
+            f"{', '.join(limited)}",
+            f"gd2raft will start it; to start it now, run: gluster volume start {limited[0]} force",
         )
 
 
@@ -182,14 +193,16 @@ def _of_copies(copies: Copies) -> Iterator[Problem]:
         for copy, peers in others:
             what = ", ".join(sorted(copy ^ common)[:6]) if copy and common else "one side lacks it"
             newest = (
-                f"take the copy of {', '.join(most)} for the newest, since most peers have it"
+                f"assume that the copy on {', '.join(most)} is the newest, since most peers have it"
                 if len(most) > len(others[0][1])
-                else f"the newest is that with the latest time of vols/{name}/info in glusterd's folder"
+                else f"the newest copy is the one whose vols/{name}/info in glusterd's working "
+                "directory has the latest time"
             )
             yield Problem(
                 "volume-differs",
                 f"volume {name} on {', '.join(peers)} differs from that on {', '.join(most)}: {what}",
-                f"{newest}. Where it is older: copy the folder vols/{name} from there; then {RESTART}",
+                f"{newest}. On each peer with an older copy, replace the directory vols/{name} "
+                f"with the newest; then {RESTART}",
             )
 
 
@@ -208,8 +221,8 @@ def _of_allow_lists(name: str, copies: list[frozenset[str]]) -> Problem | None:
     return Problem(
         "volume-differs",
         f"the peers differ in auth.allow of volume {name}: {'; '.join(lists[:6])}",
-        f"give all the same; this locks nobody out: gluster volume set {name} {ALLOW}{shlex.quote(everybody)}\n"
-        f"  then, on a peer that is rejected: {RESTART}",
+        f"set the same list on all peers; this one locks nobody out: gluster volume set {name} "
+        f"{ALLOW}{shlex.quote(everybody)}\n  then, on any peer that is rejected: {RESTART}",
     )
 
 
@@ -230,10 +243,13 @@ def _of_pool(facts: Facts, peer: str) -> Iterator[Problem]:
         if lines:
             yield Problem(
                 "volume-differs",
-                f"volume {name} differs from that on {peer}, which is over already: {', '.join(lines[:6])}",
-                f"change it back here (an option: gluster volume set or reset {name} OPTION; `all` for a global one), "
-                "and make the change when all peers are over. Where glusterd refuses that (a new volume, a new user.* option): "
-                "gd2 takeover undo on the peers that are over, and begin again",
+                f"volume {name} differs from that on {peer}, which already runs gd2raft: "
+                f"{', '.join(lines[:6])}",
+                f"revert the change here (for an option: gluster volume set or reset {name} "
+                "OPTION, with `all` as the name for a global option), and make it again after "
+                "all peers are taken over. If glusterd cannot revert it (a new volume or a new "
+                "user.* option), run gd2 takeover undo on the peers that run gd2raft, and start "
+                "again",
             )
 
 
@@ -242,26 +258,29 @@ def _of_daemon(facts: Facts) -> Iterator[Problem]:
     if facts.port != config.client_port:
         yield Problem(
             "port",
-            f"glusterd listens on port {facts.port}, gd2raft would on {config.client_port}, where no client looks",
+            f"glusterd listens on port {facts.port}, but gd2raft would listen on "
+            f"{config.client_port}, where clients would not find it",
             f"set clientaddress in gd2raft's configuration to :{facts.port}",
         )
     if facts.cannot_listen:
         yield Problem(
             "peer-port",
             f"gd2raft could not listen on {config.peeraddress}: {facts.cannot_listen}",
-            "end what listens there (ss -ltnp), or set peeraddress to another port on all peers",
+            "stop the program that listens there (see ss -ltnp), or set peeraddress to another "
+            "port on all peers",
         )
     if facts.state_in_use:
         yield Problem(
             "state",
-            f"{config.state} holds a peer of gd2raft already",
-            "if that peer is in use (gd2 peer list), there is nothing to take over here; else move the folder away, or name another one as localstatedir",
+            f"{config.state} already holds the state of a gd2raft peer",
+            "if that peer is in use (gd2 peer list), there is nothing to take over here; "
+            "otherwise move the directory away, or set localstatedir to another one",
         )
     if config.store != "raft":
         yield Problem(
             "store",
-            f"a cluster can't be taken over into {config.store}",
-            "remove the key store from gd2raft's configuration",
+            f"a takeover is not supported with the store {config.store}",
+            "remove the key `store` from gd2raft's configuration",
         )
 
 
@@ -269,7 +288,8 @@ def _of_peers(facts: Facts) -> Iterator[Problem]:
     if facts.peers is None:
         yield Problem(
             "glusterd-down",
-            "glusterd does not run or does not answer here, so nobody can say how the other peers are",
+            "glusterd is not running or not responding here, so the state of the other peers is "
+            "unknown",
             "start it (systemctl start glusterd), and check again",
         )
     for peer in facts.peers or ():
@@ -278,16 +298,17 @@ def _of_peers(facts: Facts) -> Iterator[Problem]:
         if peer.state != IN_CLUSTER:
             yield Problem(
                 "peer-rejected",
-                f"{peer.name} is not in the cluster as it should be: {peer.state or 'unknown state'}",
-                f"its volumes may differ from those here: compare `gluster volume info`, and mend it first; "
-                f"or let it go: {DETACH.format(peer.name)}",
+                f"{peer.name} is not a full member of the cluster: {peer.state or 'unknown state'}",
+                "its volumes may differ from those here: compare `gluster volume info` on both "
+                "peers and fix the difference first. To remove the peer instead, "
+                f"{DETACH.format(peer.name)}",
             )
         elif not peer.connected:
             yield Problem(
                 "peer-away",
                 f"{peer.name} is disconnected",
-                "start its daemon: gd2raft if it was taken over, else glusterd. "
-                f"If it is gone for good, {DETACH.format(peer.name)}",
+                "start its daemon: gd2raft if it was taken over, otherwise glusterd. If the peer "
+                f"is permanently lost, {DETACH.format(peer.name)}",
             )
 
 
@@ -296,8 +317,10 @@ def _of_machine(facts: Facts) -> Iterator[Problem]:
     if folder.op_version < model.OP_VERSION_MIN:
         yield Problem(
             "op-version",
-            f"the cluster's op-version is {folder.op_version}, gd2raft begins at {model.OP_VERSION_MIN}",
-            f"with GlusterFS 10 or later on all peers and clients: gluster volume set all cluster.op-version {model.OP_VERSION_MIN}",
+            f"the cluster's op-version is {folder.op_version}, but gd2raft requires at least "
+            f"{model.OP_VERSION_MIN}",
+            "upgrade all peers and clients to GlusterFS 10 or later, then run: gluster volume "
+            f"set all cluster.op-version {model.OP_VERSION_MIN}",
         )
     if folder.snapshots:
         yield Problem(
@@ -314,13 +337,14 @@ def _of_machine(facts: Facts) -> Iterator[Problem]:
     if folder.options.get("nfs-ganesha") in ON:
         yield Problem(
             "nfs-ganesha",
-            "NFS-Ganesha that is run by gluster is not taken over",
-            "gluster nfs-ganesha disable; run NFS-Ganesha as a service of its own",
+            "an NFS-Ganesha that gluster manages is not taken over",
+            "run `gluster nfs-ganesha disable`, and run NFS-Ganesha as a separate service",
         )
     if facts.multiplexed:
         yield Problem(
             "brick-multiplex",
-            f"bricks share processes (here: {', '.join(map(str, facts.multiplexed))})",
+            "brick multiplexing is in use (process ids on this peer: "
+            f"{', '.join(map(str, facts.multiplexed))})",
             "gluster volume set all cluster.brick-multiplex off; then stop and start the volumes, one at a time",
         )
     elif folder.options.get("cluster.brick-multiplex") in ON:
@@ -333,7 +357,8 @@ def _of_machine(facts: Facts) -> Iterator[Problem]:
         yield Problem(
             "rebalance",
             f"volume {name} is being rebalanced",
-            f"wait until it has ended, or stop it: gluster volume rebalance {name} stop",
+            f"wait until the rebalance has finished, or stop it: gluster volume rebalance {name} "
+            "stop",
         )
 
 
@@ -347,14 +372,15 @@ def _of_volume(volume: GlusterdVolume) -> Iterator[Problem]:
     if leaving:
         yield Problem(
             "remove-brick",
-            f"bricks are leaving volume {name}: {', '.join(leaving)}",
-            f"end that first: gluster volume remove-brick {name} BRICK... commit, or stop",
+            f"bricks are being removed from volume {name}: {', '.join(leaving)}",
+            f"commit or stop the removal first: gluster volume remove-brick {name} BRICK... "
+            "commit (or stop)",
         )
     for code, stands_against, what in REFUSED:
         if stands_against(volume):
             yield Problem(
                 code,
-                f"volume {name} {what}, which gd2raft does not have",
+                f"volume {name} {what}, which gd2raft does not support",
                 WAYS_OUT[code].format(name),
             )
     try:
@@ -363,22 +389,23 @@ def _of_volume(volume: GlusterdVolume) -> Iterator[Problem]:
     except (KeyError, ValueError) as error:
         yield Problem(
             "damaged",
-            f"the files of volume {name} in glusterd's folder are incomplete: {error}",
-            f"copy vols/{name} from a peer that is sound; then {RESTART}",
+            f"the files of volume {name} in glusterd's working directory are incomplete: {error}",
+            f"copy vols/{name} from a healthy peer; then {RESTART}",
         )
 
 
 MOVE_DATA = (
     "move its data to another volume, and delete {0}. Read the files with GlusterFS 5 or older: "
-    "later ones may mount it, but can't put them together"
+    "later versions may mount the volume, but cannot reassemble its files"
 )
 WAYS_OUT = {
     "tier": MOVE_DATA,
     "stripe": MOVE_DATA,
-    "rdma": "stop it, and: gluster volume set {0} config.transport tcp",
-    "nfs": "export it with NFS-Ganesha, and: gluster volume set {0} nfs.disable on",
-    "nfs-ganesha": "export it in NFS-Ganesha's own configuration, and: gluster nfs-ganesha disable. "
-    "If that is disabled already: end glusterd on all peers, and remove ganesha.enable from their vols/{0}/info",
+    "rdma": "stop the volume, then run: gluster volume set {0} config.transport tcp",
+    "nfs": "export it with NFS-Ganesha instead, then run: gluster volume set {0} nfs.disable on",
+    "nfs-ganesha": "export it in NFS-Ganesha's own configuration, then run: gluster nfs-ganesha disable. If "
+    "that is already disabled, stop glusterd on all peers and remove ganesha.enable from their "
+    "vols/{0}/info",
     "uss": "gluster volume set {0} features.uss off",
 }
 REFUSED: tuple[tuple[str, Callable[[GlusterdVolume], bool], str], ...] = (

@@ -74,7 +74,7 @@ def parser() -> argparse.ArgumentParser:
 
 def check(config: Config, options: argparse.Namespace) -> Outcome:
     if (journal := journals.load(config.state)) is not None and journal.is_gd2rafts():
-        over = checks.Problem("taken-over", "this peer is gd2raft's already", "gd2 takeover status")
+        over = checks.Problem("taken-over", "this peer already runs gd2raft", "gd2 takeover status")
         told = {"ready": False, "peers": [], "volumes": [], "problems": [msgspec.to_builtins(over)]}
         return 1, [f"{over.message}: {over.hint}"], told
     facts, volfile = look.facts(config), settings.read()
@@ -110,14 +110,14 @@ def check(config: Config, options: argparse.Namespace) -> Outcome:
 
 def run(config: Config, options: argparse.Namespace) -> Outcome:
     over = running.run(config, options.code)
-    lines = ["This peer is gd2raft's now; its bricks and clients run on."]
+    lines = ["This peer is now managed by gd2raft. Its bricks and clients keep running."]
     if not over.started:
         flags = ["--config", str(Path(config.config).absolute())] if config.config else []
         command = shlex.join(["gd2raft", *flags])
-        lines.append(f"Start its daemon now, as this machine starts services: {command}")
+        lines.append(f"Start its daemon now, in the way this machine starts services: {command}")
     if any(peer.owner != "gd2raft" for peer in states.owners(config)):
         lines += [
-            "On each other peer, one after the other (the token is valid for an hour):",
+            "Run this on each other peer, one at a time (the token is valid for an hour):",
             f"  gd2 takeover run {over.code}",
         ]
     return 0, lines, msgspec.structs.asdict(over)
@@ -125,14 +125,14 @@ def run(config: Config, options: argparse.Namespace) -> Outcome:
 
 def undo(config: Config, options: argparse.Namespace) -> Outcome:
     journal = going_back.undo(config)
-    lines = ["This peer is glusterd's again; its bricks and clients run on."]
+    lines = ["This peer is managed by glusterd again. Its bricks and clients keep running."]
     last = False
     with contextlib.suppress(FolderError):  # glusterd may be writing to its directory.
         last = all(peer.owner == "glusterd" for peer in states.owners(config))
     lines.append(
-        "All peers are glusterd's."
+        "All peers are managed by glusterd."
         if last
-        else "Do the same on each other peer that is gd2raft's: gd2 takeover undo"
+        else "Do the same on each other peer that runs gd2raft: gd2 takeover undo"
     )
     lines += [
         f"Note: keep {place}: without it the quota daemon of GlusterFS 11 crashes."
@@ -141,8 +141,8 @@ def undo(config: Config, options: argparse.Namespace) -> Outcome:
     ]
     if journal.quorum:
         lines.append(
-            f"The server quorum of {', '.join(journal.quorum)} is still off, since a peer is away: "
-            "repeat this command when `gluster peer status` has all connected."
+            f"The server quorum of {', '.join(journal.quorum)} is still off, because a peer is "
+            "offline. Repeat this command when `gluster peer status` shows all peers connected."
         )
     return 0, lines, {"workdir": journal.workdir}
 
@@ -154,16 +154,19 @@ def status(config: Config, options: argparse.Namespace) -> Outcome:
     lines = [f"{peer.name:{width}}  {peer.owner}" for peer in peers]
     if owners >= {"gd2raft", "glusterd"}:
         lines.append(
-            "\nUntil all peers are over (gd2 takeover run there), or back (gd2 takeover undo), changes of the "
-            "configuration are refused by gd2raft; glusterd would accept them, so make none there. "
-            "I/O, healing and mounting go on."
+            "\ngd2raft refuses configuration changes until all peers are taken over (gd2 "
+            "takeover run on each) or returned (gd2 takeover undo). glusterd still accepts "
+            "changes, so do not make any there. I/O, healing and mounting are not affected."
         )
     return 0, lines, {"peers": msgspec.to_builtins(peers)}
 
 
 def finish(config: Config, options: argparse.Namespace) -> Outcome:
     archive = states.finish(config)
-    line = f"This peer doesn't go back to glusterd any more; its folder is kept in {archive}."
+    line = (
+        "The takeover of this peer is final. glusterd's working directory is archived in "
+        f"{archive}."
+    )
     return 0, [line], {"archive": str(archive)}
 
 

@@ -29,7 +29,9 @@ def refusal(config: Config, volfile: Path = Path(VOLFILE), workdir: Path = Path(
     if not any(any(workdir.glob(f"{kind}/*")) for kind in ("vols", "peers")):
         return ""
     return (
-        f"glusterd has volumes or peers here ({workdir}), and doesn't start at boot while gd2raft is enabled. "
-        "To keep them: `systemctl disable --now gd2raft`, start glusterd unless it runs, and `gd2 takeover check` says how to move them. "
-        f"To begin without them: stop glusterd, `mv {volfile} {volfile}.unused`, and start gd2raft again"
+        f"glusterd has volumes or peers here ({workdir}), and it does not start at boot while "
+        "gd2raft is enabled. To keep them, run `systemctl disable --now gd2raft`, start glusterd "
+        "if it is not running, and run `gd2 takeover check` to see how to migrate them. To start "
+        f"without them, stop glusterd, run `mv {volfile} {volfile}.unused`, and start gd2raft "
+        "again"
     )

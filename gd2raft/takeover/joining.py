@@ -61,7 +61,7 @@ def keys(state: Path, word: str, peer_id: str, digest: str) -> tuple[Identity, s
         seed_keys=tuple(told.seed_keys) or msgspec.UNSET,
     )
     if _authority(state, identity) != token.authority:
-        raise TakeoverRefused(f"{token.addresses[0]} is not in the pool that made the token")
+        raise TakeoverRefused(f"{token.addresses[0]} is not in the pool that issued the token")
     return identity, told.secret.decode()
 
 
@@ -82,15 +82,16 @@ async def _ask(token: Token, peer_id: str, digest: str) -> methods.Invitation:
         try:
             return await _call(token, peer_id, digest)
         except RemoteError as error:
-            raise TakeoverRefused(f"{address} refuses: {error.message}") from None
+            raise TakeoverRefused(f"{address} refused the request: {error.message}") from None
         except HelloRefused as error:
             raise TakeoverRefused(
-                f"{address} does not take this token ({error}); {takeover_arrival.NEW_TOKEN}"
+                f"{address} does not accept this token ({error}); {takeover_arrival.NEW_TOKEN}"
             ) from None
         except (RpcError, OSError) as error:
             if not isinstance(error, DialFailed) or time.monotonic() > deadline:
                 raise TakeoverRefused(
-                    f"no answer from {address} ({error}): does gd2raft run there, and is the port open?"
+                    f"no answer from {address} ({error}): check that gd2raft is running there and "
+                    "that the port is open"
                 ) from None
         await asyncio.sleep(RETRY_S)
 

@@ -73,8 +73,8 @@ def load(state: Path) -> Journal | None:
         return None
     except (OSError, msgspec.MsgspecError) as error:
         raise JournalError(
-            f"{state / FILE} can't be read: {error}; restore it from a backup, or remove it: "
-            "`gd2 takeover undo` can write glusterd's folder anew"
+            f"{state / FILE} can't be read: {error}; restore it from a backup, or remove it, "
+            "because `gd2 takeover undo` can recreate glusterd's working directory without it"
         ) from error
 
 

@@ -78,5 +78,5 @@ def _install() -> None:
         except OSError as error:
             raise TakeoverRefused(
                 f"{place} can't be written ({error.strerror}), and without it glusterd's quota "
-                "daemon crashes: make that folder writable, and repeat"
+                "daemon crashes: make that directory writable, and repeat this command"
             ) from error

@@ -70,7 +70,7 @@ def run(config: Config, code: str) -> Over:
     state = config.state
     journal = journals.load(state)
     if journal is not None and journal.phase == "finished":
-        raise TakeoverRefused("this peer is gd2raft's already, and the takeover is finished")
+        raise TakeoverRefused("this peer already runs gd2raft, and the takeover is finished")
     config = settings.applied(config, settings.read())
     if journal is None or not journal.is_gd2rafts():
         if journal is None or not journal.checked or services.glusterd_runs():
@@ -117,7 +117,8 @@ def _begin(config: Config, before: Journal | None, code: str) -> Journal:
     peers, known = facts.peers or (), facts.folder
     if not code and (over := [peer.name for peer in peers if peer.over]):
         raise TakeoverRefused(
-            f"{', '.join(over)} went over before: type the line that `gd2 takeover run` prints there"
+            f"the takeover has already started on {', '.join(over)}: run `gd2 takeover run` "
+            "there, then run the command that it prints on this peer"
         )
     own = known.own["UUID"]
     names = stock.names_of(own, peers[0].name) if peers and not code else ()

@@ -93,8 +93,9 @@ def end_glusterd() -> None:
         if _gone():
             return
     raise ServiceError(
-        "glusterd does not end: does a disk hang? Then `ps -eL -o pid,stat,comm` has a thread of it "
-        "in state D. Repeat this command when it has ended"
+        "glusterd did not stop, possibly because a disk is hung. In that case `ps -eL -o "
+        "pid,stat,comm` shows one of its threads in state D. Repeat this command when glusterd "
+        "has exited"
     )
 
 
@@ -183,5 +184,6 @@ def _run(*command: str) -> None:
         raise ServiceError(f"{' '.join(command)}: {error}") from error
     if done.returncode:
         raise ServiceError(
-            f"{' '.join(command)} failed with exit status {done.returncode}: mend what its log names (/var/log/glusterfs/glusterd.log, journalctl), and repeat"
+            f"{' '.join(command)} failed with exit status {done.returncode}: fix the error in its "
+            "log (/var/log/glusterfs/glusterd.log or journalctl), and repeat this command"
         )

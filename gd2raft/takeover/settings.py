@@ -45,7 +45,7 @@ def _number(options: Mapping[str, str], name: str, default: int) -> int:
         return int(options.get(name, default))
     except ValueError:
         raise folder.FolderError(
-            f"{services.VOLFILE}: {name} is {options[name]!r}, a number is needed"
+            f"{services.VOLFILE}: {name} is {options[name]!r}, but a number is needed"
         ) from None
 
 
