@@ -1,7 +1,6 @@
-"""What GlusterFS itself speaks: ONC RPC records, XDR, handshake, portmap, callbacks, brick
-operations.
+"""GlusterFS's own protocol: ONC RPC records, XDR, handshake, portmap, callbacks and brick ops.
 
-The daemon hands in a `Backend`; this package knows nothing of volumes, peers, the store or processes.
-Entry points: `server.SunRpcServer`, `brickop.BrickOpClient`; `backend` has the types between them
-and the daemon.
+The daemon supplies a `Backend`. This package knows nothing about volumes, peers, the store or
+processes. Its entry points are `server.SunRpcServer` and `brickop.BrickOpClient`, and `backend`
+defines the types that they share with the daemon.
 """

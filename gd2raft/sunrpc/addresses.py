@@ -1,7 +1,8 @@
-"""Who is at the other end of a socket, and is it this machine?
+"""Identifies the remote end of a socket and whether it is on this machine.
 
-Asks the operating system for its interface addresses. A trial bind() would be cheaper, but says yes
-to everything where net.ipv4.ip_nonlocal_bind is set, and being local opens the trusted volfile.
+The check uses the operating system's list of interface addresses. A trial bind() would be cheaper,
+but it succeeds for any address if net.ipv4.ip_nonlocal_bind is set. That would be unsafe, because
+local clients receive the trusted volfile.
 """
 
 from __future__ import annotations
@@ -13,18 +14,18 @@ from gd2raft.core.addresses import canonical, ip_address
 from gd2raft.sunrpc.backend import ConnectionInfo
 
 KEEPALIVE_IDLE_S, KEEPALIVE_INTERVAL_S, KEEPALIVE_PROBES = 20, 2, 9
-"""The defaults of GlusterFS' own connections: a vanished machine is noticed within 40 s."""
+"""GlusterFS's own defaults, which detect a vanished machine within 40 s."""
 
 
 def is_local_address(host: str) -> bool:
-    """True for loopback and for an address of an interface of this machine."""
+    """Return whether the address is loopback or belongs to an interface of this machine."""
     address = ip_address(host)
     return address is not None and (address.is_loopback or host in interface_addresses())
 
 
 def interface_addresses() -> list[str]:
-    """Of all interfaces, in one order."""
-    import psutil  # here: a daemon that starts need not wait for it
+    """Return the addresses of all interfaces, sorted."""
+    import psutil  # Imported lazily to keep the daemon's startup fast.
 
     families = (socket.AF_INET, socket.AF_INET6)
     return sorted(
@@ -38,7 +39,7 @@ def interface_addresses() -> list[str]:
 def describe(
     sock: socket.socket, connection_id: int, is_local: Callable[[str], bool] = is_local_address
 ) -> ConnectionInfo:
-    """Raises OSError when the other end is gone already."""
+    """Describe the two ends of a socket. Raise OSError if the remote end is already gone."""
     if sock.family == socket.AF_UNIX:
         return ConnectionInfo(connection_id, "", 0, "", is_local=True, is_unix=True)
     peer, local = sock.getpeername(), sock.getsockname()
@@ -54,9 +55,7 @@ def describe(
 
 
 def keep_alive(sock: socket.socket) -> None:
-    """Makes the kernel notice a peer that vanished without a word, so that its connection isn't
-    kept for ever.
-    """
+    """Enable TCP keep-alive, so that the connection of a vanished client is eventually closed."""
     if sock.family == socket.AF_UNIX:
         return
     sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)

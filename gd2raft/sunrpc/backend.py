@@ -1,8 +1,7 @@
-"""What this package and the daemon say to each other: the Backend that is handed in, its requests, and
-the limits.
+"""The interface between this package and the daemon: `Backend`, its requests and the limits.
 
-Knows nothing of volumes, peers or the store: a key, a brick's name and a volume's name are text
-here.
+This module knows nothing about volumes, peers or the store. Volfile keys, brick names and volume
+names are plain strings here.
 """
 
 from __future__ import annotations
@@ -13,29 +12,29 @@ from typing import Protocol
 import msgspec
 
 CLIENT_GROUP = "client/"
-"""With a volume's name behind it, the group of its mounts: see GetspecReply."""
+"""The prefix that, followed by a volume's name, is the group of its mounts (GetspecReply)."""
 
 
 class Limits(msgspec.Struct, frozen=True):
-    """Bounds of one server. Times in seconds, sizes in bytes."""
+    """Limits of one server. Times are in seconds and sizes are in bytes."""
 
     connections_max: int = 4096
     record_bytes_max: int = 1 << 20
     record_s: float = 30.0
-    """From the first byte of a record to its last."""
+    """Time allowed from the first byte of a record to its last."""
     backend_s: float = 10.0
-    """For one call of the backend."""
+    """Time allowed for one call to the backend."""
     pending_bytes_max: int = 4 << 20
-    """Unsent bytes after which a reader counts as stuck."""
+    """The amount of unsent data at which a client is considered stuck."""
     drain_s: float = 30.0
-    """For a reader to take the replies it has asked for."""
+    """Time allowed for a client to read the replies to its requests."""
     refresh_parallel: int = 16
 
 
 class ConnectionInfo(msgspec.Struct, frozen=True):
-    """Who is at the other end.
+    """Describes the remote end of a connection.
 
-    `id` is unique in the life of a server; a unix socket has no addresses and is local.
+    `id` is unique for the lifetime of the server. A unix socket has no addresses and is local.
     """
 
     id: int
@@ -48,8 +47,10 @@ class ConnectionInfo(msgspec.Struct, frozen=True):
 
 
 class GetspecRequest(msgspec.Struct, frozen=True):
-    """`key` as it was sent ("/v1", "v1.tcp", "shd/v1", "v1.host.bricks-b1"); flag bit 0: takes a
-    list of servers.
+    """A request for a volfile.
+
+    `key` is as the client sent it, such as "/v1", "v1.tcp", "shd/v1" or "v1.host.bricks-b1". Bit 0
+    of `flags` means that the client accepts a list of servers.
     """
 
     key: str
@@ -59,10 +60,10 @@ class GetspecRequest(msgspec.Struct, frozen=True):
 
 
 class GetspecReply(msgspec.Struct, frozen=True):
-    """A volfile.
+    """A volfile, or the reason for refusing it.
 
-    `group` is the name that `SunRpcServer.refresh` will ask about; empty means the key. `op_errno`:
-    why there is none for this caller.
+    `group` is the name by which `SunRpcServer.refresh` selects the connection. It defaults to the
+    key. A nonzero `op_errno` is the reason why this caller gets no volfile.
     """
 
     spec: str
@@ -72,9 +73,9 @@ class GetspecReply(msgspec.Struct, frozen=True):
 
 
 class ClientInfo(msgspec.Struct, frozen=True):
-    """One live connection.
+    """One open connection.
 
-    `connected_at` is seconds since 1970; key is empty until it asked for a volfile.
+    `connected_at` is in seconds since the epoch. `key` is empty until it requests a volfile.
     """
 
     id: int
@@ -85,29 +86,29 @@ class ClientInfo(msgspec.Struct, frozen=True):
     is_local: bool
     connected_at: float
     spec_sha256: str
-    """Of the volfile that it was last given; empty when it has none."""
+    """The hash of the volfile that it last received, or empty if it has none."""
 
 
 class Backend(Protocol):
-    """Any of these may raise: the caller on the wire gets an error, the connection goes on."""
+    """The daemon's side. If a method raises, the client gets an error and stays connected."""
 
     async def await_bricks(self, key: str) -> None:
-        """Before a connection's first volfile. It has a deadline of its own, beyond `backend_s`."""
+        """Wait before serving a connection's first volfile. `backend_s` does not apply."""
 
     async def await_port(self, brick: str) -> None:
-        """Before `port_of_brick`: a client that is told no port asks again only after 3 s."""
+        """Wait before `port_of_brick`, because a client that gets no port retries only after 3 s."""
 
     async def getspec(self, request: GetspecRequest) -> GetspecReply | None:
-        """None: no such key (the client is told ENOENT)."""
+        """Return the volfile, or None for an unknown key, which the client sees as ENOENT."""
 
     def port_of_brick(self, brick: str, local_address: str) -> int:
-        """The port that the brick signed in with; 0 when unknown.
+        """Return the port that the brick signed in with, or 0 if it is unknown.
 
-        `local_address` is the one the client called.
+        `local_address` is the address that the client connected to.
         """
 
     def sign_in(self, connection: ConnectionInfo, brick: str, port: int, pid: int) -> bool:
-        """Called for local connections only. False refuses the brick."""
+        """Register a brick's port, or return False to refuse. Only local connections get here."""
 
     def sign_out(self, connection: ConnectionInfo, brick: str) -> None: ...
 
@@ -117,15 +118,17 @@ class Backend(Protocol):
 
 
 class Caller(msgspec.Struct, frozen=True):
-    """Who called a Program. `gone()`: whether the other end has given up waiting."""
+    """The caller of a Program. `gone()` returns whether it has stopped waiting."""
 
     connection: ConnectionInfo
     gone: Callable[[], bool]
 
 
 class Program(Protocol):
-    """An RPC program that the daemon brings, beside those of procedures.py. It sets its own
-    deadlines: a command may take minutes."""
+    """An RPC program that the daemon adds to those of procedures.py.
+
+    It sets its own deadlines, because a command may take minutes.
+    """
 
     @property
     def name(self) -> str: ...
@@ -137,4 +140,7 @@ class Program(Protocol):
     def version(self) -> int: ...
 
     async def answer(self, caller: Caller, procedure: int, args: bytes) -> bytes | None:
-        """The results; None: no such procedure for this caller. May raise XdrError."""
+        """Return the encoded results, or None if this caller has no such procedure.
+
+        May raise XdrError.
+        """

@@ -1,8 +1,8 @@
-"""Client of the socket that every glusterfsd and glusterfs opens with -S: "Gluster Brick
-operations".
+"""A client for "Gluster Brick operations", which glusterfsd and glusterfs serve on their -S socket.
 
-One connection per operation, one deadline for all of it: a process that lacks a key it wants simply
-never answers. Knows the wire and the names of operations, not which process should get which.
+Each operation uses its own connection and has one overall deadline, because a process never replies
+if a key that it needs is missing. This module knows the wire format and the operations, but not
+which process should receive them.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ class BrickOp(IntEnum):
 
 
 class StatusOf(IntFlag):
-    """What STATUS tells about a brick. BRICK is part of every question about one."""
+    """The details that STATUS reports. Every query about a brick includes BRICK."""
 
     MEM = 1
     CLIENTS = 2
@@ -42,7 +42,7 @@ class StatusOf(IntFlag):
 
 
 class HealOp(IntEnum):
-    """xl-op of a self-heal daemon."""
+    """The values of `xl-op` for a self-heal daemon."""
 
     INDEX = 1
     FULL = 2
@@ -51,16 +51,17 @@ class HealOp(IntEnum):
 
 
 class BrickOpFailed(Exception):
-    """The process can't be reached, did not answer in time, or its answer makes no sense."""
+    """The process is unreachable, did not reply in time, or sent an invalid reply."""
 
     def __init__(self, socket_path: str, op: BrickOp, cause: str) -> None:
         super().__init__(f"{op.name} on {socket_path} failed: {cause}")
 
 
 class BrickOpClient:
-    """Operations on one process.
+    """Sends operations to one process.
 
-    Each returns its reply (look at op_ret) or raises BrickOpFailed within `timeout_s`.
+    Each method returns the reply or raises BrickOpFailed within `timeout_s`. The caller must check
+    the reply's op_ret.
     """
 
     def __init__(self, socket_path: str, *, timeout_s: float = 5.0) -> None:
@@ -70,9 +71,9 @@ class BrickOpClient:
     async def call(
         self, op: BrickOp, name: str = "", values: Mapping[str, str | bytes] | None = None
     ) -> BrickOpReply:
-        """Any operation.
+        """Send an operation.
 
-        `name` is the brick's path (its top xlator) or empty, `values` the input dict.
+        `name` is the brick's path (its top xlator) or empty. `values` is the input dict.
         """
         try:
             async with asyncio.timeout(self._timeout_s):
@@ -85,7 +86,10 @@ class BrickOpClient:
             raise BrickOpFailed(self._path, op, str(error)) from error
 
     async def terminate(self, brick: str) -> BrickOpReply:
-        """Answers 0 at once, also for a brick that isn't there: wait for the process, not for this."""
+        """Ask a brick to exit.
+
+        The reply is 0 immediately, even for an unknown brick, so wait for the process itself.
+        """
         return await self.call(BrickOp.TERMINATE, brick)
 
     async def status(self, volume: str, brick: str, of: StatusOf) -> BrickOpReply:
@@ -94,21 +98,23 @@ class BrickOpClient:
             brick,
             {"cmd": str(int(of | StatusOf.BRICK)), "volname": volume, "brick-name": brick},
         )
-        if of is StatusOf.CLIENTS and reply.op_ret and not reply.error:  # so it says "none"
+        if of is StatusOf.CLIENTS and reply.op_ret and not reply.error:  # This means no clients.
             return msgspec.structs.replace(reply, op_ret=0, output={"clientcount": "0"})
         return reply
 
     async def xlator_info(self, brick: str, values: Mapping[str, str | bytes]) -> BrickOpReply:
-        """io-stats of a brick: profile and top."""
+        """Query a brick's io-stats xlator for profile or top."""
         return await self.call(BrickOp.XLATOR_INFO, brick, values)
 
     async def heal(self, op: HealOp, subvolumes: Sequence[str]) -> BrickOpReply:
-        """On a self-heal daemon: `subvolumes` are its replicate or disperse xlators
-        ('v1-replicate-0').
+        """Send an operation to a self-heal daemon.
 
-        Output keys are "<i>-<child>-status" and, for COUNT, "<i>-<child>-hardlinks" (entries to
-        heal), with i the place in `subvolumes`. Each needs both keys below: without its own name as
-        a key the daemon does nothing and answers 0.
+        `subvolumes` names its replicate or disperse xlators, such as 'v1-replicate-0'. The output
+        keys are "<i>-<child>-status" and, for COUNT, "<i>-<child>-hardlinks" (the entries to heal),
+        where i is the index in `subvolumes`.
+
+        Each subvolume needs both of the keys below. Without its own name as a key, the daemon does
+        nothing and replies 0.
         """
         values = {"xl-op": str(int(op)), "count": str(len(subvolumes))}
         for i, name in enumerate(subvolumes):
@@ -116,7 +122,7 @@ class BrickOpClient:
         return await self.call(BrickOp.XLATOR_OP, "", values)
 
     async def scrub(self, volume: str, value: str) -> BrickOpReply:
-        """On the scrub daemon: `status` or `ondemand`."""
+        """Send `status` or `ondemand` to the scrub daemon."""
         return await self.call(
             BrickOp.NODE_BITROT, volume, {"volname": volume, "scrub-value": value}
         )

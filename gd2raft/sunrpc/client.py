@@ -1,7 +1,4 @@
-"""One call of a program over ONC RPC, on a connection of its own.
-
-Knows the wire, not what is asked.
-"""
+"""Makes a single ONC RPC call on a dedicated connection, for any program."""
 
 from __future__ import annotations
 
@@ -22,9 +19,9 @@ async def call(
     procedure: int,
     args: bytes,
 ) -> bytes:
-    """The results, undecoded.
+    """Make the call, close the connection and return the undecoded results.
 
-    Closes the connection. Raises OSError, RecordError or XdrError; the deadline is the caller's.
+    The caller sets the deadline. Raises OSError, RecordError or XdrError.
     """
     reader, writer = streams
     try:

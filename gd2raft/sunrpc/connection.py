@@ -1,7 +1,6 @@
-"""One connection: whole records in, whole records out, nothing without a limit or a deadline.
+"""One connection, which reads and writes whole records within size limits and deadlines.
 
-Knows how to read, write and close a stream, and which volfile the other end holds. Knows no program
-and no backend.
+It also tracks which volfile the client holds. It knows nothing about programs or the backend.
 """
 
 from __future__ import annotations
@@ -18,15 +17,15 @@ _CLOSE_S = 5.0
 
 
 class ConnectionClosedError(Exception):
-    """This connection must end; the text says why, for the log."""
+    """The connection must be closed. The message gives the reason for the log."""
 
 
 class Watch:
-    """The volfile that a connection asked for last, and what it was given and told about it.
+    """The volfile that a connection last requested, and the versions that it knows about.
 
-    `answered` is False while the first answer is being made: a change that comes in between must
-    still be noticed. `told` is the hash that the last FETCHSPEC was sent for, so that one change is
-    told once.
+    `answered` is False while the first reply is being built, so that a change during that time is
+    still noticed. `given` is the hash of the volfile that was sent. `told` is the hash for which
+    the last FETCHSPEC was sent, so that each change is announced only once.
     """
 
     __slots__ = ("answered", "given", "group", "request", "told")
@@ -40,8 +39,10 @@ class Watch:
 
 
 class Connection:
-    """`answering` is held while a request is answered: callbacks never overtake the reply they belong
-    behind.
+    """A client's connection.
+
+    `answering` is held while a request is answered, so that a callback never overtakes the reply
+    that it should follow.
     """
 
     def __init__(
@@ -58,7 +59,7 @@ class Connection:
         self.connected_at = connected_at
         self.answering = asyncio.Lock()
         self.watch: Watch | None = None
-        self.of_root: bool | None = None  # not asked yet
+        self.of_root: bool | None = None  # None until it has been looked up.
         self._reader = reader
         self._writer = writer
         self._limits = limits
@@ -66,10 +67,10 @@ class Connection:
         self._callbacks = 0
 
     async def receive(self) -> bytes | None:
-        """The next record; None at a clean end. Idle time is free, a begun record has `record_s` to
-        finish.
+        """Return the next record, or None if the stream ended between records.
 
-        Raises RecordError, ConnectionClosedError, OSError.
+        Idle time is unlimited, but a started record must be complete within `record_s`. Raises
+        RecordError, ConnectionClosedError or OSError.
         """
         deadline: float | None = None
         while (record := self._assembler.pop()) is None:
@@ -98,9 +99,9 @@ class Connection:
             raise ConnectionClosedError("the stream ended inside a record")
 
     def send(self, record: bytes) -> None:
-        """Queues a record.
+        """Queue a record for sending.
 
-        Raises ConnectionClosedError when too much is unsent already: the reader is stuck.
+        Raises ConnectionClosedError if the client is stuck and too much data is already unsent.
         """
         if self._writer.is_closing():
             raise ConnectionClosedError("closed by the other end")
@@ -112,12 +113,12 @@ class Connection:
         self._writer.write(frame(record))
 
     def call_back(self, encode: Callable[[int], bytes]) -> None:
-        """Sends a call of ours; `encode` gets its xid. GlusterFS never answers one."""
+        """Send a callback that `encode` builds from its xid. GlusterFS never replies to one."""
         self._callbacks = (self._callbacks + 1) & 0xFFFFFFFF
         self.send(encode(self._callbacks))
 
     async def drain(self) -> None:
-        """Waits until the other end takes what it asked for; backpressure for pipelined requests."""
+        """Wait until the client reads its replies. This throttles pipelined requests."""
         if not self._writer.transport.get_write_buffer_size():
             return
         try:
@@ -127,15 +128,15 @@ class Connection:
             raise ConnectionClosedError(f"replies unread for {self._limits.drain_s:g} s") from error
 
     def gone(self) -> bool:
-        """Whether the other end has closed it: nobody waits for what is being answered."""
+        """Return whether the client has closed the connection and no longer waits for a reply."""
         return self._reader.at_eof() or self._writer.is_closing()
 
     def abort(self) -> None:
-        """Drops the connection now, with whatever is unsent."""
+        """Drop the connection immediately, discarding unsent data."""
         self._writer.transport.abort()
 
     async def close(self) -> None:
-        """Lets the last replies leave, but not for ever."""
+        """Close the connection, waiting a limited time for the last replies to be sent."""
         self._writer.close()
         try:
             async with asyncio.timeout(_CLOSE_S):

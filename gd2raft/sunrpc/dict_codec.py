@@ -1,8 +1,8 @@
-"""dict_t as it travels inside an opaque of the management programs: count, then (key length, value
-length, key NUL, value).
+"""The encoding of GlusterFS's dict_t inside an XDR opaque of the management programs.
 
-Pure. No padding anywhere; numbers are decimal text; a text value carries its trailing NUL in its
-length, some values (uuids) are raw bytes. Knows nothing of which keys mean what.
+The format is a count, followed for each entry by key length, value length, key, NUL and value.
+There is no padding. Numbers are decimal text. The length of a text value includes its trailing NUL,
+and some values, such as UUIDs, are raw bytes. This module does not interpret the keys.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ KEY_BYTES_MAX = 4096
 
 
 def encode_dict(values: Mapping[str, str | bytes]) -> bytes:
-    """Text gets its trailing NUL here, bytes go as they are. An empty mapping is an empty opaque.
+    """Encode a dict, adding a NUL to text values but not to bytes. An empty dict encodes as b"".
 
     >>> encode_dict({"a": "1"})
     b'\\x00\\x00\\x00\\x01\\x00\\x00\\x00\\x01\\x00\\x00\\x00\\x02a\\x001\\x00'
@@ -35,7 +35,7 @@ def encode_dict(values: Mapping[str, str | bytes]) -> bytes:
 
 
 def decode_dict(data: bytes, entries_max: int = ENTRIES_MAX) -> dict[str, bytes]:
-    """Raw values by key; of a key that comes twice the last counts. Raises XdrError."""
+    """Return the raw values by key. The last of duplicate keys wins. Raises XdrError."""
     if not data:
         return {}
     reader = Reader(data)
@@ -46,7 +46,7 @@ def decode_dict(data: bytes, entries_max: int = ENTRIES_MAX) -> dict[str, bytes]
 
 
 def decode_text_dict(data: bytes, entries_max: int = ENTRIES_MAX) -> dict[str, str]:
-    """Like decode_dict, with values as text without the trailing NUL; raw bytes become surrogates."""
+    """Decode like decode_dict, but as text without the NUL. Invalid UTF-8 becomes surrogates."""
     return {key: _text(value) for key, value in decode_dict(data, entries_max).items()}
 
 

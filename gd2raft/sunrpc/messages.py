@@ -1,8 +1,7 @@
-"""Arguments and results of the programs that GlusterFS 10 asks a manager for, and of brick
-operations.
+"""Arguments and results of the management programs of GlusterFS 10, and of brick operations.
 
-Pure. A function reads a request of one value, a struct one of several; one function per result. Lengths are bounded
-here, meaning is not judged here.
+A request with one value is decoded by a function, and one with several values by a struct. Each
+result has its own encoding function. This module limits lengths but does not validate meaning.
 """
 
 from __future__ import annotations
@@ -15,14 +14,16 @@ from gd2raft.sunrpc.dict_codec import decode_text_dict, encode_dict
 from gd2raft.sunrpc.xdr import Reader, Writer
 
 NAME_BYTES_MAX = 8192
-"""Volfile keys and brick names: a path of 4096 bytes and a prefix."""
+"""The limit for volfile keys and brick names, which fits a 4096-byte path and a prefix."""
 DICT_BYTES_MAX = 256 * 1024
 BRICK_OUTPUT_BYTES_MAX = 16 << 20
 
 
 class GetspecArgs(msgspec.Struct, frozen=True):
-    """Flag bit 0: the caller takes a list of further servers. xdata: min-op-version,
-    max-op-version, brick_name.
+    """The arguments of GETSPEC.
+
+    Bit 0 of `flags` means that the caller accepts a list of further servers. `xdata` contains
+    min-op-version, max-op-version and brick_name.
     """
 
     flags: int
@@ -40,7 +41,7 @@ def brick_name(reader: Reader) -> str:
 
 
 class SigninArgs(msgspec.Struct, frozen=True):
-    """pid is 0 when an older brick doesn't send it."""
+    """The arguments of SIGNIN. `pid` is 0 if an older brick does not send it."""
 
     brick: str
     port: int
@@ -71,7 +72,7 @@ def volume_name(reader: Reader) -> str:
 
 
 class BrickOpReply(msgspec.Struct, frozen=True):
-    """What a brick process or self-heal daemon answered; op_ret 0 is success."""
+    """The reply of a brick process or self-heal daemon. An op_ret of 0 means success."""
 
     op_ret: int
     op_errno: int
@@ -86,7 +87,7 @@ class BrickOpReply(msgspec.Struct, frozen=True):
 
 
 def dump_result(gfs_id: int, programs: Iterable[tuple[str, int, int]]) -> bytes:
-    """A linked list on the wire: 1 before each (name, number, version), 0 at the end."""
+    """Encode the programs as a linked list: 1 before each (name, number, version), then 0."""
     writer = Writer().u64(gfs_id).i32(0).i32(0)
     for name, number, version in programs:
         writer.u32(1).string(name).u64(number).u64(version)
@@ -98,7 +99,7 @@ def common_result(op_ret: int = 0, op_errno: int = 0) -> bytes:
 
 
 def getspec_result(spec: str, xdata: Mapping[str, str]) -> bytes:
-    """op_ret is the length of the volfile in bytes: clients use it as the size."""
+    """Encode a volfile. op_ret is its length in bytes, which clients use as its size."""
     body = spec.encode("utf-8", "surrogateescape")
     return bytes(Writer().i32(len(body)).i32(0).opaque(body).opaque(encode_dict(xdata)))
 
@@ -108,7 +109,7 @@ def getspec_refused(op_errno: int) -> bytes:
 
 
 def port_result(port: int, op_errno: int = 0) -> bytes:
-    """Port 0 means unknown, and says so by op_ret -1: the client asks again in 3 s."""
+    """Encode a port. Port 0 (unknown) is sent with op_ret -1, and the client retries in 3 s."""
     return bytes(Writer().i32(0 if port else -1).i32(op_errno).i32(0).i32(port))
 
 

@@ -1,7 +1,7 @@
-"""ONC RPC messages (RFC 5531): the head of a call and of a reply, both directions.
+"""Encoding and decoding of the headers of ONC RPC calls and replies (RFC 5531).
 
-Pure. The credential is bounded and skipped: nothing is granted because of it. Knows no program's
-arguments.
+A call's credential is limited in size and then skipped. It never grants any access. This module
+does not decode the arguments of any program.
 """
 
 from __future__ import annotations
@@ -16,12 +16,12 @@ from gd2raft.sunrpc.xdr import Reader, Writer, XdrError
 CALL, REPLY = 0, 1
 RPC_VERSION = 2
 AUTH_NONE, AUTH_GLUSTERFS_V3 = 0, 390040
-"""GlusterFS 11 has dropped v1 and v2; v3 exists since 4.0."""
+"""GlusterFS 11 dropped versions 1 and 2 of its credential. Version 3 exists since 4.0."""
 CREDENTIAL_BYTES_MAX = 2048
-"""RFC 5531 says 400; GlusterFS puts up to 2 KiB of groups and lock owner there."""
+"""RFC 5531 allows 400 bytes, but GlusterFS sends up to 2 KiB of groups and lock owner."""
 
 _ROOT_CREDENTIAL = bytes(32) + b"\0\0\0\4" + bytes(4)
-"""pid, uid, gid, flags and ctime 0, no groups, a lock owner of four zero bytes."""
+"""A credential with pid, uid, gid, flags and ctime 0, no groups, and a 4-byte zero lock owner."""
 
 
 class AcceptStat(IntEnum):
@@ -34,9 +34,9 @@ class AcceptStat(IntEnum):
 
 
 class Call(msgspec.Struct, frozen=True):
-    """Head of a call; `args` is left to the program.
+    """A decoded call header. The program decodes `args`.
 
-    `rpc_version` other than 2 leaves the rest zero.
+    If `rpc_version` is not 2, the remaining fields are zero.
     """
 
     xid: int
@@ -56,7 +56,7 @@ class Reply(msgspec.Struct, frozen=True):
 
 
 def message_type(record: bytes) -> int:
-    """CALL or REPLY. Raises XdrError for anything else."""
+    """Return CALL or REPLY. Raise XdrError for any other type."""
     reader = Reader(record)
     reader.u32()
     kind = reader.u32()
@@ -66,7 +66,7 @@ def message_type(record: bytes) -> int:
 
 
 def decode_call(record: bytes) -> Call:
-    """Raises XdrError when the head is torn or a credential is longer than 2 KiB."""
+    """Decode a call. Raise XdrError if its header is truncated or a credential exceeds 2 KiB."""
     reader = Reader(record)
     xid, _kind, rpc_version = reader.u32(), reader.u32(), reader.u32()
     if rpc_version != RPC_VERSION:
@@ -87,7 +87,7 @@ def encode_call(
     *,
     credential: bool = False,
 ) -> bytes:
-    """A callback goes without a credential, a request to a brick with root's."""
+    """Encode a call. Callbacks have no credential, and requests to bricks have root's."""
     writer = Writer().u32(xid).u32(CALL).u32(RPC_VERSION).u32(program).u32(version).u32(procedure)
     if credential:
         writer.u32(AUTH_GLUSTERFS_V3).opaque(_ROOT_CREDENTIAL)
@@ -101,7 +101,7 @@ def encode_success(xid: int, results: bytes) -> bytes:
 
 
 def encode_error(xid: int, stat: AcceptStat, versions: tuple[int, int] = (0, 0)) -> bytes:
-    """`versions` (lowest, highest) is sent with PROG_MISMATCH only."""
+    """Encode an error reply. `versions` (lowest, highest) is sent only with PROG_MISMATCH."""
     writer = Writer().raw(_accepted(xid, stat))
     if stat is AcceptStat.PROG_MISMATCH:
         writer.u32(versions[0]).u32(versions[1])
@@ -109,12 +109,12 @@ def encode_error(xid: int, stat: AcceptStat, versions: tuple[int, int] = (0, 0))
 
 
 def encode_rpc_mismatch(xid: int) -> bytes:
-    """Denied: this side speaks RPC version 2 only."""
+    """Encode the denial of a call whose RPC version is not 2."""
     return bytes(Writer().u32(xid).u32(REPLY).u32(1).u32(0).u32(RPC_VERSION).u32(RPC_VERSION))
 
 
 def decode_reply(record: bytes) -> Reply:
-    """Raises XdrError when it isn't a reply, is torn, or was denied."""
+    """Decode a reply. Raise XdrError if it is not a reply, is truncated or is a denial."""
     reader = Reader(record)
     xid, kind, denied = reader.u32(), reader.u32(), reader.u32()
     if kind != REPLY:
@@ -128,5 +128,5 @@ def decode_reply(record: bytes) -> Reply:
 
 
 def _accepted(xid: int, stat: AcceptStat) -> bytes:
-    """MSG_ACCEPTED, with an empty verifier."""
+    """Encode a MSG_ACCEPTED header with an empty verifier."""
     return struct.pack(">6I", xid, REPLY, 0, AUTH_NONE, 0, stat)

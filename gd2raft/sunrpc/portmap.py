@@ -1,4 +1,4 @@
-"""Client of "Gluster Portmap": the port of a brick, asked as GlusterFS's clients ask for it."""
+"""A client for "Gluster Portmap", which looks up a brick's port as GlusterFS clients do."""
 
 from __future__ import annotations
 
@@ -10,11 +10,11 @@ from gd2raft.sunrpc.xdr import Reader, Writer, XdrError
 
 PROGRAM, VERSION, PORT_BY_BRICK = 34123456, 1, 1
 CLIENT_PORT = 24007
-"""Where GlusterFS's clients ask, whatever port a daemon was given."""
+"""The port that GlusterFS clients query, regardless of the daemon's configured port."""
 
 
 async def port_of_brick(host: str, brick: str, timeout_s: float, port: int = CLIENT_PORT) -> int:
-    """0 when the daemon of `host` doesn't answer, or says that the brick doesn't run."""
+    """Return the brick's port, or 0 if the daemon does not reply or the brick is not running."""
     try:
         async with asyncio.timeout(timeout_s):
             streams = await asyncio.open_connection(host, port)

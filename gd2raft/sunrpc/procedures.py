@@ -1,7 +1,8 @@
-"""The programs that GlusterFS finds here, and what each procedure does with the backend.
+"""The RPC programs served to GlusterFS processes, and their procedures.
 
-`PROGRAMS` is the one table of what is served, beside the programs that the daemon brings; DUMP is
-answered from both. Knows nothing of streams and records. Numbers and behaviour were observed on GlusterFS 10.3.
+`PROGRAMS` is the table of built-in programs. DUMP lists them together with the programs that the
+daemon adds. This module knows nothing about streams and records. The numbers and the behaviour were
+observed with GlusterFS 10.3.
 """
 
 from __future__ import annotations
@@ -39,7 +40,7 @@ PORT_MAX = 65535
 
 
 def fetchspec(xid: int) -> bytes:
-    """ "Your volfile changed, ask again": no arguments, no answer."""
+    """Encode the callback that makes a client refetch its volfile. It has no arguments or reply."""
     return encode_call(xid, CALLBACK_PROGRAM, CALLBACK_VERSION, CALLBACK_FETCHSPEC)
 
 
@@ -50,7 +51,7 @@ def spec_hash(reply: GetspecReply) -> str:
 class Procedures:
     """Answers calls.
 
-    A backend that raises or hangs costs its caller an error reply and us a log line, nothing more.
+    If the backend raises or hangs, the only effects are an error reply and a log line.
     """
 
     def __init__(
@@ -64,7 +65,10 @@ class Procedures:
         self._log = log
 
     async def answer(self, connection: Connection, record: bytes) -> bytes:
-        """The reply to one CALL record, b"" when it was hung up on. Raises XdrError when its head can't be decoded."""
+        """Return the reply to one CALL record, or b"" if the connection was dropped instead.
+
+        Raises XdrError if the call's header cannot be decoded.
+        """
         call = decode_call(record)
         if call.rpc_version != 2:
             return encode_rpc_mismatch(call.xid)
@@ -110,13 +114,14 @@ class Procedures:
         try:
             if isinstance(args, m.GetspecArgs):
                 if self.withholds is not None and await self.withholds(args.key):
-                    connection.abort()  # a mount that is refused stays with this server
+                    # After an error reply, a mount would not try another server.
+                    connection.abort()
                     return b""
                 if connection.watch is None:
                     await self.backend.await_bricks(args.key)
             async with asyncio.timeout(self._limits.backend_s):
                 return encode_success(call.xid, await procedure.perform(self, connection, args))
-        except Exception as error:  # whatever the backend does, this connection goes on
+        except Exception as error:  # The connection survives any backend error.
             self._log.error(
                 "a GlusterFS RPC request failed",
                 procedure=procedure.name,
@@ -138,7 +143,7 @@ class Procedures:
 
     async def getspec(self, connection: Connection, args: m.GetspecArgs) -> bytes:
         info = connection.info
-        if info.is_local and not self._note_user(connection):  # passwords are for root
+        if info.is_local and not self._note_user(connection):  # Only root may receive passwords.
             info = msgspec.structs.replace(info, is_local=False)
         request = GetspecRequest(args.key, args.flags, args.xdata, info)
         watch = connection.watch = Watch(request)
@@ -209,15 +214,17 @@ class Procedures:
         return connection.info.is_local
 
     def _note_user(self, connection: Connection) -> bool:
-        """Whether root is at the other end. Asked with the first thing that a process wants: with its
-        last one it may be gone already, and the kernel knows no more whose it was.
+        """Return whether the client runs as root, and cache the result.
+
+        Look this up at a process's first request. By its last request the process may have exited,
+        and the kernel then no longer knows who owned the socket.
         """
         if connection.of_root is None:
             connection.of_root = is_of_root(connection.info)
         return connection.of_root
 
     def _is_ours(self, connection: Connection, what: str) -> bool:
-        """Whether it comes from a process of GlusterFS on this machine: any user may connect."""
+        """Return whether the caller is a local GlusterFS process. Any user can connect."""
         ours = connection.info.is_local and self._note_user(connection)
         if not ours:
             self._log.warning(
@@ -228,8 +235,10 @@ class Procedures:
 
 
 class Procedure(NamedTuple):
-    """`failed` is the result sent when the backend raises or is too slow; None: the RPC layer's
-    SYSTEM_ERR.
+    """An RPC procedure.
+
+    `failed` is the result that is sent if the backend raises or times out. If it is None, the RPC
+    layer's SYSTEM_ERR is sent.
     """
 
     name: str

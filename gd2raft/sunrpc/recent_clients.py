@@ -1,7 +1,7 @@
-"""What clients on other machines have lately asked for: it tells how far one got that lacks a brick.
+"""Records the recent requests of remote clients, to diagnose why one does not reach a brick.
 
-A client fetches the volfile, asks each brick's peer for the brick's port, and connects to that.
-Only the first two steps come by here. Times are seconds since 1970.
+A client fetches the volfile, queries each brick's peer for the brick's port, and connects to that
+port. The daemon sees only the first two steps. Times are in seconds since the epoch.
 """
 
 from __future__ import annotations
@@ -12,20 +12,20 @@ from collections.abc import Collection
 KEPT_MAX = 4096
 KEY_CHARS_MAX = 1024
 ASKED_S = 150.0
-"""A client whose packets to a brick are dropped asks again when TCP gives up, after 127 s."""
+"""A client whose packets to a brick are dropped queries again when TCP gives up, after 127 s."""
 MOUNT_S = 150.0
-"""A client that stayed longer than this had mounted."""
+"""A client that stays connected longer than this is assumed to have mounted the volume."""
 GAVE_UP_S = 600.0
 
 
 class Occasions:
-    """When something last happened to clients of a machine, by the group of their volfile."""
+    """A bounded history of one kind of event, by client machine and volfile group."""
 
     def __init__(self) -> None:
         self._last: deque[tuple[float, str, str]] = deque(maxlen=KEPT_MAX)
 
     def note(self, client: str, group: str, now: float) -> None:
-        """`client` "": by the unix socket."""
+        """Record an event. An empty `client` stands for the unix socket."""
         self._last.append((now, client or "127.0.0.1", group))
 
     def count(self, client: str, group: str, since: float) -> int:
@@ -34,19 +34,19 @@ class Occasions:
 
 class RecentClients:
     def __init__(self) -> None:
-        self._asked: dict[tuple[str, str], float] = {}  # (brick, client) -> when
-        self._visits: dict[tuple[str, str], float] = {}  # (group, client) -> when it came
-        self._too_old: dict[tuple[str, str], float] = {}  # (group, client) -> when it was refused
+        self._asked: dict[tuple[str, str], float] = {}  # (brick, client) -> time of the query
+        self._visits: dict[tuple[str, str], float] = {}  # (group, client) -> time of connecting
+        self._too_old: dict[tuple[str, str], float] = {}  # (group, client) -> time of the refusal
         self.closed = Occasions()
-        """Connections that had a volfile, also those of this machine."""
+        """Closed connections that had a volfile, including local ones."""
         self.refreshed = Occasions()
-        """Those that were told to fetch a new one."""
+        """Connections that were notified to fetch a new volfile."""
 
     def note_asked(self, client: str, brick: str, now: float) -> None:
         _keep(self._asked, brick, client, now)
 
     def note_left(self, client: str, group: str, came: float, now: float) -> None:
-        """`group`: of the volfile that it had."""
+        """Record that a client with a volfile of `group` disconnected, if its visit was short."""
         if now - came < MOUNT_S:
             _keep(self._visits, group, client, came)
 
@@ -57,7 +57,7 @@ class RecentClients:
         self._too_old.pop((group, client), None)
 
     def too_old(self, group: str, now: float) -> frozenset[str]:
-        """Who was refused this volfile for its version, and has not got it since."""
+        """Return the clients that were refused this volfile as too old and have not got it since."""
         return frozenset(
             client or "127.0.0.1"
             for (wanted, client), when in self._too_old.items()
@@ -65,7 +65,7 @@ class RecentClients:
         )
 
     def asked(self, brick: str, now: float) -> frozenset[str]:
-        """Who has asked for this brick's port."""
+        """Return the clients that recently queried this brick's port."""
         return frozenset(
             client
             for (wanted, client), when in self._asked.items()
@@ -73,7 +73,7 @@ class RecentClients:
         )
 
     def gave_up(self, group: str, bricks: Collection[str], now: float) -> frozenset[str]:
-        """Who came for this volfile and left soon, and has asked for none of these bricks since."""
+        """Return the clients that fetched this volfile, soon left, and queried none of `bricks`."""
         return frozenset(
             client
             for (fetched, client), came in self._visits.items()

@@ -1,8 +1,8 @@
-"""Record marking (RFC 5531, section 11): how a stream of bytes is cut into ONC RPC messages.
+"""Record marking (RFC 5531, section 11), which splits a byte stream into ONC RPC messages.
 
-Pure. Each fragment starts with a word: the top bit says "last of its record", the rest is its
-length. GlusterFS sends one fragment per record, but several are legal. Knows nothing of what a
-record means, nor where bytes come from.
+Each fragment starts with a 32-bit word. Its top bit marks the last fragment of a record, and the
+other bits are the length. GlusterFS sends one fragment per record, but several are legal. This
+module performs no I/O and does not interpret records.
 """
 
 from __future__ import annotations
@@ -16,11 +16,11 @@ FRAGMENTS_MAX = 256
 
 
 class RecordError(ValueError):
-    """The stream can't be cut into records any more; the connection is lost."""
+    """The stream can no longer be split into records, so the connection is unusable."""
 
 
 def frame(record: bytes) -> bytes:
-    """One record as one fragment, ready to send.
+    """Frame a record as a single fragment.
 
     >>> frame(b"abcd").hex()
     '8000000461626364'
@@ -31,9 +31,9 @@ def frame(record: bytes) -> bytes:
 
 
 class RecordAssembler:
-    """Bytes in by `feed`, whole records out by `pop`.
+    """Assembles the bytes passed to `feed` into the whole records that `pop` returns.
 
-    Buffers at most one record plus what one `feed` brought.
+    It buffers at most one record plus the data of one `feed`.
     """
 
     def __init__(
@@ -47,16 +47,16 @@ class RecordAssembler:
 
     @property
     def partial(self) -> bool:
-        """True when a record has begun and isn't complete."""
+        """Whether a record has started and is not yet complete."""
         return bool(self._buffer or self._fragments)
 
     def feed(self, data: bytes) -> None:
         self._buffer += data
 
     def pop(self) -> bytes | None:
-        """The next whole record, or None if more bytes are needed.
+        """Return the next whole record, or None if more bytes are needed.
 
-        Raises RecordError past a limit.
+        Raises RecordError if a limit is exceeded.
         """
         while (fragment := self._pop_fragment()) is not None:
             last, body = fragment

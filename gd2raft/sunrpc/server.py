@@ -1,8 +1,8 @@
-"""The server that glusterfsd, glusterfs, gfapi and mount.glusterfs talk to.
+"""The server that glusterfsd, glusterfs, gfapi and mount.glusterfs connect to.
 
-Takes accepted streams or sockets and owns them: any transport, no listening, no TLS, no knowledge
-of volumes. Each connection is one task that answers its requests in order; `refresh` pushes
-FETCHSPEC to those whose volfile changed.
+It takes ownership of accepted streams or sockets of any transport. It does not listen, handle TLS
+or know about volumes. One task per connection answers its requests in order. `refresh` sends
+FETCHSPEC to the connections whose volfile has changed.
 """
 
 from __future__ import annotations
@@ -28,8 +28,10 @@ _REFUSAL_LOG_S = 10.0
 
 
 class SunRpcServer:
-    """`is_local` decides which peer addresses are this machine; only tests have a reason to replace
-    it. `programs`: more of them than those that GlusterFS itself needs.
+    """Serves GlusterFS's RPC programs.
+
+    `is_local` decides which addresses belong to this machine, and only tests replace it. `programs`
+    adds RPC programs to those that GlusterFS itself needs.
     """
 
     def __init__(
@@ -55,10 +57,7 @@ class SunRpcServer:
         self._refusal_logged_at = float("-inf")
 
     async def adopt(self, sock: socket.socket) -> None:
-        """Serves an accepted, unread socket from here on, in a task of its own; returns at once.
-
-        Never raises.
-        """
+        """Start serving an accepted, unread socket in a new task and return. Never raises."""
         if not self._has_room():
             sock.close()
             return
@@ -77,13 +76,13 @@ class SunRpcServer:
         self._tasks.spawn(self.serve(reader, writer))
 
     def protocol(self) -> asyncio.Protocol:
-        """For a connection that somebody else has accepted and decrypted."""
+        """Return a protocol for a connection that the caller has accepted and decrypts."""
         return asyncio.StreamReaderProtocol(asyncio.StreamReader(), self.serve)
 
     async def serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        """Serves a stream (TCP, TLS or unix) until it ends, and closes it.
+        """Serve a stream (TCP, TLS or unix) until it ends, then close it.
 
-        Raises nothing but cancellation.
+        Raises only CancelledError.
         """
         connection = self._open(reader, writer)
         if connection is None:
@@ -109,7 +108,7 @@ class SunRpcServer:
 
     @property
     def connected(self) -> int:
-        """How many of GlusterFS's processes are connected."""
+        """The number of connected GlusterFS processes."""
         return len(self._connections)
 
     def _open(
@@ -137,7 +136,7 @@ class SunRpcServer:
         if len(self._connections) + self._adopting < self._limits.connections_max:
             return True
         now = loop_time()
-        # a storm of refused clients must not become a storm of lines
+        # Keep a flood of refused clients from flooding the log.
         if now - self._refusal_logged_at > _REFUSAL_LOG_S:
             self._refusal_logged_at = now
             self._log.warning(
@@ -149,7 +148,7 @@ class SunRpcServer:
     async def _converse(self, connection: Connection) -> None:
         while (record := await connection.receive()) is not None:
             if message_type(record) != CALL:
-                continue  # nobody answers a FETCHSPEC; one who does is harmless
+                continue  # GlusterFS does not reply to FETCHSPEC, and a reply would be harmless.
             async with connection.answering:
                 if not (reply := await self._procedures.answer(connection, record)):
                     return
@@ -170,11 +169,11 @@ class SunRpcServer:
         await connection.close()
 
     async def refresh(self, affected: Callable[[str], bool]) -> int:
-        """Tells connections whose volfile is another than they were given; returns how many were
-        told.
+        """Notify the connections whose volfile has changed, and return how many were notified.
 
-        `affected` gets the group of the last GETSPEC's reply, or its key while there is none. Costs
-        one `Backend.getspec` per affected connection; a volfile that is gone is not told.
+        `affected` receives the group of a connection's last GETSPEC reply, or its key if there is
+        no reply. Each affected connection costs one `Backend.getspec`. A connection whose volfile
+        no longer exists is not notified.
         """
         gate = asyncio.Semaphore(self._limits.refresh_parallel)
 
@@ -195,7 +194,7 @@ class SunRpcServer:
         try:
             async with asyncio.timeout(self._limits.backend_s):
                 reply = await self._procedures.backend.getspec(watch.request)
-            # a mounted client that asks again and is refused (ENOTSUP) exits
+            # A mounted client exits if it refetches and is refused (ENOTSUP).
             if reply is None or reply.op_errno:
                 return False
             if (digest := spec_hash(reply)) in (watch.given, watch.told):
@@ -212,7 +211,7 @@ class SunRpcServer:
             connection.abort()
             return False
         except Exception as error:
-            # one volfile that can't be made must not keep the others from theirs
+            # A failure to generate one volfile must not affect the other clients.
             self._log.error(
                 "notifying a client of a changed volfile raised an error",
                 cause=repr(error),
@@ -223,28 +222,28 @@ class SunRpcServer:
         return True
 
     def withhold(self, concerned: Callable[[str], Awaitable[bool]]) -> None:
-        """From now on, who asks for the volfile of such a key is hung up on."""
+        """From now on, disconnect clients that request a volfile whose key matches."""
         self._procedures.withholds = concerned
 
     def hang_up(self, concerned: Callable[[str], bool]) -> None:
-        """On those that have their answer to a GETSPEC of such a key."""
+        """Disconnect the clients that have received a volfile whose key matches."""
         for connection in self._connections.values():
             if (watch := connection.watch) and watch.answered and concerned(watch.request.key):
                 connection.abort()
 
     def is_fetching(self, group: str) -> bool:
-        """Whether a connection of this group was told of another volfile, and hasn't asked yet."""
+        """Return whether a client of this group was notified of a change and has not refetched."""
         watches = (connection.watch for connection in self._connections.values())
         return any(watch and watch.group == group and watch.told for watch in watches)
 
     def clients(self) -> list[ClientInfo]:
-        """Every live connection, oldest first."""
+        """Return all open connections, oldest first."""
         return [_client(connection) for connection in self._connections.values()]
 
     async def close(self) -> None:
-        """Drops all connections at once; GlusterFS reconnects by itself.
+        """Drop all connections immediately. GlusterFS processes reconnect automatically.
 
-        The backend isn't told: nothing signed out.
+        The backend is not notified, because no brick has signed out.
         """
         self._closing = True
         for connection in list(self._connections.values()):

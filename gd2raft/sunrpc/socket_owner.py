@@ -1,4 +1,4 @@
-"""Whose is the socket at the other end of a connection within this machine? The kernel says it."""
+"""Queries the kernel for the user who owns the remote socket of a local connection."""
 
 from __future__ import annotations
 
@@ -13,15 +13,15 @@ from gd2raft.sunrpc.backend import ConnectionInfo
 _NETLINK_SOCK_DIAG, _SOCK_DIAG_BY_FAMILY, _NLM_F_REQUEST = 4, 20, 1
 _ANY = 0xFFFFFFFF
 _HEADER = struct.Struct("=IHHII")  # nlmsghdr
-_ENDS = struct.Struct("!HH16s16s")  # the beginning of inet_diag_sockid
+_ENDS = struct.Struct("!HH16s16s")  # The first fields of inet_diag_sockid
 _REQUEST = struct.Struct(f"=BBxxI{_ENDS.size}sIII")  # inet_diag_req_v2
-_ANSWER = struct.Struct("=4x2s2s44x12xII")  # of inet_diag_msg: the ports, uid, inode
+_ANSWER = struct.Struct("=4x2s2s44x12xII")  # From inet_diag_msg: ports, uid, inode
 
 
 def is_of_root(info: ConnectionInfo) -> bool:
-    """Whether the other end, on this machine, is a process of root or of this daemon's own user.
+    """Return whether the local client runs as root or as this daemon's user.
 
-    A unix socket's user was asked when it came (daemon/glusterd_socket.py).
+    The user of a unix socket was checked when it was accepted (see daemon/glusterd_socket.py).
     """
     if info.is_unix:
         return True
@@ -30,8 +30,9 @@ def is_of_root(info: ConnectionInfo) -> bool:
 
 
 def by_sock_diag(info: ConnectionInfo) -> int | None:
-    """The user, by one lookup: sock_diag(7). None when the socket is nobody's any more, or the
-    kernel lacks the module tcp_diag.
+    """Look up the socket's owner with sock_diag(7).
+
+    Returns None if the socket no longer has an owner or the kernel lacks the tcp_diag module.
     """
     theirs, ours = ipaddress.ip_address(info.peer_host), ipaddress.ip_address(info.local_address)
     family = socket.AF_INET if theirs.version == 4 else socket.AF_INET6
@@ -47,27 +48,27 @@ def by_sock_diag(info: ConnectionInfo) -> int | None:
     if _HEADER.unpack_from(answer)[1] != _SOCK_DIAG_BY_FAMILY:
         return None
     source, destination, user, inode = _ANSWER.unpack_from(answer, _HEADER.size)
-    # where there is no such connection, the kernel tells of whoever listens on that port
+    # If there is no such connection, the kernel returns the socket that listens on that port.
     return int(user) if inode and source + destination == ends[:4] else None
 
 
 def by_table(info: ConnectionInfo) -> int | None:
-    """The same from the list of all sockets, which takes milliseconds, and longer with each."""
+    """Look up the socket's owner in /proc/net, which takes milliseconds and grows with its size."""
     wanted = {f"{address}:{info.peer_port:04X}" for address in _in_proc(info.peer_host)}
     ours = {f"{address}:{info.local_port:04X}" for address in _in_proc(info.local_address)}
-    # again: the kernel may skip a line while other sockets come and go
+    # Read the tables repeatedly, because the kernel may skip a line while sockets change.
     for table in ("/proc/net/tcp", "/proc/net/tcp6") * 3:
         with contextlib.suppress(OSError), open(table) as lines:
             for line in lines:
                 fields = line.split()
-                # the last is the inode; 0: nobody's any more
+                # Field 9 is the inode, which is 0 if the socket no longer has an owner.
                 if fields[1] in wanted and fields[2] in ours and fields[9] != "0":
                     return int(fields[7])
     return None
 
 
 def _in_proc(host: str) -> tuple[str, ...]:
-    """How /proc/net/tcp and tcp6 write an address: words of 32 bits, each in the machine's order.
+    """Format an address as /proc/net/tcp and tcp6 do: 32-bit words in host byte order.
 
     >>> _in_proc("127.0.0.1")
     ('0100007F', '0000000000000000FFFF00000100007F')

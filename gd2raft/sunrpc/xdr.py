@@ -1,7 +1,7 @@
-"""XDR (RFC 4506) as GlusterFS uses it: big-endian words, counted bytes padded to four.
+"""XDR (RFC 4506) as GlusterFS uses it: big-endian words, and byte strings padded to four bytes.
 
-Pure. Knows nothing of records, programs or sockets. Every variable-length read takes its own limit,
-so that a hostile length is refused before a byte of it is looked at.
+Every variable-length read takes a limit, so that an excessive length is refused before any of the
+data is read. This module knows nothing about records, programs or sockets.
 """
 
 from __future__ import annotations
@@ -15,15 +15,13 @@ PRINTED_CHARS_MAX = 200
 
 
 class XdrError(ValueError):
-    """The bytes are not what the type says: too short, longer than allowed, or text with a NUL
-    inside.
-    """
+    """The data is too short, exceeds a limit, or is a string that contains a NUL."""
 
 
 class Reader:
     """Reads values from `data` in order.
 
-    Bytes left over are allowed: newer GlusterFS versions append fields.
+    Trailing bytes are allowed, because newer GlusterFS versions append fields.
     """
 
     __slots__ = ("_data", "_offset")
@@ -64,9 +62,9 @@ class Reader:
         return int(_U64.unpack(self.take(8))[0])
 
     def opaque(self, bytes_max: int) -> bytes:
-        """Counted bytes.
+        """Read a byte string with a length prefix.
 
-        Padding is skipped unread; it may be missing at the very end of the data.
+        The padding is skipped without checking, and may be missing at the end of the data.
         """
         size = self.u32()
         if size > bytes_max:
@@ -76,9 +74,7 @@ class Reader:
         return value
 
     def string(self, bytes_max: int) -> str:
-        """Text; bytes that aren't UTF-8 (a brick path may hold any) survive a round trip as
-        surrogates.
-        """
+        """Read a string. Invalid UTF-8, which a brick path may contain, is kept as surrogates."""
         value = self.opaque(bytes_max)
         if b"\0" in value:
             raise XdrError("NUL inside a string")
@@ -86,7 +82,7 @@ class Reader:
 
 
 class Writer:
-    """Collects encoded values; `bytes(writer)` gives them all."""
+    """Collects encoded values. `bytes(writer)` returns their concatenation."""
 
     __slots__ = ("_parts",)
 
@@ -121,8 +117,6 @@ class Writer:
 
 
 def printable(text: str) -> str:
-    """Text from the wire made safe for a log line: no surrogates, no control characters, not
-    endless.
-    """
+    """Make text from the wire safe to log by escaping special characters and truncating it."""
     shown = text[:PRINTED_CHARS_MAX].encode("unicode_escape", "backslashreplace").decode("ascii")
     return shown if len(text) <= PRINTED_CHARS_MAX else shown + "..."
