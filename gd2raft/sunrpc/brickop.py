@@ -132,5 +132,5 @@ class BrickOpClient:
             await asyncio.open_unix_connection(self._path), PROGRAM, VERSION, op, args
         )
         if not results:
-            raise XdrError("the process gave up on it without a result; its log says why")
+            raise XdrError("the process replied without a result; its log says why")
         return BrickOpReply.decode(Reader(results))

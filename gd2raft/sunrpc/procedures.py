@@ -151,7 +151,9 @@ class Procedures:
         watch.answered = True
         if reply is None:
             self._log.info(
-                "unknown volfile asked for", key=printable(args.key), **connection.log_fields
+                "a client requested an unknown volfile",
+                key=printable(args.key),
+                **connection.log_fields,
             )
             return m.getspec_refused(errno.ENOENT)
         if reply.op_errno == errno.ENOTSUP:
@@ -228,7 +230,7 @@ class Procedures:
         ours = connection.info.is_local and self._note_user(connection)
         if not ours:
             self._log.warning(
-                f"{what} refused: not of a GlusterFS process of this machine",
+                f"{what} refused: the caller is not a GlusterFS process on this machine",
                 **connection.log_fields,
             )
         return ours
