@@ -169,8 +169,8 @@ def _of_processes(folder: GlusterdFolder, running: frozenset[str]) -> Iterator[P
     if limited and QUOTAD not in running:
         yield Problem(
             "quota-daemon-down",
-            "the quota daemon is not running here, so writes to directories with limits fail on "
-            f"{', '.join(limited)}",
+            "the quota daemon is not running here, so writes to directories with limits on "
+            f"{', '.join(limited)} fail",
             f"gd2raft will start it; to start it now, run: gluster volume start {limited[0]} force",
         )
 

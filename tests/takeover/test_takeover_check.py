@@ -53,7 +53,7 @@ def test_a_copy_that_differs_is_named_with_the_peers_that_have_the_newest() -> N
     old, new = {"v": frozenset({"Started"})}, {"v": frozenset({"Started", "auth.allow a"})}
     copies = {check.HERE: old, "peer2": new, "peer3": new}
     (problem,) = check.problems(check.Facts(folder=folder.read(RECORDED), peers=(), copies=copies))
-    assert "auth.allow a" in problem.message and "peer2, peer3 for the newest" in problem.hint
+    assert "auth.allow a" in problem.message and "peer2, peer3 is the newest" in problem.hint
 
 
 def test_settings_of_glusterd_count_where_the_configuration_has_none(tmp_path: Path) -> None:
