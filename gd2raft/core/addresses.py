@@ -1,8 +1,8 @@
-"""Names and addresses of machines: what means the same machine, however it is written.
+"""Normalizes host names and addresses, and finds the peer that they refer to.
 
-A peer has an id, and any number of names and addresses. They are compared in one spelling
-(`canonical`), and looked up in one place (`PeerIndex`). PURE: nothing is asked of DNS here; what a
-daemon has looked up is handed in.
+A peer has one id and any number of names and addresses. They are compared in a single spelling
+(`canonical`) and looked up in a single place (`PeerIndex`). This module never queries DNS. Callers
+pass in what they have resolved.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from gd2raft.core.model import Peer
 
 ANY_HOST = frozenset({"", "*", "0.0.0.0", "::"})
-"""To listen on these is to listen on every address of the machine."""
+"""Listening on one of these means listening on every address of the machine."""
 LOCALHOST = frozenset(
     {"localhost", "localhost.localdomain", "localhost4", "localhost6", "ip6-localhost"}
 )
@@ -27,7 +27,7 @@ IPAddress = ipaddress.IPv4Address | ipaddress.IPv6Address
 
 @functools.lru_cache(maxsize=16384)
 def canonical(host: str) -> str:
-    """The one spelling of a host's name or address.
+    """Return the canonical spelling of a host name or address.
 
     >>> canonical("Node1.Example.Org."), canonical("[FD00:0::1]"), canonical("::ffff:10.0.0.1")
     ('node1.example.org', 'fd00::1', '10.0.0.1')
@@ -38,7 +38,7 @@ def canonical(host: str) -> str:
 
 @functools.lru_cache(maxsize=16384)
 def ip_address(host: str) -> IPAddress | None:
-    """The address that `host` writes, without a zone; None for a name. IPv4 within IPv6 is IPv4.
+    """Parse an IP address, or return None for a name. Zones are dropped and IPv4 is unmapped.
 
     >>> ip_address("node1"), ip_address("[fe80::1%eth0]")
     (None, IPv6Address('fe80::1'))
@@ -51,8 +51,9 @@ def ip_address(host: str) -> IPAddress | None:
 
 
 def misspelt(host: str) -> str:
-    """What is wrong with digits and dots that are no address; "" for any other text. The C library
-    reads a number with a leading zero as octal, and so finds another machine.
+    """Explain why a string of digits and dots is not an address, or return "" for other text.
+
+    The C library reads a number with a leading zero as octal, and would reach another machine.
 
     >>> misspelt("010.077.000.004"), misspelt("10.77.4"), misspelt("10.77.0.4"), misspelt("node1")
     ('write it without leading zeros: 10.77.0.4', 'an address has four numbers up to 255', '', '')
@@ -66,7 +67,7 @@ def misspelt(host: str) -> str:
 
 
 def is_any(host: str) -> bool:
-    """Whether it stands for every address of a machine.
+    """Return whether `host` is a wildcard for every address of a machine.
 
     >>> [is_any(host) for host in ("", "0.0.0.0", "[::]", "0:0::0", "10.0.0.1")]
     [True, True, True, True, False]
@@ -75,7 +76,7 @@ def is_any(host: str) -> bool:
 
 
 def is_loopback(host: str) -> bool:
-    """Whether it means the machine that says it, whoever that is.
+    """Return whether `host` refers to whichever machine uses it.
 
     >>> [is_loopback(host) for host in ("LocalHost", "127.0.1.1", "::1", "0.0.0.0", "node1")]
     [True, True, True, True, False]
@@ -88,7 +89,7 @@ def is_loopback(host: str) -> bool:
 
 
 def identifies(host: str) -> bool:
-    """Whether a name or address that a machine has may tell it from others.
+    """Return whether a machine's name or address can distinguish it from other machines.
 
     >>> [identifies(host) for host in ("10.0.0.1", "fe80::1", "169.254.1.1", "127.0.0.1", "localhost", "node1")]
     [True, False, False, False, False, True]
@@ -118,7 +119,7 @@ def join_address(host: str, port: int) -> str:
 
 
 def port_of(address: str) -> int:
-    """0 when there is none.
+    """Return the port of HOST:PORT, or 0 if there is none.
 
     >>> port_of("[fd00::1]:24008"), port_of("node1:1"), port_of("fd00::1"), port_of("node1")
     (24008, 1, 0, 0)
@@ -130,20 +131,21 @@ def port_of(address: str) -> int:
 
 
 def given_names(peer: Peer) -> tuple[str, ...]:
-    """Those that somebody gave the peer, its first one first."""
+    """Return the names that administrators gave the peer, starting with its host name."""
     return (peer.hostname, peer.name, *peer.other_names)
 
 
 def hosts_of(peer: Peer) -> Iterable[str]:
-    """Everything that the pool knows the peer by."""
+    """Yield every name and address by which the pool knows the peer."""
     yield from given_names(peer)
     yield from map(host_of, (*peer.addresses, *peer.client_addresses))
     yield from peer.own_names
 
 
 def present_addresses(peer: Peer) -> list[str]:
-    """Without those that its name once stood for and its machine has no longer: another machine may
-    have them by now.
+    """Return the peer's addresses, except those that its machine no longer has.
+
+    Its name once resolved to them, but they may now belong to another machine.
     """
     if len(peer.addresses) == 1 or not peer.own_names:
         return list(peer.addresses)
@@ -161,13 +163,14 @@ def canonical_address(address: str) -> str:
 
 
 def former_names(peer: Peer) -> set[str]:
-    """Those that it has moved away from, and wasn't given again."""
+    """Return the peer's previous host names, unless it has one of them again."""
     return set(map(canonical, peer.former)) - {canonical(peer.hostname)}
 
 
 def told_host(peer: Peer, chosen: str) -> str:
-    """What clients are told as the host of a brick: the name that its volume was made with, while
-    the peer has it.
+    """Return the host name that clients use for a brick.
+
+    This is the name `chosen` when the brick was created, as long as the peer still has it.
     """
     if not chosen or canonical(chosen) in former_names(peer):
         return peer.hostname
@@ -176,9 +179,9 @@ def told_host(peer: Peer, chosen: str) -> str:
 
 
 def only_ipv6(peer: Peer, host: str, resolved: Mapping[str, Sequence[str]]) -> bool:
-    """Whether clients that are told this host reach the peer by IPv6 alone.
+    """Return whether clients that use `host` can reach the peer only over IPv6.
 
-    A name that isn't `resolved` is taken to stand for all addresses of the peer.
+    A name that is not in `resolved` is assumed to resolve to all of the peer's addresses.
     """
     chosen = ip_address(host)
     ips = list(filter(identifies, resolved.get(canonical(host), ()))) or hosts_of(peer)
@@ -188,10 +191,11 @@ def only_ipv6(peer: Peer, host: str, resolved: Mapping[str, Sequence[str]]) -> b
 
 
 class PeerIndex:
-    """All peers by what they are called: the stronger sense of a text goes before the weaker one.
+    """Finds peers by name or address, trying the most reliable kinds of name first.
 
-    Weakest are the names and addresses that machines have of themselves: several may have the same
-    (a bridge of containers, a cloned host name), and these find all of them.
+    Given names come first, then addresses in use, then the names and addresses that machines report
+    for themselves, and finally short names and old addresses. Several machines can report the same
+    value (a container bridge, a cloned host name), and it then matches all of them.
     """
 
     def __init__(self, peers: Sequence[Peer]) -> None:
@@ -210,7 +214,7 @@ class PeerIndex:
                 self._senses[sense].setdefault(canonical(host), {})[peer.id] = peer
 
     def find(self, text: str) -> list[Peer]:
-        """All peers that `text` (HOST or HOST:PORT) may mean, in its strongest sense."""
+        """Return the peers that match `text` (HOST or HOST:PORT) by the most reliable kind."""
         host, port = canonical(host_of(text)), port_of(text)
         for sense in self._senses:
             found = [p for p in sense.get(host, {}).values() if not port or port in ports_of(p)]
@@ -224,7 +228,7 @@ def ports_of(peer: Peer) -> set[int]:
 
 
 def short(name: str) -> str:
-    """The first part of a full name, "" when it has no other or is an address.
+    """Return the first label of a dotted name, or "" for an address or a name without dots.
 
     >>> short("Node1.example.org"), short("node1"), short("10.0.0.1")
     ('node1', '', '')

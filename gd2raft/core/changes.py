@@ -1,5 +1,6 @@
-"""What changed in the state at once, and what it is about: a peer among a thousand looks at each
-event once, not once for each that listens.
+"""Dispatches a batch of state changes to the listeners that it concerns.
+
+Each change is classified once, not once per listener, which matters in a large pool.
 """
 
 from __future__ import annotations
@@ -15,7 +16,8 @@ from gd2raft.core.volumes import jobs
 
 
 class Changes:
-    """
+    """A batch of changes to the state.
+
     >>> changes = Changes([Event(7, "volumes/one", b"x"), Event(7, "txn/1", None), Event(8, "options/global", b"y")])
     >>> [event.key for event in changes.under("volumes/", "options/global")]
     ['volumes/one', 'options/global']
@@ -26,11 +28,12 @@ class Changes:
     def __init__(self, events: Sequence[Event]) -> None:
         self.events = events
         self.kinds = {key.partition("/")[0] for key in {event.key for event in events}}
-        """The first parts of their keys."""
+        """The first path segments of the changed keys."""
 
     def under(self, *prefixes: str) -> list[Event]:
-        """Those whose key begins with one of these (each at least the whole first part of a key),
-        in the order of the changes.
+        """Return, in order, the events whose key starts with one of the prefixes.
+
+        Each prefix must include at least the whole first segment of a key.
         """
         if self.kinds.isdisjoint(_kinds(prefixes)):
             return []
@@ -39,13 +42,14 @@ class Changes:
 
 @functools.cache
 def _kinds(prefixes: tuple[str, ...]) -> frozenset[str]:
-    """The first parts. (They are always the same few, each of a listener.)"""
+    """Return the first segments of the prefixes. Listeners use only a few, so they are cached."""
     return frozenset(prefix.partition("/")[0] for prefix in prefixes)
 
 
 class Listener(NamedTuple):
-    """Who wants to know of changes below some prefixes: it is called with the events, or with None
-    when anything may have changed.
+    """A callback for changes under some prefixes.
+
+    It is called with the matching events, or with None if anything may have changed.
     """
 
     listen: Callable[[Sequence[Event] | None], object]
@@ -58,9 +62,9 @@ class Listener(NamedTuple):
 
 
 def tell(listeners: Iterable[Listener], changes: Changes | None) -> None:
-    """Call those whom these changes concern.
+    """Call the listeners that the changes concern.
 
-    (Nearly always none: a thousand peers do this for every change.)
+    Every peer runs this for every change and usually no listener matches, so that case must be fast.
     """
     for listen, about, kinds in listeners:
         if changes is None:
@@ -70,7 +74,7 @@ def tell(listeners: Iterable[Listener], changes: Changes | None) -> None:
 
 
 def volumes_in(changes: Changes, view: Callable[[], model.View]) -> set[str] | None:
-    """The volumes that these changes are about; None: it may be any."""
+    """Return the names of the volumes that the changes affect, or None if any could be affected."""
     if changes.under(
         model.GLOBAL_OPTIONS, model.PEERS, secret_rotation.CHANGES, volume_authority.KEY
     ):

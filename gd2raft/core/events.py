@@ -1,12 +1,12 @@
-"""Events: what changed, when, and who did it, as records of the replicated state. PURE.
+"""Events: records in the replicated state of what changed, when, and who changed it.
 
-Kept are the last ones (KEPT): the leader takes the oldest away. What would come a thousand times is
-folded before it is stored: one event with a `count`.
+The pool keeps the latest KEPT events, and the leader deletes older ones. Many similar events are
+folded into one event with a `count` before they are stored.
 
-An event's id tells its place: the revision that brought it, and its place among those of that
-revision. It looks like a UUID, since GlusterD2's clients take it for one, and it grows with time.
+An event's id encodes its position: the revision that created it and its index within that revision.
+Ids increase over time. They are formatted as UUIDs because GlusterD2's clients expect that.
 
-Names are glustereventsd's, where it has one; KINDS has those with a text of their own.
+Events use glustereventsd's names where possible. KINDS lists the events that have their own message.
 """
 
 from __future__ import annotations
@@ -20,9 +20,9 @@ import msgspec
 from gd2raft.core import model
 
 KEPT = 2000
-"""So many are remembered."""
+"""The number of events that are kept."""
 SLACK = 100
-"""So many more may be there before the oldest are taken away."""
+"""How many events beyond KEPT may accumulate before the oldest are deleted."""
 NUMBER_MAX = (1 << 14) - 1
 VALUE_CHARS_MAX = 1000
 
@@ -34,7 +34,7 @@ class Severity(enum.Enum):
 
 
 class Kind(NamedTuple):
-    """`text`: `{name}` is a value of the event's data."""
+    """An event's severity and message. `{name}` in `text` is replaced from the event's data."""
 
     severity: Severity
     text: str
@@ -88,10 +88,10 @@ PEERS_NAMED = 3
 
 
 class Event(model.Record, frozen=True, kw_only=True, omit_defaults=True):
-    """events/KEY. `at`: epoch seconds by the clock of `peer_id`, whose daemon noted it.
+    """The record under events/KEY.
 
-    `data`: texts, with glustereventsd's names. `volume`: the one that it is about. `count`: so many
-    of the same were folded into it.
+    `at` is in epoch seconds, by the clock of `peer_id`, the peer that recorded the event. `data` uses
+    glustereventsd's field names. `count` is the number of similar events folded into this one.
     """
 
     name: str
@@ -106,7 +106,7 @@ class Event(model.Record, frozen=True, kw_only=True, omit_defaults=True):
 
 
 class Place(NamedTuple):
-    """Where an event stands among all others."""
+    """An event's position in the order of all events."""
 
     revision: int
     number: int = 0
@@ -122,7 +122,7 @@ class Place(NamedTuple):
 
 
 def place_of(identity: str) -> Place | None:
-    """The other way round; None when it isn't the id of an event.
+    """Return the position that an event id encodes, or None if `identity` is not an event id.
 
     >>> place_of("00000000-0001-8267-8002-cccccccccccc"), place_of("x")
     (Place(revision=4711, number=2), None)
@@ -140,7 +140,7 @@ class Listed(NamedTuple):
 
 
 def listed(view: model.View, after: Place | None = None) -> list[Listed]:
-    """Those that are kept, in the order in which they came; those after a place only."""
+    """Return the stored events in order, optionally only those after the position `after`."""
     start = after.revision if after is not None else 0
     found = sorted(
         (item.created, key, item.value)
@@ -158,8 +158,9 @@ def listed(view: model.View, after: Place | None = None) -> list[Listed]:
 
 
 def outdated(found: list[Listed]) -> list[Listed]:
-    """The oldest of all events, when there are too many. Those of one revision go together: the
-    ids of the others would change.
+    """Return the oldest events if there are too many.
+
+    Events of one revision are deleted together, because otherwise the ids of the rest would change.
     """
     if len(found) <= KEPT + SLACK:
         return []
@@ -167,13 +168,13 @@ def outdated(found: list[Listed]) -> list[Listed]:
 
 
 def text_of(event: Event) -> str:
-    """For people, in one line."""
+    """Describe an event in one line."""
     if text := _of_many_peers(event):
         return text
     try:
         text = KINDS[event.name].text.format_map(event.data)
         text += f": {error}" if (error := event.data.get("error")) else ""
-    except (KeyError, ValueError, IndexError):  # it has no text, or is of another version's daemon
+    except (KeyError, ValueError, IndexError):  # It has no message or comes from another version.
         text = _plain(event)
     return f"{text} ({event.count} times)" if event.count > 1 else text
 
@@ -207,7 +208,7 @@ def _plain(event: Event) -> str:
 
 
 def cut(data: Mapping[str, str]) -> dict[str, str]:
-    """Values that are short enough to be kept."""
+    """Truncate the values to VALUE_CHARS_MAX."""
     return {
         key: value if len(value) <= VALUE_CHARS_MAX else value[: VALUE_CHARS_MAX - 3] + "..."
         for key, value in data.items()
@@ -223,12 +224,12 @@ def encoded(event: Event) -> bytes:
 
 
 FOLD_OVER = 5
-"""So many of one name and volume at once are kept one by one; more become one."""
+"""More than this many simultaneous events with the same name and volume are folded into one."""
 NAMED = 5
 
 
 def folded(events: Iterable[Event]) -> list[Event]:
-    """Many that came at once, with those that say the same made one.
+    """Fold each large group of events with the same name and volume into a single event.
 
     >>> [e.count for e in folded([Event(name="A", at=0.0, data={"host": str(n)}) for n in range(9)])]
     [9]
@@ -243,7 +244,7 @@ def folded(events: Iterable[Event]) -> list[Event]:
 
 
 def _one_of(group: list[Event]) -> Event:
-    """The first, with the values of the next few, and how many there are."""
+    """Merge events into the first one, with the values of the first few and the total count."""
     data = {
         key: ", ".join(dict.fromkeys(e.data.get(key, "") for e in group[:NAMED]))
         for key in group[0].data

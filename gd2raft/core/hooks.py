@@ -1,12 +1,12 @@
-"""Which scripts of an administrator run around a command, and with which words: as glusterd 10.3
-does it (watched there). PURE data.
+"""Describes the hook scripts that run around a command, and builds their arguments.
 
-    HOOKSDIR/1/OPERATION/pre/S*    before anything else is done; waited for
-    HOOKSDIR/1/OPERATION/post/S*   after the command has ended well; nobody waits for them
+The behaviour matches that observed with glusterd 10.3:
 
-A plan says which operation it is (Plan.hook); commands/hooked.py finds the peers that have scripts
-for it. The words are made on the peer that runs the scripts, from its own state. It must not know
-how a script is run.
+    HOOKSDIR/1/OPERATION/pre/S*    run first, and the command waits for them
+    HOOKSDIR/1/OPERATION/post/S*   run in the background after the command has succeeded
+
+A plan names its operation in Plan.hook, and commands/hooked.py finds the peers that have scripts for
+it. Each of those peers builds the arguments from its own state. This module does not run scripts.
 """
 
 from __future__ import annotations
@@ -18,23 +18,24 @@ import msgspec
 
 When = Literal["pre", "post"]
 VERSION = "1"
-"""glusterd's of the folders and words."""
+"""glusterd's version number for the hook directories and arguments."""
 ALL = "all"
-"""In place of a volume's name: options of the whole pool."""
+"""Replaces the volume name for options of the whole pool."""
 
 _PLAIN = ("create", "delete", "remove-brick")
 _VERSIONED = ("add-brick", "reset")
 OPERATIONS = (*_PLAIN, *_VERSIONED, "start", "stop", "set")
-"""Operations of glusterd that a command of ours stands for.
+"""The glusterd operations that correspond to our commands.
 
-It has two more, `copy-file` and `gsync-create`, of geo-replication.
+glusterd also has `copy-file` and `gsync-create`, for geo-replication.
 """
 
 
 class Hook(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """`peers`: those that run the scripts afterwards.
+    """The hook operation of one command.
 
-    `options`: KEY=VALUE of a set, with the names that were given.
+    `peers` lists the peers that run the post scripts. For `set`, `options` holds KEY=VALUE pairs with
+    the names as the user gave them.
     """
 
     operation: str
@@ -43,7 +44,7 @@ class Hook(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     options: tuple[str, ...] = ()
 
     def name(self, when: When) -> str:
-        """As a peer says which scripts it has.
+        """Return the name under which a peer advertises these scripts.
 
         >>> Hook(operation="start", volume="v1").name("pre")
         'start/pre'
@@ -52,11 +53,11 @@ class Hook(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
 
 
 COUNTED = ("start", "stop")
-"""Operations whose scripts are told whether this is the first or last started volume."""
+"""The operations whose scripts learn whether this is the first or last started volume."""
 
 
 def words(hook: Hook, when: When, started: Collection[str], workdir: str) -> list[str]:
-    """What a script is called with. `started`: names of all volumes that are started, as the state is when the scripts begin.
+    """Return a script's arguments. `started` names the volumes that are started when it runs.
 
     >>> words(Hook(operation="start", volume="v1"), "pre", [], "/w")
     ['--volname=v1', '--first=yes', '--version=1', '--volume-op=start', '--gd-workdir=/w']
@@ -67,7 +68,7 @@ def words(hook: Hook, when: When, started: Collection[str], workdir: str) -> lis
     versioned = (f"--version={VERSION}", f"--volume-op={hook.operation}", f"--gd-workdir={workdir}")
     if hook.operation == "set":
         return [volume, "-o", *hook.options, f"--gd-workdir={workdir}"]
-    # counted as glusterd does: with force, "first" before is another thing than after
+    # Count as glusterd does. With force, "first" can differ between the pre and post scripts.
     if hook.operation == "start":
         return [volume, f"--first={_yes(len(started) == (0 if when == 'pre' else 1))}", *versioned]
     if hook.operation == "stop":

@@ -1,7 +1,7 @@
-"""A stored record is rewritten by a daemon that doesn't know all of its keys: they are kept, at
-every depth, and go where the thing goes that they are about.
+"""Preserves unknown fields when a daemon rewrites a record that a newer version stored.
 
-It must not know what the records mean.
+Unknown fields are kept at every depth, and follow their object if it moves within the record. This
+module does not know what the records mean.
 """
 
 from __future__ import annotations
@@ -13,17 +13,16 @@ import msgspec
 
 
 def with_unknown_keys(record: msgspec.Struct, old: bytes, known: msgspec.Struct) -> dict[str, Any]:
-    """`record` as JSON's values, with what `old` has beyond `known`, which is the same as this
-    version reads it.
+    """Return `record` as JSON values, merged with the unknown fields of the stored value `old`.
+
+    `known` is `old` as this version decodes it.
     """
     before = _Before(msgspec.json.decode(old), known)
     return _merge(msgspec.to_builtins(record), record, before.raw, before.record, before)
 
 
 class _Before:
-    """An old value, as it is stored and as this version reads it, with all the records in its
-    lists.
-    """
+    """An old value in raw and decoded form, with an index of the records in its lists."""
 
     def __init__(self, raw: dict[str, Any], record: msgspec.Struct) -> None:
         self.raw = raw
@@ -45,9 +44,7 @@ class _Before:
                     self._collect(stored, item)
 
     def earlier_item(self, item: msgspec.Struct) -> tuple[dict[str, Any], msgspec.Struct] | None:
-        """What `item` was before: the one with its id, or (a subvolume has none) with the same
-        things in it.
-        """
+        """Find the old version of `item` by its id, or by the ids it contains if it has none."""
         ids = _ids(item)
         for raw, record, their_ids in self._listed:
             if type(record) is type(item) and ids & their_ids:
@@ -62,7 +59,7 @@ def _merge(
     old: msgspec.Struct,
     before: _Before,
 ) -> dict[str, Any]:
-    """`new` (= `record` as JSON) plus the keys of `raw` (= `old` as JSON) that are no fields of it."""
+    """Merge the unknown fields of `raw` (`old` as JSON) into `new` (`record` as JSON)."""
     known = {name for name, _ in _fields(old)}
     merged = {key: value for key, value in raw.items() if key not in known} | new
     was = dict(_fields(old))
@@ -84,7 +81,7 @@ def _merge_item(data: Any, item: Any, before: _Before) -> Any:
 
 
 def _fields(record: msgspec.Struct) -> Iterator[tuple[str, Any]]:
-    """(key in JSON, value) of every field."""
+    """Yield the JSON key and the value of each field."""
     return (
         (key, getattr(record, name))
         for key, name in zip(record.__struct_encode_fields__, record.__struct_fields__, strict=True)
@@ -92,7 +89,7 @@ def _fields(record: msgspec.Struct) -> Iterator[tuple[str, Any]]:
 
 
 def _ids(record: msgspec.Struct) -> frozenset[str]:
-    """The ids by which a record in a list is known: its own, or those of what it holds."""
+    """Return the ids that identify a record in a list: its own, or else those of its children."""
     own = getattr(record, "id", None)
     if isinstance(own, str):
         return frozenset((own,))

@@ -1,4 +1,4 @@
-"""glusterd's file quota.conf: which directories of a volume have a limit. PURE."""
+"""Encodes and parses glusterd's quota.conf, which lists the directories that have a limit."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ USAGE, OBJECTS = b"\1", b"\2"
 
 
 def entries(limits: Sequence[QuotaLimit]) -> list[bytes]:
-    """17 bytes for each limit: the gfid, and which kind.
+    """Encode each limit as 17 bytes: the gfid followed by the kind of limit.
 
     >>> from gd2raft.core.quotas import Bound
     >>> root = "00000000-0000-0000-0000-000000000001"
@@ -25,7 +25,7 @@ def entries(limits: Sequence[QuotaLimit]) -> list[bytes]:
 
 
 def parse(text: bytes) -> list[bytes]:
-    """The entries of a file. The version before has 16 bytes for each, without a kind."""
+    """Return the entries of a file. The older format has 16-byte entries without a kind."""
     header, newline, body = text.partition(b"\n")
     size = 17 if header + newline == HEADER else 16
     found = [body[i : i + size] for i in range(0, len(body), size)]

@@ -1,10 +1,9 @@
-"""Limits of directories: which directories of a volume have one, as records. PURE.
+"""The records of which directories of a volume have quota limits.
 
-What is enforced is on the bricks: each directory with a limit has it in an extended attribute,
-which the quota xlator reads. The records say which directories that are (by gfid: a directory may
-be renamed), so that they can be listed, and what was asked for. They lie in up to 256 buckets by
-the first two digits of the gfid, so that no value grows large, and deleting them all fits into one
-plan.
+The enforced limits are on the bricks, in an extended attribute of each directory that the quota
+xlator reads. The records exist so that the requested limits can be listed. They identify a directory
+by gfid, because it can be renamed. They are grouped into up to 256 buckets by the first two digits
+of the gfid. This keeps each value small and lets one plan delete them all.
 
 Keys:
     quota/VOLUME/XX     QuotaLimits;    guard key: quota
@@ -18,13 +17,11 @@ from gd2raft.core import model, plan
 from gd2raft.core.model import Record
 
 BUCKET_MAX = 64
-"""Limits of one bucket: with gfids as random as they are, some 10 000 of a volume before the first
-bucket is full.
-"""
+"""The most limits in one bucket. With random gfids, a volume can have about 10,000 limits."""
 PATH_BYTES_MAX = 4095
 HARD_MAX = (1 << 63) - 1
 SOFT_DEFAULT = -1
-"""In place of a percentage: the volume's features.default-soft-limit."""
+"""A soft limit that stands for the volume's features.default-soft-limit."""
 
 ON = "features.quota"
 INODES_ON = "features.inode-quota"
@@ -35,9 +32,10 @@ SETTINGS = (SOFT_LIMIT, "features.soft-timeout", "features.hard-timeout", "featu
 
 
 class Bound(Record, frozen=True, kw_only=True, omit_defaults=True):
-    """`hard`: bytes, or files and directories.
+    """A hard and a soft limit.
 
-    `soft`: percent of it, from which on it is logged and checked more often.
+    `hard` is in bytes, or a number of files and directories. `soft` is the percentage of `hard` above
+    which usage is logged and checked more often.
     """
 
     hard: int
@@ -45,7 +43,7 @@ class Bound(Record, frozen=True, kw_only=True, omit_defaults=True):
 
 
 class QuotaLimit(Record, frozen=True, kw_only=True, omit_defaults=True):
-    """`id`: gfid of the directory. `path`: where it was when the limit was set."""
+    """The limits of one directory. `id` is its gfid, and `path` its path when they were set."""
 
     id: str
     path: str
@@ -71,7 +69,7 @@ def bucket(view: model.View, volume: str, gfid: str) -> tuple[QuotaLimit, ...]:
 
 
 def limits(view: model.View, volume: str) -> list[QuotaLimit]:
-    """All of a volume, by path."""
+    """Return all limits of a volume, sorted by path."""
     buckets = model.read_all(view.reader, f"{model.QUOTAS}{volume}/", QuotaLimits)
     return sorted(
         (limit for each in buckets for limit in each.limits), key=lambda limit: limit.path
@@ -83,7 +81,7 @@ def find(view: model.View, volume: str, gfid: str) -> QuotaLimit | None:
 
 
 def changed(view: model.View, volume: str, limit: QuotaLimit) -> plan.Change:
-    """`limit` in the place of what the directory had; one without any bound is taken out."""
+    """Return the change that replaces a directory's limits, or removes them if `limit` has none."""
     others = tuple(each for each in bucket(view, volume, limit.id) if each.id != limit.id)
     kept = (*others, limit) if limit.usage or limit.objects else others
     key = bucket_key(volume, limit.id)
@@ -91,7 +89,7 @@ def changed(view: model.View, volume: str, limit: QuotaLimit) -> plan.Change:
 
 
 def forgotten(view: model.View, volume: str) -> Iterable[plan.Change]:
-    """Changes that take all limits of a volume out of the state."""
+    """Return the changes that delete all limit records of a volume."""
     return tuple(plan.delete(key) for key, _ in view.reader.list(f"{model.QUOTAS}{volume}/"))
 
 

@@ -1,5 +1,7 @@
-"""Text files as people save them: with a byte order mark, as UTF-16 (Windows' PowerShell), or in an
-encoding of which nobody can know the letters. PURE.
+"""Decodes text files that users have edited.
+
+A file may have a byte order mark, or be UTF-16 as written by Windows PowerShell. Other encodings
+cannot be identified and are rejected.
 """
 
 from __future__ import annotations
@@ -14,13 +16,13 @@ MARKS = (
 
 
 class NotText(ValueError):
-    """The text goes on from the file's name: "is not UTF-8 ..."."""
+    """A file cannot be decoded. The message is written to follow the file's name."""
 
 
 def without_mark(data: bytes) -> bytes:
-    """As UTF-8, if a mark says what else it is; the same bytes if there is none.
+    """Convert data with a byte order mark to UTF-8 without one. Return other data unchanged.
 
-    Raises UnicodeDecodeError.
+    Raise UnicodeDecodeError if the data does not match its mark.
     """
     for mark, encoding in MARKS:
         if data.startswith(mark):
@@ -29,7 +31,7 @@ def without_mark(data: bytes) -> bytes:
 
 
 def decoded(data: bytes) -> str:
-    r"""The text, without a mark, with \n for every end of line. Raises NotText.
+    r"""Decode a file, dropping its byte order mark and ending all lines with \n, or raise NotText.
 
     >>> decoded(b"\xef\xbb\xbfa = 1\r\n"), decoded("b\r".encode("utf-16"))
     ('a = 1\n', 'b\n')

@@ -1,10 +1,10 @@
-"""Users of REST beside the pool's own: their roles, and what each role may. PURE.
+"""The records of API users other than the pool's own, and their roles.
 
-A viewer reads. An operator changes volumes, but doesn't delete or detach. An admin does everything.
-Each role may do what those before it may. A user of one volume sees and changes that one only.
+A viewer can read. An operator can also change volumes, but cannot delete them or detach peers. An
+admin can do everything. A user who is restricted to one volume can see and change only that volume.
 
-What a route takes stands with the route (plan.Command, rest.routes.Endpoint): `role`, and `scope`
-for a user of one volume. A route that says nothing takes a viewer to read and an admin to change.
+Each route declares its required `role`, and its `scope` for restricted users (plan.Command,
+rest.routes.Endpoint). By default, reading requires a viewer and changing requires an admin.
 
 Keys:
     users/NAME      User
@@ -19,18 +19,26 @@ from gd2raft.core import model
 USERS = "users/"
 Role = Literal["viewer", "operator", "admin"]
 ROLES: tuple[Role, ...] = get_args(Role)
-"""The one that may least is first."""
+"""The roles, from least to most privileged."""
 
 Scope = Literal["", "volume", "pool", "any"]
-"""What a route is about, for a user of one volume. `volume`: the one in its path; `pool`: more than
-a volume, so it is refused; `any`: it gives everybody what is theirs. "": `volume` if its path names
-one, else `pool`."""
+"""How a route treats a user who is restricted to one volume.
+
+volume: The route concerns the volume in its path.
+pool: The route concerns more than one volume, so it is refused.
+any: The route returns only what each user may see.
+"": The same as `volume` if the path names a volume, and as `pool` otherwise.
+"""
 
 
 class User(model.Record, frozen=True, kw_only=True, omit_defaults=True):
-    """`volume`: id of the only one that it may see, "" for all. `public_key`, `wrapped`: what
-    checks its tokens (rest/user_keys.py). `salt`: with the pool's secret it gives the key of its
-    sessions, and the secret of a user of 0.2.0, which has no public key."""
+    """An API user.
+
+    `volume` is the id of the only volume that the user may see, or "" for all. `public_key` and
+    `wrapped` verify the user's tokens (rest/user_keys.py). `salt` and the pool's secret together
+    yield the user's session key. They also yield the secret of a user created by 0.2.0, who has no
+    public key.
+    """
 
     name: str
     role: Role
@@ -41,7 +49,7 @@ class User(model.Record, frozen=True, kw_only=True, omit_defaults=True):
 
 
 class Access(NamedTuple):
-    """What somebody may. `volume`: id of the only volume, "" for all."""
+    """A caller's permissions. `volume` is the id of the only accessible volume, or "" for all."""
 
     role: Role | None = None
     volume: str = ""
@@ -54,7 +62,7 @@ class Access(NamedTuple):
         return self.role is not None and ROLES.index(self.role) >= ROLES.index(role)
 
     def sees(self, volume: str) -> bool:
-        """`volume`: an id."""
+        """Return whether the caller may see the volume with this id."""
         return self.volume in ("", volume)
 
 

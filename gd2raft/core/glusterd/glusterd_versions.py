@@ -1,8 +1,9 @@
-"""The newest versions that the glusterds had of volumes and global options. PURE.
+"""Records the highest version numbers that any glusterd had for the volumes and global options.
 
-Glusterds that are left during a takeover go on counting, also for a change that is taken back. One
-that meets a higher version of a volume restarts its bricks, so on the way back all peers continue
-from the same numbers. Without this record each continues from its own.
+During a takeover, the remaining glusterds keep incrementing these numbers, even for a change that is
+later reverted. A glusterd that sees a higher version of a volume restarts its bricks. When the pool
+returns to glusterd, all peers must therefore continue from the same numbers. Without this record,
+each peer continues from its own.
 
 Keys:
     takeover-versions    Versions
@@ -17,21 +18,22 @@ from gd2raft.core.kv import VALUE_BYTES_MAX
 
 KEY = "takeover-versions"
 OWN_BYTES_MAX = VALUE_BYTES_MAX // 2
-"""Of what one peer adds, about 900 volumes: merged with the pool's it has to fit into one value."""
+"""The most that one peer may add (about 900 volumes), so that the merged record fits in a value."""
 
 
 class Version(msgspec.Struct, frozen=True, array_like=True):
-    """`digest`: of what had this number."""
+    """A version number, and the digest of the contents that had this number."""
 
     number: int = 0
     digest: str = ""
 
 
 class VolumeVersion(msgspec.Struct, frozen=True, array_like=True):
-    """`op_versions`: lines of the file `info` that count for its checksum, and follow from options.
+    """glusterd's versions of one volume.
 
-    `unusual`: its other lines that gd2raft has no use for, where they differ from those of a new
-    volume (None for a line that it lacks). None when an older daemon wrote the record.
+    `op_versions` holds the lines of the `info` file that are derived from options and included in its
+    checksum. `unusual` holds other lines that gd2raft does not use, if they differ from those of a
+    new volume, with None for a missing line. It is None itself if an older daemon wrote the record.
     """
 
     info: Version
@@ -45,14 +47,14 @@ class VolumeVersion(msgspec.Struct, frozen=True, array_like=True):
 
 
 class Versions(model.Record, frozen=True, kw_only=True, omit_defaults=True):
-    """`volumes`: by id."""
+    """The versions of the global options and of each volume, by volume id."""
 
     options: Version = Version()
     volumes: dict[str, VolumeVersion] = {}
 
 
 def newest(reader: model.Reader, own: Versions) -> Versions:
-    """Of the pool's and those of one peer's glusterd."""
+    """Merge the pool's versions with those of one peer's glusterd, keeping the higher ones."""
     pool = model.read(reader, KEY, Versions) or own
     volumes = {
         key: max(pool.volumes.get(key, volume), volume, key=lambda v: v.numbers)

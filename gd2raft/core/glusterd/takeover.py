@@ -1,8 +1,7 @@
-"""A cluster on its way from glusterd to gd2raft, or back, peer by peer: which peers are glusterd's.
-PURE.
+"""Tracks which peers run glusterd while a cluster moves to gd2raft, or back, one peer at a time.
 
-While some are, nothing that changes the configuration is begun: their glusterds would not hear of
-it. I/O, healing and mounting go on. The record is there from the first peer's takeover until
+While any peer runs glusterd, configuration changes are refused, because glusterd would not learn of
+them. I/O, self-heal and mounting continue. The record exists from the first peer's takeover until
 `gd2 takeover finish`.
 
 Keys:
@@ -27,14 +26,15 @@ KEY = "takeover"
 ALLOWED = frozenset({"takeover-back", "takeover-finish", "peer-edit", "cluster-voters"})
 NAMED_MAX = 5
 LINE_BYTES_MAX = 8190
-"""Of NAME=VALUE in glusterd's files."""
+"""The maximum length of a NAME=VALUE line in glusterd's files."""
 
 
 class Takeover(model.Record, frozen=True, kw_only=True, omit_defaults=True):
-    """`glusterds`: ids of the peers that glusterd runs, still or again.
+    """The state of a takeover.
 
-    `back`: the cluster goes back; the state is what all glusterds will have, and stays as it is.
-    `unchanged`: the peers have never all been over, so glusterd's folders are up to date.
+    `glusterds` lists the ids of the peers that currently run glusterd. `back` means that the cluster
+    is returning to glusterd, so the state is frozen as all glusterds will receive it. `unchanged`
+    means that the peers have never all run gd2raft, so glusterd's directories are still up to date.
     """
 
     glusterds: tuple[str, ...] = ()
@@ -51,7 +51,7 @@ def of(reader: model.Reader) -> Takeover | None:
 
 
 def check(view: View, command: str) -> None:
-    """Raises Refused while peers are glusterd's."""
+    """Raise Refused if a takeover is in progress and does not allow this command."""
     found = of(view.reader)
     if found is None or not found.under_way or command in ALLOWED:
         return
@@ -72,7 +72,7 @@ def way_on(found: Takeover) -> str:
 
 
 def explain(reader: model.Reader, error: Unavailable) -> None:
-    """Raises Unavailable with the reason, if the quorum is lost while voters go back to glusterd."""
+    """Raise a clearer Unavailable if quorum was lost because voters are returning to glusterd."""
     if error.code == "no-quorum" and (found := of(reader)) is not None and found.back:
         raise Unavailable(
             "no quorum: the cluster goes back to glusterd, and nothing is changed meanwhile",
@@ -87,8 +87,10 @@ def named(view: model.View, found: Takeover) -> str:
 
 
 def digest(view: model.View) -> str:
-    """Of what all peers of a cluster have alike, whichever daemon runs them. Only they can tell
-    it, since the passwords of the volumes are in it. Server quorums differ on the way.
+    """Return a digest of the configuration that all peers share, whichever daemon they run.
+
+    Only peers can compute it, because it covers the volumes' passwords. The server quorum type is
+    excluded because it differs between peers during a takeover.
     """
     volumes = {
         v.name: (
@@ -103,12 +105,12 @@ def digest(view: model.View) -> str:
 
 
 def options_for_glusterd(view: model.View, volume: model.Volume) -> dict[str, str]:
-    """As the bricks have them now: glusterd copies values into volfiles without translating."""
+    """Return the options as the bricks have them now, because glusterd does not translate them."""
     return dict(as_glusterfs_reads({**volume.options, **own_bricks.allowing(view, volume)}))
 
 
 def against_going_back(view: model.View) -> Iterator[str]:
-    """What glusterd could not go on with, each with the way out."""
+    """Yield each obstacle to returning to glusterd, with advice on how to remove it."""
     for volume in view.volumes():
         name = volume.name
         if any(brick.decommissioned for brick in volume.bricks()):

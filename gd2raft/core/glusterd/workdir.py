@@ -1,9 +1,8 @@
-"""A volume as glusterd has it in its folder, as far as hook scripts read it there: vols/NAME/info
-and vols/NAME/bricks/*. PURE: text.
+"""Renders the glusterd files that hook scripts read: vols/NAME/info and vols/NAME/bricks/*.
 
-Scripts (those of the Debian package among them) look up options, the state and the paths of bricks
-in these files with grep. No credentials are in them, and nothing of ours reads them. It must not
-know where they are written, or when.
+Scripts, including those in the Debian package, grep these files for options, the volume's state and
+brick paths. The files contain no credentials, and gd2raft never reads them. This module does not
+decide where or when they are written.
 """
 
 from __future__ import annotations
@@ -18,14 +17,15 @@ TYPES = {
     model.SubvolumeType.DISPERSE: 4,
 }
 STATES = {model.VolumeState.CREATED: 0, model.VolumeState.STARTED: 1, model.VolumeState.STOPPED: 2}
-"""glusterd's numbers."""
+"""The numbers that glusterd uses for these types and states."""
 _NAME_BYTES_MAX = 255
 
 
 def files(volume: model.Volume, host: Callable[[str], str]) -> dict[str, str]:
-    """Path below vols/NAME -> text.
+    """Return the text of each file by its path below vols/NAME.
 
-    `host`: of a peer by its id, for bricks that don't name one. A brick whose path is too long for a file's name has none there.
+    `host` returns a peer's host name for bricks that have none of their own. A brick gets no file if
+    its path is too long for a file name.
     """
     found = {"info": info(volume, host)}
     for brick in volume.bricks():
@@ -35,7 +35,7 @@ def files(volume: model.Volume, host: Callable[[str], str]) -> dict[str, str]:
 
 
 def shape(volume: model.Volume) -> dict[str, int]:
-    """The first lines of `info`."""
+    """Return the first lines of the `info` file."""
     first = volume.subvols[0]
     return {
         "type": TYPES[first.type],
@@ -84,7 +84,7 @@ def brick_name(brick: model.Brick, host: Callable[[str], str]) -> str:
 
 
 def _text(lines: dict[str, object]) -> str:
-    """KEY=VALUE a line; a value can't bring a line of its own."""
+    """Format one KEY=VALUE per line. Values are cut at a line break so they cannot inject lines."""
     return "".join(
         f"{key}={str(value).splitlines()[0] if value != '' else ''}\n"
         for key, value in lines.items()

@@ -1,4 +1,4 @@
-"""Whose clock is wrong, by what peers answer when they are asked for the time. PURE."""
+"""Finds the peers whose clocks are wrong, from the times that the peers report."""
 
 from __future__ import annotations
 
@@ -9,12 +9,12 @@ from gd2raft.core.findings import About, Finding
 from gd2raft.core.wording import counted
 
 SKEW_S = 30
-"""Tokens of REST last a few times as long."""
+"""The largest tolerated difference between clocks. REST tokens are valid a few times as long."""
 UNITS = ((86400, "day"), (3600, "hour"), (60, "minute"), (1, "second"))
 
 
 def ahead_s(told: float, asked_at: float, answered_at: float) -> float:
-    """The least that another clock is ahead of ours: a slow answer is no skew.
+    """Return the smallest possible lead of another clock, so that a slow answer is not skew.
 
     >>> ahead_s(105, 100, 160), ahead_s(200, 100, 160), ahead_s(90, 100, 160)
     (0, 40, -10)
@@ -23,8 +23,9 @@ def ahead_s(told: float, asked_at: float, answered_at: float) -> float:
 
 
 def findings(view: model.View, own_id: str, ahead: Mapping[str, float]) -> list[Finding]:
-    """`ahead`: seconds by peer, against this peer's clock. Right is the clock that most agree with;
-    of two, our own.
+    """Report each peer whose clock differs from the clock that most peers agree with.
+
+    `ahead` gives each peer's offset from this peer's clock in seconds. This peer's clock wins a tie.
     """
     clocks = {own_id: 0.0, **ahead}
 

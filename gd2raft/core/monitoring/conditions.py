@@ -1,12 +1,13 @@
-"""What a peer finds wrong near it, as a record that is there only while something is. PURE.
+"""Conditions: problems that a peer has detected, stored only for as long as they last.
 
-Each daemon keeps one of its own bricks, services and disks; the leader keeps one of the peers that
-are offline. So every peer can tell the health of a thousand without asking them, a pool that is
-well stores nothing, and what begins or ends becomes an event in the same commit.
+Each daemon records the problems of its own bricks, services and disks, and the leader records which
+peers are offline. Any peer can therefore report the health of a large pool without querying the
+others, and a healthy pool stores nothing. The commit that starts or ends a condition also stores
+the corresponding event.
 
 Keys:
-    health/found/PEER-ID    Conditions, by that peer
-    health/found/pool       Conditions, by the leader
+    health/found/PEER-ID    Conditions, written by that peer
+    health/found/pool       Conditions, written by the leader
 """
 
 from __future__ import annotations
@@ -23,13 +24,15 @@ from gd2raft.core.events import KINDS, Event
 FOUND = "health/found/"
 POOL = "pool"
 MACHINE = "machine"
-"""Name of the conditions that are notices of a peer's machine. They make no events."""
+"""The name of conditions that are notices about a peer's machine. They produce no events."""
 
 
 class Condition(model.Record, frozen=True, kw_only=True, omit_defaults=True):
-    """`code`: of core.findings. `name`: of the thing in its place: a peer's id, a brick's path.
+    """One problem that a peer has detected.
 
-    `brick`: its id. `why`: in words, as it was when it began; of a full disk, as it is now.
+    `code` is a code from core/findings.py. `name` identifies the affected object, such as a peer's
+    id or a brick's path, and `brick` is the brick's id. `why` is the explanation from when the
+    condition began, or the current explanation for the codes in FOLLOWED.
     """
 
     code: str
@@ -49,7 +52,7 @@ class Conditions(model.Record, frozen=True, kw_only=True, omit_defaults=True):
 
 
 class Names(NamedTuple):
-    """Of the events by which a condition begins and ends."""
+    """The names of the events that mark the start and the end of a condition."""
 
     begins: str
     ends: str
@@ -65,7 +68,7 @@ EVENTS: Mapping[str, Names] = {
     "HEAL_PENDING": Names("HEAL_PENDING", "HEAL_DONE"),
 }
 FOLLOWED = frozenset({"BRICK_FULL", "BRICK_OFFLINE", "SERVICE_OFFLINE"})
-"""Their `why` is kept up to date: what keeps a process from starting may not be what ended it."""
+"""Codes whose `why` is kept up to date, because a process may fail to restart for a new reason."""
 
 
 def key_of(whose: str) -> str:
@@ -77,7 +80,7 @@ def stored(view: model.View, whose: str) -> Conditions:
 
 
 def of_peers(view: model.View) -> dict[str, Conditions]:
-    """By whose they are."""
+    """Return all stored conditions by owner, which is a peer's id or POOL."""
     return {
         key.removeprefix(FOUND): model.load(key, item.value, Conditions)
         for key, item in view.reader.list(FOUND)
@@ -85,7 +88,7 @@ def of_peers(view: model.View) -> dict[str, Conditions]:
 
 
 def lost_bricks(view: model.View, bricks: Iterable[model.Brick]) -> set[str]:
-    """Ids of those that are noted to be offline, or whose peer is."""
+    """Return the ids of the bricks that are recorded as offline or whose peer is offline."""
     offline = {found.name for found in stored(view, POOL).found}
     return {
         brick.id
@@ -99,7 +102,7 @@ def lost_bricks(view: model.View, bricks: Iterable[model.Brick]) -> set[str]:
 
 
 class Update(NamedTuple):
-    """`events`: (what it is about, name of its event)."""
+    """The new conditions and the events to store, each as a pair of condition and event name."""
 
     now: Conditions
     events: list[tuple[Condition, str]]
@@ -108,8 +111,11 @@ class Update(NamedTuple):
 def update(
     before: Conditions, found: Iterable[Condition], well: AbstractSet[str], at: float
 ) -> Update:
-    """`found`: all that is wrong at this moment. `well`: keys of what is seen to be right: only that
-    is told to have ended; what is gone with its volume or peer is not.
+    """Compute the new conditions and the events for those that began or ended.
+
+    `found` lists all current problems. `well` holds the keys of conditions that were seen to be
+    resolved. Only those get an end event. A condition that vanished with its volume or peer does
+    not.
     """
     old = {condition.key: condition for condition in before.found}
     now, events = {}, []
@@ -129,7 +135,7 @@ def update(
 
 
 def event_of(view: model.View, peer_id: str, told: tuple[Condition, str], at: float) -> Event:
-    """With glustereventsd's names of the values. `peer_id`: who notes it."""
+    """Build the event for a condition that `peer_id` recorded, with glustereventsd's field names."""
     condition, name = told
     host = view.host(peer_id)
     if condition.code == "PEER_OFFLINE":

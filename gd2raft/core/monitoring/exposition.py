@@ -1,8 +1,8 @@
-"""Prometheus' text format, version 0.0.4. PURE.
+"""Renders metrics in the Prometheus text format, version 0.0.4.
 
-Every peer is scraped every few seconds and little changes in between, so metrics are kept as pieces
-of text, each rendered again only when its values change. (prometheus_client builds objects for all
-samples at every scrape, which costs more than all else that a peer at rest does.)
+Each peer is scraped every few seconds and little changes in between. Metrics are therefore cached as
+pieces of text, and a piece is rendered again only when its values change. prometheus_client builds
+objects for all samples on every scrape, which costs more than everything else an idle peer does.
 """
 
 from __future__ import annotations
@@ -32,13 +32,14 @@ def sample(name: str, value: float, **labels: str) -> str:
 
 
 def gauge(name: str, text: str, value: float, **labels: str) -> str:
-    """With one sample."""
+    """Render a gauge with a single sample."""
     return head(name, "gauge", text) + sample(name, value, **labels)
 
 
 class Validity:
-    """Spares a scrape reading the gauges: they are as they were while `changes` is, up to the
-    monotonic time `until`.
+    """Lets a scrape reuse cached gauges.
+
+    They are valid as long as `changes` stays the same, up to the monotonic time `until`.
     """
 
     __slots__ = ("changes", "until")
@@ -52,7 +53,7 @@ class Validity:
 
 
 class Piece:
-    """Text that is rendered again when the key differs from the last one."""
+    """Cached text that is rendered again whenever its key changes."""
 
     __slots__ = ("_key", "_render", "_text")
 

@@ -1,11 +1,11 @@
-"""Events that bricks, self-heal daemons and clients of GlusterFS send by themselves: one datagram
-each, `SECONDS NUMBER key=value;key=value`, nothing escaped. PURE.
+"""Parses and filters the events that GlusterFS bricks, self-heal daemons and clients send.
 
-Nothing proves who sent one, so they are shown and never acted on. A thing that a thousand mounts
-notice comes a thousand times: all of a minute have one key.
+Each event is one datagram of the form `SECONDS NUMBER key=value;key=value`, without escaping. The
+sender is not authenticated, so events are displayed but never acted on. A thousand mounts can report
+the same problem, so identical events within a minute share one key.
 
-Those of glusterd and of the `gluster` command aren't taken: we have our own of the same. Nor are
-those of clients that come and go: each mount makes one for each brick.
+Events from glusterd and the `gluster` command are ignored because gd2raft produces its own. Client
+connects and disconnects are also ignored, because every mount sends one for each brick.
 """
 
 from __future__ import annotations
@@ -24,17 +24,20 @@ from gd2raft.core.monitoring import conditions
 from gd2raft.core.volumes import availability
 
 PORT = 55555
-"""Of GlusterFS 10 and later."""
+"""The port to which GlusterFS 10 and later send events."""
 DATAGRAM_BYTES_MAX = 8192
 PAIRS_MAX = 40
 WINDOW_S = 60
 GRACE_S = 0.3
-"""For the connection of a client that exits to end."""
+"""How long to wait for the connection of an exiting client to close."""
 START_S = 5.0
-"""A process that starts before its bricks says "down", and tries again after 3 s."""
+"""The grace period for a process that starts before its bricks.
+
+Such a process reports "down" and retries after 3 seconds.
+"""
 SWITCH_S = 60
 MOUNT_SWITCH_S = 900
-"""A mount ends its old graph only when it is next used."""
+"""How long a mount may keep its old graph, which it releases only when it is next used."""
 NEW_GRAPH = (
     "VOLUME_SET",
     "VOLUME_RESET",
@@ -42,7 +45,7 @@ NEW_GRAPH = (
     "VOLUME_REMOVE_BRICK",
     "BRICK_REPLACE",
 )
-"""How the names of events begin after which mounts may have one."""
+"""The name prefixes of events after which mounts may have a new graph."""
 SWITCHES_MAX = 1000
 DOWN_KEPT_S = 7 * 86400
 
@@ -71,29 +74,31 @@ TAKEN: dict[int, tuple[str, Severity]] = {
     140: ("DHT_DISK_USAGE", _W),
     141: ("DHT_INODES_USAGE", _W),
 }
-"""Number in the datagram -> name, of GlusterFS 10."""
+"""The accepted events, by the number that GlusterFS 10 uses in the datagram."""
 ENDS: dict[str, str] = {
     "AFR_SUBVOL_UP": "AFR_SUBVOLS_DOWN",
     "AFR_QUORUM_MET": "AFR_QUORUM_FAIL",
     "EC_MIN_BRICKS_UP": "EC_MIN_BRICKS_NOT_UP",
 }
-"""What is over when this comes. Every client and self-heal daemon that starts says both."""
+"""Maps each "up" event to the "down" event that it ends. A starting client sends both."""
 OF_THE_SENDER = re.compile(r"client|server_identifier|child-|usage")
-"""Values that differ from one who notices the same thing to the next."""
+"""Matches the fields whose values differ between senders that report the same problem."""
 SUBVOLUME = re.compile(r"(.+)-(?:replicate|disperse|client|dht)(?:-\d+)?")
 GFID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 
 
 class Taken(NamedTuple):
-    """`key`: the same for the same thing, noticed within a minute."""
+    """An accepted event. Reports of the same problem within a minute have the same `key`."""
 
     key: str
     event: Event
 
 
 class Subject(NamedTuple):
-    """A set of bricks as one machine sees it. `down`: name of the event that says it is down.
-    `service`: seen by a self-heal daemon or the like, which have negative pids.
+    """A subvolume as seen from one machine.
+
+    `down` is the name of the event that reports it as down. `service` is true if the sender is a
+    service such as the self-heal daemon, which is recognized by its negative client pid.
     """
 
     host: str
@@ -104,7 +109,7 @@ class Subject(NamedTuple):
 
 
 def subject_of(event: Event, host: str) -> Subject | None:
-    """None for an event that says neither "down" nor "up"."""
+    """Return the subject of a "down" or "up" event, or None for any other event."""
     if (down := ENDS.get(event.name, event.name)) not in ENDS.values():
         return None
     subvolume = event.data.get("subvol") or event.data.get("subvolume", "")
@@ -113,12 +118,13 @@ def subject_of(event: Event, host: str) -> Subject | None:
 
 
 def split_brains(view: model.View, since: Mapping[str, float]) -> dict[str, frozenset[str]]:
-    """For each of these volumes, the ids of the files that were reported since its time. Of a name
-    that stands for two files, the id is its folder's.
+    """Return the gfids reported as split-brain in each volume since the given time.
+
+    If one name refers to two different files, the gfid is that of the parent directory.
     """
     found: dict[str, set[str]] = {volume: set() for volume in since}
     for key, item in view.reader.list(model.EVENTS) if since else ():
-        if b"AFR_SPLIT_BRAIN" not in item.value:  # cheaper than decoding them all
+        if b"AFR_SPLIT_BRAIN" not in item.value:  # This is cheaper than decoding every event.
             continue
         event = model.load(key, item.value, Event)
         if event.name == "AFR_SPLIT_BRAIN" and event.at >= since.get(event.volume, math.inf):
@@ -127,13 +133,14 @@ def split_brains(view: model.View, since: Mapping[str, float]) -> dict[str, froz
 
 
 class Settling:
-    """Of one subject, lets out that it is down, and that it is up again if it was told to be down.
+    """Filters the "down" and "up" events of one subject, so that only real outages are reported.
 
-    A client also says "down" of a graph that it has done with: when it exits, and after the "up" of
-    the graph of a new volfile. Each of these explains one "down", unless the bricks are lost.
+    An "up" is reported only after a reported "down". A client also sends "down" when it discards a
+    graph, either on exit or after the "up" of a new volfile's graph. Each exit or new graph accounts
+    for one "down", unless the bricks really are lost.
 
-    `switch_s`: how long a new graph explains one. `unheard`: times of new graphs whose "up" went to
-    another daemon.
+    `switch_s` is how long a new graph can account for a "down". `unheard` lists the times of new
+    graphs whose "up" was sent to another daemon.
     """
 
     def __init__(self, switch_s: float = SWITCH_S, unheard: Iterable[float] = ()) -> None:
@@ -143,20 +150,24 @@ class Settling:
         self._up: Taken | None = None
         self._unexplained = 0
         self._down = False
-        self._told: list[str] = []  # keys, since the current window began
+        self._told: list[str] = []  # The keys that were reported in the current window.
         self._told_window = 0
         self._starting = False
         self._first_at = 0.0
-        self.doubtful: Taken | None = None  # the last word, if a "down" that a new graph explains
+        self.doubtful: Taken | None = None  # The last event, if it is a new graph's "down".
         self.heard_at = 0.0
-        self.pending_since = 0.0  # of the first "down" that isn't explained yet
+        self.pending_since = 0.0  # The time of the first unexplained "down".
 
     @property
     def pending(self) -> bool:
         return self._latest is not None
 
     def put(self, taken: Taken, *, switching: bool, starting: bool = False) -> None:
-        """`switching`: an "up" may be that of a new graph. `starting`: the sender may be new."""
+        """Record an event.
+
+        `switching` means that an "up" may come from a new graph. `starting` means that the sender
+        may have just started.
+        """
         if not self.pending:
             self._first_at = taken.event.at
         self._starting = starting or switching
@@ -175,19 +186,19 @@ class Settling:
             self.doubtful = taken
 
     def is_due(self, now: float, *, intact: bool) -> bool:
-        """At once, but for a "down" of bricks that seem to run."""
+        """Return whether to settle now. Only a "down" of apparently healthy bricks is delayed."""
         if not intact or self._latest is self._up or not 0 <= now - self._first_at < START_S:
             return True
         return not self._starting and now - self.heard_at >= GRACE_S
 
     def settled(self, *, exited: int, intact: bool) -> Taken | None:
-        """What is to be told. `exited`: so many clients of the machine have just done so."""
+        """Return the event to report, if any. `exited` counts the clients that just exited."""
         taken = self._up if intact and self._unexplained <= exited else self._latest
         self._latest, self._up, self._unexplained = None, None, 0
         return self._if_news(taken)
 
     def confirmed(self) -> Taken | None:
-        """What is to be told, now that the bricks say that they lack the client."""
+        """Return the doubtful "down" once the bricks confirm that the client is disconnected."""
         taken, self.doubtful = self.doubtful, None
         return self._if_news(taken)
 
@@ -199,24 +210,24 @@ class Settling:
             self._told = []
             self._told_window = window
         self._told.append(taken.key)
-        # a second outage within the minute is not folded into the first
+        # A second outage within the same minute gets its own key.
         return taken._replace(key=f"{taken.key}.{self._told.count(taken.key)}")
 
     def is_over(self, now: float) -> bool:
-        """Whether there is nothing left to remember."""
+        """Return whether this subject's state can be discarded."""
         return not self.pending and now - self.heard_at > (
             DOWN_KEPT_S if self._down else self._switch_s
         )
 
 
 def graph_changed_at(view: model.View, volume: str) -> float:
-    """When the mounts of a volume may last have got a new graph; 0 when no event says so."""
+    """Return when the volume's mounts may last have got a new graph, or 0 if no event shows it."""
     found = (each.event for each in events.of_volume(events.listed(view), volume))
     return max((event.at for event in found if event.name.startswith(NEW_GRAPH)), default=0.0)
 
 
 def bricks_of(volume: model.Volume, subvolume: str) -> list[model.Brick]:
-    """`subvolume`: the name of an xlator, such as v-replicate-0."""
+    """Return the bricks of the subvolume with an xlator name such as v-replicate-0."""
     named = (s for n, s in enumerate(volume.subvols) if subvolume.endswith(f"-{n}"))
     return [brick for subvol in named for brick in subvol.bricks]
 
@@ -224,12 +235,13 @@ def bricks_of(volume: model.Volume, subvolume: str) -> list[model.Brick]:
 def is_intact(
     view: model.View, subject: Subject, unreached: AbstractSet[str] = frozenset()
 ) -> bool:
-    """False when the state of the bricks confirms a "down" of this subject. `unreached`: ids of
-    bricks that run, but lack it.
+    """Return False if the state of the bricks confirms that the subject is down.
+
+    `unreached` holds the ids of running bricks to which the subject's machine is not connected.
     """
     volume = view.volume(subject.volume)
     if volume is None or volume.state is not model.VolumeState.STARTED:
-        return subject.service  # which is stopped with the volume
+        return subject.service  # A service stops with its volume, so its "down" is expected.
     bricks = bricks_of(volume, subject.subvolume)
     lost = conditions.lost_bricks(view, bricks) | {b.id for b in bricks if b.id in unreached}
     if subject.down == "AFR_SUBVOLS_DOWN":
@@ -238,8 +250,9 @@ def is_intact(
 
 
 def parse(datagram: bytes, peer_id: str, now: float) -> Taken | None:
-    """None: it isn't an event, or not one that is taken. The time in it is its sender's, so it
-    isn't used.
+    """Parse a datagram. Return None if it is malformed or its event is not accepted.
+
+    The timestamp in the datagram comes from the sender's clock and is ignored.
 
     >>> parse(b"1 110 client-pid=-6; subvol=v1-replicate-0;type=data;file=<gfid:x>", "p", 60.0).event.volume
     'v1'
@@ -260,7 +273,10 @@ def parse(datagram: bytes, peer_id: str, now: float) -> Taken | None:
 
 
 def _pairs(text: str) -> dict[str, str]:
-    """AFR's first key but one begins with a blank; what has no `=` belongs to the value before."""
+    """Parse the key=value pairs. A part without `=` continues the previous value.
+
+    AFR puts a space before its second key.
+    """
     found: dict[str, str] = {}
     last = ""
     for part in text.split(";")[:PAIRS_MAX]:

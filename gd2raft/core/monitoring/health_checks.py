@@ -1,5 +1,6 @@
-"""Finds what is wrong with the pool and its volumes, from its state and from what is seen of its
-peers. PURE. The codes and their advice are in core/findings.py.
+"""The health checks, which examine the stored state and what was observed of the peers.
+
+The codes and their advice are in core/findings.py.
 """
 
 from __future__ import annotations
@@ -29,11 +30,14 @@ from gd2raft.core.wording import counted
 
 _RANK = {code.name: rank for rank, code in enumerate(CODES)}
 _OF_BRICKS = {"BRICK_FULL": "", "BRICK_HANGS": " hangs", "HEAL_PENDING": " lists files to heal"}
-"""Conditions of one brick, and the words that follow its name."""
+"""The conditions that concern one brick, each with the text that follows the brick's name."""
 
 
 class Notice(NamedTuple):
-    """What a peer says of its machine, or the leader of another peer. `code`: of CODES, or of a newer daemon's."""
+    """A problem that a peer reports about its machine, or that the leader reports about a peer.
+
+    A newer daemon may send a `code` that is not in CODES.
+    """
 
     code: str
     peer_id: str
@@ -41,7 +45,7 @@ class Notice(NamedTuple):
 
 
 class FailingPart(NamedTuple):
-    """Of a job: a peer's process ended without a word of its end, and is tried again and again."""
+    """A job whose process on one peer keeps exiting without a result and being restarted."""
 
     job: jobs.Job
     peer_id: str
@@ -49,10 +53,13 @@ class FailingPart(NamedTuple):
 
 
 class Seen(msgspec.Struct, frozen=True, kw_only=True):
-    """What a peer knows of the pool beside its state. `disks_full`: ids of the peers with a full
-    disk. `bricks_down`: id -> why, of started volumes' bricks whose peer says that they don't run;
-    of a peer that is away nobody knows. `asked`: the peers whose `notices` these are; of the others
-    counts what they have written down. `quorum_lost_at`: epoch seconds, 0 when that isn't known.
+    """What a peer has observed about the pool, in addition to the stored state.
+
+    disks_full: The ids of the peers whose state disk is full.
+    bricks_down: Maps the id of each brick that its peer reports as down to the reason. It covers
+        started volumes only, and says nothing about the bricks of offline peers.
+    asked: The peers that were queried for `notices`. For the others, stored conditions are used.
+    quorum_lost_at: The time in epoch seconds, or 0 if unknown.
     """
 
     quorum: bool
@@ -68,11 +75,11 @@ class Seen(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def findings(view: model.View, seen: Seen, unreachable: Iterable[Finding] = ()) -> list[Finding]:
-    """All that is wrong, the worst first. `unreachable`: of core/monitoring/reachability.py."""
+    """Return all findings, most severe first. `unreachable` comes from reachability.py."""
     said = {
         (condition.code, whose, condition.name): condition
         for whose, conditions in of_peers(view).items()
-        if whose == POOL or whose in seen.online  # of a peer that is away nobody knows
+        if whose == POOL or whose in seen.online  # An offline peer's conditions may be stale.
         for condition in conditions.found
     }
     down = dict(seen.bricks_down)
@@ -99,29 +106,29 @@ def findings(view: model.View, seen: Seen, unreachable: Iterable[Finding] = ()) 
 
 
 def reset_bricks(view: model.View) -> list[str]:
-    """Ids of the bricks that are offline by a command: their peers write it down seconds later."""
+    """Return the ids of bricks stopped by reset-brick. Their conditions appear seconds later."""
     return [brick.id for volume in view.volumes() for brick in volume.bricks() if brick.reset]
 
 
 Said = Mapping[tuple[str, str, str], Condition]
-"""What peers, and the leader for the pool, have written down: (code, whose, name) -> it."""
+"""The stored conditions, by code, owner (a peer's id or POOL) and name."""
 
 
 def _dated(finding: Finding, said: Said) -> Finding:
-    """With the time since when it is so, where somebody has written that down."""
+    """Add the start time to a finding if a stored condition provides one."""
     path = finding.name.partition(":/")[2]
     known = said.get((finding.code, POOL, finding.peer_id)) or said.get(
         (finding.code, finding.peer_id, f"/{path}")
     )
     known = known or said.get((finding.code, finding.peer_id, MACHINE))
-    if finding.code == "VOLUME_OFFLINE":  # since the last of its bricks went
+    if finding.code == "VOLUME_OFFLINE":  # Use the time at which the last brick went offline.
         lost = [c for c in said.values() if (c.code, c.volume) == ("BRICK_OFFLINE", finding.volume)]
         known = max(lost, key=lambda condition: condition.since, default=None)
     return finding if known is None else finding._replace(since=known.since)
 
 
 def _of_conditions(view: model.View, said: Said, seen: Seen) -> Iterator[Finding]:
-    """What only the peer itself can know."""
+    """Yield findings for the problems that only the affected peer can detect."""
     told = {(notice.code, notice.peer_id) for notice in seen.notices}
     for (code, peer_id, name), condition in said.items():
         host, volume = view.host(peer_id), condition.volume
@@ -143,7 +150,7 @@ def _of_conditions(view: model.View, said: Said, seen: Seen) -> Iterator[Finding
 
 
 def _of_split_brains(said: Said) -> Iterator[Finding]:
-    """One for a volume: each copy's brick tells of the same files."""
+    """Yield one finding per volume, because each replica reports the same files."""
     since: dict[str, float] = {}
     for found in said.values():
         if found.code == "SPLIT_BRAIN":
@@ -160,7 +167,7 @@ def _of_pool(view: model.View, seen: Seen) -> Iterator[Finding]:
         yield Finding("DISK_FULL", what, About.PEER, name, peer_id)
     for notice in seen.notices:
         if notice.code not in BY_NAME:
-            continue  # of a newer daemon
+            continue  # The code comes from a newer daemon.
         if not notice.peer_id:
             yield Finding(notice.code, notice.what, About.POOL)
         else:
@@ -199,9 +206,7 @@ def _of_peers(view: model.View, seen: Seen) -> Iterator[Finding]:
 
 
 def _of_devices(view: model.View) -> Iterator[Finding]:
-    """Those that should not have bricks, and have some; those that have less space than its record
-    says.
-    """
+    """Report devices that are short of space, and offline or failed ones that still have bricks."""
     for device in devices.all_devices(view):
         name = f"{view.host(device.peer_id)}:{device.path}"
         if device.short:
@@ -227,7 +232,7 @@ def _of_jobs(view: model.View, failing: Iterable[FailingPart]) -> Iterator[Findi
 
 
 def of_webhooks(view: model.View) -> Iterator[Finding]:
-    """Numbered as they are listed: the paths that tell them apart may be secrets."""
+    """Report failing webhooks by their position in the list, because URL paths may be secret."""
     for number, (webhook, reached) in enumerate(webhooks.hooks(view), 1):
         if reached.error:
             name = f"webhook {number} ({webhooks.without_secrets(webhook.url)})"
@@ -242,9 +247,9 @@ def _of_transactions(view: model.View) -> Iterator[Finding]:
             yield Finding(
                 "TRANSACTION_STUCK", what, About.TRANSACTION, record.id, since=record.started
             )
-    left: dict[tuple[str, str], float] = {}  # (peer, command) -> since when
+    left: dict[tuple[str, str], float] = {}  # The earliest start time by peer and command.
     for key, item in view.reader.list(model.LEFTOVERS):
-        if key.count("/") == 2:  # else the guard key of a peer's leftovers
+        if key.count("/") == 2:  # Skip the guard keys.
             leftover = model.load(key, item.value, Leftover)
             where = key.split("/")[1], leftover.command
             left[where] = min(left.get(where, leftover.since), leftover.since)

@@ -1,4 +1,4 @@
-"""Findings that an administrator doesn't want to be told of for a while, as records. PURE."""
+"""Mutes: records of the health codes that an administrator has silenced."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ MUTES = "health/mutes/"
 
 
 class Mute(model.Record, frozen=True, kw_only=True, omit_defaults=True):
-    """health/mutes/CODE. `until`: epoch seconds, 0: until it is unmuted."""
+    """The record under health/mutes/CODE. `until` is in epoch seconds, or 0 for no expiry."""
 
     code: str
     since: float
@@ -20,6 +20,6 @@ def key_of(code: str) -> str:
 
 
 def holding(view: model.View, now: float) -> list[Mute]:
-    """Those that count now."""
+    """Return the mutes that have not expired."""
     found = model.read_all(view.reader, MUTES, Mute)
     return [mute for mute in found if not mute.until or mute.until > now]

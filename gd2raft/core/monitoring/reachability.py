@@ -1,7 +1,7 @@
-"""Which peer should try to reach what, and what the results mean. PURE.
+"""Chooses the connectivity checks for the peers to run, and turns their results into findings.
 
-A small pool is checked completely. A large one is sampled, so that the cost has a limit whatever
-its size: the voters always, other peers and volumes in the order that the caller has shuffled.
+A small pool is checked completely. A large pool is sampled to bound the cost. The sample always
+includes the voters, followed by other peers and volumes in the order that the caller has shuffled.
 """
 
 from __future__ import annotations
@@ -21,9 +21,9 @@ from gd2raft.core.volumes.options import ADDRESS_FAMILY
 from gd2raft.core.wording import listed
 
 GROUP_MAX = 12
-"""So many peers of the pool, or of a volume, all try each other."""
+"""The most peers of a pool or a volume that all check each other."""
 NEWCOMERS_MAX, MEMBERS_MAX = 4, 6
-"""Of a probe: so many newcomers and members try each other."""
+"""The most new peers and existing members that check each other during a probe."""
 VOLUMES_MAX, VOLUME_PEERS_MAX, BRICK_CHECKS_MAX = 32, 32, 256
 NAMED_MAX = 5
 BY_ADDRESS = (
@@ -33,8 +33,10 @@ BY_ADDRESS = (
 
 
 class Check(NamedTuple):
-    """The peer `by` connects to the daemon of a peer, looks up the name of a peer, or connects to a
-    brick of `volume` as a client would, or to its thin arbiter. `by` and `target` are ids.
+    """One connectivity check that the peer `by` runs. `by` and `target` are ids.
+
+    Depending on `kind`, the peer connects to another peer's daemon, resolves another peer's name, or
+    connects to a brick or the thin arbiter of `volume` as a client would.
     """
 
     by: str
@@ -63,13 +65,15 @@ TLS_REFUSALS = {
         "add it with gd2 volume set, and mount again",
     ),
 }
-"""Why a brick turns a client away, and the way out."""
+"""The reasons why a brick's TLS rejects a client, each with an explanation and advice."""
 
 
 class BrickClients(msgspec.Struct, frozen=True):
-    """Addresses of the clients that are `connected` to a brick, and of those that have lately
-    `asked` for its port. `mounts`: the connected ones that are FUSE mounts. `refused`: for those
-    whose last TLS handshake failed, a key of TLS_REFUSALS.
+    """The addresses of one brick's clients.
+
+    `connected` holds the current clients, and `mounts` the FUSE mounts among them. `asked` holds the
+    clients that recently looked up the brick's port. `refused` maps each client whose last TLS
+    handshake failed to a key of TLS_REFUSALS.
     """
 
     port: int
@@ -80,10 +84,13 @@ class BrickClients(msgspec.Struct, frozen=True):
 
 
 class VolumeClients(msgspec.Struct, frozen=True):
-    """What one peer knows of a volume's clients. `bricks`: its running ones, by id. `mounted`: who
-    has the volfile from it. `gave_up`: who fetched the volfile, and left without asking for a brick.
-    `served`: `mounted`, and those that have just come; None when the daemon can't say.
-    `too_old`: who was refused the volfile for its version of GlusterFS.
+    """What one peer knows about a volume's clients.
+
+    bricks: The peer's running bricks, by id.
+    mounted: The clients that have the volfile from this peer.
+    gave_up: The clients that fetched the volfile and disconnected without looking up a brick.
+    served: `mounted` plus clients that have just connected, or None if the daemon cannot tell.
+    too_old: The clients that were refused the volfile because of their GlusterFS version.
     """
 
     bricks: dict[str, BrickClients] = {}
@@ -94,13 +101,13 @@ class VolumeClients(msgspec.Struct, frozen=True):
 
 
 def peer_checks(peers: Iterable[str]) -> list[Check]:
-    """Among the first of these peers, in both directions."""
+    """Return checks in both directions among the first GROUP_MAX of these peers."""
     group = list(dict.fromkeys(peers))[:GROUP_MAX]
     return [Check(by, "peer", target) for by, target in itertools.permutations(group, 2)]
 
 
 def probe_checks(view: model.View, newcomers: Sequence[str], members: Iterable[str]) -> list[Check]:
-    """Between the first newcomers and the first members, in both directions."""
+    """Return checks in both directions between the first few new peers and members."""
     new = newcomers[:NEWCOMERS_MAX]
     old = [peer for peer in dict.fromkeys(members) if peer not in newcomers][:MEMBERS_MAX]
     pairs = [(a, b) for a, b in itertools.permutations((*new, *old), 2) if a in new or b in new]
@@ -111,7 +118,7 @@ def probe_checks(view: model.View, newcomers: Sequence[str], members: Iterable[s
 
 
 def sample_volumes(volumes: Iterable[model.Volume], online: Sequence[str]) -> dict[str, list[str]]:
-    """The first started volumes, each with those of its peers that come first in `online`."""
+    """Select the first started volumes, each with those of its peers that are first in `online`."""
     rank = {peer: number for number, peer in enumerate(online)}
     started = (volume for volume in volumes if volume.state is model.VolumeState.STARTED)
     sample: dict[str, list[str]] = {}
@@ -125,7 +132,7 @@ def sample_volumes(volumes: Iterable[model.Volume], online: Sequence[str]) -> di
 
 
 def brick_checks(view: model.View, sample: Mapping[str, Sequence[str]]) -> list[Check]:
-    """Each host name is tried by every peer of a volume, and each further brick by one other peer."""
+    """Have every peer of a volume check each host name, and one other peer each further brick."""
     checks = []
     tried: set[tuple[str, str]] = set()
     for volume in filter(None, map(view.volume, sorted(sample))):
@@ -146,7 +153,7 @@ def thin_arbiter_of(volume: model.Volume | None) -> model.ThinArbiter | None:
 
 
 def thin_arbiter_checks(volume: model.Volume, peers: Iterable[str]) -> list[Check]:
-    """Its machine is no peer: the target is who asks."""
+    """Return the checks of a thin arbiter. It is not a peer, so `target` is the checking peer."""
     return [Check(by, "thin-arbiter", by, volume.name) for by in peers if thin_arbiter_of(volume)]
 
 
@@ -156,7 +163,7 @@ def find_brick(view: model.View, volume: str, brick_id: str) -> model.Brick | No
 
 
 def of_checks(view: model.View, failed: Mapping[Check, str]) -> Iterator[Finding]:
-    """One finding for each peer or brick: who doesn't reach it, and why."""
+    """Yield one finding per unreachable peer or brick, saying who cannot reach it and why."""
     causes: dict[Check, dict[str, list[str]]] = {}
     for check, why in sorted(failed.items()):
         causes.setdefault(check._replace(by=""), {}).setdefault(why, []).append(view.host(check.by))
@@ -188,17 +195,17 @@ def of_checks(view: model.View, failed: Mapping[Check, str]) -> Iterator[Finding
 
 
 def is_outside(view: model.View, host: str) -> bool:
-    """Whether it is the address of a machine that is no peer."""
+    """Return whether `host` is the address of a machine that is not a peer."""
     return not is_loopback(host) and not view.find_peers(host)
 
 
 def unreached_bricks(
     view: model.View, hosts: Iterable[str], reports: Sequence[VolumeClients]
 ) -> dict[str, set[str]]:
-    """For each of these client machines, the ids of the running bricks that it is not connected to.
+    """Return, for each client machine, the ids of the running bricks that it is not connected to.
 
-    A brick may know it by another address. So it must have asked for the brick's port by this one,
-    or the brick must have fewer clients than are seen elsewhere.
+    A brick may see the client under another address. A brick therefore counts only if the client
+    looked up its port from this address, or if it has fewer clients than are seen elsewhere.
     """
     bricks = {brick: seen for report in reports for brick, seen in report.bricks.items()}
     lists = [*(seen.connected for seen in bricks.values()), *(each.mounted for each in reports)]
@@ -218,11 +225,11 @@ def unreached_bricks(
 def of_clients(
     view: model.View, volume: model.Volume, reports: Sequence[VolumeClients]
 ) -> Iterator[Finding]:
-    """Clients that lack a running brick, and mounts that failed.
+    """Report clients that are not connected to a running brick, and mounts that failed.
 
-    A client may come from another address to each peer (NAT, several interfaces). So a brick lacks
-    somebody only if it has fewer clients than are seen elsewhere. A former peer that no brick lets
-    in is no fault: that is what a detach is for.
+    Each peer may see a client under a different address (NAT, several interfaces), so a brick is
+    reported only if it has fewer clients than are seen elsewhere. A former peer that no brick admits
+    does not count as cut off, because that is the purpose of a detach.
     """
 
     def outside(hosts: Iterable[str]) -> set[str]:
@@ -282,7 +289,10 @@ def _refused_by_tls(
 def without_daemon(
     view: model.View, volume: model.Volume, reports: Mapping[str, VolumeClients]
 ) -> list[Finding]:
-    """Mounts that bricks see and the daemons of these peers (ids) don't. By number, as above."""
+    """Report mounts that the bricks see but no daemon does. `reports` is keyed by peer id.
+
+    As in `of_clients`, the numbers of clients are compared, not their addresses.
+    """
 
     def machine(host: str, seen_by: str) -> str:
         if not host or is_loopback(host):

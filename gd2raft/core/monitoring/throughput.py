@@ -1,6 +1,6 @@
-"""Throughput and latency of a volume, from what its bricks counted. PURE.
+"""Computes a volume's throughput and latency from the counters of its bricks.
 
-Time is cut into slots by the wall clock, so that what different peers recorded can be added up.
+Time is divided into slots by the wall clock, so that records from different peers can be added up.
 """
 
 from __future__ import annotations
@@ -14,12 +14,15 @@ from gd2raft.core.volumes.option_values import truth
 SLOT_S = 15.0
 SLOTS_KEPT = 240
 ASK = "history"
-"""The question to a peer. Answer: brick id -> {"slots": [[slot, Load]]}."""
+"""The name of the query to a peer. The answer maps each brick id to {"slots": [[slot, Load]]}."""
 OPTIONS = ("diagnostics.latency-measurement", "diagnostics.count-fop-hits")
 
 
 class Load(NamedTuple):
-    """In all, or a second. `read`, `write`: bytes. `busy_us`: the sum of all calls' latencies."""
+    """I/O totals or rates per second.
+
+    `read` and `write` are in bytes. `busy_us` is the sum of the latencies of all calls.
+    """
 
     read: float = 0.0
     write: float = 0.0
@@ -33,23 +36,25 @@ def is_profiled(volume: model.Volume) -> bool:
 
 
 def counted(stats: Mapping[str, Any]) -> Load:
-    """Of a brick's cumulative profile."""
+    """Return the totals in a brick's cumulative profile."""
     calls = sum(fop["hits"] for fop in stats["fops"])
     busy_us = sum(fop["hits"] * fop["avg-us"] for fop in stats["fops"])
     return Load(stats["read-bytes"], stats["write-bytes"], calls, busy_us)
 
 
 def rate(before: Load, now: Load, seconds: float) -> Load | None:
-    """None when the brick began to count anew meanwhile. (Its averages are rounded, so their sum
-    may shrink by itself.)
+    """Return the rate between two totals, or None if the brick reset its counters in between.
+
+    `busy_us` is computed from rounded averages, so it can decrease without a reset.
     """
     read, write, calls, busy_us = ((b - a) / seconds for a, b in zip(before, now, strict=True))
     return None if min(read, write, calls) < 0 else Load(read, write, calls, max(0.0, busy_us))
 
 
 def of_volume(volume: model.Volume, bricks: Mapping[str, Load]) -> Load:
-    """What clients did, from what bricks (by id) did: each copy takes each write, and bricks of a
-    dispersed set take a part of it.
+    """Derive the clients' load from the load of the bricks, which is given by brick id.
+
+    Each replica receives every write, and each brick of a disperse set receives a fraction of it.
     """
     write = 0.0
     for subvol in volume.subvols:

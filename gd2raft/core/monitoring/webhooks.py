@@ -1,8 +1,8 @@
-"""Webhooks as records: who wants events, and how far each has got. PURE.
+"""The records of webhooks and of how far the delivery of events to each one has progressed.
 
 Keys:
     webhooks/URL            Webhook
-    webhooks-reached/URL    Reached, by the leader
+    webhooks-reached/URL    Reached, written by the leader
 """
 
 from __future__ import annotations
@@ -19,11 +19,14 @@ WEBHOOKS = "webhooks/"
 REACHED = "webhooks-reached/"
 URL_CHARS_MAX = 2000
 MISSED = "EVENTS_MISSED"
-"""Name of what a receiver is told in place of events that were forgotten before it took them."""
+"""The event that a receiver gets in place of events that were discarded before delivery."""
 
 
 class Webhook(model.Record, frozen=True, kw_only=True, omit_defaults=True):
-    """`token`: sent as it is; `secret`: signs a token for each event, and goes before `token`."""
+    """A receiver of events.
+
+    `token` is sent unchanged. `secret` signs a new token for each event and takes precedence.
+    """
 
     url: str
     token: model.Secret = ""
@@ -31,9 +34,10 @@ class Webhook(model.Record, frozen=True, kw_only=True, omit_defaults=True):
 
 
 class Reached(model.Record, frozen=True, kw_only=True, omit_defaults=True):
-    """The last event that a receiver took. `missed`: so many after it are not kept any more.
+    """The position of the last event that a receiver accepted.
 
-    `error`: why it has taken none since `failing_since`, once that has lasted a while.
+    `missed` counts the events that were discarded before delivery. `error` explains why deliveries
+    have failed since `failing_since`, and is set only once the failure has lasted a while.
     """
 
     revision: int
@@ -53,7 +57,7 @@ class Hook(NamedTuple):
 
 
 def hooks(view: model.View) -> list[Hook]:
-    """A new one gets what comes after it was added."""
+    """Return each webhook with its position. A new webhook receives only later events."""
     found = []
     for key, item in view.reader.list(WEBHOOKS):
         webhook = model.load(key, item.value, Webhook)
@@ -63,7 +67,7 @@ def hooks(view: model.View) -> list[Hook]:
 
 
 def without_secrets(url: str) -> str:
-    """For events and logs: a path may be a secret too.
+    """Strip credentials, path and query from a URL for events and logs, as they may be secret.
 
     >>> without_secrets("https://ann:word@example.com:8?key=1")
     'https://example.com:8'
@@ -72,7 +76,7 @@ def without_secrets(url: str) -> str:
 
 
 def failed(reached: Reached, error: str, since: float) -> Reached:
-    """Every user sees the error in health, and it may quote the URL.
+    """Record a failed delivery. URLs in the error are stripped, because every user can see it.
 
     >>> failed(Reached(revision=1), "bad answer of http://a/secret", 5.0).error
     'bad answer of http://a'
@@ -84,7 +88,7 @@ def failed(reached: Reached, error: str, since: float) -> Reached:
 
 
 def without(reached: Reached, gone: list[Listed]) -> Reached:
-    """How far a receiver has got when these events are forgotten."""
+    """Return the receiver's position after the events in `gone` have been discarded."""
     missed = sum(listed.place > reached.place for listed in gone)
     if not missed:
         return reached
@@ -95,7 +99,7 @@ def without(reached: Reached, gone: list[Listed]) -> Reached:
 
 
 def taken(reached: Reached, listed: Listed) -> Reached:
-    """How far it has got when it took this one, which may have been forgotten on its way."""
+    """Return the receiver's position after it accepted an event, which may since be discarded."""
     if listed.place > reached.place:
         return Reached(revision=listed.place.revision, number=listed.place.number)
     told = int(listed.event.data["count"]) if listed.event.name == MISSED else 1
@@ -103,11 +107,11 @@ def taken(reached: Reached, listed: Listed) -> Reached:
 
 
 WITH_NAME = ("VOLUME_", "BITROT_")
-"""Events in which glustereventsd calls the volume `name`, but for those of bricks."""
+"""The prefixes of events in which glustereventsd calls the volume `name`, except brick events."""
 
 
 def body_of(pool_id: str, listed: Listed) -> dict[str, Any]:
-    """As glustereventsd sends it, and an id, by which a second delivery is known."""
+    """Build the body in glustereventsd's format, plus an id that identifies repeated deliveries."""
     event = listed.event
     message = dict(event.data)
     if event.name.startswith(WITH_NAME) and "BRICK" not in event.name and event.volume:

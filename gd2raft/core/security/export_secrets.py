@@ -55,7 +55,10 @@ def without_secrets(
 
 
 def lacks_secrets(frozen: Frozen) -> bool:
-    """A pool that was restored from such an export keeps the mark, at an earlier revision."""
+    """Return whether the export was made without secrets.
+
+    A pool restored from such an export keeps the mark, but at an earlier revision.
+    """
     return MARK in frozen.items and frozen.items[MARK].modified == frozen.revision
 
 

@@ -1,4 +1,4 @@
-"""What others may know of the pool's keys: a former peer, or who reads the network. PURE."""
+"""Determines which of the pool's keys a former peer or a network eavesdropper may know."""
 
 from __future__ import annotations
 
@@ -14,17 +14,20 @@ from gd2raft.core.wording import some
 
 
 def is_guarded(volume: model.Volume) -> bool:
-    """Whether its password allows more than every machine may do anyway."""
+    """Return whether the volume's password grants more than any client is allowed without it."""
     return is_squashed(volume) or volume.options.get("auth.allow", "*") != "*"
 
 
 def is_clear(volume: model.Volume) -> bool:
-    """Whether a brick of it talks without TLS."""
+    """Return whether any brick of the volume runs without TLS."""
     return any(volume_tls.spoken(volume, brick) == "off" for brick in volume.bricks())
 
 
 def needs_password(view: model.View, volume: model.Volume, peer_id: str, address: str) -> bool:
-    """Whether a mount from there may need it at this peer's bricks. With TLS it lets nobody in."""
+    """Return whether a mount from `address` may need the password at this peer's bricks.
+
+    With TLS, the password does not admit anyone.
+    """
     tls = truth(volume_tls.running(volume).get("server.ssl", ""))
     by_name = tls and not any(brick.tls for brick in volume.bricks())
     by_address = client_addresses.allowed(own_bricks.allowing(view, volume, peer_id), address)
@@ -32,7 +35,7 @@ def needs_password(view: model.View, volume: model.Volume, peer_id: str, address
 
 
 def known_passwords(view: model.View, among: Sequence[str] | None = None) -> list[str]:
-    """Names of the guarded volumes whose passwords are older than the pool's secret."""
+    """Return the names of the guarded volumes whose password predates the last secret rotation."""
     if not view.reader.list(secret_rotation.CHANGES, limit=1):
         return []
     volumes = view.volumes() if among is None else filter(None, map(view.volume, among))
@@ -47,7 +50,7 @@ def known_passwords(view: model.View, among: Sequence[str] | None = None) -> lis
 
 
 def overheard(volume: model.Volume) -> str:
-    """What the password of a started volume is worth to who reads the network; "" for nothing."""
+    """Describe what an eavesdropper gains from a started volume's password, or return ""."""
     if is_guarded(volume) and is_clear(volume):
         use = "it exempts from squashing" if is_squashed(volume) else "it lets past auth.allow"
         return f"GlusterFS sends the password of volume {volume.name} in clear, and {use}"
@@ -55,14 +58,14 @@ def overheard(volume: model.Volume) -> str:
 
 
 def restored(view: model.View) -> str:
-    """Whom a restore may have let in again; "" for nobody."""
+    """Describe the users and clients that a restore may have readmitted, or return ""."""
     named = zip(("users", "client machines"), restored_access.unconfirmed(view), strict=True)
     who = "; ".join(f"{kind} {some(names)}" for kind, names in named if names)
     return who and f"the keys of the restored export count, even if revoked since, for {who}"
 
 
 def is_signer_known(view: model.View) -> bool:
-    """Whether a former peer can make certificates that bricks accept."""
+    """Return whether a former peer can issue certificates that bricks accept."""
     item, authority = view.reader.get(volume_authority.KEY), volume_authority.find(view)
     if item is None or authority is None:
         return False
@@ -71,7 +74,7 @@ def is_signer_known(view: model.View) -> bool:
 
 
 def known_authority(view: model.View) -> str:
-    """What is open about the certificates of client machines; "" for nothing."""
+    """Describe the unresolved problems with client certificates, or return ""."""
     if (authority := volume_authority.find(view)) is None:
         return ""
     found = []
@@ -87,7 +90,7 @@ def known_authority(view: model.View) -> str:
 
 
 def warnings(view: model.View, *, kept: bool) -> Iterator[str]:
-    """For who has let a peer go. `kept`: the pool's secret was not to change."""
+    """Yield the warnings to show after a detach. `kept` means that the secret was not rotated."""
     if kept or not enabled(view, "secret-changes"):
         when = "" if enabled(view, "secret-changes") else ", once all peers are upgraded"
         yield (
@@ -120,7 +123,10 @@ def warnings(view: model.View, *, kept: bool) -> Iterator[str]:
         )
     started = [volume for volume in view.volumes() if volume.state is model.VolumeState.STARTED]
     if lasting := [volume.name for volume in started if _keeps_connections(volume)]:
-        yield f"with server.dynamic-auth off, former peers stay connected until these volumes are stopped: {some(lasting)}"
+        yield (
+            "with server.dynamic-auth off, former peers stay connected until these volumes are "
+            f"stopped: {some(lasting)}"
+        )
     if own := [v.name for v in started if not v.tls and truth(v.options.get("server.ssl", ""))]:
         yield f"a former peer's certificate of your own CA counts until auth.ssl-allow leaves it out: {some(own)}"
     if started:

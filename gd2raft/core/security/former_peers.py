@@ -1,9 +1,9 @@
-"""The addresses of machines that have left the pool, so that bricks can end their connections. PURE.
+"""Records the addresses of peers that have left the pool, so that bricks can disconnect them.
 
-    former-peers/ID    FormerPeer: the latest KEPT_MAX
+    former-peers/ID    FormerPeer (only the latest KEPT_MAX are kept)
 
-A brick checks a certificate, and exempts a client from squashing, only when the connection is made.
-New keys therefore don't reach a connection that is open.
+A brick checks a client's certificate and exempts it from squashing only when the client connects.
+Changing the keys therefore does not affect open connections.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ class FormerPeer(model.Record, frozen=True, kw_only=True):
 
 
 def recorded(view: plan.View, peer: model.Peer) -> tuple[plan.Change, ...]:
-    """For a plan by which this peer leaves."""
+    """Return the changes that record a departing peer and drop the oldest records."""
     key = FORMER_PEERS + peer.id
     others = sorted(
         (item.modified, other)
@@ -37,7 +37,7 @@ def recorded(view: plan.View, peer: model.Peer) -> tuple[plan.Change, ...]:
 
 
 def addresses(view: model.View, after: int = 0, before: float = math.inf) -> set[str]:
-    """Of those who left between two revisions, unless a peer has that address now."""
+    """Return the addresses of peers that left between two revisions, unless a peer has them now."""
     return {
         address
         for key, item in view.reader.list(FORMER_PEERS)
@@ -48,8 +48,9 @@ def addresses(view: model.View, after: int = 0, before: float = math.inf) -> set
 
 
 def shut_out(view: model.View, volume: model.Volume) -> set[str]:
-    """Addresses that bricks reject while the volume waits for its new password: of those who know
-    the old one, and whom nothing else would let in.
+    """Return the addresses that bricks must reject until the volume has its new password.
+
+    They belong to former peers that know the old password and would not be admitted without it.
     """
     allow = volume.options.get(client_addresses.ALLOW, "*")
     item = view.reader.get(model.volume_key(volume.name))
@@ -60,5 +61,5 @@ def shut_out(view: model.View, volume: model.Volume) -> set[str]:
 
 
 def certificates_void_at(view: model.View) -> int:
-    """Who left before this revision has no certificate that bricks take; 0 while all have one."""
+    """Return the revision before which departed peers lost their certificates, or 0 if none has."""
     return 0 if exposure.is_signer_known(view) else secret_rotation.changed_at(view)

@@ -1,10 +1,11 @@
-"""Invitations: a new machine joins the pool with a token that one of its peers has printed. PURE.
+"""Invitations, which let a new machine join the pool with a token that one of its peers issued.
 
     invitations/ID    Invitation
 
-The token holds a secret that both ends prove to each other inside TLS before anything is told
-(rpc/handshake.py), so nobody between them can take a part in it. ID follows from the secret and
-names it without telling it. An invitation stays for a while after its end, to say why it is none.
+The token contains a secret. Inside TLS, both ends prove that they know it before they exchange
+anything else (rpc/handshake.py), which defeats a man in the middle. ID is derived from the secret
+and does not reveal it. An expired invitation is kept for a while, so that the error can say why the
+token no longer works.
 """
 
 from __future__ import annotations
@@ -22,17 +23,22 @@ INVITATIONS = "invitations/"
 SECRET_BYTES = 20
 VALID_S = 3600.0
 KEPT_S = 7 * 24 * 3600.0
-"""After its end."""
+"""How long an invitation is kept after it expires."""
 ADDRESSES_MAX = 5
 ID_BYTES = 8
 HINT = "make a new one on a peer of the pool: gd2 peer invite"
 
 
 class Invitation(model.Record, frozen=True, kw_only=True, omit_defaults=True):
-    """`secret`: hex. `host`: HOST or HOST:PORT by which the machine will be known, "" for the
-    address that it comes from. `until`: epoch seconds. `used_by`: the name of who joined with it.
-    `replaces`: id of the lost peer whose place it takes, with `force` as in `peer replace`.
-    `user`: who invited. `withdrawn`: ended early, since somebody outside the pool may know it.
+    """An invitation to join the pool.
+
+    secret: The token's secret in hexadecimal.
+    until: The expiry time in epoch seconds.
+    host: The HOST or HOST:PORT by which the machine will be known, or "" for its source address.
+    used_by: The name of the peer that joined with it.
+    replaces, force: The id of the lost peer to replace, and `force` as in `peer replace`.
+    user: The user who created the invitation.
+    withdrawn: It was revoked because someone outside the pool may know it.
     """
 
     secret: str
@@ -46,8 +52,10 @@ class Invitation(model.Record, frozen=True, kw_only=True, omit_defaults=True):
 
 
 class Token(msgspec.Struct, frozen=True, array_like=True):
-    """`authority`: digest of the public key of the pool's certificate authority. `addresses`:
-    HOST:PORT of peers.
+    """The contents of a join token.
+
+    `authority` is the digest of the public key of the pool's certificate authority. `addresses` lists
+    HOST:PORT of some peers.
     """
 
     secret: bytes
@@ -59,7 +67,7 @@ class Token(msgspec.Struct, frozen=True, array_like=True):
 
 
 def token_of(word: str) -> Token:
-    """Raises Refused."""
+    """Decode a token, or raise Refused."""
     try:
         return msgspec.msgpack.decode(pasted.decoded(word), type=Token)
     except (pasted.CutOff, msgspec.MsgspecError) as error:
@@ -79,12 +87,12 @@ def key_of(invitation_id: str) -> str:
 
 
 def find(view: model.View, invitation_id: str) -> Invitation | None:
-    """By its id in hex."""
+    """Return the invitation with this hexadecimal id, if there is one."""
     return model.read(view.reader, key_of(invitation_id), Invitation)
 
 
 def check(invitation: Invitation | None, now: float) -> Invitation:
-    """Whether somebody may join with it. Raises Refused, Conflict."""
+    """Return the invitation if it can still be used. Otherwise raise Refused or Conflict."""
     if invitation is None:
         raise Refused("this pool knows no such token", hint=HINT, code="unknown-token")
     if invitation.used_by:
@@ -110,7 +118,10 @@ def check(invitation: Invitation | None, now: float) -> Invitation:
 
 
 def used(view: model.View, invitation_id: str, host: str, now: float) -> tuple[plan.Change, ...]:
-    """For the plan by which `host` joins; nothing without an id. Raises Refused, Conflict."""
+    """Return the change that marks an invitation as used by `host`, or nothing without an id.
+
+    Raise Refused or Conflict if the invitation cannot be used.
+    """
     if not invitation_id:
         return ()
     invitation = msgspec.structs.replace(check(find(view, invitation_id), now), used_by=host)
@@ -118,7 +129,7 @@ def used(view: model.View, invitation_id: str, host: str, now: float) -> tuple[p
 
 
 def withdrawn(view: plan.View) -> Iterator[plan.Change]:
-    """Ends those that are open. (A daemon of 0.2.0 goes by `until` alone.)"""
+    """Revoke all open invitations. `until` is moved back too, because 0.2.0 checks only that."""
     for key, item in view.glance.reader.list(INVITATIONS):
         found = model.load(key, item.value, Invitation)
         if not (found.used_by or found.withdrawn):
@@ -127,7 +138,7 @@ def withdrawn(view: plan.View) -> Iterator[plan.Change]:
 
 
 def over(view: model.View, now: float) -> Sequence[tuple[str, int]]:
-    """Those that nobody asks for any more: their keys, and the revisions of these."""
+    """Return the key and revision of each invitation that is old enough to be deleted."""
     return [
         (key, item.modified)
         for key, item in view.reader.list(INVITATIONS)

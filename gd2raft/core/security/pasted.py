@@ -1,6 +1,4 @@
-"""A code that is printed on one machine and typed or pasted on another: one word, which says when a
-part of it is missing. PURE.
-"""
+"""Encodes data as one word that a user copies between machines. A checksum detects truncation."""
 
 from __future__ import annotations
 
@@ -12,7 +10,7 @@ SUM_BYTES = 4
 
 
 class CutOff(ValueError):
-    """A part of it is missing, or it was mistyped."""
+    """The word is incomplete or was mistyped."""
 
 
 def encoded(data: bytes) -> str:
@@ -24,12 +22,12 @@ def encoded(data: bytes) -> str:
 
 
 def decoded(word: str) -> bytes:
-    """Raises CutOff.
+    """Decode a word, or raise CutOff.
 
     >>> decoded(encoded(b"join me"))
     b'join me'
     """
-    text = "".join(word.split())  # a terminal may have broken the line
+    text = "".join(word.split())  # A terminal may have wrapped the line.
     try:
         data = base64.urlsafe_b64decode(text + "=" * (-len(text) % 4))
     except (binascii.Error, ValueError) as error:

@@ -1,10 +1,11 @@
-"""How the processes of peers get past a volume's auth.allow: by address, or by its password. PURE.
+"""Lets the peers' own processes pass a volume's auth.allow, by password or by address.
 
-Without TLS they show the password, as under glusterd. GlusterFS sends it in clear, and a brick can't
-tie it to addresses: either one lets a client in, and auth.reject has no "all but".
+Without TLS they present the volume's password, as under glusterd. GlusterFS sends it unencrypted. A
+brick cannot restrict the password to certain addresses, because either one is enough to admit a
+client and auth.reject cannot express "all except".
 
-With TLS a brick lets nobody in for the password, so the peers' addresses are added to auth.allow.
-The certificate keeps their other users out.
+With TLS a brick admits no one by password, so the peers' addresses are added to auth.allow. Other
+users on those machines are kept out because they lack the certificate.
 """
 
 from __future__ import annotations
@@ -31,11 +32,11 @@ def ip_addresses(peer: model.Peer) -> list[str]:
 
 
 def for_brick(view: model.View, volume: model.Volume, brick: model.Brick) -> model.Volume:
-    """The volume as the volfile of this brick has it."""
+    """Return the volume with auth.allow extended as this brick's volfile needs it."""
     allow = volume.options.get(ALLOW, "*")
     if allow == "*" or volume_tls.spoken(volume, brick) != "on":
         return volume
-    if not volume.tls or SSL_ALLOW in volume.options:  # which admits by name alone
+    if not volume.tls or SSL_ALLOW in volume.options:  # auth.ssl-allow admits by name alone.
         return volume
     lacking = dict.fromkeys(s for s in _sources(view, volume) if not _admits(allow, s))
     allow = client_addresses.with_addresses(allow, lacking)
@@ -43,7 +44,7 @@ def for_brick(view: model.View, volume: model.Volume, brick: model.Brick) -> mod
 
 
 def _sources(view: model.View, volume: model.Volume) -> Iterator[str]:
-    """Where bricks may see peers come from."""
+    """Yield the source addresses from which bricks may see peers connect."""
     ipv6 = volume.options.get("transport.address-family") == "inet6"
     for peer in view.peers():
         yield from (address for address in ip_addresses(peer) if ipv6 or ":" not in address)
@@ -52,7 +53,10 @@ def _sources(view: model.View, volume: model.Volume) -> Iterator[str]:
 
 
 def _may_be_loopback(view: model.View, brick: model.Brick, ipv6: bool) -> bool:
-    """Its host, for its own peer. own_bricks.allowing sees to a machine's own name in IPv4."""
+    """Return whether the brick's host name may resolve to loopback on its own peer.
+
+    own_bricks.allowing already covers a machine's own host name under IPv4.
+    """
     host, peer = view.brick_host(brick), view.peer(brick.peer_id)
     if peer is None or ip_address(host) is not None:
         return is_loopback(host)

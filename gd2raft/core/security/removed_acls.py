@@ -1,8 +1,9 @@
-"""auth.reject and auth.ssl-allow, once they are taken off a started volume. PURE.
+"""Handles the removal of auth.reject and auth.ssl-allow from a started volume.
 
-A brick (9 to 11) falls back on the list that it started with whenever its volfile has none. So an
-empty auth.reject is written as one that matches nobody. For auth.ssl-allow there is only `*`, which
-lets in from any address: it is written while auth.allow does so too, else the user is told.
+If a volfile has no list, a brick of GlusterFS 9 to 11 falls back to the list that it started with. A
+removed auth.reject is therefore written as a list that matches no one. The only replacement for
+auth.ssl-allow is `*`, which admits clients from any address. It is written only if auth.allow also
+admits every address. Otherwise the user gets a warning.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ NOBODY = "0.0.0.0"
 
 
 def noted(before: model.Volume, after: model.Volume) -> model.Volume:
-    """`after`, with the lists that it has lost."""
+    """Return `after` with `lifted` naming the lists that were removed while it was started."""
     if before.state is not model.VolumeState.STARTED:
         return after
     had, has = as_glusterfs_reads(before.options), as_glusterfs_reads(after.options)
@@ -26,8 +27,10 @@ def noted(before: model.Volume, after: model.Volume) -> model.Volume:
 
 
 def for_brick(view: model.View, volume: model.Volume, *, running: bool = True) -> model.Volume:
-    """The volume as the volfiles of its bricks have it. These may also have started while a former
-    peer was shut out. One that is not `running` yet must not get a `*` to fall back on.
+    """Return the volume with replacements for its removed lists, as brick volfiles need them.
+
+    A brick may also have started while a former peer was being rejected. A brick that is not
+    `running` yet must not get `*`, because it would later fall back to that.
     """
     if running and SSL_ALLOW in volume.lifted and volume.options.get(ALLOW, "*") == "*":
         volume = replace(volume, options={SSL_ALLOW: "*", **volume.options})
@@ -39,7 +42,7 @@ def for_brick(view: model.View, volume: model.Volume, *, running: bool = True) -
 
 
 def still_in_effect(volume: model.Volume) -> str:
-    """What the user must do; "" for nothing."""
+    """Return a warning if a removed auth.ssl-allow is still in effect, or else ""."""
     if SSL_ALLOW not in volume.lifted or volume.options.get(ALLOW, "*") == "*":
         return ""
     text = f"bricks that started with {SSL_ALLOW} keep that list until volume {volume.name} is stopped and started"

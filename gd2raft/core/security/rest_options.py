@@ -1,4 +1,4 @@
-"""The pool's option for REST without TLS. PURE."""
+"""The pool option that controls whether the API accepts plain HTTP."""
 
 from __future__ import annotations
 
@@ -8,5 +8,5 @@ PLAIN_HTTP = "rest.plain-http"
 
 
 def plain_http(view: model.View) -> str:
-    """on, local (from the peer's own machine only) or off."""
+    """Return "on", "off" or "local", which allows plain HTTP only from the peer's own machine."""
     return view.global_options().get(PLAIN_HTTP, "on")

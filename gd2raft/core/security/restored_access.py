@@ -1,7 +1,8 @@
-"""Who has access to a pool that is restored from an export. PURE.
+"""Decides who has access to a pool that was restored from an export.
 
-An export can't know who was shut out after it was made. So the keys of volumes count as known, as
-after a detach. Users and client machines are revoked, or are reported until they have new keys.
+An export does not show who lost access after it was made. The volumes' keys are therefore treated as
+compromised, as after a detach. Users and clients are either revoked, or reported by the health check
+until they have new keys.
 """
 
 from __future__ import annotations
@@ -12,11 +13,14 @@ from gd2raft.core.pool.feature_levels import enabled
 from gd2raft.core.security import secret_rotation, volume_authority
 
 MARK = secret_rotation.CHANGES + "restored-"
-"""With a random name. No secret has this digest: the restore itself draws a new one."""
+"""The key prefix that marks a restore, followed by a random name.
+
+It matches no secret's digest, because the restore generates a new secret itself.
+"""
 
 
 def changes(view: model.View, name: str, secret: str, *, revoke: bool) -> Commit:
-    """`name`, `secret`: random hexadecimal digits."""
+    """Return the commit that follows a restore. `name` and `secret` are random hex strings."""
     put = []
     if enabled(view, "secret-changes"):
         put.append(Put(MARK + name, model.dump(secret_rotation.Change(salt=""))))
@@ -33,7 +37,7 @@ def changes(view: model.View, name: str, secret: str, *, revoke: bool) -> Commit
 
 
 def unconfirmed(view: model.View) -> tuple[list[str], list[str]]:
-    """Names of the users and of the client machines whose keys came out of an export."""
+    """Return the names of the users and of the clients whose keys came from an export."""
     restored = max((item.created for _, item in view.reader.list(MARK)), default=0)
     if not restored:
         return [], []

@@ -1,11 +1,11 @@
-"""How the pool's secret for REST changes, without standing in the state. PURE.
+"""Rotates the pool's REST secret without ever storing it in the replicated state.
 
-    secret-changes/DIGEST    Change: the secret with this digest is followed by another one
-    secret-due               somebody has left who knows the secret: the leader changes it
+    secret-changes/DIGEST    Change: the secret with this digest has a successor
+    secret-due               Due: a peer that knows the secret has left, so the leader rotates it
 
-The new secret follows from the old one and a salt (HMAC-SHA256). Who left has the old one, and never
-gets the salt: it is committed once no peer talks to it any more. A copy of the state has the salt,
-and no secret. A peer that was away follows one change after the other.
+The new secret is the HMAC-SHA256 of a salt under the old secret. A departed peer has the old secret
+but never gets the salt, which is committed only after all peers have stopped talking to it. A copy
+of the state contains the salt but no secret. A peer that was offline applies the rotations in order.
 """
 
 from __future__ import annotations
@@ -20,18 +20,18 @@ from gd2raft.core.security import invitations
 CHANGES = "secret-changes/"
 DUE = "secret-due"
 CHAIN_MAX = 16
-"""So many changes a copy of the authority's certificate outlasts."""
+"""The number of rotations for which a copy of the authority's certificate stays valid."""
 
 
 class Change(model.Record, frozen=True, kw_only=True, omit_defaults=True):
-    """`certificate`: PEM, of the next authority for HTTPS, signed by the one before it."""
+    """One rotation. `certificate` is the next HTTPS authority as PEM, signed by its predecessor."""
 
     salt: str
     certificate: str = ""
 
 
 class Due(model.Record, frozen=True, kw_only=True):
-    """`peer`: id of who left, "" when an administrator has asked for it."""
+    """A pending rotation. `peer` is the departed peer's id, or "" if an administrator asked."""
 
     peer: str
 
@@ -41,7 +41,7 @@ def key_of(secret: str) -> str:
 
 
 def latest(view: model.View, secret: str) -> str:
-    """What became of a secret: itself, if it is still the pool's."""
+    """Return the current secret by applying all rotations since `secret`."""
     while (change := model.read(view.reader, key_of(secret), Change)) is not None:
         secret = following(secret, change.salt)
     return secret
@@ -52,12 +52,12 @@ def following(secret: str, salt: str) -> str:
 
 
 def changed_at(view: model.View) -> int:
-    """Revision of the last change, 0 for none: what is older may be known outside the pool."""
+    """Return the revision of the last rotation, or 0. Older keys may be known outside the pool."""
     return max((item.created for _, item in view.reader.list(CHANGES)), default=0)
 
 
 def chain(view: model.View, secret: str) -> str:
-    """The certificates that lead from the authority of this secret back to earlier ones."""
+    """Return the certificate chain from this secret's authority back to earlier authorities."""
     found = []
     for key, item in sorted(view.reader.list(CHANGES), key=lambda pair: pair[1].created):
         if key == key_of(secret):
@@ -67,8 +67,9 @@ def chain(view: model.View, secret: str) -> str:
 
 
 def due(view: plan.View, peer_id: str) -> tuple[plan.Change, ...]:
-    """For a plan by which this peer leaves. An older daemon would not follow, so none while there
-    is one.
+    """Return the changes that schedule a rotation when a peer leaves.
+
+    There are none until the whole pool supports rotation, because an older daemon would not follow.
     """
     if not enabled(view, "secret-changes"):
         return ()

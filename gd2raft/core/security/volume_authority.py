@@ -1,19 +1,19 @@
-"""The certificate authority of volumes that talk TLS, and how it changes while they run. PURE.
+"""The certificate authority for volumes that use TLS, and its rotation while they are running.
 
-    volume-tls          Authority: while a volume talks TLS, or a machine has a certificate for it
-    tls-clients/ID      Client: one for each `gd2 client certificate`
+    volume-tls          Authority, as long as a volume uses TLS or a client has a certificate
+    tls-clients/ID      Client, one for each `gd2 client certificate`
 
-GlusterFS reads its three files for each new connection and takes one intermediate certificate:
+GlusterFS reads its three files for each new connection, and accepts one intermediate certificate:
 
-    a peer shows      its certificate <- signer <- root
-    a client shows    its certificate <- an issuer of its own, whose key nobody keeps <- root
-    peers trust       the signer, and the issuers of the recorded clients
-    clients trust     the root
+    a peer presents      its certificate <- signer <- root
+    a client presents    its certificate <- its own issuer, whose key is discarded <- root
+    peers trust          the signer and the issuers of the recorded clients
+    clients trust        the root
 
-At first the signer is the root. When a peer has left, a new signer is drawn: bricks then accept
-nothing that the leaver has or can make, and clients need no new files. But the leaver knows the
-root, so clients would take it for a brick. A renewal ends that: each client gets files that trust
-only the signer, which then becomes the root.
+Initially the signer is the root. When a peer leaves, a new signer is generated. Bricks then accept
+no certificate that the former peer has or can issue, and clients need no new files. However, the
+former peer knows the root key and could pose as a brick to clients. A renewal fixes that. Each
+client gets files that trust only the signer, which then becomes the root.
 """
 
 from __future__ import annotations
@@ -28,12 +28,16 @@ CLIENTS = "tls-clients/"
 
 
 class Authority(model.Record, frozen=True, kw_only=True, omit_defaults=True):
-    """`name`: of the folder with the files. `pool`: id in the names of its certificates.
+    """The certificate authority for volumes.
 
-    `root`, `signer`: secrets that the keys follow from. "" is the key that 0.2.0 derives from
-    `name` and the pool's key; that release recorded no clients, so such a root stays trusted.
-    `generation`: of the root. `signer_known`: a peer has left during a renewal.
-    `forced`: the latest generation that was begun by force, which ends connections too.
+    name: The name of the directory that holds its files.
+    pool: The pool id that appears in the names of its certificates.
+    root, signer: The secrets from which the keys are derived. "" stands for the key that 0.2.0
+        derives from `name` and the pool's key. That release recorded no clients, so such a root
+        stays trusted.
+    generation: The generation of the root.
+    signer_known: A peer left the pool during a renewal.
+    forced: The latest generation that was started by force, which also closes open connections.
     """
 
     name: model.GeneratedSecret
@@ -47,17 +51,20 @@ class Authority(model.Record, frozen=True, kw_only=True, omit_defaults=True):
 
     @property
     def for_clients(self) -> tuple[str, int]:
-        """Secret and generation of what new files of clients trust."""
+        """Return the secret and generation of the authority that new client files must trust."""
         return (self.signer, self.generation + 1) if self.renewing else (self.root, self.generation)
 
     def after_detach(self, secret: str) -> Authority:
-        """Clients that are renewed already trust the signer, so it stays until the renewal ends."""
+        """Return the authority with a new signer after a peer has left.
+
+        During a renewal the signer is kept until the end, because renewed clients already trust it.
+        """
         if self.renewing:
             return replace(self, signer_known=True)
         return replace(self, signer=secret) if self.root else self
 
     def revoked(self, secret: str) -> Authority:
-        """Bricks take no certificate of before, and none of a renewal that was under way."""
+        """Return an authority that invalidates all certificates, even those of a pending renewal."""
         generation = self.for_clients[1] + 1
         return Authority(
             name=self.name, pool=self.pool, root=secret, signer=secret, generation=generation
@@ -75,7 +82,7 @@ class Authority(model.Record, frozen=True, kw_only=True, omit_defaults=True):
 
 
 class Client(model.Record, frozen=True, kw_only=True, omit_defaults=True):
-    """`issuer`: PEM, self-signed. `authority`: its name."""
+    """A client certificate. `issuer` is self-signed PEM, and `authority` the authority's name."""
 
     name: str
     issuer: str
@@ -88,7 +95,7 @@ def find(view: model.View) -> Authority | None:
 
 
 def new(view: model.View, name: str, secret: str) -> Authority:
-    """`name`, `secret`: random hexadecimal digits."""
+    """Create an authority. `name` and `secret` are random hexadecimal strings."""
     if not enabled(view, "live-keys"):
         return Authority(name=name)
     return Authority(name=name, pool=pool_id(view), root=secret, signer=secret)
@@ -100,7 +107,7 @@ def pool_id(view: model.View) -> str:
 
 
 def clients(view: model.View, authority: Authority, generation: int) -> dict[str, Client]:
-    """By key."""
+    """Return the clients of one generation of the authority, by store key."""
     every = ((key, model.load(key, item.value, Client)) for key, item in view.reader.list(CLIENTS))
     return {
         key: c for key, c in every if (c.authority, c.generation) == (authority.name, generation)
@@ -108,7 +115,7 @@ def clients(view: model.View, authority: Authority, generation: int) -> dict[str
 
 
 def valid_clients(view: model.View, authority: Authority) -> list[Client]:
-    """Those whose certificates bricks take, once a renewal has been committed."""
+    """Return the clients whose certificates bricks accept once a renewal has been committed."""
     generations = {authority.generation, authority.for_clients[1]}
     return [c for each in generations for c in clients(view, authority, each).values()]
 
@@ -118,7 +125,7 @@ def valid_names(view: model.View, authority: Authority) -> set[str]:
 
 
 def not_renewed(view: model.View, authority: Authority) -> list[str]:
-    """Names of the clients that have files of the present root only."""
+    """Return the names of the clients that have files only for the current root."""
     old, renewed = (
         {client.name for client in clients(view, authority, authority.generation + step).values()}
         for step in (0, 1)

@@ -1,7 +1,8 @@
-"""The TLS options of a volume. PURE.
+"""The TLS options of a volume.
 
-Running bricks and clients don't follow client.ssl and server.ssl, while new ones would, and could not
-talk to the others. So a started volume keeps the values that it runs with until it is stopped.
+Running bricks and clients ignore changes to client.ssl and server.ssl. New processes would use the
+new values and be unable to talk to the others. A started volume therefore keeps its current values
+until it is stopped.
 """
 
 from __future__ import annotations
@@ -20,26 +21,26 @@ from gd2raft.core.volumes.option_values import truth
 Spoken = Literal["on", "off"]
 OPTIONS = ("client.ssl", "server.ssl")
 PEER_NAMES = "????????-????-????-????-????????????"
-"""Matches the names in the certificates of peers, their ids. No client machine gets such a one."""
+"""Matches the names in the peers' certificates, which are their ids. No client gets such a name."""
 
 
 def fixed_options(volume: model.Volume) -> tuple[str, ...]:
-    """Those that only `volume tls` changes."""
+    """Return the options of this volume that only `volume tls` may change."""
     return OPTIONS if volume.tls or any(brick.tls for brick in volume.bricks()) else ()
 
 
 def running(volume: model.Volume) -> Mapping[str, str]:
-    """Its options as its processes have them."""
+    """Return the volume's options as its running processes have them."""
     return volume.options | volume.running_tls if volume.running_tls else volume.options
 
 
 def spoken(volume: model.Volume, brick: model.Brick) -> Spoken:
-    """What the brick speaks now."""
+    """Return whether the brick currently uses TLS, as "on" or "off"."""
     return brick.tls or ("on" if truth(running(volume).get("server.ssl", "")) else "off")
 
 
 def with_options(view: model.View, volume: model.Volume, wanted: dict[str, str]) -> model.Volume:
-    """`wanted`: all options that the volume is to have. Raises Refused."""
+    """Return the volume with `wanted` as its complete set of options, or raise Refused."""
     started = volume.state is model.VolumeState.STARTED
     for name in OPTIONS:
         if _said(wanted, name) == _said(volume.options, name):
@@ -61,7 +62,7 @@ def with_options(view: model.View, volume: model.Volume, wanted: dict[str, str])
 
 
 def pending(volume: model.Volume) -> str:
-    """What is set and not in effect yet; "" for nothing."""
+    """Describe the TLS options that are set but not in effect yet, or return ""."""
     if not volume.running_tls:
         return ""
     values = " and ".join(f"{name} {value}" for name, value in volume.running_tls.items())
@@ -73,7 +74,7 @@ def pending(volume: model.Volume) -> str:
 
 
 def for_volfiles(volume: model.Volume) -> Mapping[str, str]:
-    """Its options: a list of client machines must not shut out self-heal."""
+    """Return the options for volfiles, with the peers in auth.ssl-allow so that self-heal works."""
     options = running(volume)
     if not volume.tls or (allowed := options.get(SSL_ALLOW, "*")) == "*":
         return options

@@ -1,11 +1,13 @@
-"""Devices: what peers have to make bricks from, and who has how much of it, as records. PURE.
+"""The records of devices, from which peers create bricks, and of the space allocated on them.
 
-A device is a disk (provisioner lvm) or a folder of files (loop) of one peer. A brick that was
-placed by size holds a Space of its device: a claim of its own, made in the commit that begins the
-command, so that two commands can't give the same bytes away. What is free is never stored: it is
-the device's size less its spaces. A space that is `leaving` belongs to nobody any more, but its
-file or logical volume is still there: the peer takes that away, then deletes the record. So the
-allocation records say what the disks say, whoever dies in between. Names and keys: docs/design/placement.md.
+A device is a disk (provisioner lvm) or a directory of image files (provisioner loop) on one peer. A
+brick that was placed by size holds a Space on its device. The space is claimed in the commit that
+begins the command, so two commands cannot allocate the same bytes. Free space is never stored. It is
+the device's size minus its spaces.
+
+A space that is `leaving` no longer belongs to a volume, but its file or logical volume still exists.
+The peer removes that first and then deletes the record, so the records match the disks even after a
+crash. See docs/design/placement.md for the names and keys.
 
 Keys:
     devices/ID              Device;     guard key: devices
@@ -25,13 +27,13 @@ from gd2raft.core.model import Record
 
 Provisioner = Literal["lvm", "loop"]
 NAME_PATTERN = r"/[a-zA-Z0-9_.:/-]+"
-"""heketi's, of a device."""
+"""The pattern of device names that heketi accepts."""
 BRICK_FOLDER = "brick"
 LOOP_EXTENT = 4096
 
 
 class State(enum.Enum):
-    """offline: gets no new bricks. failed: its bricks are moved to others as well."""
+    """An offline device gets no new bricks. A failed device also has its bricks moved away."""
 
     ONLINE = "online"
     OFFLINE = "offline"
@@ -39,13 +41,16 @@ class State(enum.Enum):
 
 
 class Device(Record, frozen=True, kw_only=True, omit_defaults=True):
-    """`id`: 32 hex digits. `path`: /dev/NAME (lvm), a folder (loop). Sizes in bytes; `extent`: what
-    is given out is a multiple of it.
+    """A device on one peer. Sizes are in bytes.
 
-    `asked`: the size that it was to have, 0: as much as there is. `short`: bytes of the size that
-    the file system of a folder doesn't have any more, since others fill it, say; 0 when it is
-    little (devices/manager.py). `mounts`: the peer's folder under which it mounts bricks. `note`:
-    why bricks of a failed device could not be moved yet.
+    id: 32 hexadecimal digits.
+    path: /dev/NAME for lvm, or a directory for loop.
+    extent: Allocations are multiples of this size.
+    asked: The requested size, or 0 for all available space.
+    short: How much of `size` the directory's file system no longer has, for example because other
+        files fill it. A small shortfall is stored as 0 (devices/manager.py).
+    mounts: The directory under which the peer mounts bricks.
+    note: The reason why the bricks of a failed device have not been moved yet.
     """
 
     id: str
@@ -63,12 +68,14 @@ class Device(Record, frozen=True, kw_only=True, omit_defaults=True):
 
 
 class Space(Record, frozen=True, kw_only=True, omit_defaults=True):
-    """What a brick has of a device. Bytes: `size` of its file system, `pool` of the thin pool below
-    it, `metadata` of that pool (lvm only).
+    """The space that one brick occupies on a device. Sizes are in bytes.
 
-    `brick`: id of the brick; `path`: of the brick, a folder in the file system. `leaving`: the
-    brick is gone from its volume. `filling`: it took another's place, and self-heal hasn't filled
-    it yet, so that nothing can be filled from it.
+    brick, path: The brick's id, and its directory within the file system.
+    size: The size of the brick's file system.
+    pool, metadata: The size of the thin pool below it, and of that pool's metadata (lvm only).
+    leaving: The brick has been removed from its volume.
+    filling: The brick replaced another one and self-heal has not filled it yet, so it cannot be a
+        source for other bricks.
     """
 
     brick: str
@@ -87,7 +94,7 @@ class Space(Record, frozen=True, kw_only=True, omit_defaults=True):
 
 
 def hex_of(identity: str) -> str:
-    """A UUID as heketi writes ids.
+    """Format a UUID in the style of a heketi id.
 
     >>> hex_of("8f1274b3-fe82-4b68-abd1-f5ce10f68c2b")
     '8f1274b3fe824b68abd1f5ce10f68c2b'
@@ -116,7 +123,7 @@ def find(view: model.View, device_id: str) -> Device | None:
 
 
 def all_devices(view: model.View) -> list[Device]:
-    """By id."""
+    """Return all devices, sorted by id."""
     return model.read_all(view.reader, model.DEVICES, Device)
 
 
@@ -153,7 +160,7 @@ def claim(device_id: str, space: Space) -> plan.Change:
 
 
 def given_back(view: model.View, bricks: Iterable[model.Brick]) -> tuple[plan.Change, ...]:
-    """The spaces of bricks that leave their volume: their peers take them apart."""
+    """Mark the spaces of removed bricks as leaving, so that their peers release them."""
     return tuple(
         plan.put(
             view,
@@ -166,18 +173,14 @@ def given_back(view: model.View, bricks: Iterable[model.Brick]) -> tuple[plan.Ch
 
 
 def gone_with(view: model.View, peer_id: str) -> tuple[plan.Change, ...]:
-    """Changes that forget the devices of a peer that leaves the pool, and what was still to be
-    taken apart there.
-    """
+    """Return the changes that delete a departing peer's devices and their remaining spaces."""
     found = of_peer(view, peer_id)
     held = [key for device in found for key, _ in view.reader.list(space_prefix(device.id))]
     return tuple(plan.delete(key) for key in (*(device_key(device.id) for device in found), *held))
 
 
 def check(view: model.View) -> None:
-    """Assert what always holds: nothing is given away twice, no brick is without its space, and no
-    space without its device.
-    """
+    """Assert that no space is overallocated, every brick has its space and every space a device."""
     found = {device.id: device for device in all_devices(view)}
     held = {
         key: model.load(key, item.value, Space)

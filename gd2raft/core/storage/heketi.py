@@ -1,10 +1,9 @@
-"""What heketi's endpoints keep in the state: operations that their clients wait for, and what only
-heketi says of a pool. PURE.
+"""The records behind the heketi endpoints: asynchronous operations and heketi-only settings.
 
-An Operation is what a client finds at /queue/ID. It stands in the state, so that any peer answers,
-and so that it is brought to its end when the peer that works at it (`driver`) dies: every command
-of it has a key made of the operation's id (rest/heketi/work.py), so that one that is repeated by
-another peer is done once.
+An Operation is what a client polls at /queue/ID. It is stored in the replicated state, so that any
+peer can answer and another peer can finish it if its `driver` dies. Each of its commands has an
+idempotency key derived from the operation's id (rest/heketi/work.py), so a repeated command takes
+effect only once.
 
 Keys:
     heketi/settings         Settings
@@ -24,11 +23,11 @@ from gd2raft.core.model import Record
 SETTINGS = "heketi/settings"
 OPERATIONS = "heketi/operations/"
 STORAGE = "heketi.storage"
-"""In a peer's metadata: the host that its topology gives for clients."""
+"""The key in a peer's metadata for the host name that its heketi topology gives to clients."""
 KEPT_S = 3600.0
-"""How long the outcome of an operation can be asked for."""
+"""How long the outcome of an operation remains available."""
 KEPT_MAX = 1000
-"""Of outcomes; the oldest go first."""
+"""The most outcomes that are kept. The oldest are deleted first."""
 ERROR_CHARS_MAX = 4000
 
 
@@ -39,14 +38,14 @@ class Outcome(enum.Enum):
 
 
 class Mode(enum.Enum):
-    """read-only: heketi's endpoints change nothing (but this mode); /v1 goes on."""
+    """In read-only mode, the heketi endpoints can change only the mode. /v1 is not affected."""
 
     NORMAL = "normal"
     READ_ONLY = "read-only"
 
 
 class Settings(Record, frozen=True, kw_only=True, omit_defaults=True):
-    """`file`, `block`: flags of heketi's cluster."""
+    """The heketi settings. `file` and `block` are the flags of heketi's cluster."""
 
     file: bool = True
     block: bool = False
@@ -54,11 +53,11 @@ class Settings(Record, frozen=True, kw_only=True, omit_defaults=True):
 
 
 class Operation(Record, frozen=True, kw_only=True, omit_defaults=True):
-    """`kind`: of rest/heketi/operations.py; `request`: its arguments. `driver`: id of the peer that
-    works at it.
+    """An asynchronous heketi operation.
 
-    `location`: path of what it has made ("" for nothing); `error`: why it failed. Times: epoch
-    seconds by the driver's clock.
+    `kind` names an operation in rest/heketi/operations.py, and `request` holds its arguments.
+    `driver` is the id of the peer that runs it. `location` is the URL path of what it created, if
+    anything. `error` explains a failure. Times are in epoch seconds by the driver's clock.
     """
 
     id: str
@@ -81,7 +80,7 @@ def operation(view: model.View, operation_id: str) -> Operation | None:
 
 
 def operations(view: model.View) -> list[Operation]:
-    """By id."""
+    """Return all operations, sorted by id."""
     return model.read_all(view.reader, OPERATIONS, Operation)
 
 
@@ -90,7 +89,7 @@ def settings(view: model.View) -> Settings:
 
 
 def outlived(found: list[Operation], now: float) -> list[Operation]:
-    """Those of which nothing is remembered any longer.
+    """Return the finished operations that should be deleted.
 
     >>> old = Operation(id="a", kind="k", request={}, driver="p", started=0.0, outcome=Outcome.DONE, ended=1.0)
     >>> [o.id for o in outlived([old], now=10.0)], [o.id for o in outlived([old], now=1.0 + KEPT_S)]
@@ -102,7 +101,7 @@ def outlived(found: list[Operation], now: float) -> list[Operation]:
 
 
 def uuid_of(identity: str) -> str:
-    """An id as heketi writes it, as a UUID; "" when it can't be one.
+    """Convert a heketi id to a UUID, or return "" if it is malformed.
 
     >>> uuid_of("8F1274b3fe824b68abd1f5ce10f68c2b"), uuid_of("8f12")
     ('8f1274b3-fe82-4b68-abd1-f5ce10f68c2b', '')
@@ -113,8 +112,10 @@ def uuid_of(identity: str) -> str:
 
 
 def zones(names: dict[str, str]) -> dict[str, int]:
-    """heketi's zones are numbers from 1: those of peers (id -> zone, or the peer's id when it has none) as such. A name that is no number gets
-    one above all that are, in the order of names.
+    """Convert each peer's zone to a heketi zone, which is a number from 1.
+
+    `names` maps each peer's id to its zone, or to the id itself if it has none. Numeric zones keep
+    their number. The others are sorted by name and numbered above the highest numeric zone.
 
     >>> zones({"a": "2", "b": "rack-b", "c": "rack-a", "d": "rack-a"})
     {'a': 2, 'b': 4, 'c': 3, 'd': 3}

@@ -1,13 +1,15 @@
-"""Where bricks go: devices, a size and a durability in, bricks on devices out, or why not. PURE,
-and the same from the same arguments.
+"""Places bricks on devices for a requested size and durability. The result is deterministic.
 
-As heketi does it (contract of its clients): the size is cut into 1, 2, 4, ... sets until a brick is
-no larger than `brick_bytes_max`; the devices stand in a ring that takes turns between zones, and in
-a zone between peers; a brick's id says where in the ring its search begins. Bricks of a set are
-always on different peers; in different zones as well when that is asked for strictly, else where it
-is possible. Where the ring finds no room, the same sizes are tried with the emptiest peers first,
-which finds a place whenever there is one (for bricks of one size); then the next smaller ones. A
-refusal names every device and why it did not do.
+The algorithm follows heketi's, because its clients rely on it. The size is split into 1, 2, 4, ...
+sets until no brick exceeds `brick_bytes_max`. The devices form a ring that alternates between zones,
+and between peers within a zone. A brick's id determines where its search of the ring starts.
+
+The bricks of a set are always on different peers. They are in different zones where possible, or
+always if strict zones are requested.
+
+If the ring has no room, the same sizes are tried with the emptiest peers first. For bricks of equal
+size, this finds a placement whenever one exists. If that fails too, the next smaller size is tried.
+A refusal names every device and the reason why it was rejected.
 """
 
 from __future__ import annotations
@@ -26,24 +28,24 @@ BRICK_BYTES_MIN = GIB
 BRICK_BYTES_MAX = 4 * TIB
 BRICKS_MAX = 32
 ARBITER_BYTES_MIN = 320 * MIB
-"""XFS wants 300 MiB."""
+"""The smallest arbiter brick. XFS needs at least 300 MiB."""
 AVERAGE_FILE_BYTES = 64 * KIB
 ARBITER_BYTES_PER_FILE = KIB
 METADATA_SHARE = 200
-"""A thin pool of so many bytes needs one of metadata."""
+"""A thin pool needs one byte of metadata for this many bytes of data."""
 METADATA_BYTES_MAX = 16 * GIB
 ARBITER_TAG = "arbiter"
-"""A device with this tag: required (arbiters only), disabled (no arbiters), supported (both)."""
+"""A device tag with the values required (arbiters only), disabled (none) and supported (both)."""
 START_DIGITS = 7
-"""Of a brick's id: where its search begins. heketi's."""
+"""How many digits of a brick's id determine where its search starts, as in heketi."""
 NAMED_MAX, REASONS_MAX = 12, 500
-"""So many devices are named in the message, and have their reasons in its fields."""
+"""The most devices that a refusal names in its message, and in its fields."""
 
 
 class Candidate(msgspec.Struct, frozen=True):
-    """A device as it is now.
+    """A device in its current state.
 
-    `free`: bytes. `rejected`: why it can't be used for this volume, "" when it can.
+    `free` is in bytes. `rejected` is the reason why this volume cannot use it, or "" if it can.
     """
 
     device: Device
@@ -58,11 +60,12 @@ class Candidate(msgspec.Struct, frozen=True):
 
 
 class Wanted(msgspec.Struct, frozen=True, kw_only=True):
-    """`size`: bytes for files. A set has `set_size` bricks, of which `data` share its bytes (1:
-    every brick has all of them).
+    """A placement request.
 
-    `sets`: exactly so many; 0: as the sizes want it. `snapshot_factor`: thin pools are so much
-    larger than their bricks.
+    `size` is the usable capacity in bytes. Each set has `set_size` bricks, and its contents are split
+    across `data` of them. With a `data` of 1, every brick holds a full copy. `sets` is the exact
+    number of sets, or 0 to derive it from the sizes. `snapshot_factor` is the size of a thin pool
+    relative to its brick.
     """
 
     size: int
@@ -78,7 +81,7 @@ class Wanted(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Spot(msgspec.Struct, frozen=True, kw_only=True):
-    """A brick on a device. Bytes: see devices.Space."""
+    """A brick that was placed on a device. The sizes are those of devices.Space."""
 
     brick: str
     device: Device
@@ -96,13 +99,13 @@ Sets = tuple[tuple[Spot, ...], ...]
 
 
 class NoSpace(Refused):
-    """`fields["devices"]`: host:path -> why it was rejected."""
+    """The bricks do not fit. `fields["devices"]` maps HOST:PATH to the reason for its rejection."""
 
     code = "no-space"
 
 
 def place(candidates: Sequence[Candidate], wanted: Wanted, new_id: Callable[[], str]) -> Sets:
-    """The bricks, set after set. `new_id` gives ids of bricks (UUIDs). Raises NoSpace, Refused."""
+    """Return the placed bricks by set, or raise NoSpace or Refused. `new_id` makes brick UUIDs."""
     tried: list[tuple[int, int]] = []
     for sets, brick_bytes in sizes(wanted):
         attempt = _Attempt(candidates, wanted, brick_bytes, new_id, False)
@@ -123,9 +126,9 @@ def place_one(
     arbiter: bool,
     new_id: Callable[[], str],
 ) -> Spot:
-    """A brick of exactly this size beside the others of its set, given as (peer id, zone).
+    """Place one brick of exactly this size, or raise NoSpace.
 
-    Raises NoSpace.
+    `others` gives the peer id and zone of each other brick in its set.
     """
     attempt = _Attempt(candidates, wanted, brick_bytes, new_id, False)
     attempt.begin_set(others)
@@ -135,7 +138,7 @@ def place_one(
 
 
 def sizes(wanted: Wanted) -> Iterator[tuple[int, int]]:
-    """(sets, bytes of a brick), largest bricks first. Raises Refused when there are none.
+    """Yield each possible (number of sets, brick size), largest bricks first, or raise Refused.
 
     >>> list(sizes(Wanted(size=3 * GIB, set_size=3))) == [(1, 3 * GIB), (2, 1536 * MIB)]
     True
@@ -171,7 +174,7 @@ def sizes(wanted: Wanted) -> Iterator[tuple[int, int]]:
 
 
 def cost(device: Device, brick_bytes: int, factor: float) -> tuple[int, int]:
-    """(pool, metadata) in bytes that a brick takes of the device."""
+    """Return the bytes of pool and of metadata that a brick takes from the device."""
     if device.provisioner == "loop":
         return rounded_up(brick_bytes, device.extent), 0
     pool = rounded_up(int(brick_bytes * factor), device.extent)
@@ -179,7 +182,7 @@ def cost(device: Device, brick_bytes: int, factor: float) -> tuple[int, int]:
 
 
 def arbiter_bytes(brick_bytes: int, average_file_bytes: int) -> int:
-    """An arbiter keeps no data, an inode for each file."""
+    """Return the size of an arbiter brick, which stores one inode per file and no data."""
     wanted = brick_bytes // max(1, average_file_bytes) * ARBITER_BYTES_PER_FILE
     return min(brick_bytes, max(ARBITER_BYTES_MIN, rounded_up(wanted, LOOP_EXTENT)))
 
@@ -200,7 +203,7 @@ def shown(number: int) -> str:
 
 
 def ring(candidates: Sequence[Candidate]) -> list[Candidate]:
-    """Zones take turns, in a zone its peers, of a peer its devices.
+    """Order devices so that zones alternate, then peers within a zone, then a peer's devices.
 
     >>> d = lambda i, p, z: Candidate(Device(id=i, peer_id=p, path="/" + i, provisioner="loop"), p, z, 0)
     >>> [c.device.id for c in ring([d("a", "p", "y"), d("b", "p", "y"), d("c", "q", "y"), d("d", "r", "z")])]
@@ -221,9 +224,9 @@ def interleaved(lists: Sequence[Sequence[Candidate]]) -> list[Candidate]:
 
 
 class _Attempt:
-    """Bricks of one size, set after set.
+    """One attempt to place all sets with one brick size.
 
-    When one can't be placed, `reasons` says of each device why not.
+    If a brick cannot be placed, `reasons` explains why each device was rejected.
     """
 
     def __init__(
@@ -257,11 +260,9 @@ class _Attempt:
         return tuple(found)
 
     def _possible(self, count: int) -> bool:
-        """Sets of different peers (zones) exist just if each of these gives as many bricks as it
-        can, at most one to a set.
-        """
+        """Return whether `count` sets can fit, given at most one brick per set from each group."""
         if self.wanted.arbiter:
-            return True  # not known: its bricks have two sizes
+            return True  # The bricks have two sizes, so this test cannot decide.
         slots = self._slots(self.brick_bytes)
         return sum(min(free, count) for free in slots.values()) >= count * self.wanted.set_size
 
@@ -310,7 +311,7 @@ class _Attempt:
         )
 
     def _next_in_ring(self, identity: str, size: int, arbiter: bool) -> Candidate | None:
-        """The first that fits, in a zone that the set isn't in yet when there is one."""
+        """Return the first device that fits, preferring a zone that the set does not use yet."""
         start = int(identity[:START_DIGITS], 16) % len(self._ring) if self._ring else 0
         near = None
         for each in chain(self._ring[start:], self._ring[:start]):
@@ -334,11 +335,11 @@ class _Attempt:
         )
 
     def _group(self, candidate: Candidate) -> str:
-        """What a set may use once: a peer, or a zone."""
+        """Return the peer or zone that each set may use only once."""
         return candidate.zone if self.wanted.strict_zones else candidate.device.peer_id
 
     def _slots(self, size: int) -> dict[str, int]:
-        """For how many more such bricks each group has room."""
+        """Return how many more bricks of this size each group has room for."""
         slots: dict[str, int] = {}
         for each in self._ring:
             fit = self._left[each.device.id] // max(1, self._needed(each, size))
@@ -418,7 +419,7 @@ def _hint(wanted: Wanted, attempt: _Attempt, any_device: bool) -> str:
 
 
 def usable(device: Device, online: bool) -> str:
-    """Why a device gets no new bricks at all; "" when it does."""
+    """Return the reason why a device can get no new bricks, or "" if it can."""
     if device.state is not State.ONLINE:
         return f"it is {device.state.value}"
     return "" if online else "its peer is not online"

@@ -1,7 +1,7 @@
-"""Whether clients can use a volume, going by which of its bricks are lost. PURE.
+"""Decides whether clients can use a volume when some of its bricks are lost.
 
-The clients' own rule: the replicas of a file ask for a quorum (cluster.quorum-type), and refuse
-reads too where it isn't met.
+This mirrors the clients' own rule. A replica set needs a quorum (cluster.quorum-type), and without
+it refuses reads as well as writes.
 """
 
 from __future__ import annotations
@@ -14,21 +14,23 @@ TYPE, COUNT = "cluster.quorum-type", "cluster.quorum-count"
 
 
 def usable(volume: model.Volume, lost: AbstractSet[str]) -> bool:
-    """Whether every file can be read and written without the bricks with these ids."""
+    """Return whether every file can be read and written without the bricks whose ids are `lost`."""
     return all(_usable(volume, subvol, lost) for subvol in volume.subvols)
 
 
 def mountable(volume: model.Volume, lost: AbstractSet[str]) -> bool:
-    """Whether a client can mount it without these: one set of copies or fragments that can be used
-    is enough. A distribute volume needs all bricks, or a mount would lack files.
+    """Return whether a client can mount the volume without the `lost` bricks.
+
+    One usable replica or disperse set is enough. A distribute volume needs all of its bricks,
+    because otherwise the mount would be missing files.
     """
     return any(_usable(volume, subvol, lost) for subvol in volume.subvols)
 
 
 def can_spare(volume: model.Volume, lost: AbstractSet[str], leaving: AbstractSet[str]) -> bool:
-    """Whether clients can go on without `lost` and risk no split-brain, while `leaving` go too.
+    """Return whether clients can work without `lost` and `leaving`, with no risk of split-brain.
 
-    Half of the copies are not enough for that: the other half may be alone next.
+    Exactly half of the copies is not enough, because the other half could be the only one later.
     """
     gone = {*lost, *leaving}
     return all(
@@ -50,7 +52,7 @@ def _usable(volume: model.Volume, subvol: model.Subvolume, lost: AbstractSet[str
 def _quorum(volume: model.Volume, subvol: model.Subvolume, up: list[model.Brick]) -> bool:
     bricks = subvol.bricks
     kind = volume.options.get(TYPE, "none" if len(bricks) == 2 else "auto")
-    if kind == "auto":  # exactly half of them must have the first
+    if kind == "auto":  # Exactly half is a quorum only if it includes the first brick.
         return 2 * len(up) > len(bricks) or (2 * len(up) == len(bricks) and bricks[0] in up)
     count = volume.options.get(COUNT, "")
     return kind != "fixed" or not count.isdigit() or len(up) >= int(count)

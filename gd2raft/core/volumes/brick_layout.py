@@ -1,18 +1,18 @@
-"""Where GlusterFS keeps its own things on a brick, below the brick's path. PURE."""
+"""The locations of GlusterFS's internal files, relative to a brick's directory."""
 
 from __future__ import annotations
 
 INDEX = ".glusterfs/indices/xattrop"
-"""Has a link, named by its gfid, for each file of which other copies may lack changes."""
+"""Contains a link, named by gfid, for each file whose other copies may be missing changes."""
 
 
 def is_entry(name: str) -> bool:
-    """Of the names in INDEX, all but that of the file which the others are links of."""
+    """Return whether a name in INDEX is an entry, not the base file that the entries link to."""
     return not name.startswith("xattrop-")
 
 
 def handle_of(gfid: str) -> str:
-    """A hard link of the file, a symbolic link to the directory.
+    """Return the path of a gfid's handle: a hard link to a file, or a symlink to a directory.
 
     >>> handle_of("ca3f9100")
     '.glusterfs/ca/3f/ca3f9100'

@@ -1,10 +1,10 @@
-"""auth.allow and auth.reject: which clients a list of addresses means, and how GlusterFS is told so.
+"""Validates auth.allow and auth.reject, and translates them into lists that GlusterFS can read.
 
-PURE. GlusterFS (9 to 11) compares a client's address with each entry of a list. Most entries it
-reads rightly, and they stay as they are. Networks it reads only if their prefix is 8, 16 or 24 long:
-of others it compares the wrong bits, so that 10.0.0.4/32 lets everybody in. Addresses of IPv6 it
-compares letter by letter, and networks of IPv6 it doesn't know. So those are written as patterns,
-in which `*` stands for any text, also for several groups of an address.
+GlusterFS 9 to 11 compares a client's address with each entry of a list. Entries that it reads
+correctly are left unchanged. It handles IPv4 networks only with a prefix length of 8, 16 or 24. For
+other lengths it compares the wrong bits, so that 10.0.0.4/32 admits everyone. It compares IPv6
+addresses as text and does not support IPv6 networks. Such entries are rewritten as patterns, in
+which `*` matches any text, including several groups of an address:
 
     10.0.0.4/32       10.0.0.4
     10.0.0.0/23       10.0.0.*,10.0.1.*
@@ -24,12 +24,12 @@ ALLOW, REJECT = "auth.allow", "auth.reject"
 LOOPBACK = "127.0.0.1"
 SSL_ALLOW = "auth.ssl-allow"
 PATTERNS_MAX = 256
-"""For one network. Each is compared with each new client, and logged by the brick."""
+"""The most patterns for one network. A brick compares and logs each one for every new client."""
 GROUPS = 8
-"""Of an address of IPv6, 16 bits each."""
+"""The number of 16-bit groups in an IPv6 address."""
 HOST_CHARS_MAX = 255
 EVERYBODY = frozenset({"all", "any", "anybody", "anyone", "anywhere", "everybody", "everyone"})
-"""What people write for `*`."""
+"""Words that users write when they mean `*`."""
 
 _LABEL = r"[A-Za-z0-9]([A-Za-z0-9-]*[A-Za-z0-9])?"
 _HOST = re.compile(rf"\.?{_LABEL}(\.{_LABEL})*")
@@ -42,14 +42,14 @@ _OF_DIRECTORY = re.compile(r"(/[^()|,]*)\(([^()]*)\)")
 
 
 class AddressRefused(ValueError):
-    """The text says which address, and why GlusterFS can't be told of it."""
+    """An entry cannot be expressed for GlusterFS. The message names it and gives the reason."""
 
 
 class _Reading(NamedTuple):
-    """What GlusterFS is given for one entry.
+    """The translation of one entry for GlusterFS.
 
-    `patterns` match all clients that are meant. Where they match others too, `exceptions` match
-    those, which are all `around` the network: both are for IPv6 only.
+    `patterns` match all intended clients. For IPv6 they can also match unintended ones. `exceptions`
+    then match those, and all of them lie within the larger network `around`.
     """
 
     patterns: tuple[str, ...]
@@ -59,12 +59,11 @@ class _Reading(NamedTuple):
 
 
 def check(value: str, rejects: bool = False) -> None:
-    """Raises AddressRefused for a list that GlusterFS can't be told, neither as it is nor by
-    patterns.
+    """Raise AddressRefused if the list cannot be expressed for GlusterFS, even with patterns.
 
-    `rejects`: it is one of auth.reject, to which there are no exceptions.
+    `rejects` means that the list is auth.reject, which cannot have exceptions.
     """
-    if excepted := re.search(r"![^,|()]*", value):  # beside `*` no other entry is looked at
+    if excepted := re.search(r"![^,|()]*", value):  # GlusterFS ignores other entries next to `*`.
         raise AddressRefused(
             f"has {excepted[0]!r}, but a list has no exceptions: put those who are to stay out in {REJECT}, or only those who may mount in {ALLOW}"
         )
@@ -80,8 +79,9 @@ def check(value: str, rejects: bool = False) -> None:
 
 
 def as_glusterfs_reads(options: Mapping[str, str]) -> Mapping[str, str]:
-    """The options of a volume, with these two as its bricks need them. What an earlier release has
-    taken and can't be translated stays as it is.
+    """Return a volume's options with auth.allow and auth.reject translated for its bricks.
+
+    A value that an earlier release accepted but that cannot be translated is left unchanged.
     """
     if ALLOW not in options and REJECT not in options:
         return options
@@ -100,7 +100,7 @@ def as_glusterfs_reads(options: Mapping[str, str]) -> Mapping[str, str]:
 
 
 def with_loopback(options: Mapping[str, str], hosts: Collection[str]) -> str:
-    """auth.allow, with 127.0.0.1 wherever it lets in the machine with these names and addresses."""
+    """Return auth.allow with 127.0.0.1 added wherever it admits the machine known as `hosts`."""
     value = options[ALLOW]
     if _lists(options.get(REJECT, ""), hosts):
         return value
@@ -115,12 +115,13 @@ def with_loopback(options: Mapping[str, str], hosts: Collection[str]) -> str:
 
 
 def with_addresses(value: str, addresses: Collection[str]) -> str:
-    """A list with these addresses too; where it has directories, for each of them and the root.
+    """Add addresses to a list. If it has directories, add them for each one and for the root.
 
     >>> with_addresses("", ["::1"]), with_addresses("/a(web)", ["10.0.0.1", "fd00::"])
     ('::1', '/a(web),/(10.0.0.1),/a(10.0.0.1)')
     """
-    more = [address for address in addresses if not address.endswith("::")]  # no brick takes it
+    # A brick does not start with an address that ends in "::".
+    more = [address for address in addresses if not address.endswith("::")]
     if more and "(" in value:
         directories = dict.fromkeys(["/", *(m[1] for m in _OF_DIRECTORY.finditer(value))])
         more = [f"{directory}({'|'.join(more)})" for directory in directories]
@@ -128,7 +129,7 @@ def with_addresses(value: str, addresses: Collection[str]) -> str:
 
 
 def rejected(options: Mapping[str, str], hosts: Collection[str]) -> bool:
-    """Whether auth.reject keeps the machine with these names and addresses from the volume's root.
+    """Return whether auth.reject bars the machine known as `hosts` from the volume's root.
 
     >>> [rejected({REJECT: v}, ["10.0.0.1"]) for v in ("10.0.0.0/23", "/a(*)", "/a(b),/(10.*)")]
     [True, False, True]
@@ -137,12 +138,12 @@ def rejected(options: Mapping[str, str], hosts: Collection[str]) -> bool:
 
 
 def allowed(options: Mapping[str, str], address: str) -> bool:
-    """Whether auth.allow lets an address mount the volume's root. Names are not looked up."""
+    """Return whether auth.allow lets an address mount the volume's root. Names are not resolved."""
     return _lists_for_root(options.get(ALLOW, "*"), [address])
 
 
 def may_admit(value: str, address: str) -> bool:
-    """Whether auth.allow has the address for any directory, or a name that may stand for it."""
+    """Return whether auth.allow lists the address for any directory, or has any host name."""
     return bool(host_names(value)) or _lists(value, [address])
 
 
@@ -153,7 +154,7 @@ def _lists_for_root(value: str, hosts: Collection[str]) -> bool:
 
 
 def host_names(value: str) -> list[str]:
-    """The entries that bricks look up.
+    """Return the entries that are host names, which bricks resolve.
 
     >>> host_names("/a(web1|10.0.0.1-9|10.*),/(db|::1|10.0.0.4)")
     ['web1', 'db']
@@ -175,7 +176,7 @@ def _means(entry: str, host: str) -> bool:
 
 
 def _written(value: str) -> tuple[str, tuple[str, ...]]:
-    """The list for GlusterFS, and patterns of clients that it would let in by mistake."""
+    """Return the list for GlusterFS, and patterns for the clients that it would wrongly admit."""
     parts = [part for part in re.split(r",(?![^(]*\))", value) if part]
     if not parts:
         raise AddressRefused("has no address")
@@ -186,7 +187,7 @@ def _written(value: str) -> tuple[str, tuple[str, ...]]:
 
 
 def _of_directory(part: str) -> str:
-    """/DIR(ADDRESS|ADDRESS): who may mount this directory of the volume."""
+    """Translate /DIR(ADDRESS|ADDRESS), which lists the clients that may mount a directory."""
     match = _OF_DIRECTORY.fullmatch(part)
     if match is None:
         raise AddressRefused(
@@ -219,7 +220,7 @@ def _addresses(entries: list[str], separator: str) -> tuple[str, tuple[str, ...]
 
 
 def _check_exceptions(reading: _Reading, others: list[_Reading]) -> None:
-    """What is excepted for one network must not be meant by another entry."""
+    """Refuse a list in which the exceptions for one network would exclude another entry."""
     if reading.network is None or reading.around is None:
         return
     for other in others:
@@ -232,7 +233,7 @@ def _check_exceptions(reading: _Reading, others: list[_Reading]) -> None:
 
 
 def _read(entry: str) -> _Reading:
-    """Raises AddressRefused."""
+    """Translate one entry, or raise AddressRefused."""
     if "/" in entry:
         network = _network(entry)
         if isinstance(network, IPv6Network):
@@ -245,7 +246,7 @@ def _read(entry: str) -> _Reading:
     except ValueError:
         return _pattern_or_name(entry)
     if isinstance(address, IPv6Address) and (mapped := address.ipv4_mapped):
-        return _Reading((str(mapped),))  # bricks see such a client as one of IPv4
+        return _Reading((str(mapped),))  # Bricks see such a client's IPv4 address.
     return (
         _Reading((str(address),), IPv6Network(address))
         if address.version == 6
@@ -277,7 +278,7 @@ def _pattern_or_name(entry: str) -> _Reading:
 
 
 def _network_v4(network: IPv4Network, entry: str) -> tuple[str, ...]:
-    """Whole bytes, as patterns; as typed where GlusterFS reads it."""
+    """Return an IPv4 network as patterns of whole bytes, or unchanged if GlusterFS can read it."""
     bits = network.prefixlen
     if entry.endswith(("/8", "/16", "/24")):
         return (entry,)
@@ -309,11 +310,11 @@ def _network_v6(network: IPv6Network) -> _Reading:
 
 
 def _whole_groups(network: IPv6Network, whole: int) -> _Reading:
-    """The texts that addresses of this network have: the longest row of zeros is written `::`, and
-    it may begin within the prefix.
+    """Return patterns for all spellings of the addresses in a network of `whole` groups.
 
-    A pattern can say that at least so many groups follow `::`, never at most. So where `::` stands
-    for three groups or more of the prefix, it matches addresses with fewer zeros there as well.
+    The longest run of zero groups is written `::`, and it may begin inside the prefix. A pattern can
+    require a minimum number of groups after `::`, but not a maximum. So if `::` replaces three or
+    more groups of the prefix, the pattern also matches addresses with fewer zeros there.
     """
     groups = [f"{int(g, 16):x}" for g in network.network_address.exploded.split(":")][:whole]
     if whole == GROUPS:
@@ -326,7 +327,7 @@ def _whole_groups(network: IPv6Network, whole: int) -> _Reading:
         zeros = row[0].count("0")
         before, after = ":".join(groups[:start]), groups[start + zeros :]
         if after and zeros == 1:
-            continue  # a single zero is written as such
+            continue  # A single zero group is not abbreviated.
         patterns.append(f"{before}::{':'.join([*after, *['*'] * (rest if after else 1)])}")
         if zeros > 2:
             exceptions.append(f"{before}::{':'.join([*after, *['*'] * (rest + 1)])}")
@@ -335,7 +336,7 @@ def _whole_groups(network: IPv6Network, whole: int) -> _Reading:
 
 
 def _pattern_v6(entry: str) -> _Reading:
-    """`fd00:1:*` means a network; with `::` it is taken as the text that it is."""
+    """Translate an IPv6 pattern. `fd00:1:*` means a network, but one with `::` is kept as text."""
     groups = entry.split(":")[:-1]
     try:
         if "*" in groups or "" in groups:

@@ -1,4 +1,4 @@
-"""GlusterFS's file operations by number, as io-stats counts them. PURE."""
+"""The names of GlusterFS's file operations, which io-stats counts by number."""
 
 from __future__ import annotations
 
@@ -9,4 +9,4 @@ _FOP_NAMES = (
     "IPC SEEK LEASE COMPOUND GETACTIVELK SETACTIVELK PUT ICREATE NAMELINK COPY_FILE_RANGE"
 )
 FOPS = _FOP_NAMES.split()
-"""By GlusterFS's number."""
+"""The names, indexed by GlusterFS's operation number."""

@@ -1,4 +1,4 @@
-"""Op-versions: which GlusterFS they stand for, and which one options need of clients. PURE."""
+"""Maps op-versions to GlusterFS releases, and finds the op-version that clients need."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from gd2raft.core.volumes.options import OptionTable
 
 GLUSTERFS_11 = 110000
 NEWEST = GLUSTERFS_11
-"""The newest that this daemon makes volfiles for."""
+"""The newest op-version for which this daemon generates volfiles."""
 
 
 def release(op_version: int) -> str:
@@ -22,9 +22,9 @@ def release(op_version: int) -> str:
 
 
 def needed_of_clients(table: OptionTable, options: Mapping[str, str]) -> dict[str, int]:
-    """The op-version that each of a volume's options needs of a client that mounts it.
+    """Return the op-version that each of a volume's options requires of clients.
 
-    As with glusterd, a boolean that is off needs nothing.
+    As in glusterd, a boolean option that is off requires nothing.
     """
     return {
         name: option.op_version

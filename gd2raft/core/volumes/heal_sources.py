@@ -1,8 +1,8 @@
-"""Which bricks of a set lack something that only those that leave it have. PURE.
+"""Finds the remaining bricks of a subvolume that lack data which only departing bricks have.
 
-Writes in flight don't count. A replica marks them as dirty, and marks another brick as pending only
-when a write has failed there. Versions of fragments only rise, so a brick is compared with what the
-others had a moment before.
+Writes in flight must not count as missing data. A replica marks those as dirty, and marks another
+brick as pending only after a write has failed there. Fragment versions only increase, so a brick is
+compared with the versions that the other bricks had a moment earlier.
 """
 
 from __future__ import annotations
@@ -14,14 +14,14 @@ import msgspec
 from gd2raft.core.model import Brick, BrickType, Subvolume
 
 Version = tuple[int, int]
-"""Of a fragment's data and metadata."""
+"""The versions of a fragment's data and metadata."""
 
 
 class Marks(msgspec.Struct, frozen=True):
-    """What is on the disk of a brick.
+    """The heal state on one brick's disk.
 
-    `lost`: the brick is not there, or can't be read. `pending`: ids of the replicas that it has
-    marked as lacking something. `versions`: of fragments, by gfid.
+    `lost` means that the brick is missing or unreadable. `pending` lists the ids of the replicas that
+    it has marked as needing heal. `versions` gives the versions of its fragments by gfid.
     """
 
     lost: bool = False
@@ -30,11 +30,11 @@ class Marks(msgspec.Struct, frozen=True):
 
 
 Found = Mapping[str, Marks]
-"""By brick id; without the bricks that could not be asked."""
+"""The marks by brick id. Bricks that could not be queried are omitted."""
 
 
 def staying(subvol: Subvolume, leaving: Sequence[str]) -> list[Brick]:
-    """Without the arbiter, which has no data."""
+    """Return the data bricks that remain. An arbiter holds no data and is excluded."""
     return [b for b in subvol.bricks if b.id not in leaving and b.type is BrickType.BRICK]
 
 
@@ -43,9 +43,9 @@ def is_lost(brick: Brick, found: Found) -> bool:
 
 
 def replicas_behind(subvol: Subvolume, leaving: Sequence[str], found: Found) -> list[Brick]:
-    """The replicas that stay if none of them is seen to be whole, else none.
+    """Return the remaining replicas if none is known to be complete, and otherwise nothing.
 
-    Not file by file: a mark on a directory stands for anything below it.
+    Files are not compared individually, because a mark on a directory covers everything below it.
     """
     kept = staying(subvol, leaving)
     witnesses = [found[b.id] for b in subvol.bricks if b not in kept and b.id in found]
@@ -57,7 +57,7 @@ def replicas_behind(subvol: Subvolume, leaving: Sequence[str], found: Found) -> 
 def fragments_behind(
     subvol: Subvolume, leaving: Sequence[str], before: Found, now: Found
 ) -> list[Brick]:
-    """The bricks that stay and lack a file of which too few fragments would be left."""
+    """Return the remaining bricks that lack a file of which too few fragments would be left."""
     kept = staying(subvol, leaving)
     readable = {brick: marks for brick, marks in now.items() if not marks.lost}
     for witness in before.keys() & readable.keys():

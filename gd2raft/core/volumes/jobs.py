@@ -1,8 +1,8 @@
-"""Jobs: long work that peers do by themselves (rebalance, emptying bricks), as records. PURE.
+"""The records of jobs: long operations that peers run in the background (rebalance, remove-brick).
 
-A Job says who works at what; each of its peers adds how its part ended (one Progress per peer, so
-that a thousand peers don't contend for one record). What is under way is not stored: it is asked of
-the peers. A volume has at most one job that counts, its latest, named in Volume.job.
+A Job describes the work and names the peers that do it. Each peer stores its final result in its own
+Progress record, so that peers do not contend for one record. Progress of a running job is not stored
+but queried from the peers. Only a volume's latest job, named in Volume.job, is current.
 """
 
 from __future__ import annotations
@@ -18,12 +18,15 @@ from gd2raft.core.model import Record
 JOBS = "jobs/"
 RESULTS = "job-results/"
 COMMIT_HASHES = 1 << 31
-"""A commit hash is a positive number below this; DHT marks folders with it, so that it knows a
-layout of an earlier rebalance.
+"""The exclusive upper bound of commit hashes, which are positive.
+
+DHT marks directories with the commit hash, so that it can recognize layouts of an earlier rebalance.
 """
 LOOKUP_OPTIMIZE = "cluster.lookup-optimize"
-"""With it a client trusts the layout of a folder that has the volume's commit hash, and learns a
-job's new hash only when it looks at the root. So the manual says to turn it off before a job.
+"""An option that the manual advises turning off before a job.
+
+With it, a client trusts the layout of any directory that has the volume's commit hash. The client
+learns a job's new hash only when it looks up the root.
 """
 
 
@@ -33,7 +36,7 @@ class Kind(enum.Enum):
 
 
 class Phase(enum.Enum):
-    """What administrators want of it."""
+    """The state that an administrator has requested for a job."""
 
     WANTED = "wanted"
     STOPPED = "stopped"
@@ -41,7 +44,7 @@ class Phase(enum.Enum):
 
 
 class How(enum.Enum):
-    """glusterfs's rebalance command."""
+    """The rebalance command that is passed to glusterfs."""
 
     PLAIN = 1
     FIX_LAYOUT = 4
@@ -49,7 +52,7 @@ class How(enum.Enum):
 
 
 class Status(enum.Enum):
-    """Of one peer's part, or of all of it."""
+    """The status of a whole job or of one peer's part."""
 
     WAITING = "waiting"
     RUNNING = "in progress"
@@ -64,9 +67,10 @@ ENDED = (Status.STOPPED, Status.COMPLETED, Status.FAILED)
 
 
 class Job(Record, frozen=True, kw_only=True, omit_defaults=True):
-    """`peers`: whose processes work at it.
+    """A rebalance or remove-brick job.
 
-    `bricks`: ids of those that are being emptied. `started`: epoch seconds.
+    `peers` lists the peers that run a process for it. `bricks` lists the ids of the bricks that are
+    being emptied. `started` is in epoch seconds.
     """
 
     id: str
@@ -82,9 +86,11 @@ class Job(Record, frozen=True, kw_only=True, omit_defaults=True):
 
 
 class Progress(Record, frozen=True, kw_only=True, omit_defaults=True):
-    """How far one peer is, as its process counts. Sizes in bytes, times in seconds. `note`: why it
-    is as it is, when that isn't plain. `last_error`: how the process ended last, while it doesn't
-    run."""
+    """One peer's progress as counted by its process. Sizes are in bytes and times in seconds.
+
+    `note` explains a status that is not obvious. While the process is not running, `last_error`
+    describes how it last exited.
+    """
 
     status: Status
     files: int = 0
@@ -98,7 +104,7 @@ class Progress(Record, frozen=True, kw_only=True, omit_defaults=True):
     last_error: str = ""
 
     def plus(self, earlier: Progress) -> Progress:
-        """With what an earlier run of the same part has moved; failures count anew in each run."""
+        """Add the files, bytes and time of an earlier run. Failures are counted per run."""
         return msgspec.structs.replace(
             self,
             files=self.files + earlier.files,
@@ -120,12 +126,12 @@ def find(view: model.View, job_id: str) -> Job | None:
 
 
 def of_volume(view: model.View, volume: model.Volume) -> Job | None:
-    """Its latest job."""
+    """Return the volume's latest job, if it has one."""
     return find(view, volume.job)
 
 
 def results(view: model.View, job: Job) -> dict[str, Progress]:
-    """Peer id -> how its part ended, of the peers that have said so."""
+    """Return the final result of each peer that has reported one, by peer id."""
     found = {}
     for peer_id in job.peers:
         key = result_key(job.id, peer_id)
@@ -135,7 +141,7 @@ def results(view: model.View, job: Job) -> dict[str, Progress]:
 
 
 def overall(job: Job, parts: Mapping[str, Progress]) -> Status:
-    """Status of the whole, from what is known of its parts (peer id -> progress).
+    """Return the status of the whole job, given the known progress of its peers by peer id.
 
     >>> job = Job(id="j", kind=Kind.REBALANCE, volume="v", volume_id="i", how=How.PLAIN, commit_hash=1, peers=("a", "b"), started=0.0)
     >>> overall(job, {"a": Progress(status=Status.COMPLETED)})
@@ -153,13 +159,13 @@ def overall(job: Job, parts: Mapping[str, Progress]) -> Status:
 
 
 def under_way(view: model.View, volume: model.Volume) -> Job | None:
-    """The job of the volume that processes still work at, as far as the state knows."""
+    """Return the volume's job if the stored state shows it as still running."""
     job = of_volume(view, volume)
     return job if job is not None and overall(job, results(view, job)) is Status.RUNNING else None
 
 
 def next_commit_hash(now: float, before: Job | None) -> int:
-    """Another one than the last; from the clock, eight in a second."""
+    """Derive a commit hash from the clock (eight per second) that differs from the last job's."""
     fresh = int(now * 8) % (COMMIT_HASHES - 2) + 1
     return (
         fresh if before is None or before.commit_hash != fresh else fresh % (COMMIT_HASHES - 2) + 1
@@ -167,8 +173,10 @@ def next_commit_hash(now: float, before: Job | None) -> int:
 
 
 def commit_hash_again(first: int, times: int) -> int:
-    """Of a process that is run again because an earlier one did not see all directories: by it the end of either is told from the other's.
-    Far from any that the clock gives within a year.
+    """Return the commit hash for a process that is rerun because a run missed some directories.
+
+    The hash distinguishes the results of the runs. It is far from any hash that the clock produces
+    within a year.
 
     >>> [commit_hash_again(77, n) for n in (0, 1)]
     [77, 268435534]

@@ -1,5 +1,6 @@
-"""Values that are each valid, and with which a volume can't be used all the same. glusterd takes
-them; `./dev bench options use` finds them with real bricks and a client. PURE.
+"""Finds option values that are individually valid but still make a volume unusable.
+
+glusterd accepts them. `./dev bench options use` discovers them with real bricks and a client.
 """
 
 from __future__ import annotations
@@ -21,26 +22,27 @@ WINDOW_MAX, NO_LIMIT = 1 << 30, "8191PB"
 
 
 def implied(wanted: Mapping[str, str], stored: Mapping[str, str]) -> dict[str, str]:
-    """What has to be set along with these, unless they say otherwise. A size that the volume has
-    been given (`stored`) is never changed.
+    """Return the options that must be set along with `wanted` and are not already part of it.
+
+    A size that the volume already has in `stored` is never changed.
     """
     found, after = {}, {**stored, **wanted}
     if WINDOW not in after and MB < _size(wanted, AGGREGATE) <= WINDOW_MAX:
         found[WINDOW] = wanted[AGGREGATE]
     caching = wanted.keys() & {IO_CACHE, MIN_FILE} and _on(after, IO_CACHE)
     if caching and MAX_FILE not in after and _size(after, MIN_FILE):
-        found[MAX_FILE] = NO_LIMIT  # its default, 0, means that too, but is compared as a number
+        found[MAX_FILE] = NO_LIMIT  # The default 0 also means no limit, but is compared as zero.
     if not _on(wanted, ALLOW_INSECURE, True):
-        found[BIND_INSECURE] = "off"  # else even root's clients connect from a high port
+        found[BIND_INSECURE] = "off"  # Otherwise even root's clients connect from a high port.
     if _on(wanted, COMPRESSION):
         found[ORDERED] = "on"
     return {name: value for name, value in found.items() if name not in wanted}
 
 
 def conflicts(options: Mapping[str, str], op_version: int) -> Iterator[str]:
-    """Each says what goes wrong with a volume that has these options, and the way out.
+    """Yield a message for each conflict in `options`, with its effect and the fix.
 
-    `op_version`: of the newest GlusterFS that may serve it.
+    `op_version` is that of the newest GlusterFS that may serve the volume.
     """
     if not _on(options, ALLOW_INSECURE, True) and _on(options, BIND_INSECURE, True):
         yield f"no client can mount while {ALLOW_INSECURE} is off, unless {BIND_INSECURE} is off too"
@@ -62,7 +64,7 @@ def conflicts(options: Mapping[str, str], op_version: int) -> Iterator[str]:
 
 
 def beyond_memory(options: Mapping[str, str], memory_bytes: int) -> list[str]:
-    """Options that keep a client with so much memory from mounting."""
+    """Return the options that would prevent a client with this much memory from mounting."""
     read = [
         *([CACHE, "performance.io-cache-size"] * _on(options, IO_CACHE)),
         *(

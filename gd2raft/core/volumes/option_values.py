@@ -1,8 +1,7 @@
-"""How the values of volume options are read: booleans, numbers, sizes, percents, times, and their
-ranges.
+"""Parses volume option values (booleans, numbers, sizes, percentages, times) and checks ranges.
 
-PURE. The spellings are GlusterFS' own: a value that passes here is one that its xlators accept.
-It must not know any option by name.
+The syntax is GlusterFS's own, so its xlators accept any value that passes here. This module knows no
+option by name.
 """
 
 from __future__ import annotations
@@ -52,11 +51,11 @@ Range = tuple[float | None, float | None]
 
 
 class ValueRefused(ValueError):
-    """A value of the wrong form; the text goes on from the value: "is not a valid boolean ..."."""
+    """A value is malformed. The message is written to follow the value, as in "is not a ..."."""
 
 
 def truth(value: str) -> bool | None:
-    """True or False for the spellings of a boolean, None for anything else."""
+    """Parse a boolean. Return None if `value` is not one."""
     word = value.strip().lower()
     return True if word in TRUE_WORDS else False if word in FALSE_WORDS else None
 
@@ -64,14 +63,14 @@ def truth(value: str) -> bool | None:
 def check_value(
     kind: str, value: str, values: Sequence[str], low: float | None, high: float | None
 ) -> None:
-    """Refuse a value that is not of this kind, not one of `values` (if any) or out of range.
+    """Raise ValueRefused if `value` is of the wrong kind, out of range or not among `values`.
 
-    Raises ValueRefused.
+    An empty `values` imposes no restriction.
     """
     if value in values:
-        return  # as it is written there: xlators compare letter by letter
+        return  # The match must be exact, because xlators compare case-sensitively.
     if kind == "str-or-int" and value.lower() in values:
-        return  # read in any case
+        return  # This kind is case-insensitive.
     if values and kind != "str-or-int":
         raise ValueRefused(f"is not valid, allowed are {', '.join(values)}")
     if values and not value.strip().isdecimal():
@@ -83,7 +82,7 @@ def check_value(
 
 
 def size_bytes(value: str) -> float:
-    """Bytes in a size such as 64MB or 4096; a part of a byte is dropped. Raises ValueRefused."""
+    """Parse a size such as 64MB or 4096 into whole bytes, or raise ValueRefused."""
     match = _SIZE.fullmatch(value.strip()) if len(value) <= INTEGER_CHARS_MAX else None
     unit = SIZE_UNITS.get(match[2].lower()) if match else None
     if match is None or unit is None or not 0 <= (number := _real(match[1])) < SIZE_MAX / unit:
@@ -92,7 +91,7 @@ def size_bytes(value: str) -> float:
 
 
 def _real(text: str) -> float:
-    """A number as C reads it: with an exponent, or hexadecimal."""
+    """Parse a number as C does, allowing an exponent or hexadecimal notation."""
     return float(int(text, 16)) if "x" in text.lower() else float(text)
 
 
@@ -104,7 +103,7 @@ def _bool(value: str, _: Range) -> None:
 
 
 def integer(value: str) -> int:
-    """A decimal, 0x hexadecimal or 0 octal number, as C reads it. Raises ValueRefused."""
+    """Parse a decimal, hexadecimal (0x) or octal (0) integer as C does, or raise ValueRefused."""
     text = value.strip()
     if not _INTEGER.fullmatch(text) or len(value) > INTEGER_CHARS_MAX:
         raise ValueRefused("is not a valid integer")
@@ -118,7 +117,7 @@ def _int(value: str, allowed: Range) -> None:
     except ValueRefused as error:
         raise ValueRefused(f"{error}{_range_text(allowed)}") from None
     _in_range(number, allowed)
-    low, high = allowed  # what has no bounds of its own is read into 32 bits
+    low, high = allowed  # An option without bounds of its own is read into 32 bits.
     _in_range(number, (-INT32_MAX if low is None else low, INT32_MAX if high is None else high))
 
 
@@ -129,7 +128,7 @@ def _double(value: str, allowed: Range) -> None:
 
 
 def percentage(value: str) -> float:
-    """0 to 100, as a number that may have a % behind it. Raises ValueRefused."""
+    """Parse a number from 0 to 100 with an optional % sign, or raise ValueRefused."""
     text = value.strip().removesuffix("%")
     if len(text) > INTEGER_CHARS_MAX or not _PERCENT.fullmatch(text) or not 0 <= _real(text) <= 100:
         raise ValueRefused("is not a valid percentage, allowed is 0% to 100%")
@@ -137,7 +136,7 @@ def percentage(value: str) -> float:
 
 
 def _percent_or_size(value: str, allowed: Range) -> None:
-    """Below 100 a number is a percentage, from there on a number of bytes, whatever follows it."""
+    """Check a percentage or size. GlusterFS reads a number from 100 up as bytes, even with a %."""
     text = value.strip()
     if text.endswith("%"):
         if percentage(text) == 100:
@@ -160,7 +159,7 @@ def _percent_or_size(value: str, allowed: Range) -> None:
 
 
 def seconds(value: str) -> int:
-    """In a time such as 90 or 2min. Raises ValueRefused."""
+    """Parse a time such as 90 or 2min into seconds, or raise ValueRefused."""
     match = _TIME.fullmatch(value.strip()) if len(value) <= INTEGER_CHARS_MAX else None
     if match is None or match[2] not in TIME_UNITS_S:
         raise ValueRefused("is not a valid time: a number, and s, m, h, d or w, in lower case")
@@ -168,7 +167,7 @@ def seconds(value: str) -> int:
 
 
 def in_seconds(value: str) -> str:
-    """A time as a bare number; anything else as it is.
+    """Convert a time with a unit to whole seconds. Return any other value unchanged.
 
     >>> [in_seconds(value) for value in ("30s", "1.5m", "0x10", "0.5s", "1M")]
     ['30', '90', '0x10', '0.5s', '1M']
@@ -198,8 +197,10 @@ def _range_text(allowed: Range) -> str:
 
 
 def as_meant(kind: str, value: str) -> str:
-    """GlusterFS takes a number that begins with 0 for an octal one: right for the modes of files,
-    which people also write without it, and for nothing else.
+    """Rewrite a number so that GlusterFS reads it as the user intended.
+
+    GlusterFS treats a leading zero as octal. That is right only for file modes, which users often
+    write without the zero.
 
     >>> as_meant("mode", "644"), as_meant("time", "010"), as_meant("int", "0x10")
     ('0644', '10', '0x10')
@@ -236,4 +237,4 @@ _FORMS = {
         "is not a valid list of PATTERN:PRIORITY, as in *.jpg:2,*.html:1",
     ),
 }
-"""Kinds of which a pattern says all, and what is said of a value that doesn't match."""
+"""The kinds that a regular expression validates, each with the message for a mismatch."""

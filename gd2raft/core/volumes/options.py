@@ -1,9 +1,9 @@
-"""Volume options: find one by the name that a user gave, check a value, tell the default.
+"""Looks up volume options by name, validates their values and determines their defaults.
 
-PURE. The table is an argument (gd2volgen keeps it, the daemon brings it), so nothing here knows a
-single option by heart. It must not know how values end up in volfiles, nor who asks. A value is
-stored as it was given: volfiles carry it verbatim, and GlusterFS reads it in its own way (but see
-client_addresses.py).
+The option table is passed in as an argument. gd2volgen defines it and the daemon loads it. This
+module knows nothing about callers or about how values get into volfiles. A value is stored as it was
+given and appears verbatim in volfiles, where GlusterFS interprets it. Address lists are the
+exception (see client_addresses.py).
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ from gd2raft.core.volumes.option_values import (
 VALUE_BYTES_MAX = 4096
 NAME_CHARS_MAX = 255
 TEXTS = frozenset({"any", "str", "path", "xlator", "dot-name", "address-list", "priority-list"})
-"""Types of options whose values may be words."""
+"""The option types whose values may be free text."""
 VOLFILE_KEYWORDS = frozenset({"volume", "type", "option", "subvolumes", "subvolumeS", "end-volume"})
 USER_XLATOR = "user.xlator."
 FIPS = "storage.fips-mode-rchecksum"
@@ -37,11 +37,11 @@ GRANULAR_HEAL = "cluster.granular-entry-heal"
 
 
 class OptionRefused(ValueError):
-    """An option or value that can't be set; the text says what is allowed, or which command to use."""
+    """An option or value cannot be set. The message says what is allowed or what to run instead."""
 
 
 class Option(msgspec.Struct, frozen=True, rename="kebab", forbid_unknown_fields=True, kw_only=True):
-    """One option; the head of options.toml explains each field."""
+    """One volume option. The comment at the top of options.toml explains each field."""
 
     name: str
     type: str = "any"
@@ -68,16 +68,14 @@ class Option(msgspec.Struct, frozen=True, rename="kebab", forbid_unknown_fields=
 
 
 class OptionTable(msgspec.Struct, frozen=True):
-    """All options by full name, in the order in which they are applied; and the groups of options
-    that come with GlusterFS.
-    """
+    """All options by full name in the order of application, and GlusterFS's built-in groups."""
 
     options: Mapping[str, Option]
     groups: Mapping[str, Mapping[str, str]] = {}
 
 
 def with_defaults_of_11(table: OptionTable) -> OptionTable:
-    """The table as a peer with GlusterFS 11 shows it."""
+    """Return the table with the defaults of GlusterFS 11."""
     changed = {
         name: msgspec.structs.replace(option, default=option.default_11)
         for name, option in table.options.items()
@@ -87,10 +85,10 @@ def with_defaults_of_11(table: OptionTable) -> OptionTable:
 
 
 def find(table: OptionTable, name: str) -> Option:
-    """The option that `name` means: its full name, or (a name without a dot) the part after its
-    first dot if only one option ends so.
+    """Return the option called `name`.
 
-    Raises OptionRefused, with the candidates or what may have been meant.
+    A name without a dot also matches the part of a full name after its first dot, if that is
+    unambiguous. Otherwise raise OptionRefused with the candidates or with suggestions.
     """
     if name in table.options:
         return table.options[name]
@@ -113,11 +111,10 @@ def validate(
     op_version: int | None = None,
     replicas: int = 0,
 ) -> str:
-    """The value to store for this option: the given one, without the spaces and zeros that mean
-    nothing. Raises OptionRefused saying what is allowed.
+    """Return the value to store, without insignificant spaces and zeros, or raise OptionRefused.
 
-    `volume_type` is None for options of the whole pool; `replicas` is the replica count, or 0 where
-    it doesn't matter.
+    `volume_type` is None for an option of the whole pool. `replicas` is the replica count, or 0 if it
+    is irrelevant.
     """
     _check_scope(option, volume_type)
     if option.set_by:
@@ -128,7 +125,7 @@ def validate(
     _check_text(option, value)
     if option.stored == "seconds":
         value = in_seconds(value)
-    elif option.type == "str":  # most xlators compare letter by letter
+    elif option.type == "str":  # Most xlators compare case-sensitively.
         value = next((word for word in option.values if word.lower() == value.lower()), value)
     try:
         check_value(option.type, value, option.values, option.min, option.max)
@@ -144,8 +141,10 @@ def validate(
 
 
 def without_idle_spaces(kind: str, value: str) -> str:
-    """The `gluster` command drops every space of a value. Here those stay (and are refused) between
-    two words of a text, which without them would be another text.
+    """Remove insignificant spaces from a value.
+
+    The `gluster` command drops every space. This function keeps spaces between words of free text,
+    because dropping them would change the text. Such a value is then refused.
 
     >>> without_idle_spaces("size", "64 MB"), without_idle_spaces("str", " a, b c ")
     ('64MB', 'a,b c')
@@ -156,7 +155,7 @@ def without_idle_spaces(kind: str, value: str) -> str:
 
 
 def check_op_version(option: Option, op_version: int) -> None:
-    """An option of a later GlusterFS than the pool's is not there yet. Raises OptionRefused."""
+    """Raise OptionRefused if the option needs a higher op-version than the pool has."""
     if option.op_version > op_version:
         raise OptionRefused(
             f"option {option.name} needs op-version {option.op_version}, the pool has {op_version}"
@@ -164,10 +163,10 @@ def check_op_version(option: Option, op_version: int) -> None:
 
 
 def check_together(table: OptionTable, options: Mapping[str, str], changed: Iterable[str]) -> None:
-    """Refuse the changed options that others forbid: one that needs another to be on, excludes it,
-    or has no say beside it.
+    """Raise OptionRefused if a changed option conflicts with the volume's other options.
 
-    `options` is what the volume will have; only `changed` names are checked. Raises OptionRefused.
+    An option can need another one, exclude it or be overruled by it. `options` holds the volume's
+    options after the change. Only the names in `changed` are checked.
     """
     for name in changed:
         option = table.options.get(name)
@@ -196,7 +195,7 @@ def check_together(table: OptionTable, options: Mapping[str, str], changed: Iter
 
 
 def is_on(table: OptionTable, options: Mapping[str, str], name: str) -> bool:
-    """Whether a boolean option is on, by the volume's options or else its default."""
+    """Return whether a boolean option is on, using its default if the volume does not set it."""
     value = options.get(name)
     option = table.options.get(name)
     if value is None and option is not None:
@@ -205,7 +204,7 @@ def is_on(table: OptionTable, options: Mapping[str, str], name: str) -> bool:
 
 
 def default_of(option: Option, volume_type: VolumeType | None = None, replicas: int = 0) -> str:
-    """What `volume get` shows when nobody set the option ("(null)" where GlusterFS has none)."""
+    """Return what `volume get` shows for an unset option, or "(null)" if there is no default."""
     if option.name == "cluster.quorum-type":
         return "auto" if volume_type == "replicate" and replicas != 2 else "none"
     if option.name == "performance.client-io-threads":
@@ -214,8 +213,9 @@ def default_of(option: Option, volume_type: VolumeType | None = None, replicas: 
 
 
 def idle_nfs_options(given: Iterable[str], options: Mapping[str, str]) -> str:
-    """A warning about those of the given names that ask something of gluster's own NFS server; ""
-    for none. `options`: the volume's, afterwards.
+    """Return a warning if any `given` option is meant for Gluster's own NFS server, or else "".
+
+    `options` holds the volume's options after the change.
 
     >>> idle_nfs_options(["nfs.disable", "nlm"], {"nfs.disable": "no", "nfs.nlm": "on"})[:34]
     'nfs.disable, nfs.nlm: stored witho'
@@ -238,7 +238,7 @@ ADDRESS_FAMILY = "transport.address-family"
 
 
 def defaults_on_create(volume_type: VolumeType) -> dict[str, str]:
-    """The options that a new volume of this type starts with."""
+    """Return the options that a new volume of this type starts with."""
     options = {FIPS: "on", ADDRESS_FAMILY: "inet", "nfs.disable": "on"}
     if volume_type == "replicate":
         options |= {GRANULAR_HEAL: "on", "performance.client-io-threads": "off"}
@@ -246,8 +246,9 @@ def defaults_on_create(volume_type: VolumeType) -> dict[str, str]:
 
 
 def restored_on_reset(volume_type: VolumeType, ever_started: bool) -> dict[str, str]:
-    """Of those, what a reset brings back (seen): client-io-threads is given once, on create;
-    granular-entry-heal until the first start.
+    """Return the initial options that a reset restores, as observed with glusterd.
+
+    client-io-threads is never restored, and granular-entry-heal only before the first start.
     """
     left = {"performance.client-io-threads", *([GRANULAR_HEAL] if ever_started else [])}
     return {
@@ -256,21 +257,23 @@ def restored_on_reset(volume_type: VolumeType, ever_started: bool) -> dict[str, 
 
 
 def reset_keeps(option: Option, force: bool) -> bool:
-    """Whether `volume reset` without a name leaves this option alone; force clears protected ones,
-    never the never-reset ones.
+    """Return whether `volume reset` without a name keeps this option.
+
+    `force` also resets protected options, but not those marked never-reset.
     """
     return option.never_reset or (option.force and not force)
 
 
 def is_user_option(name: str) -> bool:
-    """`user.NAME` is free: it is stored for whoever reads it, and no xlator sees it (except
-    `user.xlator.`).
+    """Return whether `name` is a free-form `user.NAME` option.
+
+    Such options are stored for other programs. No xlator sees them, except for `user.xlator.*`.
     """
     return name.startswith("user.") and len(name) > len("user.")
 
 
 def user_xlators(names: Iterable[str]) -> dict[str, str]:
-    """The xlators that these options put into bricks, by option.
+    """Return the xlators that these options add to the bricks, by option name.
 
     >>> user_xlators(["user.xlator.mine", "user.xlator.mine.depth", "user.note"])
     {'user.xlator.mine': 'mine'}
@@ -282,9 +285,9 @@ def user_xlators(names: Iterable[str]) -> dict[str, str]:
 def resolve(
     table: OptionTable, name: str, value: str, volume_type: VolumeType | None = None, **bounds: int
 ) -> tuple[str, str]:
-    """Full name and value to store for what a user typed, `user.*` included.
+    """Return the full name and the value to store for user input, including `user.*` options.
 
-    Raises OptionRefused.
+    Raise OptionRefused if either is invalid.
     """
     if is_user_option(name):
         user_option = Option(name=name)
@@ -335,7 +338,7 @@ def _check_text(option: Option, value: str) -> None:
 
 
 def _instead(option: Option) -> str:
-    """How the same is said with what a volfile can carry."""
+    """Suggest how to write the value in a form that a volfile can contain."""
     if option.name.endswith("-regex"):
         return "; write it without quotes, with [.] for \\. and [[:space:]] for a space"
     if option.name == client_addresses.SSL_ALLOW:
@@ -348,7 +351,9 @@ def goes_into_volfiles(name: str) -> bool:
 
 
 def unsafe_in_volfile(text: str) -> str:
-    """What a volfile can't carry in a word, "" when it can. GlusterFS reads words unquoted, and runs what is in backticks as a command.
+    """Describe what makes `text` unsafe in a volfile, or return "" if it is safe.
+
+    GlusterFS reads values without quoting, and runs anything in backticks as a command.
 
     >>> unsafe_in_volfile("a`reboot`"), unsafe_in_volfile("64MB")
     ("'`'", '')

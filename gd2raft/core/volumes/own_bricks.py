@@ -1,8 +1,8 @@
-"""What auth.allow and auth.reject mean for the peers of the volume itself. PURE.
+"""Handles the effects of auth.allow and auth.reject on a volume's own peers.
 
-Where /etc/hosts gives a machine's name to 127.0.1.1, as Debian's does, its bricks see its mounts
-come from 127.0.0.1, and not from the address that was allowed. And a brick refuses a rejected
-address whatever password it is shown, so also the services of a peer.
+If /etc/hosts maps a machine's name to 127.0.1.1, as on Debian, its bricks see local mounts coming
+from 127.0.0.1 instead of the allowed address. Also, a brick refuses a rejected address regardless of
+the password, so auth.reject can lock out a peer's services.
 """
 
 from __future__ import annotations
@@ -16,7 +16,10 @@ from gd2raft.core.wording import listed
 
 
 def allowing(view: model.View, volume: model.Volume, peer_id: str = "") -> Mapping[str, str]:
-    """auth.allow for the bricks of one peer, or one value for all; empty when it isn't set."""
+    """Return auth.allow with loopback added as needed for one peer's bricks, or for all bricks.
+
+    The result is empty if the option is not set.
+    """
     if ALLOW not in volume.options:
         return {}
     options = dict(volume.options)
@@ -29,9 +32,10 @@ def allowing(view: model.View, volume: model.Volume, peer_id: str = "") -> Mappi
 
 
 def rejected_peers(volume: model.Volume, peers: Iterable[model.Peer]) -> str:
-    """Says which of them auth.reject shuts out, and the way out; "" if none.
+    """Return a message with advice if auth.reject locks out any of these peers, or else "".
 
-    Only addresses that peers use count: one may have another in a network of rejected clients.
+    Only the addresses that peers use are checked, because a peer may have another address in a
+    rejected client network.
     """
     if REJECT not in volume.options:
         return ""
