@@ -47,8 +47,8 @@ KINDS: Mapping[str, Kind] = {
     "PEER_CONNECT": Kind(_I, "peer {host} is online"),
     "PEER_DISCONNECT": Kind(_W, "peer {host} is offline"),
     "LEADER_CHANGED": Kind(_I, "peer {host} leads the pool"),
-    "POOL_QUORUM_LOST": Kind(_E, "most voters could not be reached, nothing could be changed"),
-    "POOL_QUORUM_REGAINED": Kind(_I, "most voters can be reached again"),
+    "POOL_QUORUM_LOST": Kind(_E, "quorum was lost, and configuration changes were refused"),
+    "POOL_QUORUM_REGAINED": Kind(_I, "quorum was regained"),
     "BRICK_CONNECTED": Kind(_I, "brick {peer}:{brick} of volume {volume} is online"),
     "BRICK_DISCONNECTED": Kind(_W, "brick {peer}:{brick} of volume {volume} is offline"),
     "BRICK_HANGS": Kind(_W, "brick {peer}:{brick} of volume {volume} hangs"),
@@ -59,16 +59,14 @@ KINDS: Mapping[str, Kind] = {
     "BRICK_HAS_SPACE": Kind(
         _I, "the disk of brick {peer}:{brick} of volume {volume} has space again"
     ),
-    "SVC_CONNECTED": Kind(_I, "{svc_name} runs on peer {peer}"),
-    "SVC_DISCONNECTED": Kind(_W, "{svc_name} doesn't run on peer {peer}"),
-    "CERTIFICATE_ENDS": Kind(_W, "the certificate of volume {volume} on peer {peer} ends soon"),
-    "CERTIFICATE_RENEWED": Kind(_I, "the certificate of volume {volume} on peer {peer} is renewed"),
-    "HEAL_PENDING": Kind(
-        _W, "files of volume {volume} wait to be healed, says brick {peer}:{brick}"
+    "SVC_CONNECTED": Kind(_I, "{svc_name} is running on peer {peer}"),
+    "SVC_DISCONNECTED": Kind(_W, "{svc_name} is not running on peer {peer}"),
+    "CERTIFICATE_ENDS": Kind(_W, "the certificate of volume {volume} on peer {peer} expires soon"),
+    "CERTIFICATE_RENEWED": Kind(
+        _I, "the certificate of volume {volume} on peer {peer} was renewed"
     ),
-    "HEAL_DONE": Kind(
-        _I, "brick {peer}:{brick} of volume {volume} knows of nothing to heal any more"
-    ),
+    "HEAL_PENDING": Kind(_W, "brick {peer}:{brick} of volume {volume} lists files to heal"),
+    "HEAL_DONE": Kind(_I, "self-heal finished on brick {peer}:{brick} of volume {volume}"),
     "VOLUME_REBALANCE_COMPLETE": Kind(_I, "the {kind} of volume {volume} is complete"),
     "VOLUME_REBALANCE_FAILED": Kind(_W, "the {kind} of volume {volume} failed"),
     "AFR_QUORUM_FAIL": Kind(_E, "a client reaches too few bricks of {subvol}"),

@@ -132,6 +132,6 @@ def test_a_reset_list_of_names_lets_all_in_unless_auth_allow_is_narrower() -> No
     assert of_bricks(pool).options["auth.ssl-allow"] == "*"
     pool.do("volume-set", None, volume="v", options={"auth.allow": "10.0.0.9"})
     assert "auth.ssl-allow" not in of_bricks(pool).options
-    assert "auth.allow doesn't count" in removed_acls.still_in_effect(of_bricks(pool))
+    assert "auth.allow does not apply" in removed_acls.still_in_effect(of_bricks(pool))
     pool.do("volume-set", None, volume="v", options={"auth.ssl-allow": "*"})
     assert removed_acls.still_in_effect(of_bricks(pool)) == ""

@@ -19,7 +19,7 @@ def going(*glusterds: str, back: bool = False) -> Pool:
 
 def test_nothing_is_changed_while_a_peer_is_glusterds() -> None:
     pool = going(peer_id(2))
-    with pytest.raises(Refused, match="1 peer of glusterd: node2") as caught:
+    with pytest.raises(Refused, match="glusterd runs on 1 peer: node2") as caught:
         takeover.check(pool.view(), "volume-create")
     assert "gd2 takeover run" in caught.value.hint
 

@@ -88,7 +88,7 @@ def test_tls_options_of_a_started_volume_count_from_its_next_start() -> None:
     assert after("volume-set", options=own) == ["on", "off"]
     assert after("volume-stop") == after("volume-start") == ["on", "on"]
     assert after("volume-reset", options=list(own)) == [None, "on"]
-    with pytest.raises(Refused, match="until all peers are upgraded"):
+    with pytest.raises(Refused, match="while any peer is not upgraded"):
         made(replica=0, feature_level=2).plan("volume-set", volume="v", options=own)
 
 
@@ -96,7 +96,7 @@ def test_the_pools_tls_is_not_switched_by_options() -> None:
     pool = made(replica=3)
     for _ in range(4):
         change(pool, "on")
-    with pytest.raises(Refused, match="from the pool"):
+    with pytest.raises(Refused, match="managed by the pool"):
         pool.plan("volume-reset", volume="v", options=["server.ssl"])
     assert pool.do("volume-reset", None, volume="v", all=True).outcome == "done"
     volume = pool.view().volume("v")

@@ -190,23 +190,23 @@ def test_a_directory_has_clients_of_its_own() -> None:
 @pytest.mark.parametrize(
     ("value", "why"),
     [
-        ("10.0.0.0/33", "no network"),
-        ("10.0.0.0/255.0.255.0", "no network"),
-        ("010.0.0.1", "no address"),
-        ("10.0.0", "no address"),
-        ("10.300.*", "no address"),
+        ("10.0.0.0/33", "not a network"),
+        ("10.0.0.0/255.0.255.0", "not a network"),
+        ("010.0.0.1", "not an address"),
+        ("10.0.0", "not an address"),
+        ("10.300.*", "not an address"),
         ("*,!10.0.0.4", "'!10.0.0.4', but a list has no exceptions"),
         ("/a(*|!web)", "'!web', but a list has no exceptions"),
         ("fd00::", "ends in '::'"),
         ("fd00::/120", "ends in '::'"),
-        ("fd000::*", "no address"),
-        ("fd00::1*:*", "no address"),
+        ("fd000::*", "not an address"),
+        ("fd00::1*:*", "not an address"),
         ("fd00::/17", "multiple of 16"),
-        ("fd00::/64,fd00:0:0:1::/64", "can't tell from"),
+        ("fd00::/64,fd00:0:0:1::/64", "cannot distinguish from"),
         ("10.0.0.1,/a(10.0.0.2)", "for the whole volume"),
         ("/a(fd00::/64)", "for /a"),
-        ("all", "'all', which GlusterFS takes for the name of one host"),
-        ("10.0.0.1,ALL", r"for every client write '\*'"),
+        ("all", "'all', which GlusterFS treats as a host name"),
+        ("10.0.0.1,ALL", r"to match every client, write '\*'"),
         ("/a(web|any)", "'any'"),
     ],
 )
@@ -224,7 +224,7 @@ def test_a_stored_word_for_everybody_lets_in_no_more_than_it_did() -> None:
 @pytest.mark.fast
 def test_a_network_to_reject_must_be_told_exactly() -> None:
     check("fd00::/48", rejects=True)
-    with pytest.raises(AddressRefused, match="reject a larger one"):
+    with pytest.raises(AddressRefused, match="reject a larger network"):
         check("fd00::/64", rejects=True)
 
 

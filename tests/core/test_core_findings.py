@@ -192,9 +192,9 @@ def test_devices_that_should_have_no_bricks_and_have_some_are_found() -> None:
         }
     )
     assert [(f.code, f.what) for f in findings(view, WELL)] == [
-        ("DEVICE_FAILED", "device node1:/srv/b still has 1 brick, of v1: no room elsewhere"),
+        ("DEVICE_FAILED", "device node1:/srv/b still has 1 brick (volumes: v1): no room elsewhere"),
         (
             "DEVICE_SHORT",
-            "device node1:/srv/d: 2 GiB of its 8 GiB are not there: its bricks fill up before they should",
+            "device node1:/srv/d: 2 GiB of its 8 GiB are missing, so its bricks will fill up early",
         ),
     ]

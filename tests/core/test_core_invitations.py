@@ -16,10 +16,10 @@ FRESH = Invitation(secret="5e" * 20, until=1000.0)
 @pytest.mark.parametrize(
     ("invitation", "now", "said"),
     [
-        (None, 0.0, "this pool knows no such token"),
+        (None, 0.0, "this pool does not recognize the token"),
         (Invitation(secret="5e", until=1000.0, used_by="node9"), 0.0, "node9 joined with it"),
-        (FRESH, 1001.0, "the token has ended"),
-        (FRESH, 1600.0, "the token ended 10 minutes ago"),
+        (FRESH, 1001.0, "the token has expired"),
+        (FRESH, 1600.0, "the token expired 10 minutes ago"),
     ],
 )
 def test_each_way_of_being_no_good_has_its_message(
@@ -34,7 +34,7 @@ def test_each_way_of_being_no_good_has_its_message(
 def test_a_token_that_has_ended_may_be_the_fault_of_a_clock() -> None:
     with pytest.raises(CommandError) as refused:
         check(FRESH, 7200.0)
-    assert "the clocks of the peers differ" in refused.value.hint
+    assert "the peers' clocks differ" in refused.value.hint
 
 
 def test_a_token_survives_a_broken_line_but_no_missing_part() -> None:
@@ -42,5 +42,5 @@ def test_a_token_survives_a_broken_line_but_no_missing_part() -> None:
     word = token.word()
     assert token_of(f"{word[:40]}\n  {word[40:]}") == token
     for broken in (word[:-1], word[1:], "", "x", word.replace(word[9], "_", 1), "é"):
-        with pytest.raises(CommandError, match="no token, or a part of it is missing"):
+        with pytest.raises(CommandError, match="invalid or incomplete"):
             token_of(broken)

@@ -160,7 +160,7 @@ def test_a_set_is_in_different_zones_where_that_is_possible_and_elsewhere_where_
     assert checked(two_zones, Wanted(size=GIB, set_size=3))
     with pytest.raises(NoSpace, match="is in its zone z") as refused:
         place(two_zones, Wanted(size=GIB, set_size=3, strict_zones=True), ids())
-    assert "devices in 3 zones, usable ones are in 2" in refused.value.hint
+    assert "devices in 3 zones, but usable ones are in 2" in refused.value.hint
 
 
 def test_bricks_are_spread_over_devices_by_their_ids() -> None:
@@ -222,7 +222,7 @@ def test_too_few_peers_is_said_as_that() -> None:
     pool = [candidate(1, 1, 1, 9 * GIB), candidate(2, 1, 1, 9 * GIB), candidate(3, 2, 2, 9 * GIB)]
     with pytest.raises(NoSpace) as refused:
         place(pool, Wanted(size=2 * GIB, set_size=3), ids())
-    assert "a set needs devices on 3 peers, usable ones are on 2" in refused.value.hint
+    assert "a set needs devices on 3 peers, but usable ones are on 2" in refused.value.hint
     assert (
         "node1:/d1 rejected because a brick of the same set is on its peer node1"
         in refused.value.message

@@ -40,7 +40,7 @@ def test_advice_leads_out(make_pool: MakePool) -> None:
     assert "user/mine.so is not installed" in peer.call("POST", OPTIONS, xlator).message
 
     rejecting = {"options": {"auth.reject": f"{peer.address}/24"}}
-    assert "name the clients in auth.allow" in warnings_of(peer, OPTIONS, rejecting)
+    assert "list the permitted clients in auth.allow" in warnings_of(peer, OPTIONS, rejecting)
     health_says(peer, "OPTIONS_UNUSABLE", "auth.reject shuts out")
     peer.must("DELETE", OPTIONS, {"options": ["auth.reject"]})
     assert "no client" in warnings_of(peer, OPTIONS, {"options": {"auth.allow": "web9"}})

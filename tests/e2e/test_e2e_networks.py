@@ -196,7 +196,7 @@ def test_a_client_that_lacks_a_brick_of_a_distribute_volume_is_told(make_pool: M
     first.gd2_done("volume", "start", "v")
     assert first.gd2_done("volume", "status", "v", "clients").out.count("no clients") == 2
     with mounted(client, "peer1:/v"):
-        health_says(first, "CLIENT_CUT_OFF", "can't look up peer2")
+        health_says(first, "CLIENT_CUT_OFF", "cannot resolve peer2")
 
 
 def test_commands_say_when_a_name_lacks_the_address_family(make_pool: MakePool) -> None:

@@ -84,13 +84,13 @@ def test_a_client_behind_port_forwarding_is_told_names_and_health_says_what_it_l
 
     knows(client, "192.0.2.2 peer2")
     with mounted(client, "peer2:/v") as path:
-        health_says(first, "CLIENT_CUT_OFF", router.address, "can't look up peer1")
+        health_says(first, "CLIENT_CUT_OFF", router.address, "cannot resolve peer1")
         port = pool.brick_status("v")[0]["port"]
         with firewall(
             first.machine, f"ip saddr {router.address} tcp dport {port} reject with tcp reset"
         ):
             knows(client, "192.0.2.1 peer1", "192.0.2.2 peer2")
-            health_says(first, "CLIENT_CUT_OFF", "it found peer1", f"port {port}")
+            health_says(first, "CLIENT_CUT_OFF", "it reached peer1", f"port {port}")
         healthy(first)
         reaches_all(path, "f", [peer.brick_folder("v") for peer in pool.peers])
 

@@ -101,15 +101,17 @@ def test_a_machine_mounts_with_a_certificate_of_the_pool_and_not_without(
 
         def turned_away(why: str) -> None:
             assert client.run(mount).returncode != 0
-            health_says(peer, "MOUNT_FAILED", f"client {client.address} did not get in: {why}")
+            health_says(peer, "MOUNT_FAILED", f"client {client.address} was rejected: {why}")
 
-        turned_away("it showed no certificate")
+        turned_away("it presented no certificate")
         foreign = fill(Order("a company", "services", ("its own",), client.address))
         certify(client, peer, "app0")
         for end, text in zip(("key", "pem", "ca"), foreign, strict=True):
             client.seen(LOOKED_FOR / f"glusterfs.{end}").write_text(text)
             if end != "key":
-                turned_away("its glusterfs.ca" if end == "ca" else "its certificate is of another")
+                turned_away(
+                    "its glusterfs.ca" if end == "ca" else "its certificate comes from another"
+                )
         certify(client, peer)
         run_well(client, mount)
         run_well(client, ["cp", "/etc/hostname", target / "file"])

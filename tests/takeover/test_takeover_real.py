@@ -79,7 +79,7 @@ def test_half_way_only_a_peer_with_the_token_and_the_same_volumes_gets_in(tmp_pa
             assert secret.encode() not in pasted.decoded(code)
             assert secret not in pasted.decoded(code).hex()
         told = cluster.gd2(first, "volume", "set", "spread", "user.a", "b", check=False)
-        assert "1 peer of glusterd: peer2" in told
+        assert "glusterd runs on 1 peer: peer2" in told
         health = cluster.gd2(first, "health", check=False)
         assert "gd2 takeover run" in health and "glusterd (peer2)" in health
         client = cluster.mount("spread")

@@ -292,7 +292,7 @@ def _fits(name: str, value: str, kind: str) -> bool:
     try:
         validate(option_table().options[name], value, kind)  # type: ignore[arg-type]
     except OptionRefused as error:
-        return "not set by hand" in str(error)
+        return "cannot be set directly" in str(error)
     return True
 
 

@@ -424,7 +424,7 @@ def test_an_option_that_another_overrules_is_not_set_beside_it_whatever_its_valu
     both = {"server.root-squash": "on", "performance.read-after-open": "yes"}
     with pytest.raises(
         OptionRefused,
-        match=r"read-after-open has no effect while server\.root-squash is on: switch that off",
+        match=r"read-after-open has no effect while server\.root-squash is on: turn that off",
     ):
         check_together(TABLE, both, ["performance.read-after-open"])
     with pytest.raises(

@@ -58,8 +58,9 @@ def check(view: View, command: str) -> None:
     if command.startswith("transaction-"):
         return
     raise Refused(
-        f"the cluster goes {'back to glusterd' if found.back else 'from glusterd to gd2raft'}: nothing is changed meanwhile"
-        f" ({counted(len(found.glusterds), 'peer')} of glusterd{named(view, found)})",
+        "configuration changes are refused while the cluster is moving "
+        f"{'back to glusterd' if found.back else 'from glusterd to gd2raft'}"
+        f" (glusterd runs on {counted(len(found.glusterds), 'peer')}{named(view, found)})",
         hint=way_on(found),
         code="takeover",
     )
@@ -67,15 +68,16 @@ def check(view: View, command: str) -> None:
 
 def way_on(found: Takeover) -> str:
     if found.back:
-        return "go on with `gd2 takeover undo` on each peer that is gd2raft's (gd2 takeover status)"
-    return "take them over too (gd2 takeover run there), or go back with gd2 takeover undo"
+        return "run `gd2 takeover undo` on each peer that still runs gd2raft (gd2 takeover status)"
+    return "take over those peers with `gd2 takeover run`, or go back with `gd2 takeover undo`"
 
 
 def explain(reader: model.Reader, error: Unavailable) -> None:
     """Raise a clearer Unavailable if quorum was lost because voters are returning to glusterd."""
     if error.code == "no-quorum" and (found := of(reader)) is not None and found.back:
         raise Unavailable(
-            "no quorum: the cluster goes back to glusterd, and nothing is changed meanwhile",
+            "no quorum: configuration changes are refused while the cluster is moving back to "
+            "glusterd",
             hint=way_on(found),
             fields={"takeover": "back"},
         ) from error
@@ -114,15 +116,24 @@ def against_going_back(view: model.View) -> Iterator[str]:
     for volume in view.volumes():
         name = volume.name
         if any(brick.decommissioned for brick in volume.bricks()):
-            yield f"bricks are leaving volume {name} (gd2 volume remove-brick {name} ... commit, or stop)"
+            yield (
+                f"bricks are being removed from volume {name} "
+                f"(gd2 volume remove-brick {name} ... commit, or stop)"
+            )
         elif jobs.under_way(view, volume):
             yield f"volume {name} is being rebalanced (wait, or gd2 volume rebalance {name} stop)"
         if any(brick.reset for brick in volume.bricks()):
             yield f"a brick of volume {name} is being reset (gd2 volume reset-brick {name} ... commit)"
         for option, value in options_for_glusterd(view, volume).items():
             if len(f"{option}={value}".encode()) > LINE_BYTES_MAX:
-                yield f"{option} of volume {name}, written out, is too long for glusterd (shorten it; networks of /8, /16 and /24 are shortest)"
+                yield (
+                    f"{option} of volume {name} is too long for glusterd once expanded (shorten "
+                    "it; networks of /8, /16 and /24 take the least space)"
+                )
         if volume.running_tls:
-            yield f"TLS options of volume {name} are not in effect yet (set them back, or stop it)"
+            yield (
+                f"TLS options of volume {name} are not in effect yet (revert them, or stop the "
+                "volume)"
+            )
         if volume.tls:
-            yield f"volume {name} has certificates of the pool (gd2 volume tls {name} off)"
+            yield f"volume {name} uses certificates of the pool (gd2 volume tls {name} off)"

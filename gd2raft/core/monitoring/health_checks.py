@@ -156,7 +156,7 @@ def _of_split_brains(said: Said) -> Iterator[Finding]:
         if found.code == "SPLIT_BRAIN":
             since[found.volume] = min(found.since, since.get(found.volume, found.since))
     for volume, at in sorted(since.items()):
-        what = f"volume {volume}: files whose copies contradict each other can't be read"
+        what = f"volume {volume}: some files are in split-brain and cannot be read"
         yield Finding("SPLIT_BRAIN", what, About.VOLUME, volume, volume=volume, since=at)
 
 
@@ -186,7 +186,7 @@ def _of_pool(view: model.View, seen: Seen) -> Iterator[Finding]:
 
 def _of_peers(view: model.View, seen: Seen) -> Iterator[Finding]:
     perhaps = (
-        "" if seen.quorum else " is not seen; without a quorum that doesn't prove that it is down"
+        "" if seen.quorum else " is not visible; without a quorum, it may be running nevertheless"
     )
     going = takeover.of(view.reader) or takeover.Takeover()
     for peer in view.peers():
@@ -195,9 +195,9 @@ def _of_peers(view: model.View, seen: Seen) -> Iterator[Finding]:
         if peer.id in going.glusterds:
             what = f"peer {peer.name} runs glusterd: a takeover is under way"
             do = (
-                "gd2 takeover undo on the remaining peers"
+                "Run `gd2 takeover undo` on the remaining peers."
                 if going.back
-                else "gd2 takeover run on this peer prints the line to type there"
+                else "Run `gd2 takeover run` on this peer. It prints the command to run on that one."
             )
             yield Finding("PEER_OFFLINE", what, About.PEER, peer.name, peer.id, do=do)
         else:
@@ -210,15 +210,15 @@ def _of_devices(view: model.View) -> Iterator[Finding]:
     for device in devices.all_devices(view):
         name = f"{view.host(device.peer_id)}:{device.path}"
         if device.short:
-            less = f"{shown(device.short)} of its {shown(device.size)} are not there"
-            what = f"device {name}: {less}: its bricks fill up before they should"
+            less = f"{shown(device.short)} of its {shown(device.size)} are missing"
+            what = f"device {name}: {less}, so its bricks will fill up early"
             yield Finding("DEVICE_SHORT", what, About.DEVICE, name, device.peer_id)
         if device.state is devices.State.ONLINE:
             continue
         staying = [space for space in devices.spaces(view, device.id) if not space.leaving]
         if staying:
             volumes = ", ".join(sorted({space.volume for space in staying}))
-            what = f"device {name} still has {counted(len(staying), 'brick')}, of {volumes}"
+            what = f"device {name} still has {counted(len(staying), 'brick')} (volumes: {volumes})"
             code = f"DEVICE_{device.state.value.upper()}"
             note = f": {device.note}" if device.note else ""
             yield Finding(code, what + note, About.DEVICE, name, device.peer_id)
@@ -236,7 +236,7 @@ def of_webhooks(view: model.View) -> Iterator[Finding]:
     for number, (webhook, reached) in enumerate(webhooks.hooks(view), 1):
         if reached.error:
             name = f"webhook {number} ({webhooks.without_secrets(webhook.url)})"
-            what = f"{name} takes no events: {reached.error}"
+            what = f"{name} is not accepting events: {reached.error}"
             yield Finding("WEBHOOK_FAILING", what, About.POOL, name, since=reached.failing_since)
 
 
@@ -265,12 +265,15 @@ def _of_security(view: model.View) -> Iterator[Finding]:
         yield Finding("VOLUME_KEYS_KNOWN", what, About.VOLUME, name, volume=name)
     if what := exposure.known_authority(view):
         renewing = (authority := volume_authority.find(view)) is not None and authority.renewing
-        do = "give each machine new files of `gd2 client certificate NAME`, then: gd2 client rekey commit"
+        do = (
+            "Install new files from `gd2 client certificate NAME` on each client, then run "
+            "`gd2 client rekey commit`."
+        )
         yield Finding("CLIENT_KEYS_OLD", what, About.POOL, do=do if renewing else "")
     if what := exposure.restored(view):
         yield Finding("KEYS_RESTORED", what, About.POOL)
     if plain_http(view) == "on" and feature_levels.enabled(view, "peer-tls"):  # 0.1.0 has no HTTPS
-        yield Finding("PLAIN_HTTP", "REST is open without TLS to the whole network", About.POOL)
+        yield Finding("PLAIN_HTTP", "the API accepts plain HTTP from the whole network", About.POOL)
 
 
 def _of_volume_tls(volume: model.Volume) -> Iterator[Finding]:
@@ -289,19 +292,19 @@ def _of_volume(
         if brick.id in down:
             name = brick_name(view, brick)
             why = (
-                "it is reset, and volume reset-brick ... commit brings it back"
+                "it is being reset, and stays offline until `volume reset-brick ... commit`"
                 if brick.reset
                 else down[brick.id]
             )
             cause = f": {why}" if why else ""
             what = f"volume {volume.name}: brick {name}{cause}"
             commit = shlex.join(("gd2", "volume", "reset-brick", volume.name, name, "commit"))
-            do = f"when its disk is ready: {commit}" if brick.reset else ""
+            do = f"When its disk is ready, run: {commit}" if brick.reset else ""
             yield Finding(
                 "BRICK_OFFLINE", what, About.BRICK, name, brick.peer_id, volume.name, do=do
             )
     if not usable(volume, down.keys()):
-        what = f"volume {volume.name}: a part of its files can't be reached"
+        what = f"volume {volume.name}: some of its files are inaccessible"
         yield Finding("VOLUME_OFFLINE", what, About.VOLUME, volume.name, volume=volume.name)
 
 

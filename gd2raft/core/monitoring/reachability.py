@@ -27,8 +27,8 @@ NEWCOMERS_MAX, MEMBERS_MAX = 4, 6
 VOLUMES_MAX, VOLUME_PEERS_MAX, BRICK_CHECKS_MAX = 32, 32, 256
 NAMED_MAX = 5
 BY_ADDRESS = (
-    "let the client reach port 24007 of these addresses. Behind NAT, give the bricks names that "
-    "peers and clients each resolve in their own way: gd2 peer edit ADDRESS address NAME"
+    "Let the client reach port 24007 at these addresses. Behind NAT, give the bricks host names, "
+    "which peers and clients can resolve differently: gd2 peer edit ADDRESS address NAME"
 )
 
 
@@ -46,23 +46,26 @@ class Check(NamedTuple):
 
 
 NEW_FILES = (
-    "give it the three files of `gd2 client certificate NAME` (or of your own authority) where its "
-    "GlusterFS looks for them; mount again if that has failed"
+    "Install the three files from `gd2 client certificate NAME` (or from your own authority) where "
+    "the client's GlusterFS looks for them. If the mount has failed, mount again."
 )
 TLS_REFUSALS = {
-    "no-files": ("it showed no certificate", NEW_FILES),
-    "distrusts": ("its glusterfs.ca is not of the bricks' authority", NEW_FILES),
+    "no-files": ("it presented no certificate", NEW_FILES),
+    "distrusts": ("its glusterfs.ca does not contain the bricks' authority", NEW_FILES),
     "distrusted": (
-        "its certificate is of another authority, revoked, or by the peer's clock expired or not valid yet",
+        "its certificate comes from another authority, was revoked, or is expired or not yet valid "
+        "according to the peer's clock",
         NEW_FILES,
     ),
     "clock": (
-        "by its clock the bricks' certificates or its glusterfs.ca are expired or not valid yet",
-        "set its clock; if that is right, renew what has expired. Then mount again",
+        "according to its clock, the bricks' certificates or its glusterfs.ca are expired or not "
+        "yet valid",
+        "Set the client's clock. If the clock is correct, renew the expired certificates. Then "
+        "mount again.",
     ),
     "not-allowed": (
-        "auth.ssl-allow lacks the name in its certificate, or auth.allow its address",
-        "add it with gd2 volume set, and mount again",
+        "auth.ssl-allow lacks the name in its certificate, or auth.allow lacks its address",
+        "Add the client with `gd2 volume set`, then mount again.",
     ),
 }
 """The reasons why a brick's TLS rejects a client, each with an explanation and advice."""
@@ -172,8 +175,14 @@ def of_checks(view: model.View, failed: Mapping[Check, str]) -> Iterator[Finding
         if kind == "thin-arbiter":
             if thin := thin_arbiter_of(view.volume(volume)):
                 name = f"{thin.host}:{thin.path}"
-                what = f"volume {volume}: writes fail once a brick is down, since thin arbiter {name} can't be reached {who}"
-                do = "start it on that machine (setup-thin-arbiter.sh), make its name resolve, and open its port"
+                what = (
+                    f"volume {volume}: writes will fail if a brick goes down, because thin arbiter "
+                    f"{name} can't be reached {who}"
+                )
+                do = (
+                    "Start the thin arbiter on its machine (setup-thin-arbiter.sh), make its name "
+                    "resolve, and open its port."
+                )
                 yield Finding("BRICK_UNREACHABLE", what, About.BRICK, name, volume=volume, do=do)
         elif kind != "brick":
             name = view.host(target)
@@ -185,7 +194,8 @@ def of_checks(view: model.View, failed: Mapping[Check, str]) -> Iterator[Finding
             what = f"volume {volume}: brick {name} can't be reached {who}"
             reset = shlex.join(("gd2", "volume", "reset-brick", volume, name))
             rename = (
-                "give its host an address of that family, or call the brick by a HOST that has one: "
+                "Give the brick's host an address of that family, or rename the brick to a HOST "
+                "that has one: "
                 f"{reset} start; {reset} HOST:{shlex.quote(brick.path)} commit force"
             )
             do = rename if ADDRESS_FAMILY in who else ""
@@ -249,25 +259,32 @@ def of_clients(
             yield Finding("CLIENT_CUT_OFF", what, About.BRICK, name, brick.peer_id, volume.name)
     yield from _refused_by_tls(view, volume, bricks.values(), but=most | former)
     if old := {host for report in reports for host in report.too_old}:
-        what = f"volume {volume.name}: client {_listed(old)} was refused: its GlusterFS is too old for options of the volume"
-        do = f"upgrade it and mount again; or gd2 volume reset {volume.name} OPTION, for those that the daemon's log names (`a client is too old`)"
+        what = (
+            f"volume {volume.name}: client {_listed(old)} was refused: its GlusterFS is too old "
+            "for the volume's options"
+        )
+        do = (
+            "Upgrade the client and mount again. Alternatively, run "
+            f"`gd2 volume reset {volume.name} OPTION` for each option that the daemon's log names "
+            "(`a client is too old`)."
+        )
         yield Finding("MOUNT_FAILED", what, About.VOLUME, volume.name, volume=volume.name, do=do)
     elif failed := gave_up - former - most:
         hosts = {view.brick_host(brick) for brick in volume.bricks()}
         what = (
             f"volume {volume.name}: client {_listed(failed)} fetched the volfile and left without "
-            f"finding the bricks: it has to reach {_listed(hosts)}"
+            f"finding the bricks. It must be able to reach {_listed(hosts)}"
         )
         do = BY_ADDRESS if all(map(ip_address, hosts)) else ""
         yield Finding("MOUNT_FAILED", what, About.VOLUME, volume.name, volume=volume.name, do=do)
     elif bricks and (refused := former & gave_up.union(*mounted)):
         what = (
             f"volume {volume.name}: the former peer {_listed(refused)} fetched the volfile and is "
-            "connected to no brick: a peer's password and certificate end with its detach"
+            "connected to no brick, because detaching a peer revokes its password and certificate"
         )
         do = (
-            "unmount it there. Only if that machine is to be a client: see that auth.allow and TLS "
-            "let it in and that it reaches the bricks, and mount anew"
+            "Unmount the volume on that machine. If the machine is meant to be a client, check "
+            "that auth.allow and TLS admit it and that it can reach the bricks, then remount."
         )
         yield Finding("MOUNT_FAILED", what, About.VOLUME, volume.name, volume=volume.name, do=do)
 
@@ -278,9 +295,7 @@ def _refused_by_tls(
     refused = {host: cause for seen in bricks for host, cause in seen.refused.items()}
     for cause, (why, do) in TLS_REFUSALS.items():
         if who := {h for h in refused if refused[h] == cause and is_outside(view, h)} - but:
-            what = (
-                f"volume {volume.name} talks TLS, and client {_listed(who)} did not get in: {why}"
-            )
+            what = f"volume {volume.name} uses TLS, and client {_listed(who)} was rejected: {why}"
             yield Finding(
                 "MOUNT_FAILED", what, About.VOLUME, volume.name, volume=volume.name, do=do
             )
@@ -312,21 +327,22 @@ def without_daemon(
         return []
     what = (
         f"volume {volume.name}: the mount on {_listed(most - served)} is connected to no daemon "
-        "of this pool, and hears of no change"
+        "of this pool and will miss configuration changes"
     )
     return [Finding("CLIENT_NO_DAEMON", what, About.VOLUME, volume.name, volume=volume.name)]
 
 
 def _why_missing(host: str, seen: BrickClients, missing: set[str]) -> str:
-    unknown = "" if ip_address(host) else f"can't look up {host}, or "
+    unknown = "" if ip_address(host) else f"cannot resolve {host} or "
     refused = {key: {h for h in missing if seen.refused.get(h) == key} for key in TLS_REFUSALS}
     missing = missing.difference(*refused.values())
     causes = (
-        *((who, ", so ".join(TLS_REFUSALS[key])) for key, who in refused.items()),
-        (missing - seen.asked, f"it {unknown}doesn't reach port 24007 of {host}"),
+        *((who, ". ".join(TLS_REFUSALS[key])) for key, who in refused.items()),
+        (missing - seen.asked, f"it {unknown}cannot reach port 24007 of {host}"),
         (
             missing & seen.asked,
-            f"it found {host} lately, but doesn't get in at port {seen.port}, or no longer reaches port 24007 there",
+            f"it reached {host} recently, but cannot connect to port {seen.port} or can no longer "
+            "reach port 24007 there",
         ),
     )
     return "; ".join(f"client {_listed(who)} is not connected: {why}" for who, why in causes if who)

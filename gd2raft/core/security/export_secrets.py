@@ -25,9 +25,10 @@ from gd2raft.core.transactions.phases import Leftover, Transaction, plan_fields
 
 MARK = "export-without-secrets"
 WARNING = (
-    "this export went over plain HTTP, so it has none of the pool's secrets; HTTPS gives all of it. After a restore from it: "
-    "`gd2 cluster rekey`, stop and start volumes that have auth.allow or TLS, give their clients new certificates, "
-    "and add webhooks that have a token again"
+    "this export was sent over plain HTTP, so it contains none of the pool's secrets. Use HTTPS "
+    "for a complete export. After restoring this one, run `gd2 cluster rekey`, stop and start the "
+    "volumes that use auth.allow or TLS, give their clients new certificates, and re-add the "
+    "webhooks that had a token"
 )
 _LEFT_OUT = (invitations.INVITATIONS, secret_rotation.CHANGES, volume_authority.CLIENTS)
 _BUILT_IN = (

@@ -52,8 +52,8 @@ def known_passwords(view: model.View, among: Sequence[str] | None = None) -> lis
 def overheard(volume: model.Volume) -> str:
     """Describe what an eavesdropper gains from a started volume's password, or return ""."""
     if is_guarded(volume) and is_clear(volume):
-        use = "it exempts from squashing" if is_squashed(volume) else "it lets past auth.allow"
-        return f"GlusterFS sends the password of volume {volume.name} in clear, and {use}"
+        use = "bypasses squashing" if is_squashed(volume) else "bypasses auth.allow"
+        return f"GlusterFS sends the password of volume {volume.name} unencrypted, and it {use}"
     return ""
 
 
@@ -61,7 +61,7 @@ def restored(view: model.View) -> str:
     """Describe the users and clients that a restore may have readmitted, or return ""."""
     named = zip(("users", "client machines"), restored_access.unconfirmed(view), strict=True)
     who = "; ".join(f"{kind} {some(names)}" for kind, names in named if names)
-    return who and f"the keys of the restored export count, even if revoked since, for {who}"
+    return who and f"keys from the restored export are valid, even if later revoked, for {who}"
 
 
 def is_signer_known(view: model.View) -> bool:
@@ -79,13 +79,13 @@ def known_authority(view: model.View) -> str:
         return ""
     found = []
     if is_signer_known(view):
-        found.append("a former peer can make certificates that bricks accept")
+        found.append("a former peer can issue certificates that bricks accept")
     waiting = some(volume_authority.not_renewed(view, authority))
     if authority.renewing:
-        more = f", and these machines have no new files: {waiting}" if waiting else ""
+        more = f", and these machines have no new files yet: {waiting}" if waiting else ""
         found.append(f"`gd2 client rekey` is not committed{more}")
     elif waiting and authority.signer != authority.root:
-        found.append(f"client machines would take a former peer for a brick: {waiting}")
+        found.append(f"these clients would accept a former peer as a brick: {waiting}")
     return "; ".join(found)
 
 
@@ -94,23 +94,27 @@ def warnings(view: model.View, *, kept: bool) -> Iterator[str]:
     if kept or not enabled(view, "secret-changes"):
         when = "" if enabled(view, "secret-changes") else ", once all peers are upgraded"
         yield (
-            "the pool's secret stays: whoever has a copy from that peer can still command this pool and use its volumes. "
-            f"`gd2 cluster rekey` changes it{when}"
+            "the pool's secret is unchanged, so anyone with a copy from that peer can still manage "
+            f"this pool and use its volumes. Run `gd2 cluster rekey` to rotate it{when}"
         )
         return
     yield (
-        "the pool's secret changes within seconds, and with it tls/services/ca.pem: peers follow by themselves; "
-        "renew copies that are elsewhere, such as GD2_AUTH_SECRET, from the file `auth` of a peer. "
-        "An old copy of ca.pem goes on working, but trusts former peers too"
+        "the pool's secret changes within seconds, and so does tls/services/ca.pem. Peers update "
+        "automatically. Update other copies, such as GD2_AUTH_SECRET, from the file `auth` on a "
+        "peer. An old copy of ca.pem keeps working, but also trusts former peers"
     )
     if old := [user.name for user in users.all_users(view) if not user.public_key]:
-        yield f"secrets that 0.2.0 made end with it: `gd2 user renew` for {some(old)}"
+        yield f"user secrets created by 0.2.0 stop working: run `gd2 user renew` for {some(old)}"
     if guarded := [volume.name for volume in view.volumes() if is_guarded(volume)]:
         when = "" if enabled(view, "live-keys") else " once all peers are upgraded"
-        yield f"these volumes get new passwords by themselves{when}, and `gd2 health` names those that wait: {some(guarded)}"
+        yield (
+            f"these volumes get new passwords automatically{when} (`gd2 health` lists any that are "
+            f"still waiting): {some(guarded)}"
+        )
     if clear := [v.name for v in view.volumes() if is_guarded(v) and is_clear(v)]:
         limit = (
-            " from an address that the pool never knew, or if auth.allow admits it or has host names"
+            " from an address that the pool never knew, or if auth.allow admits it or contains "
+            "host names"
             if enabled(view, "live-keys")
             else ""
         )
@@ -118,8 +122,9 @@ def warnings(view: model.View, *, kept: bool) -> Iterator[str]:
     if (authority := volume_authority.find(view)) is not None:
         by_itself = authority.root and not authority.renewing
         yield (
-            f"{'client machines' if by_itself else 'bricks and client machines'} trust certificates of former peers "
-            "until `gd2 client rekey start` and `commit`, which need no unmount"
+            f"{'client machines' if by_itself else 'bricks and client machines'} trust "
+            "certificates of former peers until you run `gd2 client rekey start` and `commit`, "
+            "which needs no unmount"
         )
     started = [volume for volume in view.volumes() if volume.state is model.VolumeState.STARTED]
     if lasting := [volume.name for volume in started if _keeps_connections(volume)]:
@@ -128,11 +133,14 @@ def warnings(view: model.View, *, kept: bool) -> Iterator[str]:
             f"stopped: {some(lasting)}"
         )
     if own := [v.name for v in started if not v.tls and truth(v.options.get("server.ssl", ""))]:
-        yield f"a former peer's certificate of your own CA counts until auth.ssl-allow leaves it out: {some(own)}"
+        yield (
+            "a former peer's certificate from your own CA stays valid for these volumes until "
+            f"auth.ssl-allow excludes it: {some(own)}"
+        )
     if started:
         yield (
             "running mounts keep former peers among their volfile servers: "
-            "if you don't trust those machines, mount anew on the clients"
+            "if you don't trust those machines, remount on the clients"
         )
 
 

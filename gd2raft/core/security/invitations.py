@@ -26,7 +26,7 @@ KEPT_S = 7 * 24 * 3600.0
 """How long an invitation is kept after it expires."""
 ADDRESSES_MAX = 5
 ID_BYTES = 8
-HINT = "make a new one on a peer of the pool: gd2 peer invite"
+HINT = "create a new token on a peer of the pool: gd2 peer invite"
 
 
 class Invitation(model.Record, frozen=True, kw_only=True, omit_defaults=True):
@@ -72,8 +72,8 @@ def token_of(word: str) -> Token:
         return msgspec.msgpack.decode(pasted.decoded(word), type=Token)
     except (pasted.CutOff, msgspec.MsgspecError) as error:
         raise Refused(
-            f"this is no token, or a part of it is missing: {error}",
-            hint="copy the whole word that `gd2 peer invite` has printed",
+            f"the token is invalid or incomplete: {error}",
+            hint="copy the whole token that `gd2 peer invite` printed",
             code="bad-token",
         ) from None
 
@@ -94,24 +94,26 @@ def find(view: model.View, invitation_id: str) -> Invitation | None:
 def check(invitation: Invitation | None, now: float) -> Invitation:
     """Return the invitation if it can still be used. Otherwise raise Refused or Conflict."""
     if invitation is None:
-        raise Refused("this pool knows no such token", hint=HINT, code="unknown-token")
+        raise Refused("this pool does not recognize the token", hint=HINT, code="unknown-token")
     if invitation.used_by:
         raise Conflict(
-            f"the token was used already: {invitation.used_by} joined with it",
+            f"the token has already been used: {invitation.used_by} joined with it",
             hint=f"each token is for one machine; {HINT}",
             code="token-used",
         )
     if invitation.withdrawn:
         raise Refused(
-            "the token ended when the pool's secret changed: a peer that was detached knows it",
+            "the token was revoked when the pool's secret changed, because a detached peer knows it",
             hint=HINT,
             code="token-ended",
         )
     if now > invitation.until:
         minutes = (now - invitation.until) / 60
         raise Refused(
-            f"the token ended {minutes:.0f} minutes ago" if minutes >= 1 else "the token has ended",
-            hint=f"{HINT}. If it is new, the clocks of the peers differ: set them first",
+            f"the token expired {minutes:.0f} minutes ago"
+            if minutes >= 1
+            else "the token has expired",
+            hint=f"{HINT}. If this token is new, the peers' clocks differ, so set them first",
             code="token-ended",
         )
     return invitation

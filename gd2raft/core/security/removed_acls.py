@@ -45,5 +45,8 @@ def still_in_effect(volume: model.Volume) -> str:
     """Return a warning if a removed auth.ssl-allow is still in effect, or else ""."""
     if SSL_ALLOW not in volume.lifted or volume.options.get(ALLOW, "*") == "*":
         return ""
-    text = f"bricks that started with {SSL_ALLOW} keep that list until volume {volume.name} is stopped and started"
-    return f"{text}, and {ALLOW} doesn't count there"
+    text = (
+        f"bricks that started with {SSL_ALLOW} keep that list until volume {volume.name} is "
+        "stopped and started"
+    )
+    return f"{text}, and {ALLOW} does not apply to them"

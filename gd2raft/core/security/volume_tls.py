@@ -47,9 +47,9 @@ def with_options(view: model.View, volume: model.Volume, wanted: dict[str, str])
             continue
         way = f"gd2 volume tls {volume.name} {_said(wanted, name)}"
         if fixed_options(volume):
-            why = "has its TLS from the pool" if volume.tls else "is changing over"
+            why = "uses certificates managed by the pool" if volume.tls else "is switching TLS"
         elif started and not enabled(view, "live-keys"):
-            why = "is started, and until all peers are upgraded its clients would lose it"
+            why = "is started, and its clients would be cut off while any peer is not upgraded"
             way = "stop the volume first"
         else:
             continue
@@ -69,7 +69,7 @@ def pending(volume: model.Volume) -> str:
     text = f"volume {volume.name} runs with {values} until it is stopped and started"
     if volume.kind != "distribute" and len({_said(volume.options, name) for name in OPTIONS}) == 1:
         wanted = _said(volume.options, "server.ssl")
-        text += f"; `gd2 volume tls {volume.name} {wanted}` changes over while clients write"
+        text += f"; `gd2 volume tls {volume.name} {wanted}` switches without interrupting clients"
     return text
 
 

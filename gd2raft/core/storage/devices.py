@@ -188,11 +188,9 @@ def check(view: model.View) -> None:
         if key.count("/") == 2
     }
     for device in found.values():
-        assert used(spaces(view, device.id)) <= device.size, (
-            f"more of device {device.id} is given away than it has"
-        )
+        assert used(spaces(view, device.id)) <= device.size, f"device {device.id} is overallocated"
     assert {key.split("/")[1] for key in held} <= found.keys(), (
-        "a space of a device that is not there"
+        "a space belongs to a device that does not exist"
     )
     assert len({space.brick for space in held.values()}) == len(held), "a brick has two spaces"
     for volume in view.volumes():
@@ -206,4 +204,4 @@ def check(view: model.View) -> None:
                     brick.path,
                     brick.size,
                     volume.name,
-                ), f"another space than brick {brick.id}'s"
+                ), f"the space of brick {brick.id} does not match the brick"

@@ -149,7 +149,7 @@ def sizes(wanted: Wanted) -> Iterator[tuple[int, int]]:
     if wanted.size < BRICK_BYTES_MIN:
         raise Refused(
             f"a volume of {shown(wanted.size)} is too small",
-            hint=f"at least {shown(least)}",
+            hint=f"ask for at least {shown(least)}",
             code="too-small",
         )
     while True:
@@ -164,9 +164,11 @@ def sizes(wanted: Wanted) -> Iterator[tuple[int, int]]:
         sets *= 2
     if found == 0:
         raise Refused(
-            f"a volume of {shown(wanted.size)} can't be cut into at most {wanted.bricks_max} bricks of {shown(BRICK_BYTES_MIN)} to "
-            f"{shown(wanted.brick_bytes_max)} ({wanted.set_size} in a set{f', {wanted.data} share its size' if wanted.data > 1 else ''})",
-            hint=f"at least {shown(least)}"
+            f"a volume of {shown(wanted.size)} can't be split into at most {wanted.bricks_max} "
+            f"bricks of {shown(BRICK_BYTES_MIN)} to {shown(wanted.brick_bytes_max)} "
+            f"({wanted.set_size} in a set"
+            f"{f', {wanted.data} of them for data' if wanted.data > 1 else ''})",
+            hint=f"ask for at least {shown(least)}"
             if wanted.size < least
             else "ask for another size, another number of bricks, or larger bricks",
             code="bad-size",
@@ -370,15 +372,17 @@ class _Attempt:
         if left < needed:
             given = candidate.free - left
             less = f" (after {shown(given)} for other bricks of this volume)" if given else ""
-            return f"{shown(left)} are free{less}, a brick of {shown(size)} takes {shown(needed)}"
-        return "it was not enough by itself"
+            return (
+                f"{shown(left)} are free{less}, but a brick of {shown(size)} takes {shown(needed)}"
+            )
+        return "it has room, but too few other devices do"
 
 
 def _tag_says_no(device: Device, arbiter: bool) -> str:
     tag = device.tags.get(ARBITER_TAG, "")
     if arbiter and tag == "disabled":
-        return "its tag says that it takes no arbiters"
-    return "its tag says that it takes arbiters only" if tag == "required" and not arbiter else ""
+        return "it is tagged to take no arbiters"
+    return "it is tagged to take arbiters only" if tag == "required" and not arbiter else ""
 
 
 def _refusal(
@@ -394,9 +398,11 @@ def _refusal(
         or f"{counted(sets * wanted.set_size, 'brick')} of {shown(brick_bytes)} ({sets} x {wanted.set_size})"
     )
     before = (
-        f", nor larger bricks in {counted(len(tried) - 1, 'other way')}" if len(tried) > 1 else ""
+        f"; larger bricks did not fit either ({counted(len(tried) - 1, 'other layout')} tried)"
+        if len(tried) > 1
+        else ""
     )
-    message = f"No space: {bricks} can't be placed, {attempt.placed} of them can{before}"
+    message = f"No space: {bricks} can't be placed, only {attempt.placed} of them can{before}"
     if what:
         message = f"No space: {what} can't be placed"
     return NoSpace(
@@ -412,10 +418,16 @@ def _hint(wanted: Wanted, attempt: _Attempt, any_device: bool) -> str:
     usable = [c for c in attempt.candidates if not c.rejected]
     peers, zones = {c.device.peer_id for c in usable}, {c.zone for c in usable}
     if len(peers) < wanted.set_size:
-        return f"a set needs devices on {counted(wanted.set_size, 'peer')}, usable ones are on {len(peers)}: gd2 device list"
+        return (
+            f"a set needs devices on {counted(wanted.set_size, 'peer')}, but usable ones are on "
+            f"{len(peers)}: see gd2 device list"
+        )
     if wanted.strict_zones and len(zones) < wanted.set_size:
-        return f"a set needs devices in {wanted.set_size} zones, usable ones are in {len(zones)}: gd2 device list, or leave the zones out"
-    return "add a device, or ask for less: gd2 device list shows what is free"
+        return (
+            f"a set needs devices in {wanted.set_size} zones, but usable ones are in {len(zones)}: "
+            "see gd2 device list, or do not require separate zones"
+        )
+    return "add a device or ask for a smaller size: gd2 device list shows the free space"
 
 
 def usable(device: Device, online: bool) -> str:

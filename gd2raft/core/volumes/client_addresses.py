@@ -65,16 +65,18 @@ def check(value: str, rejects: bool = False) -> None:
     """
     if excepted := re.search(r"![^,|()]*", value):  # GlusterFS ignores other entries next to `*`.
         raise AddressRefused(
-            f"has {excepted[0]!r}, but a list has no exceptions: put those who are to stay out in {REJECT}, or only those who may mount in {ALLOW}"
+            f"has {excepted[0]!r}, but a list has no exceptions: put the clients to exclude in "
+            f"{REJECT}, or list only the permitted clients in {ALLOW}"
         )
     if word := next((name for name in host_names(value) if name.lower() in EVERYBODY), None):
         raise AddressRefused(
-            f"has {word!r}, which GlusterFS takes for the name of one host: for every client write '*'"
+            f"has {word!r}, which GlusterFS treats as a host name: to match every client, write '*'"
         )
     _, exceptions = _written(value)
     if rejects and exceptions:
         raise AddressRefused(
-            "has a network that GlusterFS can't tell from those around it: reject a larger one, or single addresses"
+            "has a network that GlusterFS cannot distinguish from its neighbours: reject a larger "
+            "network or single addresses"
         )
 
 
@@ -191,14 +193,16 @@ def _of_directory(part: str) -> str:
     match = _OF_DIRECTORY.fullmatch(part)
     if match is None:
         raise AddressRefused(
-            f"has {part!r} beside addresses of a directory: write /DIR(ADDRESS|ADDRESS), and /(ADDRESS|ADDRESS) for the whole volume"
+            f"mixes {part!r} with per-directory entries: write /DIR(ADDRESS|ADDRESS) for a "
+            "directory and /(ADDRESS|ADDRESS) for the whole volume"
         )
     text, exceptions = _addresses([a for a in re.split(r"[|,]", match[2]) if a], "|")
     if not text:
         raise AddressRefused(f"has no address for {match[1]}")
     if exceptions:
         raise AddressRefused(
-            f"has a network for {match[1]} that GlusterFS can't tell from those around it: name a larger one, or single addresses"
+            f"has a network for {match[1]} that GlusterFS cannot distinguish from its neighbours: "
+            "use a larger network or single addresses"
         )
     directory = "/" + "/".join(filter(None, match[1].split("/")))
     return f"{directory}({text})"
@@ -211,7 +215,8 @@ def _addresses(entries: list[str], separator: str) -> tuple[str, tuple[str, ...]
     for entry, reading in zip(entries, readings, strict=True):
         if any(pattern.partition("%")[0].endswith("::") for pattern in reading.patterns):
             raise AddressRefused(
-                f"has {entry!r}, but no brick starts with an address that ends in '::': name a network of /112 or larger, such as fd00::/64, or other single addresses"
+                f"has {entry!r}, but a brick cannot start with an address that ends in '::': use a "
+                "network of /112 or larger, such as fd00::/64, or other single addresses"
             )
         _check_exceptions(reading, readings)
     patterns = dict.fromkeys(p for reading in readings for p in reading.patterns)
@@ -228,7 +233,8 @@ def _check_exceptions(reading: _Reading, others: list[_Reading]) -> None:
             other.network.overlaps(reading.around) and not other.network.subnet_of(reading.network)
         ):
             raise AddressRefused(
-                f"has {reading.network}, which GlusterFS can't tell from {other.network} beside it: name a larger network, or single addresses"
+                f"has {reading.network}, which GlusterFS cannot distinguish from its neighbour "
+                f"{other.network}: use a larger network or single addresses"
             )
 
 
@@ -259,7 +265,8 @@ def _network(entry: str) -> IPv4Network | IPv6Network:
         return ip_network(entry, strict=False)
     except ValueError:
         raise AddressRefused(
-            f"has {entry!r}, which is no network: write 10.0.0.0/24, 10.0.0.0/255.255.255.0 or fd00::/64"
+            f"has {entry!r}, which is not a network: write 10.0.0.0/24, 10.0.0.0/255.255.255.0 or "
+            "fd00::/64"
         ) from None
 
 
@@ -273,7 +280,7 @@ def _pattern_or_name(entry: str) -> _Reading:
     if len(entry) <= HOST_CHARS_MAX and _HOST.fullmatch(entry) and not _NUMBERS.fullmatch(entry):
         return _Reading((entry,))
     raise AddressRefused(
-        f"has {entry!r}, which is no address, network, host name or pattern such as 10.0.*"
+        f"has {entry!r}, which is not an address, a network, a host name or a pattern such as 10.0.*"
     )
 
 
@@ -297,14 +304,16 @@ def _network_v6(network: IPv6Network) -> _Reading:
     whole = -(-network.prefixlen // 16)
     if 1 << (16 * whole - network.prefixlen) > PATTERNS_MAX:
         raise AddressRefused(
-            f"has {network}, for which GlusterFS would need more than {PATTERNS_MAX} patterns: name networks whose prefix is a multiple of 16 long"
+            f"has {network}, for which GlusterFS would need more than {PATTERNS_MAX} patterns: "
+            "use a prefix length that is a multiple of 16"
         )
     parts = [_whole_groups(part, whole) for part in network.subnets(new_prefix=16 * whole)]
     if len(parts) == 1:
         return parts[0]
     if any(part.exceptions for part in parts):
         raise AddressRefused(
-            f"has {network}, which GlusterFS can't tell from those around it: name networks whose prefix is a multiple of 16 long"
+            f"has {network}, which GlusterFS cannot distinguish from its neighbours: use a prefix "
+            "length that is a multiple of 16"
         )
     return _Reading(tuple(p for part in parts for p in part.patterns), network)
 
@@ -343,4 +352,4 @@ def _pattern_v6(entry: str) -> _Reading:
             return _Reading((entry.lower(),))
         return _network_v6(IPv6Network((IPv6Address(":".join(groups) + "::"), 16 * len(groups))))
     except ValueError:
-        raise AddressRefused(f"has {entry!r}, which is no pattern of addresses") from None
+        raise AddressRefused(f"has {entry!r}, which is not a valid address pattern") from None

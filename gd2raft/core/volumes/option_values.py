@@ -86,7 +86,7 @@ def size_bytes(value: str) -> float:
     match = _SIZE.fullmatch(value.strip()) if len(value) <= INTEGER_CHARS_MAX else None
     unit = SIZE_UNITS.get(match[2].lower()) if match else None
     if match is None or unit is None or not 0 <= (number := _real(match[1])) < SIZE_MAX / unit:
-        raise ValueRefused("is not a valid size: a number, and KB, MB, GB, TB or PB")
+        raise ValueRefused("is not a valid size: give a number followed by KB, MB, GB, TB or PB")
     return float(int(number * unit))
 
 
@@ -148,7 +148,8 @@ def _percent_or_size(value: str, allowed: Range) -> None:
         return None
     if match and (unit == "b" or (unit and "." in match[1]) or not number.is_integer()):
         raise ValueRefused(
-            "is neither a percentage below 100% nor a size: a whole number, and KB, MB, GB, TB or PB"
+            "is neither a percentage below 100% nor a size: give a whole number followed by KB, "
+            "MB, GB, TB or PB"
         )
     try:
         return _in_range(size_bytes(text), allowed)
@@ -162,7 +163,9 @@ def seconds(value: str) -> int:
     """Parse a time such as 90 or 2min into seconds, or raise ValueRefused."""
     match = _TIME.fullmatch(value.strip()) if len(value) <= INTEGER_CHARS_MAX else None
     if match is None or match[2] not in TIME_UNITS_S:
-        raise ValueRefused("is not a valid time: a number, and s, m, h, d or w, in lower case")
+        raise ValueRefused(
+            "is not a valid time: give a number followed by s, m, h, d or w in lower case"
+        )
     return integer(match[1]) * TIME_UNITS_S[match[2]]
 
 

@@ -118,7 +118,7 @@ def validate(
     """
     _check_scope(option, volume_type)
     if option.set_by:
-        raise OptionRefused(f"option {option.name} is not set by hand, but by {option.set_by!r}")
+        raise OptionRefused(f"option {option.name} cannot be set directly: use {option.set_by!r}")
     if op_version is not None:
         check_op_version(option, op_version)
     value = as_meant(option.type, without_idle_spaces(option.type, value))
@@ -177,11 +177,12 @@ def check_together(table: OptionTable, options: Mapping[str, str], changed: Iter
         on = [other for other in option.excludes if is_on(table, options, other)]
         if on and is_on(table, options, name):
             raise OptionRefused(
-                f"option {name} can't be on together with {on[0]}: switch that off first"
+                f"option {name} can't be on together with {on[0]}: turn that off first"
             )
         if option.overruled_by and is_on(table, options, option.overruled_by):
             raise OptionRefused(
-                f"option {name} has no effect while {option.overruled_by} is on: switch that off first, or leave this one out"
+                f"option {name} has no effect while {option.overruled_by} is on: turn that off "
+                "first, or omit this option"
             )
         idle = [
             other

@@ -47,8 +47,8 @@ def rejected_peers(volume: model.Volume, peers: Iterable[model.Peer]) -> str:
     if not names:
         return ""
     return (
-        f"{REJECT} shuts out self-heal, quota and rebalance of peer {listed(names, 1)}: take peers "
-        f"out of it, or name the clients in {ALLOW} instead, which never hinders these"
+        f"{REJECT} shuts out self-heal, quota and rebalance of peer {listed(names, 1)}: remove the "
+        f"peers from it, or list the permitted clients in {ALLOW}, which never blocks these services"
     )
 
 
