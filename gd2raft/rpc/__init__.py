@@ -1,10 +1,16 @@
-"""Peer RPC: CBOR over TCP between daemons.
+"""The peer RPC, which carries CBOR messages over TCP between daemons.
 
-    methods.py     all methods and their messages      service.py    what a method is
-    hello.py       who is there, and who may come in   handshake.py  proofs, pure
-    opening.py     from a socket to a connection       wire.py       frames, pure
-    connection.py  one connection: call, notify        dispatch.py   serving its calls
-    server.py      listening                           pool.py       connections by address
+    methods.py     all methods and their messages
+    service.py     how a method is declared
+    hello.py       peer identities and the admission policy
+    handshake.py   mutual authentication, without I/O
+    opening.py     turns a socket into a connection
+    wire.py        frames, without I/O
+    connection.py  one connection: calls and notifications
+    dispatch.py    serves a connection's incoming calls
+    server.py      the listener
+    pool.py        outgoing connections by address
 
-Must not know: the store, REST, GlusterFS's own protocols. What it needs of them is handed in.
+This package must not depend on the store, REST or GlusterFS's own protocols. The daemon passes in
+whatever it needs from them.
 """

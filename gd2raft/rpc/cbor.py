@@ -1,10 +1,11 @@
-"""CBOR for untrusted bytes: cbor2 with every surprise switched off.
+"""Decodes untrusted CBOR with cbor2, restricted to the subset that the peer RPC uses.
 
-Only null, booleans, integers of 64 bits, floats, text, bytes, arrays and maps with text or byte
-keys exist on our wire. Tags (dates, big numbers, shared references, MIME messages, ...), indefinite
-lengths, duplicate keys, deep nesting and trailing bytes are refused: they cost memory or code that
-no message of ours needs, and C readers would have to know them too. This file must not know frames
-or methods.
+The protocol allows null, booleans, 64-bit integers, floats, text, bytes, arrays, and maps with text
+or byte keys. Tags (dates, big numbers, shared references, MIME messages, ...), indefinite lengths,
+duplicate keys, deep nesting and trailing bytes are refused. No message needs them, they cost memory
+or code, and C implementations would have to support them too.
+
+This module does not depend on frames or methods.
 """
 
 from __future__ import annotations
@@ -17,16 +18,14 @@ import cbor2
 
 from gd2raft.rpc.errors import FrameError
 
-# what msgspec must hand over as it is; bytes would become base64 text otherwise
+# The types that msgspec must pass through unchanged. It would otherwise encode bytes as base64.
 SUPPORTED = (bytes,)
 _READ_BYTES = 64 * 1024
 _SMALL_BYTES = 4 * 1024
 
 
 class _NoTags(Mapping[int, Callable[..., Any]]):
-    """Stands in for cbor2's table of tag decoders: has an entry for every tag there is, and each
-    one refuses.
-    """
+    """Replaces cbor2's table of tag decoders with one that refuses every tag."""
 
     def __getitem__(self, tag: int) -> Callable[..., Any]:
         def refuse(*_: Any) -> Any:
@@ -44,36 +43,36 @@ class _NoTags(Mapping[int, Callable[..., Any]]):
 _NO_TAGS = _NoTags()
 
 _spare: dict[int, list[cbor2.CBORDecoder]] = {}
-"""By depth_max: decoders for small messages that are not in use.
+"""Idle decoders for small messages, by depth_max.
 
-Making one costs more than decoding such a message.
+Creating a decoder costs more than decoding a small message.
 """
 
 
 def dumps(value: Any) -> bytes:
-    """Encode plain values (what msgspec.to_builtins gives)."""
+    """Encode plain values, such as the result of msgspec.to_builtins."""
     return cbor2.dumps(value)
 
 
 def loads(data: bytes, *, depth_max: int) -> Any:
-    """Decode exactly one item that fills `data`; FrameError says what is wrong with it.
+    """Decode `data` as exactly one item, or raise FrameError.
 
-    Simple values and `undefined` still come through, as cbor2 has no switch for them: typed
-    messages refuse them in msgspec.convert, and `check_plain` is for the places that take anything.
+    cbor2 has no option to refuse simple values and `undefined`. msgspec.convert refuses them in
+    typed fields, and `check_plain` does so in fields of type Any.
     """
     stream = io.BytesIO(data)
     small = len(data) <= _SMALL_BYTES
     spare = _spare.setdefault(depth_max, []) if small else []
     try:
         try:
-            decoder = spare.pop()  # nobody else has it now, also in another thread
+            decoder = spare.pop()  # This gives exclusive use, even across threads.
             decoder.fp = stream
         except IndexError:
             decoder = _decoder(
                 stream, _SMALL_BYTES if small else min(len(data), _READ_BYTES), depth_max
             )
         value = decoder.decode()
-        spare.append(decoder)  # one that has met an error is not used again
+        spare.append(decoder)  # A decoder that raised an error is not reused.
     except (
         cbor2.CBORError,
         ValueError,
@@ -90,7 +89,7 @@ def loads(data: bytes, *, depth_max: int) -> Any:
 
 
 def _decoder(stream: io.BytesIO, read_bytes: int, depth_max: int) -> cbor2.CBORDecoder:
-    """`read_bytes`: it allocates as much at once."""
+    """Create a restricted decoder that allocates `read_bytes` for each read."""
     return cbor2.CBORDecoder(
         stream,
         semantic_decoders=_NO_TAGS,
@@ -103,9 +102,9 @@ def _decoder(stream: io.BytesIO, read_bytes: int, depth_max: int) -> cbor2.CBORD
 
 
 def check_plain(value: Any, path: str = "$") -> None:
-    """Refuse simple values and `undefined` inside a value of type Any; ValueError names where.
+    """Raise ValueError, naming the path, if `value` contains a simple value or `undefined`.
 
-    Depth is bounded by loads.
+    `loads` has already limited the depth.
     """
     if value is None or isinstance(value, (bool, int, float, str, bytes)):
         return

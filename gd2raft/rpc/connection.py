@@ -1,12 +1,13 @@
-"""One agreed connection between two daemons. After the handshake both ends are equal: either may
-call and notify.
+"""An established connection between two daemons, on which either end may call or notify.
 
-Rules that keep a slow or dead other end from hurting us:
-* calls and replies wait, within their deadline, while more than send_pause_bytes are unsent;
-* notifications are dropped (the caller is told) rather than to queue more than notify_bytes_max;
-* more than send_bytes_max unsent, or dead_after_s of silence, and the connection is given up.
+These rules protect a daemon from a slow or dead peer:
 
-This file must not know the handshake, or what any method means.
+* Calls and replies wait, within their deadline, while more than send_pause_bytes are unsent.
+* A notification is dropped if it would queue more than notify_bytes_max. The sender is informed.
+* The connection is aborted if more than send_bytes_max are unsent, or after dead_after_s of
+  silence.
+
+This module does not run the handshake and does not interpret methods.
 """
 
 from __future__ import annotations
@@ -31,20 +32,26 @@ OnClose = Callable[["Connection"], None]
 
 NO_BUFFER = memoryview(b"")
 READ_BYTES = 64 * 1024
-"""Read at once where the transport doesn't say how much it has."""
+"""The read size when the transport gives no size hint."""
 WRITE_BYTES = 32 * 1024
 GATHER_CALLS_MIN = 8
 GATHER_BYTES_MAX = 32 * 1024
-"""Larger things are sent at once, so that a peer that does not read is noticed."""
+"""Limit for coalesced writes, so that a peer that has stopped reading is noticed."""
 
 KEEPALIVE_SLACK = 0.5
-"""The timer is put off at most once in this part of its time, however much comes in."""
+"""The keepalive timer is rescheduled at most once per this fraction of its interval."""
 
 
 class Connection(asyncio.BufferedProtocol):
-    """`peer` is what the other end said about itself, `remote` the address seen on the socket,
-    `dialled` the address by which the dialer reached the listener, `join_mode` whether only
-    join=True methods may be used, `link` what TLS says of the other end, `token` which token both know."""
+    """One end of a connection.
+
+    peer       the other end's description of itself
+    remote     the other end's address, as seen on the socket
+    dialled    the address that the dialer used to reach the listener
+    join_mode  whether only methods with join=True are allowed
+    link       the other end's TLS identity
+    token      the id of the join token that both ends know, if any
+    """
 
     def __init__(self, agreed: Agreed, endpoint: Endpoint, on_close: OnClose | None = None) -> None:
         self.peer = agreed.peer
@@ -70,7 +77,7 @@ class Connection(asyncio.BufferedProtocol):
         self._closed = asyncio.Event()
         self._heard_at = self._loop.time()
         self._timer: asyncio.TimerHandle | None = None
-        self._gathered: list[bytes] = []  # to be sent at the end of this turn of the loop
+        self._gathered: list[bytes] = []  # Sent at the end of this event loop iteration.
         self._gathered_bytes = 0
         self._buffer = NO_BUFFER
 
@@ -83,7 +90,7 @@ class Connection(asyncio.BufferedProtocol):
         self._may_write.set()
         self._arm_keepalive()
 
-    # for the rest of the daemon
+    # The interface for the rest of the daemon
 
     @property
     def closed(self) -> bool:
@@ -91,25 +98,27 @@ class Connection(asyncio.BufferedProtocol):
 
     @property
     def pending_bytes(self) -> int:
-        """Bytes that wait to be sent."""
+        """Return the number of bytes that are waiting to be sent."""
         return self._unsent() or 0
 
     @property
     def calls_in_progress(self) -> int:
-        """Calls of either side that have no answer yet."""
+        """Return the number of unanswered calls in both directions."""
         return len(self._waiting) + len(self._incoming)
 
     async def call(self, method: Method[Req, Rep], request: Req, *, timeout_s: float) -> Rep:
-        """Ask and wait for the answer.
+        """Call a method and wait for its reply.
 
-        RpcTimeout, RpcClosed (the request may have run), Overloaded, FrameTooLarge (it was not
-        sent), RemoteError (the other peer said no), BadReply.
+        Raises RpcTimeout or RpcClosed if the request may have run, and Overloaded or FrameTooLarge
+        if it was not sent. Raises RemoteError if the other peer returned an error, and BadReply if
+        its reply has the wrong type.
         """
         self._check_usable(method, one_way=False)
         self._check_open(method)
         if len(self._waiting) >= self._limits.calls_out_max:
             raise Overloaded(
-                f"{len(self._waiting)} calls to {self.describe()} are waiting: {method.name} was not sent"
+                f"{len(self._waiting)} calls to {self.describe()} are waiting: "
+                f"{method.name} was not sent"
             )
         self._last_call_id += 1
         call_id = self._last_call_id
@@ -128,24 +137,23 @@ class Connection(asyncio.BufferedProtocol):
             ) from None
         finally:
             self._waiting.pop(call_id, None)
-            if answer.cancelled():  # it was sent, and nobody waits any more
+            if answer.cancelled():  # The call was sent, but its caller has stopped waiting.
                 self.send_frame(wire.Cancel(call_id), "cancel")
             elif answer.done():
-                # taken or not: no complaint about an exception that nobody fetched
+                # Retrieve any exception, so that asyncio does not log it as unhandled.
                 answer.exception()
 
     def notify(self, method: Method[Req, Any], message: Req) -> bool:
-        """Send without an answer.
+        """Send a one-way message.
 
-        False if it was dropped: the other end is too slow, or the connection is closed.
+        Return False if it was dropped because the other end is too slow or the connection is
+        closed.
         """
         self._check_usable(method, one_way=True)
         return self.notify_encoded(wire.encode_notify(method, message, self._frame_bytes_max))
 
     def notify_encoded(self, *notices: wire.Notice) -> bool:
-        """The same with what wire.encode_notify made once for many connections: one system call for
-        all of them, or none is sent.
-        """
+        """Send messages from wire.encode_notify in one write, or drop them all and return False."""
         data = (
             notices[0].frame
             if len(notices) == 1
@@ -163,7 +171,7 @@ class Connection(asyncio.BufferedProtocol):
         await self._closed.wait()
 
     async def close(self, reason: str = "closed by this peer") -> None:
-        """Flush and close; what is not flushed within close_timeout_s is thrown away."""
+        """Flush and close the connection. Data still unsent after close_timeout_s is discarded."""
         self._shut(reason)
         try:
             async with asyncio.timeout(self._limits.close_timeout_s):
@@ -173,38 +181,41 @@ class Connection(asyncio.BufferedProtocol):
             await self._closed.wait()
 
     def drop(self, reason: str) -> None:
-        """Close without waiting: what is queued is still sent, as long as the other end reads it."""
+        """Close the connection without waiting. Queued data is sent for up to close_timeout_s."""
         self._shut(reason)
         self._loop.call_later(self._limits.close_timeout_s, self.abort, reason)
 
     def abort(self, reason: str) -> None:
-        """Close now, throw away what is unsent."""
+        """Close the connection immediately and discard unsent data."""
         self._shut(reason)
         if self._transport is not None:
-            # asyncio's TLS transport (3.11) raises this when it is closed already
+            # In Python 3.11, asyncio's TLS transport raises this if it is already closed.
             with contextlib.suppress(AttributeError):
                 self._transport.abort()
 
     def describe(self) -> str:
         return f"peer {self.peer.peer_id} at {self.remote}"
 
-    # for IncomingCalls
+    # The interface for IncomingCalls
 
     def send_frame(self, frame: wire.Frame, name: str) -> None:
-        """Queue a frame, whatever waits already. FrameTooLarge. A closed connection swallows it."""
+        """Queue a frame without backpressure, unless the connection is closed.
+
+        Raises FrameTooLarge.
+        """
         data = wire.encode(frame, self._frame_bytes_max)
         if (pending := self._unsent()) is not None and self._write(data, pending):
             self._traffic.sent(name, len(data))
 
     async def writable(self) -> None:
-        """Wait until the unsent bytes are few (or the connection is closed)."""
+        """Wait until the send buffer has drained enough or the connection is closed."""
         while not self._may_write.is_set():
             await self._may_write.wait()
 
-    # for the event loop
+    # Callbacks from the event loop
 
     def get_buffer(self, sizehint: int) -> memoryview:
-        """Without it uvloop's TLS maps and unmaps 256 KiB for every message."""
+        """Provide a read buffer. Otherwise uvloop's TLS maps and unmaps 256 KiB per message."""
         self._buffer = memoryview(bytearray(sizehint if sizehint > 0 else READ_BYTES))
         return self._buffer
 
@@ -220,7 +231,7 @@ class Connection(asyncio.BufferedProtocol):
             self._timer is not None
             and self._timer.when() - now < self._limits.keepalive_s * KEEPALIVE_SLACK
         ):
-            self._timer.cancel()  # or it would wake an idle process for nothing
+            self._timer.cancel()  # It would otherwise wake an idle process needlessly.
             self._arm_keepalive()
         try:
             for frame, size_bytes in self._decoder.feed(data):
@@ -249,13 +260,13 @@ class Connection(asyncio.BufferedProtocol):
         self._shut(f"connection lost: {error}" if error else "closed by the other end")
         if self._timer is not None:
             self._timer.cancel()
-        # TLS has a buffer of 256 KiB, which must not wait for the garbage collector
+        # Free TLS's 256 KiB buffer now instead of waiting for the garbage collector.
         self._transport = None
         self._closed.set()
         if self._on_close is not None:
             self._on_close(self)
 
-    # inside
+    # Internals
 
     async def _ask(
         self,
@@ -276,11 +287,12 @@ class Connection(asyncio.BufferedProtocol):
             return method.decode_reply(body)
         except (ValueError, TypeError) as error:
             raise BadReply(
-                f"{method.name} on {self.describe()}: the reply is not a {method.reply.__name__}: {error}"
+                f"{method.name} on {self.describe()}: "
+                f"the reply is not a {method.reply.__name__}: {error}"
             ) from None
 
     def _take(self, frame: wire.Frame) -> str:
-        """Act on one frame; its method's name for the counters."""
+        """Handle one frame and return its method's name for the traffic counters."""
         match frame:
             case wire.Reply() | wire.Error():
                 return self._take_answer(frame)
@@ -293,7 +305,7 @@ class Connection(asyncio.BufferedProtocol):
                 self._incoming.on_cancel(frame)
                 return "cancel"
             case wire.Ping():
-                if self._may_write.is_set():  # else what waits to be sent says that we live
+                if self._may_write.is_set():  # Otherwise the queued data shows that we are alive.
                     self.send_frame(wire.Pong(), "ping")
                 return "ping"
             case wire.Pong():
@@ -303,7 +315,7 @@ class Connection(asyncio.BufferedProtocol):
         raise FrameError(f"a {type(frame).__name__} frame after the handshake")
 
     def _take_refusal(self, frame: wire.Refused) -> str:
-        """The dialer judges the listener's hello when the listener is done with the handshake."""
+        """Handle a refusal by the dialer, which checks the listener's hello after the handshake."""
         log.warning(
             "rpc connection refused by the other end",
             peer=self.peer.peer_id,
@@ -317,7 +329,7 @@ class Connection(asyncio.BufferedProtocol):
     def _take_answer(self, frame: wire.Reply | wire.Error) -> str:
         method, answer = self._waiting.get(frame.call_id, (None, None))
         if method is None or answer is None:
-            return "unknown"  # came after we gave up
+            return "unknown"  # The reply arrived after the caller gave up.
         if answer.done():
             return method.name
         if isinstance(frame, wire.Reply):
@@ -335,7 +347,7 @@ class Connection(asyncio.BufferedProtocol):
         return method.name
 
     def _unsent(self) -> int | None:
-        """Bytes that wait to be sent; None: nothing more can be."""
+        """Return the number of unsent bytes, or None if the connection is closing."""
         transport = self._transport
         return (
             None
@@ -344,9 +356,9 @@ class Connection(asyncio.BufferedProtocol):
         )
 
     def _write(self, data: bytes, pending: int) -> bool:
-        """Whether it was sent, or will be with what follows in this turn of the loop.
+        """Send `data` now or at the end of this loop iteration, and return whether it was accepted.
 
-        `pending`: what _unsent() says.
+        `pending` is the result of _unsent().
         """
         assert self._transport is not None
         if pending + len(data) > self._limits.send_bytes_max:
@@ -357,8 +369,9 @@ class Connection(asyncio.BufferedProtocol):
             )
             self.abort(f"the other end does not read: {pending} bytes are unsent")
             return False
-        # Only among other calls is more likely to follow. Log entries must not wait for the end of
-        # this turn: the leader's fsync comes first, and the followers' would begin after it.
+        # Coalesce writes only while many calls are in progress, when more data is likely to follow.
+        # Log entries must not wait for the end of this iteration. The leader's fsync would come
+        # first, and the followers could start theirs only afterwards.
         if not self._gathered and self.calls_in_progress < GATHER_CALLS_MIN:
             _write_in_pieces(self._transport, data)
             return True
@@ -371,13 +384,13 @@ class Connection(asyncio.BufferedProtocol):
         return True
 
     def _flush(self) -> None:
-        """Send what was gathered: hundreds of small answers are one system call."""
+        """Send the coalesced data, so that hundreds of small replies take one system call."""
         gathered, self._gathered, self._gathered_bytes = self._gathered, [], 0
         if gathered and self._transport is not None and not self._transport.is_closing():
             _write_in_pieces(self._transport, b"".join(gathered))
 
     def _shut(self, reason: str) -> None:
-        """First step of every way to close: no new work, nobody waits in vain."""
+        """Refuse new work and fail the pending calls. Every way of closing starts with this."""
         if not self.close_reason:
             self.close_reason = reason
             self._incoming.close()
@@ -398,7 +411,8 @@ class Connection(asyncio.BufferedProtocol):
             )
         if self.join_mode and not method.join:
             raise TypeError(
-                f"{method.name} cannot be used on a join connection: declare it with join=True or dial in pool mode"
+                f"{method.name} cannot be used on a join connection: "
+                "declare it with join=True or dial in pool mode"
             )
 
     def _check_open(self, method: Method[Any, Any]) -> None:
@@ -430,14 +444,14 @@ class Connection(asyncio.BufferedProtocol):
 
 
 def _write_in_pieces(transport: asyncio.Transport, data: bytes) -> None:
-    """OpenSSL's buffer stays as large as the largest write was, for each connection."""
+    """Write in small pieces, because OpenSSL keeps a buffer as large as the largest write."""
     for start in range(0, len(data), WRITE_BYTES):
         if not transport.is_closing():
             transport.write(data[start : start + WRITE_BYTES])
 
 
 def address_text(name: Any) -> str:
-    """A socket name as host:port, IPv6 in brackets."""
+    """Format a socket address as host:port, with an IPv6 host in brackets."""
     if not isinstance(name, tuple) or len(name) < 2:
         return str(name)
     return f"[{name[0]}]:{name[1]}" if ":" in str(name[0]) else f"{name[0]}:{name[1]}"

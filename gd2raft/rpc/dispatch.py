@@ -1,11 +1,14 @@
-"""Serving: what happens to the CALL and NOTIFY frames of one connection.
+"""Dispatches the CALL and NOTIFY frames of one connection to their handlers.
 
-An async handler runs in a task of its own, with the caller's deadline, and is cancelled when the
-caller cancels or the connection ends. (Work that must run to its end belongs in a task of the
-daemon that the handler only waits for.) A plain function is run at once, in the order of the
-frames: the right choice for streams, where order matters, and for answers that are ready at once;
-it must be quick. It may return a Deferred, which is answered later without a task. This file must
-not know sockets or the handshake.
+An async handler runs in its own task with the caller's deadline. It is cancelled when the caller
+cancels or the connection closes. Work that must run to completion belongs in a separate task that
+the handler only waits for.
+
+A plain function runs immediately, in the order of the frames, and must be quick. Use one for
+streams whose order matters and for replies that are ready at once. It may return a Deferred, which
+is answered later without a task.
+
+This module does not depend on sockets or the handshake.
 """
 
 from __future__ import annotations
@@ -31,7 +34,7 @@ if TYPE_CHECKING:
 
 log = structlog.get_logger("gd2raft.rpc")
 
-# (connection, request) -> reply; raises RpcRefusal
+# A handler takes (connection, request), and returns a reply or raises RpcRefusal.
 Handler = Callable[["Connection", Any], Awaitable[Any] | Any]
 Handlers = Mapping[Method[Any, Any], Handler]
 Work = Coroutine[Any, Any, Any]
@@ -39,27 +42,27 @@ Explain = Callable[[Exception], RpcRefusal | None]
 
 
 class Standing(Protocol):
-    """Who is a member of the pool. Who isn't may only use methods for guests, as far as
-    `admits_guest`.
+    """Decides which peers are members of the pool.
+
+    A non-member may use only guest methods, and only if `admits_guest` allows it.
     """
 
     def is_member(self, connection: Connection, /) -> bool:
-        """Whether the other end is one now. Asked for every message, so it must be quick."""
+        """Return whether the other end is a member. It runs per message and must be quick."""
         ...
 
     async def arrives(self, connection: Connection, /) -> bool:
-        """The same for a call, which can wait until news of a newcomer are here."""
+        """Return whether a caller is a member, waiting briefly in case it has only just joined."""
         ...
 
     def admits_guest(self, connection: Connection, method: Method[Any, Any], /) -> bool: ...
 
 
 class Deferred:
-    """A reply that comes later: the handler keeps it and calls answer() once. A connection that has
-    ended swallows it.
+    """A reply that the handler provides later, by calling answer() once.
 
-    The caller's deadline is the caller's affair; whoever keeps a Deferred sees to it that there are
-    not too many.
+    The reply is discarded if the connection has closed. The caller's deadline is not enforced here,
+    so a handler must limit the number of Deferreds that it keeps.
     """
 
     __slots__ = ("_reply", "_send")
@@ -75,7 +78,7 @@ class Deferred:
             self._send(reply)
 
     def attach(self, send: Callable[[Any], None]) -> None:
-        """For the connection: where the reply goes."""
+        """Set the function that sends the reply. The connection calls this."""
         self._send = send
         if self._reply is not None:
             send(self._reply)
@@ -89,10 +92,11 @@ class Served:
 
 @dataclass
 class Endpoint:
-    """What all connections of one server or pool share.
+    """The handlers and settings that all connections of one server or connection pool share.
 
-    `explain` turns an exception of the daemon's own families into what the caller shall see; where
-    there is none, or it gives None, that is 'internal'. `standing` None: everybody is a member.
+    `explain` converts one of the daemon's exceptions into the refusal that the caller sees. If it
+    is missing or returns None, the caller gets the code 'internal'. If `standing` is None, every
+    peer is treated as a member.
     """
 
     handlers: Handlers
@@ -107,14 +111,14 @@ class Endpoint:
         self.serve(self.handlers)
 
     def serve(self, handlers: Handlers) -> None:
-        """Answer these methods too, on every connection."""
+        """Add handlers, which apply to every connection."""
         for method, handler in handlers.items():
             self._table.register(method)
             self.served[method.number] = Served(method, handler)
 
 
 class IncomingCalls:
-    """The calls in progress of one connection, at most calls_in_max of them."""
+    """The incoming calls in progress on one connection, limited to calls_in_max."""
 
     def __init__(self, endpoint: Endpoint, connection: Connection) -> None:
         self._endpoint = endpoint
@@ -133,9 +137,9 @@ class IncomingCalls:
         return served.method.name if served else "unknown"
 
     def on_call(self, frame: wire.Call) -> None:
-        """Answer at once or start a task.
+        """Answer a call immediately, or start a task for it.
 
-        FrameError if the call id is in use: an answer could not be told from the other's.
+        Raises FrameError if the call id is in use, because the two replies would be ambiguous.
         """
         if frame.call_id in self._calls or frame.call_id in self._deferred:
             raise FrameError(f"call id {frame.call_id} is used by two calls at once")
@@ -163,9 +167,9 @@ class IncomingCalls:
             self._send_error(frame.call_id, name, error)
 
     def on_notify(self, frame: wire.Notify) -> str:
-        """Run the handler; the method's name.
+        """Run a notification's handler and return the method's name.
 
-        Nobody waits for an answer, so trouble goes to the log.
+        Errors are logged, because a notification has no reply.
         """
         served = self._served.get(frame.method)
         name = served.method.name if served else "unknown"
@@ -246,7 +250,7 @@ class IncomingCalls:
         )
         self._calls[frame.call_id] = task
         task.add_done_callback(lambda _: self._calls.pop(frame.call_id, None))
-        # a task that is cancelled at once has not begun it
+        # A task that is cancelled immediately never starts the coroutine, so close it here.
         task.add_done_callback(lambda _: work.close())
 
     def _start_stream(self, method: Method[Any, Any], work: Work) -> None:
@@ -323,6 +327,6 @@ class IncomingCalls:
             log.error(
                 "rpc notification failed", method=name, peer=peer, error=repr(error), exc_info=error
             )
-        elif not self._complained:  # once: the other end decides how many it sends
+        elif not self._complained:  # Log only once, so that the other end cannot flood the log.
             self._complained = True
             log.warning("rpc notification refused", method=name, peer=peer, error=str(error))

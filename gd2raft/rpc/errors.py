@@ -1,18 +1,17 @@
-"""What can go wrong in the peer RPC: one tree, three families.
+"""The exceptions of the peer RPC.
 
     RpcError
-      RpcRefusal        a handler refuses: goes to the caller as an ERROR frame (code, message,
-                        fields)
-      RemoteError       the caller's view of it: the other peer answered with an ERROR frame
-      HelloRefused      the two daemons could not agree to talk: wrong key, other pool, version, not
-                        allowed to join
-      RpcFailed         the world did it: no answer in time, connection lost, nobody listens
+      RpcRefusal        A handler refuses a call. It is sent as an ERROR frame (code, message,
+                        fields).
+      RemoteError       The caller received an ERROR frame.
+      HelloRefused      The handshake failed: wrong key, pool or version, or the join was refused.
+      RpcFailed         A timeout or a network failure.
         RpcTimeout, RpcClosed, DialFailed, ListenFailed, BadReply, Overloaded
-      FrameError        bytes that are not a frame of ours; the connection that sent them is closed
-      FrameTooLarge     we tried to send more than a frame may hold
+      FrameError        The received bytes are not a valid frame. The connection is closed.
+      FrameTooLarge     An outgoing message does not fit into a frame.
 
-Our own mistakes (calling a one-way method, registering a number twice) are AssertionError,
-TypeError or ValueError. This file must not know sockets, asyncio or any method.
+Programming errors, such as calling a one-way method or registering a number twice, raise
+AssertionError, TypeError or ValueError. This module does not depend on sockets, asyncio or methods.
 """
 
 from __future__ import annotations
@@ -30,19 +29,16 @@ TOO_LARGE = "too-large"
 
 
 class RpcError(Exception):
-    """Anything that the peer RPC raises on purpose.
+    """The base class of the peer RPC's exceptions.
 
-    `cause`: of a dial that failed, without the address and the way out.
+    After a failed dial, `cause` holds the reason without the address and the hint.
     """
 
     cause = ""
 
 
 class RpcRefusal(RpcError):
-    """Raised by a handler: the state forbids it.
-
-    Travels to the caller and arrives there as RemoteError.
-    """
+    """Raised by a handler when the state forbids a request. The caller receives a RemoteError."""
 
     def __init__(self, code: str, message: str, fields: Mapping[str, str] | None = None) -> None:
         super().__init__(f"{code}: {message}")
@@ -52,7 +48,7 @@ class RpcRefusal(RpcError):
 
 
 class RemoteError(RpcError):
-    """The other peer answered with an error. `peer` and `method` say who was asked for what."""
+    """The other peer answered with an error. `peer` and `method` identify the call."""
 
     def __init__(
         self,
@@ -72,23 +68,20 @@ class RemoteError(RpcError):
 
 
 class HelloRefused(RpcError):
-    """The handshake ended without agreement.
-
-    `code` is one of the H_* values of hello.py, or the daemon's own.
-    """
+    """The handshake failed. `code` is an H_* value from hello.py or a code of the daemon."""
 
     def __init__(self, code: str, message: str, last_words: bytes = b"") -> None:
         super().__init__(message)
         self.code = code
         self.message = message
-        # what to send before closing, so that the other end can say why
+        # The bytes to send before closing, so that the other end can report the reason.
         self.last_words = last_words
 
 
 class RpcFailed(RpcError):
-    """The world did it.
+    """The call failed for an external reason, so a retry may help.
 
-    A retry may help; whether the request ran is unknown unless the class says otherwise.
+    The request may have run, unless the subclass says otherwise.
     """
 
 
@@ -101,27 +94,27 @@ class RpcClosed(RpcFailed):
 
 
 class DialFailed(RpcFailed):
-    """No connection could be made: the request was never sent."""
+    """No connection could be made. The request was never sent."""
 
 
 class ListenFailed(RpcFailed):
-    """The listening address cannot be had."""
+    """The server cannot listen on its address."""
 
 
 class BadReply(RpcFailed):
-    """The reply does not have the declared type: the two daemons differ about the method."""
+    """The reply does not have the declared type. The two daemons disagree about the method."""
 
 
 class Overloaded(RpcFailed):
-    """Too many calls wait on this connection: the request was never sent."""
+    """Too many calls are waiting on this connection. The request was never sent."""
 
 
 class FrameError(RpcError):
-    """Received bytes that are not a frame: too long, not CBOR, not one of our shapes."""
+    """The received bytes are too long, are not CBOR, or do not have the shape of a frame."""
 
 
 class FrameTooLarge(RpcError):
-    """A message of ours does not fit into a frame: nothing was sent.
+    """An outgoing message does not fit into a frame. Nothing was sent.
 
     Split it, or raise frame_bytes_max on every peer.
     """

@@ -1,24 +1,24 @@
-"""The handshake: two daemons prove to each other that they hold the same key, before anything else
-is decoded.
+"""The handshake, in which two daemons prove that they hold the same key before any CBOR is decoded.
 
     dialer    -> preface   48 bytes: magic "GD2R", protocol version u16, mode u8, status u8 (0),
                            key id 8, nonce 32
-    listener  -> preface   the same layout; a status other than 0 ends it
+    listener  -> preface   the same layout; a status other than 0 ends the handshake
     dialer    -> proof     32 bytes
     listener  -> verdict   status u8 and its proof, 32 bytes (zeros if the status is not 0)
-    dialer    -> HELLO     frame (wire.py), first CBOR of the connection
+    dialer    -> HELLO     a frame (wire.py), the first CBOR on the connection
     listener  -> HELLO     or REFUSED with a code and a reason
 
-A proof is HMAC-SHA256(key, role | dialer's preface | listener's preface): it is bound to protocol
-version, mode, key id and both nonces, and the role keeps a proof from being reflected to its maker.
-The dialer proves first, so a listener gives an unauthenticated caller nothing to guess keys with. Status bytes are
-not authenticated: they only choose an error text.
+A proof is HMAC-SHA256(key, role | dialer's preface | listener's preface). It is therefore bound to
+the protocol version, the mode, the key id and both nonces. The role prevents a proof from being
+reflected back to its sender. The dialer sends its proof first, so an unauthenticated caller learns
+nothing that helps it guess the key. Status bytes are not authenticated, because they only select an
+error message.
 
-Inside TLS the proofs are bound to the listener's certificate too (`binding` follows the prefaces):
-who sits between the two with certificates of his own can't pass them on. Without TLS the bytes after
-the handshake are not signed, and who can alter packets on the way can take the connection over.
+With TLS, the proofs are also bound to the listener's certificate (`binding` follows the prefaces),
+so a man in the middle with its own certificates cannot relay them. Without TLS, the traffic after
+the handshake is not signed, and anyone who can alter packets can take over the connection.
 
-This file must not know sockets, clocks or randomness: nonces come in, bytes go out.
+This module does no I/O and uses no clock or randomness. The caller provides the nonces.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ MODE_POOL = 0
 MODE_JOIN = 1
 
 OK = 0
-_STATUS = {  # status byte -> (code, what it means to the dialer)
+_STATUS = {  # status byte -> (code, message for the dialer)
     1: (
         hello.H_VERSION,
         "the other peer speaks version {version} of the peer protocol, this one version "
@@ -62,33 +62,33 @@ _VERSION_DIFFERS, _OTHER_POOL, _WRONG_KEY = 1, 2, 3
 
 @dataclass(frozen=True)
 class Agreed:
-    """Outcome of a handshake.
+    """The result of a successful handshake.
 
-    `dialled` is the address that the dialer used to reach the listener. `token`: the key id in hex
-    of the token whose secret both have proved, "" without one.
+    `dialled` is the address that the dialer used to reach the listener. `token` is the key id, in
+    hex, of the join token whose secret both ends proved. It is empty if no token was used.
     """
 
     peer: HelloInfo
     join: bool
     dialled: str
-    last_bytes: bytes = b""  # still to be sent
+    last_bytes: bytes = b""  # Bytes that still have to be sent.
     link: Link = CLEAR
     token: str = ""
 
 
-# what TLS says, once the first bytes go out
+# Returns the TLS details, which are known only once the first bytes are sent.
 LinkNow = Callable[[], Link]
 
-# gives (bytes to send, bytes wanted), takes exactly those
+# Yields (bytes to send, number of bytes wanted) and receives exactly that many bytes.
 Steps = Generator[tuple[bytes, int], bytes, Agreed]
 
 
 class Handshake:
-    """Drives one side. `start` gives the first bytes to send; feed what arrives to `feed` and send
-    what it returns.
+    """Drives one side of a handshake.
 
-    When `agreed` is set, `rest` holds bytes that belong to the connection already. HelloRefused
-    ends it; its last_words are to be sent before closing.
+    Send the bytes from `start`. Then pass all received bytes to `feed` and send what it returns.
+    Once `agreed` is set, `rest` holds any further bytes, which belong to the connection. If `feed`
+    raises HelloRefused, send the error's `last_words` and close the socket.
     """
 
     def __init__(self, steps: Steps) -> None:
@@ -131,9 +131,9 @@ def dialer(
     limits: RpcLimits,
     link: LinkNow = _clear,
 ) -> Handshake:
-    """The side that opened the connection.
+    """Create the handshake for the side that opened the connection.
 
-    ValueError if its own policy has no key for its own pool.
+    Raises ValueError if the policy has no key for this peer's own pool.
     """
     return Handshake(_dialer_steps(policy, nonce, dialled, join, limits, link))
 
@@ -141,7 +141,7 @@ def dialer(
 def listener(
     policy: HelloPolicy, nonce: bytes, limits: RpcLimits, link: LinkNow = _clear
 ) -> Handshake:
-    """The side that accepted the connection."""
+    """Create the handshake for the side that accepted the connection."""
     return Handshake(_listener_steps(policy, nonce, limits, link))
 
 
@@ -172,7 +172,8 @@ def _dialer_steps(
     if not hmac.compare_digest(verdict[1:], prove(key, b"listener", mine, theirs, link.binding)):
         raise HelloRefused(
             hello.H_WRONG_KEY,
-            "the listener could not prove that it holds the key: another daemon answers at this address",
+            "the listener could not prove that it holds the key: "
+            "another daemon answers at this address",
         )
     frame = yield from _frame(wire.encode(wire.Hello(own, dialled)), limits)
     if isinstance(frame, wire.Refused):
@@ -222,7 +223,7 @@ def _raise_status(status: int, version: int) -> None:
 def _listener_steps(
     policy: HelloPolicy, nonce: bytes, limits: RpcLimits, link_now: LinkNow
 ) -> Steps:
-    # first the magic alone: unauthenticated callers are turned away before they send more
+    # Read the magic first, to turn away callers of other protocols before they send more.
     magic = yield b"", len(MAGIC)
     if magic != MAGIC:
         raise HelloRefused(
@@ -263,7 +264,7 @@ def _token(join: bool, key_id: bytes) -> str:
 
 
 def _listener_answer(policy: HelloPolicy, theirs: bytes, nonce: bytes) -> tuple[bool, bytes, bytes]:
-    """(join mode?, key, our preface), or HelloRefused with a preface that says why."""
+    """Return (join mode, key, our preface), or raise HelloRefused with a preface that says why."""
     _, version, mode, _, key_id, _ = PREFACE.unpack(theirs)
 
     def preface(status: int) -> bytes:

@@ -1,17 +1,20 @@
-"""Who is at the other end: the records of the handshake, and what the daemon decides about them.
+"""The identity that peers exchange in the handshake, and the daemon's policy for admitting them.
 
-Two modes:
-* pool: both ends hold the pool key. The listener finds it by the key id, the first 8 bytes of
-  sha256(pool_id).
-* join: a prober talks to a fresh daemon that shares no key with it yet. With a join secret
-  configured on the fresh daemon, both ends must know it. Without one the key is a constant that
-  everybody knows: TRUST ON FIRST USE. Then the proofs prove nothing, and it is `accept_join` alone
-  that lets the first prober in and nobody after it.
-  With a token of `gd2 peer invite` both ends know its secret, and the key id names it: then the
-  proofs hold on any network.
-  A join connection can use only methods declared with join=True.
+A connection uses one of two modes.
 
-This file must not know sockets or frames.
+In *pool* mode, both ends hold the pool key. The listener looks it up by the key id, which is the
+first 8 bytes of sha256(pool_id).
+
+In *join* mode, a probing peer talks to a fresh daemon that shares no key with it yet. Only methods
+that are declared with join=True are allowed. The key comes from one of three sources:
+
+* If the fresh daemon has a join secret configured, both ends must know it.
+* With a token from `gd2 peer invite`, both ends know the token's secret, and the key id names the
+  token. The proofs are then safe on any network.
+* Otherwise the key is a public constant, which means TRUST ON FIRST USE. The proofs then prove
+  nothing, and only `accept_join` admits the first prober and refuses all later ones.
+
+This module does not depend on sockets or frames.
 """
 
 from __future__ import annotations
@@ -43,12 +46,12 @@ H_TIMEOUT = "timeout"
 
 
 class HelloInfo(Struct, frozen=True, array_like=True):
-    """What a daemon says about itself after the proofs. Append-only.
+    """A daemon's description of itself, sent after the proofs. Fields may only be appended.
 
-    `op_version` is what it runs at, `op_version_max` what it could run at; `address` is host:port
-    of its own peer RPC as it believes, the host may be empty (the pool then uses the address that
-    it was probed by). `instance`: drawn anew by each process. `feature_level`: how far it goes, 0
-    for daemons that don't say.
+    `op_version` is the op-version that it runs at, and `op_version_max` is the highest that it
+    supports. `address` is its own view of its peer RPC's host:port. If the host is empty, the pool
+    uses the address at which the peer was probed. `instance` is a random id of the process.
+    `feature_level` is the highest level that it supports, or 0 for daemons that do not report one.
     """
 
     peer_id: Name
@@ -64,30 +67,30 @@ class HelloInfo(Struct, frozen=True, array_like=True):
 
 @dataclass(frozen=True)
 class Refusal:
-    """The daemon's no with a code that the other end can act on, such as 'removed'."""
+    """The daemon's refusal, with a code that the other end can act on, such as 'removed'."""
 
     code: str
     message: str
 
 
-Verdict = str | Refusal | None  # None lets it in; a str is a reason under the standard code
+Verdict = str | Refusal | None  # None admits the peer. A str is a reason with the standard code.
 KeyFor = Callable[[bytes], bytes | None]
 
 
 @dataclass(frozen=True)
 class HelloPolicy:
-    """What the daemon hands in. The callables are asked anew for every connection, must be quick,
-    and must not raise.
+    """The daemon's callbacks. They run for every connection, must be quick, and must not raise.
 
-    own_info     what to say about ourselves now
-    key_for      key id -> pool key, None for a pool that we don't know
-    accept       may a daemon that proved the pool key talk to us (versions, a removed peer)? asked
-                 on both ends
-    fits         is that its public key, and may it still speak without TLS? asked on both ends
-    accept_join  may this prober take us into its pool? asked on the listener only
-    join_secret  the configured join secret of a listener, None for trust on first use
-    token        key id -> secret of the token that it names, None for one that we don't know
-    guest_key    what a program that is no peer may prove in place of the pool key
+    own_info     Returns this daemon's current description.
+    key_for      Returns the pool key for a key id, or None for an unknown pool.
+    accept       Decides whether a daemon that proved the pool key may connect, considering its
+                 version and whether it was removed. It runs on both ends.
+    fits         Checks that the public key belongs to the peer, or that the peer may still connect
+                 without TLS. It runs on both ends.
+    accept_join  Decides whether a prober may add this daemon to its pool. It runs on the listener.
+    join_secret  Returns the listener's configured join secret, or None for trust on first use.
+    token        Returns the secret of the token that a key id names, or None for an unknown token.
+    guest_key    Returns the key that a program other than a peer may prove instead of the pool key.
     """
 
     own_info: Callable[[], HelloInfo]
@@ -102,8 +105,10 @@ class HelloPolicy:
 
 @dataclass(frozen=True)
 class JoinDial:
-    """Dial in join mode; `secret` is the join secret of the peer that is probed, None if it has
-    none; or that of a token, which `key_id` names.
+    """The credentials for dialling in join mode.
+
+    `secret` is the probed peer's join secret, or None if it has none. If `key_id` names a token,
+    `secret` is that token's secret.
     """
 
     secret: bytes | None = None
@@ -111,14 +116,14 @@ class JoinDial:
 
 
 def key_id_of(pool_id: str) -> bytes:
-    """Names a pool key without telling it."""
+    """Return the id that names a pool's key without revealing it."""
     return hashlib.sha256(pool_id.encode()).digest()[:KEY_ID_BYTES]
 
 
 def join_key(secret: bytes | None) -> bytes:
-    """The key of a join handshake.
+    """Derive the key for a join handshake.
 
-    The constant for 'no secret' is public on purpose (trust on first use).
+    Without a secret, the key is a deliberately public constant (trust on first use).
     """
     if secret is None:
         return hashlib.sha256(b"gd2raft join without a secret").digest()

@@ -1,8 +1,8 @@
-"""What TLS says of a connection: whose public key is at the other end, and what binds the proofs of
-the handshake to this very connection.
+"""The TLS details of a connection: the other end's public key, and the handshake's channel binding.
 
-A peer is known by the digest of its public key (SHA-256 of its SubjectPublicKeyInfo, as in RFC 7469
-and in Kubernetes' --discovery-token-ca-cert-hash): that outlives its certificates.
+A peer is identified by the digest of its public key, which outlives its certificates. The digest is
+the SHA-256 of the SubjectPublicKeyInfo, as in RFC 7469 and in Kubernetes'
+--discovery-token-ca-cert-hash.
 """
 
 from __future__ import annotations
@@ -14,15 +14,16 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 
 VERSION_TAG = 0xA0
-PUBLIC_KEY_FIELD = 5  # of a tbsCertificate, behind its version (RFC 5280, 4.1)
+PUBLIC_KEY_FIELD = 5  # Its position in a tbsCertificate, after the version (RFC 5280, 4.1).
 
 
 @dataclass(frozen=True)
 class Link:
-    """`key`: digest of the other end's public key, "" when it showed no certificate.
+    """The TLS details of one connection.
 
-    `binding`: digest of the listener's certificate (RFC 5929, tls-server-end-point); empty without
-    TLS. `guest_key`: what the dialer proved in place of the pool's key, if it did.
+    `key` is the digest of the other end's public key, or empty if it presented no certificate.
+    `binding` is the digest of the listener's certificate (RFC 5929, tls-server-end-point), or empty
+    without TLS. `guest_key` is the key that the dialer proved instead of the pool key, if any.
     """
 
     tls: bool = False
@@ -36,7 +37,7 @@ CLEAR = Link()
 
 @dataclass(frozen=True)
 class ListenerTls:
-    """`certificate`: the DER form of the one that `context` shows."""
+    """A listener's TLS context, and the DER form of the certificate that it presents."""
 
     context: ssl.SSLContext
     certificate: bytes
@@ -44,8 +45,10 @@ class ListenerTls:
 
 @dataclass(frozen=True)
 class DialerTls:
-    """`pool`: for members of the pool. `join`: for a daemon that is in none yet, so that nothing is
-    known of its certificate.
+    """A dialer's TLS contexts.
+
+    `pool` is for members of the pool. `join` is for a daemon that is not in a pool yet, whose
+    certificate is therefore unknown.
     """
 
     pool: ssl.SSLContext
@@ -53,7 +56,7 @@ class DialerTls:
 
 
 def link_of(transport: asyncio.BaseTransport, own_certificate: bytes | None = None) -> Link:
-    """`own_certificate`: on the listening side."""
+    """Return a transport's TLS details. Only the listener passes `own_certificate`."""
     channel = transport.get_extra_info("ssl_object")
     if channel is None:
         return CLEAR
@@ -63,9 +66,10 @@ def link_of(transport: asyncio.BaseTransport, own_certificate: bytes | None = No
 
 
 def key_digest(certificate: bytes) -> str:
-    """Of the public key in a certificate in DER, which OpenSSL has read before. ValueError.
+    """Return the digest of the public key in a DER certificate that OpenSSL has already parsed.
 
-    By hand, since the library for it would be larger than the rest of the daemon.
+    Raises ValueError. The DER is parsed here because a library for it would be larger than the rest
+    of the daemon.
     """
     fields = [whole for whole, _ in _elements(_first(_first(certificate)))]
     if fields and fields[0][0] == VERSION_TAG:
@@ -76,14 +80,14 @@ def key_digest(certificate: bytes) -> str:
 
 
 def _first(data: bytes) -> bytes:
-    """Content of the first DER value in `data`."""
+    """Return the content of the first DER value in `data`."""
     for _, content in _elements(data):
         return content
     raise ValueError("an empty DER value")
 
 
 def _elements(data: bytes) -> Iterator[tuple[bytes, bytes]]:
-    """(whole, content) of the DER values that follow each other in `data`."""
+    """Yield the complete encoding and the content of each consecutive DER value in `data`."""
     at = 0
     while at < len(data):
         if at + 2 > len(data):

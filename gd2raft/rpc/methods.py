@@ -1,6 +1,7 @@
-"""The methods of the peer RPC: numbers, names and messages.
+"""The numbers, names and messages of the peer RPC's methods.
 
-Numbers are never reused; fields are only ever appended.
+Numbers are never reused, and fields are only ever appended. The first paragraph of a message's
+docstring is copied into docs/wire.cddl.
 """
 
 from __future__ import annotations
@@ -39,7 +40,7 @@ class RaftMessage(Message, frozen=True, array_like=True):
 
 
 class Forwarded(Message, frozen=True, array_like=True):
-    """Store operations for the leader, or (empty) a read index."""
+    """Store operations for the leader. An empty payload requests a read index."""
 
     payload: Payload
     timeout_ms: Millis
@@ -50,12 +51,12 @@ class Answer(Message, frozen=True, array_like=True):
 
 
 class FollowRequest(Message, frozen=True, array_like=True):
-    """`index`, `term`: the last entry that the follower has applied. `frames` False: soft state
-    only (a voter).
+    """Asks to follow a peer's feed. `index` and `term` identify the last entry that the follower
+    has applied. `frames` is true if it wants log entries. A voter wants only the soft state.
 
-    `member_since`: index of an entry after which it has seen itself in the pool, 0 when it hasn't
-    yet. Only a peer whose state is at least that new, and doesn't have the follower, can know that
-    it was removed. `runs`: it knows follow.run. `frames`: it wants log entries.
+    `member_since` is the index of an entry after which the follower saw itself in the pool, or 0 if
+    it has not yet. Only a peer whose state is at least that new, and does not list the follower,
+    can know that it was removed. `runs` is true if the follower supports follow.run.
     """
 
     index: Index
@@ -66,7 +67,9 @@ class FollowRequest(Message, frozen=True, array_like=True):
 
 
 class FollowReply(Message, frozen=True, array_like=True):
-    """`verdict`: ok, snapshot (too far behind: fetch one first), not-leader, removed, unknown."""
+    """Answers a follow request. `verdict` is ok, snapshot (the follower is too far behind and must
+    fetch a log snapshot first), not-leader, removed or unknown.
+    """
 
     verdict: Name
     leader: Name = ""
@@ -74,9 +77,9 @@ class FollowReply(Message, frozen=True, array_like=True):
 
 
 class FrameMessage(Message, frozen=True, array_like=True):
-    """A committed entry of the log, as the store keeps it.
+    """A committed log entry, as the store keeps it.
 
-    Names on the wire say "frame" for a log entry; it is not a frame of the RPC (wire.py).
+    Names on the wire say "frame" for a log entry. This is unrelated to the RPC's frames (wire.py).
     """
 
     command: Payload
@@ -85,36 +88,37 @@ class FrameMessage(Message, frozen=True, array_like=True):
 
 
 class Frames(Message, frozen=True, array_like=True):
-    """Committed entries of the log, in order.
+    """Committed log entries, in order.
 
-    "Frames" is their name on the wire, see FrameMessage.
+    "Frames" is their name on the wire (see FrameMessage).
     """
 
     frames: Annotated[list[FrameMessage], Meta(max_length=65_536)]
 
 
 class Run(Message, frozen=True, array_like=True):
-    """Many committed entries of the log that follow each other, of one term, as a record of the log
-    file holds them: the first one's index and term, little-endian in 8 bytes each, and a
-    MessagePack array of the commands."""
+    """Consecutive committed log entries of one term, in the format of a log file record. The
+    payload holds the first entry's index and term (8 bytes each, little-endian), followed by a
+    MessagePack array of the commands.
+    """
 
     payload: Payload
 
 
 class Missed(Message, frozen=True, array_like=True):
-    """The asker has all entries up to this one."""
+    """Requests the log entries after `index`, which is the last one that the caller has."""
 
     index: Index
 
 
 class SnapshotRequest(Message, frozen=True, array_like=True):
-    """The next chunk of the snapshot that this connection fetches; `number` counts from 0."""
+    """Requests the next chunk of this connection's log snapshot. `number` counts from 0."""
 
     number: Index
 
 
 class SnapshotChunk(Message, frozen=True, array_like=True):
-    """`meta` comes with the first chunk, `last` with the last one."""
+    """A chunk of a log snapshot. `meta` is set in the first chunk, and `last` in the final one."""
 
     data: Payload
     last: bool
@@ -122,10 +126,14 @@ class SnapshotChunk(Message, frozen=True, array_like=True):
 
 
 class PoolState(Message, frozen=True, array_like=True):
-    """Soft state, down the tree. `online`: everybody online, at the beginning of a connection;
-    None: as last time, but for those that `came` and `went`. (A thousand ids a second to a thousand
-    peers would be more than everything else.) `depth`: how many learners it has come through; in a
-    circle of learners that follow each other it grows without end."""
+    """The soft state, sent down the feed's tree. In a connection's first message, `online` lists
+    every online peer. Later it is null, and `came` and `went` list the changes. `depth` is the
+    number of learners that the state has passed through. It grows without limit if learners follow
+    each other in a cycle.
+
+    Only changes are sent because a thousand ids per second to a thousand peers would exceed all
+    other traffic.
+    """
 
     leader: Name
     term: Index
@@ -138,9 +146,8 @@ class PoolState(Message, frozen=True, array_like=True):
 
 
 class Lease(Message, frozen=True, array_like=True):
-    """Soft state, up the tree.
-
-    `below`: as `online` of PoolState, of the peers below the one that says it.
+    """A follower's lease renewal, sent up the feed's tree. `below` lists the peers downstream of
+    the sender. Like `online` in the pool state, it is null when `came` and `went` list the changes.
     """
 
     index: Index
@@ -150,21 +157,23 @@ class Lease(Message, frozen=True, array_like=True):
 
 
 class ExpectMessage(Message, frozen=True, array_like=True):
-    """The key was last modified at this revision."""
+    """The condition that `key` was last modified at `revision`."""
 
     key: Key
     revision: Index
 
 
 class HostMessage(Message, frozen=True, array_like=True):
-    """A name of a request, and what it stands for where the request was taken."""
+    """A host name in a request, and its addresses as resolved on the peer that took the request."""
 
     host: Name
     addresses: Names
 
 
 class CommandMessage(Message, frozen=True, array_like=True):
-    """`request`: JSON. `expect`: what must hold for it to be run (If-Match)."""
+    """A command for the leader to run. `request` is JSON. `expect` holds the conditions under which
+    it may run (If-Match).
+    """
 
     id: Label
     command: Name
@@ -179,7 +188,7 @@ class CommandMessage(Message, frozen=True, array_like=True):
 
 
 class DoneMessage(Message, frozen=True, array_like=True):
-    """`result`: JSON."""
+    """The outcome of a successful command. `result` is JSON."""
 
     revision: Index
     result: Payload
@@ -190,8 +199,8 @@ STEP_ENTRIES_MAX = 256
 
 
 class StepMessage(Message, frozen=True, array_like=True):
-    """`frames`: newest entries of the log, which the feed holds back while the transaction is under
-    way.
+    """A step to run or undo. `frames` holds the newest log entries, which the feed holds back while
+    the transaction is running.
     """
 
     transaction: Label
@@ -205,8 +214,8 @@ class StepMessage(Message, frozen=True, array_like=True):
 
 
 class StepReply(Message, frozen=True, array_like=True):
-    """`facts`: JSON. `error` "" when it did what it should. `away`: what it is to undo is on a disk
-    that is away.
+    """The outcome of a step. `facts` is JSON. `error` is empty on success. `away` is true if the
+    work to undo is on a disk that is offline.
     """
 
     facts: Payload
@@ -216,7 +225,7 @@ class StepReply(Message, frozen=True, array_like=True):
 
 
 class AskReply(Message, frozen=True, array_like=True):
-    """Who answers here. `refusal`: why it doesn't join a pool ("" when it does)."""
+    """Describes the probed peer. `refusal` says why it will not join a pool, or is empty."""
 
     peer_id: Name
     pool_id: Name
@@ -233,10 +242,11 @@ class AskReply(Message, frozen=True, array_like=True):
 
 
 class Invitation(Message, frozen=True, array_like=True):
-    """`seeds`: addresses of members to follow at first.
+    """Invites a peer into a pool. `seeds` holds the addresses of the members to follow first.
 
-    `address`: by which the pool knows the invited peer. `seed_keys`: digests of the public keys of
-    those members and the voters; none: whoever has the pool's key is taken for one.
+    `address` is the address by which the pool knows the invited peer. `seed_keys` holds the public
+    key digests of those members and of the voters. If it is empty, any peer with the pool key is
+    accepted as a member.
     """
 
     pool_id: Name
@@ -255,20 +265,22 @@ class Revocation(Message, frozen=True, array_like=True):
 
 
 class TakeoverShown(Message, frozen=True, array_like=True):
-    """A peer of glusterd asks for the pool's keys. `digest`: of its volumes (core.takeover)."""
+    """A glusterd peer's request for the pool's keys. `digest` is the digest of its volumes (see
+    core.takeover).
+    """
 
     digest: Name
 
 
 class TokenShown(Message, frozen=True, array_like=True):
-    """A machine wants to join with the token of this connection; its peer RPC is at `peer_port`."""
+    """Asks to join with this connection's token. The sender's peer RPC listens on `peer_port`."""
 
     peer_port: Port
 
 
 class Recovered(Message, frozen=True, array_like=True):
-    """The pool `former` was recovered by the peer `by` after it had lost its quorum, and goes on as
-    `pool_id`.
+    """Announces that the peer `by` recovered the pool `former` after it lost its quorum. The pool
+    continues as `pool_id`.
     """
 
     former: Name
@@ -277,13 +289,13 @@ class Recovered(Message, frozen=True, array_like=True):
 
 
 class Moved(Message, frozen=True, array_like=True):
-    """The peer that says it listens at `address` (HOST:PORT), where it isn't known to be."""
+    """Announces that the sender listens at `address` (HOST:PORT), not at its recorded address."""
 
     address: Name
 
 
 class Notice(Message, frozen=True, array_like=True):
-    """What the leader has to say of a peer to the administrator. `code`: of `gd2 health`."""
+    """The leader's notice to the administrator about a peer. `code` is a `gd2 health` code."""
 
     code: Name
     peer_id: Name
@@ -291,9 +303,10 @@ class Notice(Message, frozen=True, array_like=True):
 
 
 class PeerState(Message, frozen=True, array_like=True):
-    """`disk_full`: of its log; it neither leads nor acknowledges before there is space again.
+    """The status of a peer's store. `disk_full` is true while the disk that holds its log is full.
+    Until there is space again, the peer neither leads nor acknowledges entries.
 
-    `notices`: of other peers, while it leads.
+    On the leader, `notices` holds its notices about other peers.
     """
 
     role: Name
@@ -309,10 +322,7 @@ class VolumeQuery(Message, frozen=True, array_like=True):
 
 
 class VolumeAsk(Message, frozen=True, array_like=True):
-    """Something to be asked of this peer about a volume (gd2raft/gluster/diagnostics).
-
-    `arguments`: JSON.
-    """
+    """A query about a volume on this peer (gd2raft/gluster/diagnostics). `arguments` is JSON."""
 
     volume: Name
     ask: Name
@@ -320,15 +330,15 @@ class VolumeAsk(Message, frozen=True, array_like=True):
 
 
 class VolumeAnswer(Message, frozen=True, array_like=True):
-    """`payload`: JSON. `error`: "" when it could be answered."""
+    """The answer to a query about a volume. `payload` is JSON. `error` is empty on success."""
 
     payload: Payload
     error: Text
 
 
 class VolfileQuery(Message, frozen=True, array_like=True):
-    """`known`: the digest of the volfile that the asker has; then the answer waits up to `wait_ms`
-    for another one.
+    """Requests a volume's client volfile. If `known` is the digest of the current volfile, the
+    reply waits up to `wait_ms` for it to change.
     """
 
     volume: Name
@@ -337,10 +347,10 @@ class VolfileQuery(Message, frozen=True, array_like=True):
 
 
 class Volfile(Message, frozen=True, array_like=True):
-    """What a client on another machine mounts with. `volfile`: empty when it is the one that is
-    known, whose `digest` (SHA-256, hex) this is then too.
+    """The volfile for a client on another machine. `digest` is its SHA-256 in hex. `volfile` is
+    empty if the caller already has this version.
 
-    `revision`: of the state that it was made from.
+    `revision` is the revision of the state from which it was generated.
     """
 
     digest: Name
@@ -349,8 +359,9 @@ class Volfile(Message, frozen=True, array_like=True):
 
 
 class ReachCheck(Message, frozen=True, array_like=True):
-    """`kind`: peer (connect to the daemon of peer `target` at one of `addresses`), name (look up
-    that peer's name), brick (connect to brick `target` of `volume`), thin-arbiter (to that of `volume`).
+    """One connectivity check. `kind` is peer (connect to the daemon of peer `target` at one of
+    `addresses`), name (resolve that peer's name), brick (connect to brick `target` of `volume`) or
+    thin-arbiter (connect to the thin arbiter of `volume`).
     """
 
     kind: Name
@@ -364,7 +375,9 @@ class ReachQuery(Message, frozen=True, array_like=True):
 
 
 class ReachAnswer(Message, frozen=True, array_like=True):
-    """For each check why it failed, "" when it passed. `time_s`: since 1970; 0: not said."""
+    """The results of connectivity checks. `problems` holds each check's error, which is empty if it
+    passed. `time_s` is the peer's Unix time, or 0 if it is not reported.
+    """
 
     problems: Annotated[list[Text], Meta(max_length=1024)]
     time_s: Index = 0

@@ -1,7 +1,6 @@
-"""From a socket to an agreed connection: the asyncio side of the handshake, for both ends, and
-dialling.
+"""Turns a socket into an established connection: dials, and runs the handshake on either end.
 
-This file must not know handlers, pools of connections, or servers.
+This module does not depend on handlers, connection pools or servers.
 """
 
 from __future__ import annotations
@@ -30,14 +29,15 @@ log = structlog.get_logger("gd2raft.rpc")
 PORT_MAX = 65535
 OTHER_AUTHORITY = "was one of the two machines detached, or installed anew? `gd2 peer replace` gives a new one its old place"
 BROKEN_OFF = (ssl.SSLError, ConnectionResetError, ConnectionAbortedError, BrokenPipeError)
-"""What a dial ends with when the other end takes the connection and does not like the TLS hello."""
+"""The errors of a dial whose other end accepts the connection but rejects the TLS hello."""
 
 
 class Opening(asyncio.Protocol):
-    """Runs one handshake within a deadline. Exactly one of on_ready and on_failed is called;
-    on_ready makes and starts the Connection that takes the transport over.
+    """Runs one handshake within a deadline.
 
-    `certificate`: the one that the listener shows, in DER, on its own side.
+    Exactly one of `on_ready` and `on_failed` is called. `on_ready` creates and starts the
+    Connection that takes over the transport. Only the listener passes `certificate`, which is the
+    DER form of the certificate that it presents.
     """
 
     def __init__(
@@ -56,11 +56,11 @@ class Opening(asyncio.Protocol):
         self._on_failed = on_failed
         self._over = False
         self.transport: asyncio.Transport | None = None
-        # From here, not from connection_made: a TLS handshake that fails never gets so far.
+        # Start the timer now, because a failed TLS handshake never reaches connection_made.
         self._timer = asyncio.get_running_loop().call_later(deadline_s, self._too_late)
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        # uvloop's isn't derived from it
+        # uvloop's transport is not a subclass of asyncio.Transport.
         transport = self.transport = cast(asyncio.Transport, transport)
         if self._over:
             transport.abort()
@@ -83,7 +83,7 @@ class Opening(asyncio.Protocol):
             self.transport.write(error.last_words)
             self.fail(error)
         except Exception as error:
-            # the daemon's policy raised: its mistake must not leave the socket open
+            # A bug in the daemon's policy must not leave the socket open.
             self.fail(error)
         if self._handshake.agreed is not None:
             self._agreed(self._handshake.agreed, self.transport)
@@ -95,7 +95,7 @@ class Opening(asyncio.Protocol):
         self.fail(HelloRefused(hello.H_CLOSED, why))
 
     def fail(self, error: Exception, *, abort: bool = False) -> None:
-        """End it, once."""
+        """Fail the handshake, unless it has already finished."""
         if self._over:
             return
         self._finish()
@@ -109,7 +109,7 @@ class Opening(asyncio.Protocol):
     def _agreed(self, agreed: Agreed, transport: asyncio.Transport) -> None:
         self._finish()
         connection = self._on_ready(self, agreed, transport)
-        self.transport = None  # it is the connection's now, and freed when that ends
+        self.transport = None  # The connection owns it now, and frees it when it closes.
         if rest := self._handshake.rest:
             connection.data_received(rest)
 
@@ -138,11 +138,13 @@ async def dial(
     tls: ssl.SSLContext | None = None,
     on_close: OnClose | None = None,
 ) -> Connection:
-    """Open a connection to "host:port". DialFailed (nobody there), HelloRefused (somebody, but not
-    for us).
+    """Open a connection to "host:port".
 
-    `local_address` binds our end, so that daemons that share a machine are told apart by address.
-    `expect_peer_id`: a peer is known by its UUID, so another one at the same address is refused.
+    Raises DialFailed if nothing answers, and HelloRefused if the handshake fails.
+
+    `local_address` binds this end, so that daemons on one machine can be told apart by address. If
+    `expect_peer_id` is given, any other peer at that address is refused, because a peer is
+    identified by its UUID.
     """
     host, port = split_address(address)
     timeout_s = endpoint.limits.dial_timeout_s if timeout_s is None else timeout_s
@@ -186,7 +188,7 @@ async def dial(
 
 
 def tls_refused(error: Exception) -> HelloRefused:
-    """TLS broke off: why, and what to do."""
+    """Explain a failed TLS handshake, including what to do about it."""
     if isinstance(error, ssl.SSLCertVerificationError):
         why = f"the other end's certificate is not of this pool ({error.verify_message}): {OTHER_AUTHORITY}"
     elif "unknown ca" in alert_of(error):
@@ -197,7 +199,8 @@ def tls_refused(error: Exception) -> HelloRefused:
 
 
 def alert_of(error: Exception) -> str:
-    """
+    """Return the reason for a TLS error in lower case.
+
     >>> alert_of(ssl.SSLError(1, "x"))
     'x'
     """
@@ -206,7 +209,7 @@ def alert_of(error: Exception) -> str:
 
 
 def check_peer(connection: Connection, peer_id: str | None, address: str) -> None:
-    """HelloRefused if somebody else than `peer_id` is at the other end."""
+    """Raise HelloRefused if a peer other than `peer_id` is at the other end."""
     if peer_id is not None and connection.peer.peer_id != peer_id:
         text = f"peer RPC at {address}: peer {connection.peer.peer_id} answers there, not {peer_id}"
         raise HelloRefused(hello.H_WRONG_PEER, text)
@@ -215,9 +218,9 @@ def check_peer(connection: Connection, peer_id: str | None, address: str) -> Non
 def _dial_error(
     address: str, timeout_s: float, error: BaseException, local_address: str | None, *, silent: bool
 ) -> BaseException:
-    """The same failure with the address and the way out in its text.
+    """Add the address and a hint to a dial's error.
 
-    `silent`: somebody took the connection, and said nothing.
+    `silent` means that the other end accepted the connection but did not answer.
     """
     if isinstance(error, BROKEN_OFF):
         error = tls_refused(error)
@@ -237,7 +240,7 @@ def _dial_error(
 def _why_no_connection(
     error: HelloRefused | OSError, timeout_s: float, local_address: str | None, *, silent: bool
 ) -> tuple[str, str]:
-    """The cause, and the way out."""
+    """Return the cause of a failed connection and a hint."""
     if isinstance(error, TimeoutError | HelloRefused):
         if silent:
             return (
@@ -255,15 +258,13 @@ def _why_no_connection(
         )
     if isinstance(error, socket.gaierror):
         return error.strerror or str(error), "add the name to DNS or /etc/hosts"
-    # asyncio's text has the address in it
+    # Prefer the plain errno text, because asyncio's message repeats the address.
     cause = os.strerror(error.errno) if error.errno and error.errno > 0 else error.strerror
     return cause or str(error), "is gd2raft running there?"
 
 
 def _abandon(opening: Opening, outcome: asyncio.Future[Connection]) -> None:
-    """A dial that failed, timed out or was cancelled leaves no socket behind, and no exception that
-    nobody fetched.
-    """
+    """Close the socket of a failed or cancelled dial, and retrieve any pending exception."""
     if outcome.done() and not outcome.cancelled() and outcome.exception() is None:
         outcome.result().abort("the dial was given up")
     outcome.cancel()
@@ -271,7 +272,7 @@ def _abandon(opening: Opening, outcome: asyncio.Future[Connection]) -> None:
 
 
 def split_address(address: str) -> tuple[str, int]:
-    """ "host:port" or "[v6]:port" -> (host, port). ValueError names what is wrong."""
+    """Split "host:port" or "[v6]:port" into host and port, or raise ValueError."""
     host, colon, port = address.rpartition(":")
     if host.startswith("[") and host.endswith("]"):
         host = host[1:-1]

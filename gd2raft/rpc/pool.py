@@ -1,10 +1,11 @@
-"""Short-lived business with other peers: connections by address, dialled when needed, kept while
-they are useful.
+"""A pool of shared connections to other peers, opened on demand and keyed by address.
 
-One dial per address at a time; after a failure a pause that grows, with jitter, so that a dead peer
-costs little and a pool that comes back is not stormed. Connections that nobody uses are closed, the
-longest unused first. For a connection that must live (a feed, a voter's stream) use `dial`: it is
-not shared, and the caller closes it. This file must not know what the methods mean.
+Only one dial per address runs at a time. After a failure, dials back off exponentially with jitter.
+A dead peer therefore costs little, and a recovering pool is not flooded. Idle connections are
+closed, least recently used first.
+
+Use `dial` for a long-lived connection, such as a feed or a voter's stream. Such a connection is not
+shared, and the caller closes it. This module does not interpret methods.
 """
 
 from __future__ import annotations
@@ -28,33 +29,33 @@ from gd2raft.rpc.traffic import Traffic
 from gd2raft.rpc.ways import Ways
 from gd2raft.tasks import cancel_tasks, loop_time
 
-GRACE_S = 0.5  # between `get` and the first call a connection looks idle
+GRACE_S = 0.5  # Protects a connection that looks idle between `get` and its first call.
 
 
 @dataclass(frozen=True)
 class PoolLimits:
-    """`connections_max` bounds idle ones: connections in use are never closed for others."""
+    """The pool's limits. `connections_max` closes only idle connections, never those in use."""
 
     connections_max: int = 64
     idle_s: float = 60.0
     backoff_first_s: float = 0.1
     backoff_max_s: float = 5.0
-    addresses_max: int = 4096  # remembered failures
+    addresses_max: int = 4096  # The number of failed addresses that are remembered.
 
 
 @dataclass
 class _Failure:
     error: RpcError
     pause_s: float
-    until: float  # loop time
+    until: float  # On the event loop's clock.
 
 
 class ConnectionPool:
-    """Dials with `policy`, serves `handlers` on what it dialled (connections are symmetric).
+    """Dials with `policy`, and serves `handlers` on its connections, which are symmetric.
 
-    `tls`: the handshake runs inside it. Where the other end doesn't know TLS, and `clear_text` says
-    that such daemons may still be there, it is dialled without. `others`: more addresses of the peer
-    that is known by one.
+    With `tls`, the handshake runs inside TLS. If the other end does not support TLS and
+    `clear_text` allows such daemons, the pool dials again without it. `others` returns the
+    alternative addresses of the peer at a given address.
     """
 
     def __init__(
@@ -82,7 +83,7 @@ class ConnectionPool:
         self._tls = tls
         self._clear_text = clear_text
         self._jitter = random.Random()
-        self._open: OrderedDict[str, Connection] = OrderedDict()  # the least recently used first
+        self._open: OrderedDict[str, Connection] = OrderedDict()  # Least recently used first.
         self._used_at: dict[str, float] = {}
         self._dials: dict[str, asyncio.Task[Connection]] = {}
         self._failures: OrderedDict[str, _Failure] = OrderedDict()
@@ -98,15 +99,14 @@ class ConnectionPool:
         return address in self._open
 
     def serve(self, handlers: Handlers) -> None:
-        """Answer these methods too, on connections that were dialled here."""
+        """Add handlers for the connections that this pool dials."""
         self._endpoint.serve(handlers)
 
     async def get(self, address: str, *, expect_peer_id: str | None = None) -> Connection:
-        """A connection to "host:port", an open one if there is. Use it soon: it is shared, and
-        closed when idle.
+        """Return a shared connection to "host:port", dialling if none is open.
 
-        DialFailed at once while the pause after a failure lasts. HelloRefused 'wrong-peer' if
-        another peer answers.
+        Use the connection promptly, because it is closed when idle. Raises DialFailed immediately
+        during the backoff after a failure, and HelloRefused ('wrong-peer') if another peer answers.
         """
         connection = self._open.get(address)
         if connection is None or connection.closed:
@@ -125,16 +125,17 @@ class ConnectionPool:
         expect_peer_id: str | None = None,
         patience_s: float = 0.0,
     ) -> Rep:
-        """Dial if needed and call, all within timeout_s. Errors of `get` and of Connection.call.
+        """Dial if necessary and call a method, all within `timeout_s`.
 
-        `patience_s`: a pause after a failure that ends so soon is waited for.
+        If the backoff after a failure ends within `patience_s`, the call waits for it. Raises the
+        errors of `get` and of Connection.call.
         """
         loop = asyncio.get_running_loop()
         deadline = loop.time() + timeout_s
         if 0 < (pause_s := self._pause_left(address)) <= min(patience_s, timeout_s):
             await asyncio.sleep(pause_s)
             if failure := self._failures.get(address):
-                failure.until = 0.0  # uvloop's timers may be a millisecond early
+                failure.until = 0.0  # uvloop's timers may fire a millisecond early.
         try:
             async with asyncio.timeout_at(deadline) as timeout:
                 connection = await self.get(address, expect_peer_id=expect_peer_id)
@@ -142,7 +143,8 @@ class ConnectionPool:
             if not timeout.expired():
                 raise
             raise DialFailed(
-                f"peer RPC at {address}: no connection within {timeout_s:g} s: {method.name} was not sent"
+                f"peer RPC at {address}: no connection within {timeout_s:g} s: "
+                f"{method.name} was not sent"
             ) from None
         if (left_s := deadline - loop.time()) <= 0:
             raise RpcTimeout(
@@ -162,8 +164,9 @@ class ConnectionPool:
         timeout_s: float | None = None,
         on_close: OnClose | None = None,
     ) -> Connection:
-        """A connection of the caller's own: not shared, no pause after failures, closed by the
-        caller. By another address of the same peer where this one doesn't lead to it.
+        """Open a dedicated connection, which ignores the backoff and is closed by the caller.
+
+        If `address` does not reach the peer, its other addresses are tried.
         """
 
         ours = self._tls() if self._tls is not None else None
@@ -195,7 +198,7 @@ class ConnectionPool:
             raise
 
     def release(self, address: str) -> None:
-        """Close the connection in a moment, unless it is used again until then."""
+        """Close the connection shortly, unless it is used again before then."""
         if address in self._open:
             loop = asyncio.get_running_loop()
             self._used_at[address] = loop.time() - self._limits.idle_s + GRACE_S
@@ -204,24 +207,25 @@ class ConnectionPool:
             self._timer = loop.call_later(2 * GRACE_S, self._sweep)
 
     def forget(self, addresses: Iterable[str]) -> None:
-        """End the pause after failures: there is reason to believe that who is there is back.
+        """Cancel the backoff for addresses whose peers are believed to be back online.
 
-        They are looked at only if there is a pause.
+        `addresses` is iterated only if some address has a backoff.
         """
         if self._failures:
             for address in addresses:
                 self._failures.pop(address, None)
 
     async def close(self) -> None:
-        """Close the shared connections and give up dials that are under way."""
+        """Close the shared connections and cancel the running dials."""
         self._closed = True
         if self._timer is not None:
             self._timer.cancel()
         await self.reset("this peer is stopping")
 
     async def reset(self, why: str) -> None:
-        """Close the shared connections and give up dials that are under way, because what `policy`
-        says of this peer has changed. New ones are dialled when they are needed.
+        """Close the shared connections and cancel the running dials after a change of `policy`.
+
+        New connections are dialled on demand, with this peer's new description.
         """
         dials, self._dials = self._dials, {}
         opened, self._open = self._open, OrderedDict()
@@ -241,10 +245,10 @@ class ConnectionPool:
             )
             self._dials[address] = task
             task.add_done_callback(lambda done: self._dialled(address, done))
-        return await asyncio.shield(task)  # one caller's deadline must not end the others' dial
+        return await asyncio.shield(task)  # One caller's deadline must not cancel a shared dial.
 
     async def _dial_shared(self, address: str, peer_id: str | None) -> Connection:
-        """Where a name leads to another peer, the expected one's other addresses are tried."""
+        """Dial a shared connection, trying the peer's other addresses if another peer answers."""
         return await self.dial(
             address,
             expect_peer_id=peer_id,
@@ -263,7 +267,7 @@ class ConnectionPool:
                 task.result().abort("it was dialled before this peer changed or stopped")
             return
         if isinstance(error, HelloRefused) and error.code == H_WRONG_PEER:
-            return  # no pause: the next caller may want the peer that is there
+            return  # No backoff, because the next caller may want the peer that did answer.
         if isinstance(error, (DialFailed, HelloRefused)):
             self._remember(address, error)
         elif error is None:
@@ -276,7 +280,7 @@ class ConnectionPool:
         elif not connection.closed:
             self._open[address] = connection
             self._touch(address)
-            # then it repeats itself often enough
+            # Once started, the sweep reschedules itself often enough.
             if self._timer is None or len(self._open) == self._limits.connections_max + 1:
                 self._sweep()
 
@@ -314,9 +318,9 @@ class ConnectionPool:
             self._failures.popitem(last=False)
 
     def _sweep(self) -> None:
-        """Close what was idle for too long, and the least recently used idle ones past the limit.
+        """Close the connections that were idle for too long, and any idle ones beyond the limit.
 
-        Repeats while there are any.
+        The sweep repeats for as long as any connection is open.
         """
         now = loop_time()
         for address, connection in list(self._open.items()):

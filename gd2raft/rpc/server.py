@@ -1,8 +1,8 @@
-"""The listening side of the peer RPC: accepts, limits, and hands agreed connections to the daemon.
+"""The peer RPC's listener. It accepts connections and passes established ones to the daemon.
 
-Unauthenticated callers get a slot for handshake_deadline_s at most, one of handshakes_max, of which
-the oldest is dropped when it is full; they never take the slots of agreed connections, and they
-cannot fill the log. This file must not know what the methods mean.
+An unauthenticated caller holds one of handshakes_max slots for at most handshake_deadline_s. When
+all slots are taken, the oldest handshake is dropped. Such callers never use the slots of
+established connections and cannot flood the log. This module does not interpret methods.
 """
 
 from __future__ import annotations
@@ -42,11 +42,11 @@ LOG_PER_S = 1.0
 
 
 class RpcServer:
-    """Listens on host:port (port 0: the system chooses, see `address`).
+    """Listens on host:port. With port 0, the system chooses a port (see `address`).
 
-    `tls`: then TLS is spoken beside clear text, with the same handshake inside it; who may still
-    speak clear text is for the policy to say. Asked for each connection: the peer may be in another
-    pool by now. `ready`: awaited before the handshake of each connection.
+    With `tls`, the server accepts both TLS and clear text, using the same handshake. The policy
+    decides who may still use clear text. `tls` is called for each connection, because this peer may
+    have joined another pool. `ready` is awaited before each connection's handshake.
     """
 
     def __init__(
@@ -78,7 +78,7 @@ class RpcServer:
         self._listeners: list[socket.socket] = []
         self._muxes: list[PortMux] = []
         self._accepting: list[asyncio.Task[None]] = []
-        self._openings: dict[Opening, None] = {}  # in order of arrival
+        self._openings: dict[Opening, None] = {}  # In order of arrival.
         self._connections: set[Connection] = set()
         self._by_peer: dict[str, set[Connection]] = {}
         self._log_budget = _LogBudget()
@@ -88,12 +88,12 @@ class RpcServer:
         return frozenset(self._connections)
 
     def connections_from(self, peer_id: str) -> list[Connection]:
-        """Open connections that the peer has made to this one, as one of its pool."""
+        """Return the open pool-mode connections that `peer_id` has made to this peer."""
         return [c for c in self._by_peer.get(peer_id, ()) if not (c.join_mode or c.closed)]
 
     @property
     def handshakes(self) -> int:
-        """Connections that have not proved anything yet."""
+        """Return the number of connections that are not authenticated yet."""
         return len(self._openings) + sum(mux.undecided for mux in self._muxes)
 
     @property
@@ -102,16 +102,16 @@ class RpcServer:
 
     @property
     def address(self) -> str:
-        """host:port that it really listens on."""
+        """Return the host:port that the server actually listens on."""
         assert self._listeners, "not started"
         return address_text(self._listeners[0].getsockname())
 
     def serve(self, handlers: Handlers) -> None:
-        """Answer these methods too."""
+        """Add handlers to the server."""
         self._endpoint.serve(handlers)
 
     async def start(self) -> None:
-        """ListenFailed says which address and why."""
+        """Start listening. Raises ListenFailed, which names the address and the reason."""
         try:
             self._listeners = await _listen(self._host, self._port)
         except OSError as error:
@@ -140,7 +140,7 @@ class RpcServer:
     async def _adopt(self, sock: socket.socket) -> None:
         if self._until_ready is not None:
             await self._until_ready()
-        with contextlib.suppress(OSError):  # it is gone already
+        with contextlib.suppress(OSError):  # The other end has already disconnected.
             await asyncio.get_running_loop().connect_accepted_socket(self._accept, sock)
 
     async def _adopt_tls(self, sock: socket.socket) -> None:
@@ -149,7 +149,7 @@ class RpcServer:
             return
         try:
             remote = address_text(sock.getpeername())
-        except OSError:  # it is gone already
+        except OSError:  # The other end has already disconnected.
             sock.close()
             return
         if self._until_ready is not None:
@@ -231,7 +231,7 @@ class RpcServer:
 
 
 class _LogBudget:
-    """Token bucket: unauthenticated callers decide how often they knock, not how much we log."""
+    """A token bucket that limits how much unauthenticated callers can write to the log."""
 
     def __init__(self) -> None:
         self._tokens = float(LOG_BURST)
@@ -248,14 +248,15 @@ class _LogBudget:
         return True
 
     def unlogged(self) -> int:
-        """How many were kept back since the last line."""
+        """Return the number of lines that were suppressed since the last one, and reset it."""
         count, self._unlogged = self._unlogged, 0
         return count
 
 
 def first_byte_kind(first_bytes: bytes) -> str | None:
-    """A TLS hello is a handshake record; everything else goes to the handshake, which says what it
-    thinks of it.
+    """Classify a connection as TLS if it starts with a TLS handshake record.
+
+    Everything else is treated as clear text, which the RPC handshake then accepts or refuses.
 
     >>> first_byte_kind(b"\\x16\\x03"), first_byte_kind(b"GD2R")
     ('tls', 'clear')
@@ -264,7 +265,7 @@ def first_byte_kind(first_bytes: bytes) -> str | None:
 
 
 async def _listen(host: str, port: int) -> list[socket.socket]:
-    """Sockets on every address that `host` means, "" for all of this machine. Raises OSError."""
+    """Listen on every address of `host`, or on all addresses if it is empty. Raises OSError."""
     found = await asyncio.get_running_loop().getaddrinfo(
         host or None, port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE
     )
@@ -274,7 +275,7 @@ async def _listen(host: str, port: int) -> list[socket.socket]:
             try:
                 listeners.append(socket.create_server(address, family=family, backlog=BACKLOG))
             except OSError as error:
-                if error.errno != errno.EAFNOSUPPORT:  # a machine without IPv6
+                if error.errno != errno.EAFNOSUPPORT:  # Tolerate a machine without IPv6.
                     raise
     except OSError:
         for listener in listeners:
@@ -286,7 +287,10 @@ async def _listen(host: str, port: int) -> list[socket.socket]:
 def _listen_text(host: str, port: int, error: OSError) -> str:
     where = f"{host}:{port}"
     if error.errno == errno.EADDRINUSE:
-        return f"peer RPC: {where} is in use by another process: stop it, or set peeraddress to a free address"
+        return (
+            f"peer RPC: {where} is in use by another process: "
+            "stop it, or set peeraddress to a free address"
+        )
     if error.errno == errno.EADDRNOTAVAIL:
         return f"peer RPC: {where} is not an address of this machine: correct peeraddress"
     return f"peer RPC: cannot listen on {where}: {error.strerror or error}"

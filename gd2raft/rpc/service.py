@@ -1,10 +1,12 @@
-"""Methods of the peer RPC, declared once as data, and the table of all of them.
+"""Defines how a method of the peer RPC is declared, and the table of all methods.
 
-A method has a number that never changes and is never used again, a name for people, and two message
-types. Messages are msgspec structs encoded as arrays: new fields go to the end and have a default,
-so older and newer daemons understand each other; a field is never removed, moved or given another
-type. Documentation, CDDL and C stubs can be derived from this table, so `check_message_type` keeps
-the types to what CDDL can say. This file must not know sockets, frames or handlers.
+A method has a number, a readable name and two message types. Its number never changes and is never
+reused. Messages are msgspec structs that are encoded as arrays. New fields are appended and have a
+default, so that older and newer daemons understand each other. A field is never removed, moved or
+given another type.
+
+Documentation, CDDL and C stubs are generated from the table, so `check_message_type` allows only
+types that CDDL can express. This module does not depend on sockets, frames or handlers.
 """
 
 from __future__ import annotations
@@ -28,16 +30,18 @@ _NAME = re.compile(r"[a-z][a-z0-9-]*(\.[a-z][a-z0-9-]*)+")
 
 
 class Empty(msgspec.Struct, frozen=True, array_like=True):
-    """A message that says nothing yet.
+    """A message without fields.
 
-    Give a method its own type as soon as it has something to say.
+    Give a method its own message type as soon as it needs a field.
     """
 
 
 @dataclass(frozen=True)
 class Method(Generic[Req, Rep]):
-    """One method. `join`: may be used on a join-mode connection, where the other end is not a member of the pool yet.
-    `guest`: also by who has the pool's key and is no member.
+    """The declaration of one method.
+
+    `join` allows it on a join-mode connection, whose other end is not a member of the pool yet.
+    `guest` allows it for a caller that has the pool's key but is not a member.
 
     >>> PING = Method(1, "peer.ping", Empty, Empty)
     """
@@ -62,25 +66,26 @@ class Method(Generic[Req, Rep]):
 
     @cached_property
     def only_payload(self) -> bool:
-        """Whether the request has one field, `payload`, of bytes."""
+        """Return whether the request's only field is `payload`, of type bytes."""
         fields = inspect.type_info(self.request).fields  # type: ignore[attr-defined]
         return [field.name for field in fields] == ["payload"] and isinstance(
             fields[0].type, inspect.BytesType
         )
 
     def decode_request(self, body: Any) -> Req:
-        """Plain values to the request type. msgspec.ValidationError or ValueError name the place,
-        like `$[1]`.
+        """Convert plain values to the request type.
+
+        Raises msgspec.ValidationError or ValueError, which name the position, such as `$[1]`.
         """
         return _decode(body, self.request)
 
     def decode_reply(self, body: Any) -> Rep:
-        """Plain values to the reply type; errors as in decode_request."""
+        """Convert plain values to the reply type. Raises the same errors as decode_request."""
         return _decode(body, self.reply)
 
 
 def notification(number: int, name: str, message: type[Req]) -> Method[Req, Empty]:
-    """A one-way method: no reply, no error, dropped when the receiver is too slow."""
+    """Declare a one-way method. It has no reply, and is dropped if the receiver is too slow."""
     return Method(number, name, message, Empty, one_way=True)
 
 
@@ -96,10 +101,7 @@ def _holds_any(message: type) -> bool:
 
 
 class ServiceTable:
-    """All methods by number.
-
-    Numbers and names are unique; a clash is our mistake and raises ValueError.
-    """
+    """All methods by number. Registering a duplicate number or name raises ValueError."""
 
     def __init__(self) -> None:
         self._by_number: dict[int, Method[Any, Any]] = {}
@@ -119,7 +121,7 @@ class ServiceTable:
 
 
 def check_message_type(message: type[Any]) -> None:
-    """TypeError unless it is an array-like struct whose parts CDDL and our CBOR can say."""
+    """Raise TypeError unless `message` is an array-like struct that CDDL and CBOR can express."""
     if not (
         isinstance(message, type)
         and issubclass(message, msgspec.Struct)
@@ -138,13 +140,14 @@ def check_message_type(message: type[Any]) -> None:
             part.key_type, (inspect.StrType, inspect.BytesType)
         ):
             raise TypeError(
-                f"{message.__name__} holds a dict whose keys are neither str nor bytes: use a list of structs"
+                f"{message.__name__} holds a dict whose keys are neither str nor bytes: "
+                "use a list of structs"
             )
 
 
 def _parts(message: type[Any]) -> Iterator[inspect.Type]:
-    """Every type inside a message type, each once (types may be recursive)."""
-    seen: dict[int, Any] = {}  # holds them, so that no id is used again
+    """Yield each type inside a message type once, even if the types are recursive."""
+    seen: dict[int, Any] = {}  # Keeping the objects alive prevents their ids from being reused.
     queue: list[Any] = [inspect.type_info(message)]
     while queue:
         part = queue.pop()

@@ -1,6 +1,6 @@
-"""Counters of frames and bytes by method, read by the metrics and the benches.
+"""Counts frames and bytes per method, for the metrics and the benchmarks.
 
-This file must not know connections or frames.
+This module does not depend on connections or frames.
 """
 
 from __future__ import annotations
@@ -9,7 +9,7 @@ from collections import defaultdict
 
 
 class Tally:
-    """Frames and bytes (with their length prefix) since the daemon started."""
+    """The frames and bytes, including length prefixes, since the daemon started."""
 
     __slots__ = ("bytes_in", "bytes_out", "frames_in", "frames_out")
 
@@ -21,10 +21,10 @@ class Tally:
 
 
 class Traffic:
-    """by_method: method name, or 'ping', 'cancel', 'unknown'."""
+    """The traffic counters. `by_method` is keyed by method name, 'ping', 'cancel' or 'unknown'."""
 
     def __init__(self) -> None:
-        self.frames = 0  # of all methods, in and out
+        self.frames = 0  # The total for all methods, in both directions.
         self.by_method: defaultdict[str, Tally] = defaultdict(Tally)
 
     def received(self, method: str, size_bytes: int) -> None:

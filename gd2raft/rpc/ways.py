@@ -1,7 +1,7 @@
-"""One peer, several addresses: the first that leads to it is taken.
+"""Dials a peer that has several addresses, and uses the first one that works.
 
-A name may be unknown here, or DNS silent, while an address that the pool remembers works. It must
-not know who has which addresses.
+A name may be unknown on this peer, or DNS may be down, while an address that the pool has recorded
+still works. The caller provides the addresses.
 """
 
 from __future__ import annotations
@@ -13,21 +13,19 @@ from collections.abc import Awaitable, Callable, Sequence
 from gd2raft.rpc.connection import Connection
 
 HEAD_START_S = 0.5
-"""For the address that was asked for, before others are tried beside it."""
+"""How long the first address is tried alone before the others are dialled in parallel."""
 REMEMBERED_MAX = 4096
 
 
 class Ways:
-    """`others`: more addresses of who is known by the one that is given."""
+    """Remembers which address worked. `others` returns the alternatives to a given address."""
 
     def __init__(self, others: Callable[[str], Sequence[str]]) -> None:
         self._others = others
-        self._led: OrderedDict[str, str] = OrderedDict()  # address -> the other one that led there
+        self._led: OrderedDict[str, str] = OrderedDict()  # address -> the alternative that worked
 
     async def dial(self, address: str, dial: Callable[[str], Awaitable[Connection]]) -> Connection:
-        """A connection by `address` or another one of the same peer; the error is that of the
-        first.
-        """
+        """Connect to `address` or to an alternative. If all fail, raise the first dial's error."""
         first = self._led.get(address, address)
         dials = {asyncio.ensure_future(dial(first)): first}
         begun = next(iter(dials))

@@ -1,20 +1,21 @@
-"""Frames of the peer RPC: pure bytes <-> records.
+"""Encodes and decodes the frames of the peer RPC, without I/O.
 
-A frame is a 32-bit big-endian length and that many bytes of CBOR: one array whose first element is
-the kind.
+A frame is a 32-bit big-endian length followed by that many bytes of CBOR. The CBOR is one array
+whose first element is the frame's kind.
 
     HELLO   [1, info, dialled]             after the proofs, each way; `dialled` is the address the
                                            dialer used
     REFUSED [2, code, message]             instead of HELLO: the connection ends
-    CALL    [3, call_id, method, deadline_ms, body]   relative: clocks of peers are not compared
+    CALL    [3, call_id, method, deadline_ms, body]   the deadline is relative, so the peers'
+                                                      clocks need not agree
     REPLY   [4, call_id, body]
     ERROR   [5, call_id, code, message, fields]
     NOTIFY  [6, method, body]
     CANCEL  [7, call_id]                   the caller no longer wants the answer
     PING    [8]    PONG [9]
 
-Arrays may grow at the end; an unknown kind is an error, so a new kind needs a new protocol version
-(handshake.py). This file must not know sockets, clocks, or what the methods mean.
+Fields may be appended to an array. An unknown kind is an error, so a new kind requires a new
+protocol version (handshake.py). This module does not interpret methods.
 """
 
 from __future__ import annotations
@@ -93,21 +94,23 @@ Frame = Hello | Refused | Call | Reply | Error | Notify | Cancel | Ping | Pong
 KINDS: dict[int, type[Frame]] = {
     1: Hello, 2: Refused, 3: Call, 4: Reply, 5: Error, 6: Notify, 7: Cancel, 8: Ping, 9: Pong,
 }  # fmt: skip
-"""By tag.
+"""The frame types by tag.
 
-Converting to a union instead would work out anew what the union is for every frame, at forty times
-the cost.
+Converting to the union instead would analyze it again for every frame, at forty times the cost.
 """
 
 
 NOTIFY_HEAD = b"\x83\x06"
-"""How a NOTIFY begins: an array of three, and its kind."""
+"""The first bytes of a NOTIFY frame: an array of three elements, and the kind."""
 
 
 def _encode_payload(number: int, payload: bytes) -> bytes:
-    """encode(Notify(number, a message of this one field)) for a method below 24 and 24 to 65,535
-    bytes, put together by hand: the voters say most of all that is said in a pool, and the general
-    way costs more than the rest of sending it."""
+    """Encode a NOTIFY whose only field is `payload`, with the same result as encode().
+
+    The method number must be below 24, and the payload must have 24 to 65,535 bytes. This fast path
+    exists because Raft messages are most of a pool's traffic, and general encoding costs more than
+    the rest of sending them.
+    """
     size = len(payload)
     length = b"\x58" + bytes((size,)) if size < 256 else b"\x59" + size.to_bytes(2, "big")
     body = NOTIFY_HEAD + bytes((number, 0x81)) + length
@@ -115,7 +118,7 @@ def _encode_payload(number: int, payload: bytes) -> bytes:
 
 
 def _decode_payload(data: bytes) -> Notify | None:
-    """The other way round; None for anything else, also for what differs in a single byte."""
+    """Decode the exact format of _encode_payload, or return None for anything else."""
     if len(data) > 28 and data[2] < 24 and data[3] == 0x81:
         if data[4] == 0x58 and 24 <= data[5] == len(data) - 6:
             return Notify(data[2], [data[6:]])
@@ -125,17 +128,18 @@ def _decode_payload(data: bytes) -> Notify | None:
 
 
 def encode(frame: Frame, frame_bytes_max: int = _DEFAULT.frame_bytes_max) -> bytes:
-    """Length and CBOR, ready to send. FrameTooLarge past the limit."""
+    """Encode a frame with its length prefix. Raises FrameTooLarge if it exceeds the limit."""
     payload = cbor.dumps(msgspec.to_builtins(frame, builtin_types=cbor.SUPPORTED))
     if len(payload) > frame_bytes_max:
         raise FrameTooLarge(
-            f"a {type(frame).__name__} of {len(payload)} bytes does not fit into a frame of {frame_bytes_max} bytes"
+            f"a {type(frame).__name__} of {len(payload)} bytes does not fit into a frame "
+            f"of {frame_bytes_max} bytes"
         )
     return LENGTH.pack(len(payload)) + payload
 
 
 def decode(payload: bytes, depth_max: int = _DEFAULT.depth_max) -> Frame:
-    """The CBOR of one frame, without its length. FrameError says what is wrong."""
+    """Decode one frame without its length prefix. Raises FrameError."""
     if payload.startswith(NOTIFY_HEAD) and (notify := _decode_payload(payload)) is not None:
         return notify
     value = cbor.loads(payload, depth_max=depth_max)
@@ -160,7 +164,7 @@ class Notice(Struct, frozen=True, gc=False):
 def encode_notify(
     method: Method[Req, Any], message: Req, frame_bytes_max: int = _DEFAULT.frame_bytes_max
 ) -> Notice:
-    """To be encoded once and handed to notify_encoded of many connections."""
+    """Encode a notification once, to be passed to notify_encoded on many connections."""
     if not method.one_way:
         raise TypeError(f"{method.name} expects an answer: use call")
     if method.only_payload and method.number < 24:
@@ -171,11 +175,11 @@ def encode_notify(
 
 
 class Decoder:
-    """Bytes in any pieces -> frames. Holds at most one unfinished frame, so frame_bytes_max bounds
-    its memory.
+    """Splits a byte stream into frames.
 
-    Take all that `feed` gives, or drop the decoder. FrameError ends the stream for good: after it
-    nothing tells where the next frame starts.
+    It buffers at most one unfinished frame, so frame_bytes_max bounds its memory. Consume every
+    frame that `feed` returns, or discard the decoder. A FrameError ends the stream permanently,
+    because the start of the next frame is then unknown.
     """
 
     def __init__(
@@ -186,9 +190,9 @@ class Decoder:
         self._buffer = bytearray()
 
     def feed(self, data: bytes) -> Iterable[tuple[Frame, int]]:
-        """Every frame that is complete now, with its size on the wire."""
+        """Add bytes and return each completed frame with its size on the wire."""
         size = len(data) - LENGTH.size
-        # nearly always: one, and whole
+        # The common case is exactly one complete frame.
         if (
             not self._buffer
             and 0 < size <= self._frame_bytes_max
@@ -202,7 +206,7 @@ class Decoder:
             yield decode(payload, self._depth_max), len(payload) + LENGTH.size
 
     def _payloads(self, data: bytes) -> Iterator[bytes]:
-        # appending is amortised O(1) and cutting the front moves nothing: no quadratic cost
+        # Appending is amortized O(1) and deleting the front moves nothing, so the cost is linear.
         if self._buffer:
             self._buffer += data
             source: bytes | bytearray = self._buffer

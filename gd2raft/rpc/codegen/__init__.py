@@ -1,16 +1,16 @@
-"""From the messages and the service table to what other languages need.
+"""Generates documentation, CDDL, test vectors and C code from the peer RPC's methods.
 
-`python -m gd2raft.rpc.codegen` runs it.
+Run it with `python -m gd2raft.rpc.codegen`.
 
-    schema.py      messages as plain records, out of the msgspec structs
-    compatible.py  old schema -> what breaks older peers
-    cddl.py        RFC 8610, for readers and for zcbor
-    vectors.py     golden messages, hex
-    page.py        the table of methods, Markdown
-    c_tree.py      C: codecs (zcbor), framing and stubs (ours)
-    zcbor.py       the tool, in an environment of its own
-    output.py      files: write or compare
+    schema.py      converts the msgspec structs into plain records
+    compatible.py  finds the changes that would break older peers
+    cddl.py        writes CDDL (RFC 8610) for readers and for zcbor
+    vectors.py     writes golden messages in hex
+    page.py        writes the table of methods in Markdown
+    c_tree.py      writes the C codecs (with zcbor), framing and stubs
+    zcbor_tool.py  installs and runs zcbor in its own environment
+    output.py      writes or compares the generated files
 
-Nothing here is imported by a running daemon. It must not know what the messages mean, or which
-module declares them: that is an argument.
+A running daemon never imports this package. It does not interpret the messages, and the module that
+declares them is an argument.
 """

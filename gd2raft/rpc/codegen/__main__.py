@@ -1,9 +1,11 @@
-"""`python -m gd2raft.rpc.codegen [OUT]`: write what other languages need of the peer RPC into the
-folder OUT (without it into `docs`, which must be there).
+"""Generate the peer RPC's documentation, CDDL, test vectors and C code in the directory OUT. The
+default is `docs`, which must exist.
 
-With --check it writes nothing and says what differs; that needs no zcbor, as what that made of
-which input is remembered. A change that older peers would misunderstand is refused before anything
-is written: wire-schema.json in OUT is what they know.
+With --check, nothing is written and the differences are reported. That does not need zcbor, because
+the digests of its input and output are recorded.
+
+wire-schema.json in OUT describes the protocol that older peers know. A change that they would
+misunderstand is refused before anything is written.
 """
 
 from __future__ import annotations
@@ -26,7 +28,7 @@ DIFFERS, BROKEN, CANT = 1, 2, 3
 
 
 def documents(found: Schema) -> dict[str, str]:
-    """Name within OUT -> text, of all that needs no zcbor."""
+    """Return the text of every file that needs no zcbor, by its name within OUT."""
     return {
         SCHEMA: msgspec.json.format(msgspec.json.encode(found), indent=1).decode() + "\n",
         "wire.cddl": cddl.document(found),
@@ -37,10 +39,7 @@ def documents(found: Schema) -> dict[str, str]:
 
 
 def known(folder: Path) -> Schema | None:
-    """The schema that older peers know; None when there is none yet.
-
-    SchemaError when it can't be read.
-    """
+    """Return the schema that older peers know, or None if there is none. Raises SchemaError."""
     path = folder / SCHEMA
     try:
         return msgspec.json.decode(path.read_bytes(), type=Schema)
@@ -133,7 +132,7 @@ def _options(words: list[str] | None) -> argparse.Namespace:
 
 
 def _no(code: int, *lines: str) -> int:
-    """The code, or 0 when there is nothing to say."""
+    """Print the error lines and return `code`, or return 0 if there are none."""
     for line in lines:
         print(f"gd2raft.rpc.codegen: {line}", file=sys.stderr)
     return code if lines else 0

@@ -1,7 +1,7 @@
-"""The C tree: zcbor's codecs, and our templates around them. Texts in, texts out.
+"""Generates the C tree, which consists of zcbor's codecs and our templates around them.
 
-What came of zcbor is remembered by digests (generated.json), so that a check needs no zcbor: the
-same input gave these files. This file must not know sockets, or how the templates' C works.
+generated.json records the digests of zcbor's input and output, so a check does not need zcbor. This
+module does not depend on sockets or on the C code in the templates.
 """
 
 from __future__ import annotations
@@ -29,9 +29,9 @@ ERRORS = (
 
 
 class Made(msgspec.Struct, frozen=True):
-    """What zcbor made.
+    """The manifest of a zcbor run.
 
-    `given` is the digest of its version and input, `files` the digests of what it wrote.
+    `given` is the digest of zcbor's version and input. `files` holds the digest of each output.
     """
 
     zcbor: str
@@ -40,7 +40,7 @@ class Made(msgspec.Struct, frozen=True):
 
 
 def ours(schema: Schema) -> dict[str, str]:
-    """The files that need no zcbor: name within OUT -> text."""
+    """Return the text of the C files that need no zcbor, by their name within OUT."""
     environment = jinja2.Environment(
         loader=jinja2.FileSystemLoader(TEMPLATES),
         undefined=jinja2.StrictUndefined,
@@ -57,7 +57,7 @@ def ours(schema: Schema) -> dict[str, str]:
 
 
 def of_zcbor(schema: Schema, tools: Path) -> dict[str, str]:
-    """The files that zcbor makes, and the manifest. ZcborError."""
+    """Run zcbor and return its files and the manifest. Raises ZcborError."""
     text = cddl.for_zcbor(schema)
     rules = [cddl.PREFIX + record.name for record in schema.records]
     files = zcbor_tool.generate(zcbor_tool.installed(tools), text, rules, STEM)
@@ -69,9 +69,7 @@ def of_zcbor(schema: Schema, tools: Path) -> dict[str, str]:
 
 
 def stale(schema: Schema, out: Path) -> list[str]:
-    """Names of files in OUT that are not what zcbor once made of this schema, or that nothing makes
-    any more.
-    """
+    """Return the files in OUT that differ from zcbor's output for this schema or are obsolete."""
     folder = out / FOLDER
     try:
         made = msgspec.json.decode((folder / MANIFEST).read_bytes(), type=Made)
@@ -103,7 +101,7 @@ def _digest(text: str) -> str:
     return hashlib.sha256(text.encode()).hexdigest()
 
 
-# ---- what the templates are given
+# The variables for the templates
 
 
 def _words(schema: Schema) -> dict[str, Any]:
@@ -155,7 +153,7 @@ def _method(service: Service) -> dict[str, Any]:
 
 
 def _frame_field(field: Field) -> dict[str, Any]:
-    """How a field of a frame is taken and put: by the helpers of gd2_wire.c."""
+    """Return the calls to gd2_wire.c's helpers that read and write one field of a frame."""
     c = "body" if field.type.kind == "record" else field.name
     take, put, cast = {
         "int": (
@@ -184,8 +182,9 @@ def _record(record: Record) -> dict[str, Any]:
 
 
 def _field(record: Record, field: Field) -> dict[str, Any]:
-    """`value`: where the value is in zcbor's struct; what may be null is in a union with a choice
-    beside it.
+    """Describe a field for the templates.
+
+    `value` is its location in zcbor's struct. A nullable field is a union with a choice next to it.
     """
     c, t = _c(cddl.c_field(field.name)), field.type
     value, choice = c, f"{c}_choice"
@@ -237,15 +236,16 @@ def _set_default(
 
 
 def _roots(count: int, power: float) -> list[int]:
-    """SHA-256's constants (FIPS 180-4, 4.2.2 and 5.3.3): the first 32 bits of the fractional parts
-    of the roots of the first primes.
+    """Compute SHA-256's constants (FIPS 180-4, 4.2.2 and 5.3.3).
+
+    They are the first 32 bits of the fractional parts of the roots of the first primes.
     """
     primes = [n for n in range(2, 320) if all(n % d for d in range(2, n))][:count]
     return [_root(prime, round(1 / power)) & 0xFFFFFFFF for prime in primes]
 
 
 def _root(prime: int, degree: int) -> int:
-    """floor(prime ** (1/degree) * 2**32), exactly."""
+    """Return floor(prime ** (1/degree) * 2**32), computed exactly."""
     low, high = 0, prime << 32
     while low < high:
         middle = (low + high + 1) // 2

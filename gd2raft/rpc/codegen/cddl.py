@@ -1,10 +1,14 @@
-"""The messages in CDDL (RFC 8610), twice from the same records.
+"""Describes the messages in CDDL (RFC 8610), in two forms that come from the same records.
 
-For readers: a field that was appended later is in a group of its own, optional, inside the group of
-the one before it. So an array may end before it, but not leave it out in the middle, and only after
-the last known field may unknown ones come. For zcbor: the same fields side by side, since its C
-names follow the nesting; what the nesting says, the stubs check (c_tree.py). A text's limit is in
-characters; CDDL counts bytes of UTF-8, up to four for each. This file must not know C or files.
+In the form for readers, each appended field is an optional group nested inside the previous field's
+group. An array may therefore end before such a field but may not skip it, and unknown fields may
+appear only after the last known one.
+
+In the form for zcbor, the same fields are flat, because zcbor derives its C names from the nesting.
+The generated stubs enforce the rules that the nesting expresses (c_tree.py).
+
+A text's limit is in characters, but CDDL counts UTF-8 bytes, up to four per character. This module
+does not depend on C or files.
 """
 
 from __future__ import annotations
@@ -16,7 +20,7 @@ from gd2raft.rpc.limits import RpcLimits
 
 UTF8_BYTES_MAX = 4
 UNKNOWN_MAX = 64
-"""Fields that zcbor's decoders pass over, of later versions."""
+"""The number of unknown fields from later versions that zcbor's decoders skip."""
 _PRELUDE = """any uint nint int bstr bytes tstr text tdate time number biguint bignint bigint integer unsigned decfrac bigfloat eb64url
 eb64legacy eb16 uri b64url b64legacy regexp float16 float32 float64 float16-32 float32-64 float false true bool nil null undefined"""
 PRELUDE = frozenset(_PRELUDE.split())
@@ -57,8 +61,9 @@ def document(schema: Schema) -> str:
 
 
 def for_zcbor(schema: Schema) -> str:
-    """Rules with a prefix for C, fields side by side; without the frames, which our own template
-    reads.
+    """Return the CDDL for zcbor, with prefixed names and flat fields.
+
+    It omits the frames, which our own template parses.
     """
     lines = [
         "; What zcbor is given: the rules of docs/wire.cddl with names for C. Written by gd2raft.rpc.codegen: do not edit.",
@@ -78,8 +83,9 @@ def for_zcbor(schema: Schema) -> str:
 
 
 def own_rule(record: Record, field: Field) -> str | None:
-    """A list, and what may be null, has a rule of its own, so that its C type and its members have
-    names that can be told.
+    """Return the name of a list's or nullable field's own rule, or None for other fields.
+
+    A separate rule gives the C type and its members predictable names.
     """
     if field.type.null:
         return f"{PREFIX}{record.name}-{c_field(field.name)}-value"
@@ -100,7 +106,7 @@ def _for_c(record: Record, field: Field) -> str:
 
 
 def c_field(name: str) -> str:
-    """A field's name for zcbor, which takes a name of the prelude for a type."""
+    """Return a field's name for zcbor, which would mistake a name from the prelude for a type."""
     return f"{name}-field" if name in PRELUDE else name.replace("_", "-")
 
 

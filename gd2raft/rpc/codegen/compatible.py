@@ -1,9 +1,8 @@
-"""What a change of the schema breaks for peers that run the version before it: two schemas in,
-sentences out.
+"""Compares two schemas and describes the changes that would break peers of the older one.
 
-Fields may be appended with a default, methods and messages added, limits raised. Nothing else:
-numbers are not used again, a name is how the code of other languages knows a message. This file
-must not know files.
+The only compatible changes are appending a field with a default, adding a method or message, and
+raising a limit. Numbers are never reused. Names must stay, because code in other languages refers
+to messages by name. This module does no I/O.
 """
 
 from __future__ import annotations
@@ -14,9 +13,9 @@ from gd2raft.rpc.codegen.schema import Field, Record, Schema, Type
 
 
 def broken(old: Schema, new: Schema) -> list[str]:
-    """Why a peer of `old` and one of `new` would misunderstand each other; empty when they don't.
+    """Return the reasons why peers of `old` and `new` would misunderstand each other, if any.
 
-    A new protocol version may break everything: the handshake keeps the two apart.
+    A new protocol version may change anything, because the handshake keeps the versions apart.
     """
     if new.version != old.version:
         return []
@@ -66,7 +65,10 @@ def _records(kind: str, old: tuple[Record, ...], new: tuple[Record, ...]) -> Ite
                 )
         for at, field in list(enumerate(now.fields))[len(was.fields) :]:
             if not field.optional:
-                yield f"{kind} {was.name}: the new field {at} {field.name} needs a default, as older peers don't send it"
+                yield (
+                    f"{kind} {was.name}: the new field {at} {field.name} needs a default, "
+                    "as older peers don't send it"
+                )
 
 
 def _field(was: Field, now: Field) -> Iterator[str]:

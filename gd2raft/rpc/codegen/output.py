@@ -1,7 +1,4 @@
-"""Generated files: written, or compared with what is there.
-
-This file must not know what is in them.
-"""
+"""Writes generated files or compares them with the existing ones, without interpreting them."""
 
 from __future__ import annotations
 
@@ -10,12 +7,12 @@ from pathlib import Path
 
 
 def differing(folder: Path, files: Mapping[str, str]) -> list[str]:
-    """Names of the files that are missing or have another text."""
+    """Return the names of the files that are missing or have different contents."""
     return sorted(name for name, text in files.items() if _read(folder / name) != text)
 
 
 def write(folder: Path, files: Mapping[str, str]) -> list[str]:
-    """Names of those that were changed."""
+    """Write the files that differ, and return their names."""
     changed = differing(folder, files)
     for name in changed:
         path = folder / name

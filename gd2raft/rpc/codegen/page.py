@@ -1,7 +1,4 @@
-"""The table of methods and the bytes before the first frame, as a Markdown page.
-
-This file must not know files.
-"""
+"""Generates the Markdown page that describes the handshake, error codes, methods and frames."""
 
 from __future__ import annotations
 

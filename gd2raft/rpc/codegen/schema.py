@@ -1,9 +1,11 @@
-"""Messages as plain records: what CDDL, C and a comparison of versions are made from.
+"""Converts messages into plain records, which are the input for CDDL, C and compatibility checks.
 
-A message may hold booleans, integers, floats, texts, bytes, lists, other structs (not itself), and
-one of these or null; every integer, text, byte string and list has a limit. SchemaError names the
-field that has something else. The frames (wire.py) hold a map and a body of any type beside it; no
-message does, since C has no good type for them. This file must not know CDDL or C.
+A message's fields may be booleans, integers, floats, text, bytes, lists or other structs, and each
+may be nullable. A message may not contain itself. Every integer, text, byte string and list must
+have a limit. A SchemaError names any field that breaks these rules.
+
+Frames (wire.py) may also hold a map and a body of any type. Messages may not, because C has no good
+type for them. This module does not depend on CDDL or C.
 """
 
 from __future__ import annotations
@@ -23,14 +25,15 @@ INT_MIN, INT_MAX = -(1 << 63), (1 << 63) - 1
 
 
 class SchemaError(Exception):
-    """A message that can't be said in every language: which field, and what to do."""
+    """A message cannot be expressed in every language. The error names the field and the fix."""
 
 
 class Type(msgspec.Struct, frozen=True, omit_defaults=True):
-    """`kind`: bool, int, float, text, bytes, list, record; in frames also map, any.
+    """A field's type.
 
-    `low`, `high`: limits of an integer. `most`: characters, bytes, items, entries. `items`: of a
-    list; key and value of a map.
+    `kind` is bool, int, float, text, bytes, list or record. In frames it may also be map or any.
+    `low` and `high` are an integer's limits. `most` is the maximum number of characters, bytes,
+    items or entries. `items` holds a list's item type, or a map's key and value types.
     """
 
     kind: str
@@ -43,9 +46,9 @@ class Type(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class Field(msgspec.Struct, frozen=True, omit_defaults=True):
-    """`default`: what an older sender means by leaving it out (JSON).
+    """A field of a record.
 
-    A field without is always there.
+    An older sender may omit an optional field. The receiver then uses `default`, given as JSON.
     """
 
     name: str
@@ -55,7 +58,7 @@ class Field(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class Record(msgspec.Struct, frozen=True, omit_defaults=True):
-    """An array of these fields. `tag`: the number that a frame begins with."""
+    """A message or frame, encoded as an array of its fields. `tag` is a frame's first element."""
 
     name: str
     fields: tuple[Field, ...]
@@ -73,7 +76,7 @@ class Service(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class Schema(msgspec.Struct, frozen=True):
-    """`frames` are records of wire.py; a record comes after those that it holds."""
+    """The whole protocol. `frames` come from wire.py. Each record follows those it contains."""
 
     version: int
     services: tuple[Service, ...]
@@ -85,7 +88,7 @@ class Schema(msgspec.Struct, frozen=True):
 
 
 def methods_of(module: str) -> list[Method[Any, Any]]:
-    """The methods that a module declares, by number. ValueError when two clash."""
+    """Return the methods that a module declares, sorted by number. Raises ValueError on a clash."""
     table = ServiceTable()
     for value in vars(importlib.import_module(module)).values():
         if isinstance(value, Method):
@@ -96,7 +99,7 @@ def methods_of(module: str) -> list[Method[Any, Any]]:
 def read(
     methods: Iterable[Method[Any, Any]], version: int
 ) -> tuple[Schema, dict[str, type[msgspec.Struct]]]:
-    """The schema, and the struct of each of its records and frames by name."""
+    """Return the schema, and the struct of each record and frame by name."""
     reader = _Reader()
     methods = list(methods)
     reader.record(HelloInfo)
@@ -123,7 +126,8 @@ def read(
 
 
 def kebab(name: str) -> str:
-    """
+    """Convert a Python name to kebab case.
+
     >>> kebab("FollowReply"), kebab("leader_address")
     ('follow-reply', 'leader-address')
     """
@@ -211,7 +215,7 @@ class _Reader:
 
 
 def _default(field: Any, where: str) -> Any:
-    """As JSON has it; bytes in hex."""
+    """Return a field's default as a JSON value, with bytes in hex."""
     default = field.default if field.default is not NODEFAULT else field.default_factory()
     if isinstance(default, bytes):
         return default.hex()
@@ -242,6 +246,6 @@ def _most(found: Any, where: str) -> int:
 
 
 def _about(struct: type[msgspec.Struct]) -> str:
-    """The first paragraph of its docstring on one line."""
+    """Return the first paragraph of the struct's docstring as one line."""
     own = struct.__dict__.get("__doc__") or ""
     return " ".join(own.split("\n\n")[0].split())

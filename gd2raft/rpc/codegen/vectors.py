@@ -1,16 +1,15 @@
-"""Golden vectors: for every message and frame its bytes at its smallest, as it usually is, and at
-its limits, the same on every run.
+"""Generates deterministic golden vectors: the encodings of every message and frame in five variants.
 
-    minimal   nothing in it
-    typical   something in every field
-    limits    every integer, text and byte string at its largest, every list with its most items
-              (which are minimal)
-    older     minimal, without the fields that have a default
-    newer     typical, and one field more, of a later version
+    minimal   Every field is empty.
+    typical   Every field has a value.
+    limits    Every integer, text and byte string is as large as possible. Every list has its
+              maximum number of minimal items.
+    older     Like minimal, without the fields that have a default.
+    newer     Like typical, with an extra field from a later version.
 
-`older` and `newer` are for receivers: they read them as `minimal` and `typical`. A line is a name,
-a kind and hex, in which `{65536x61}` stands for the byte 61, so many times. This file must not know
-files.
+`older` and `newer` test receivers, which must read them as `minimal` and `typical`. Each line holds
+a name, a variant and hex bytes, where `{65536x61}` stands for the byte 61 repeated 65536 times.
+This module does no I/O.
 """
 
 from __future__ import annotations
@@ -25,7 +24,7 @@ from gd2raft.rpc.codegen.schema import Record, Schema, Type
 KINDS = ("minimal", "typical", "limits", "older", "newer")
 SAME_AS = {"older": "minimal", "newer": "typical"}
 RUN_MIN = 32
-_WIDEST = "\U00010348"  # four bytes of UTF-8
+_WIDEST = "\U00010348"  # This character takes four bytes in UTF-8.
 _RUN = re.compile(rb"(.{1,4}?)\1{%d}" % (RUN_MIN - 1), re.DOTALL)
 _REPEAT = re.compile(r"\{(\d+)x([0-9a-f]+)\}")
 
@@ -47,7 +46,7 @@ def document(schema: Schema) -> str:
 
 
 def vectors(schema: Schema) -> Iterator[tuple[str, str, bytes]]:
-    """(name, kind, CBOR), frames first."""
+    """Yield the name, variant and CBOR of each vector, starting with the frames."""
     for record in (*schema.frames, *schema.records):
         for kind in KINDS:
             yield record.name, kind, cbor.dumps(_array(schema, record, kind))
@@ -61,7 +60,8 @@ def parse(text: str) -> Iterator[tuple[str, str, bytes]]:
 
 
 def squeeze(data: bytes) -> str:
-    """
+    """Convert bytes to hex, abbreviating long runs.
+
     >>> squeeze(b"ab" + b"c" * 1000)
     '6162{1000x63}'
     """
@@ -78,7 +78,7 @@ def squeeze(data: bytes) -> str:
 
 
 def _end_of_run(data: bytes, unit: bytes, at: int) -> int:
-    """In big steps while they fit: a payload at its limit is megabytes of one byte."""
+    """Find the end of a run in large steps, because a payload at its limit is megabytes long."""
     for step in (unit * 65_536, unit * 256, unit):
         while data.startswith(step, at):
             at += len(step)
@@ -86,7 +86,7 @@ def _end_of_run(data: bytes, unit: bytes, at: int) -> int:
 
 
 def expand(text: str) -> bytes:
-    """The other way round."""
+    """Convert the output of squeeze() back to bytes."""
     data, at = bytearray(), 0
     for match in _REPEAT.finditer(text):
         data += bytes.fromhex(text[at : match.start()])
@@ -96,7 +96,7 @@ def expand(text: str) -> bytes:
 
 
 def _array(schema: Schema, record: Record, kind: str) -> list[Any]:
-    """A record's fields as plain values."""
+    """Return a record's fields as plain values."""
     made: list[Any] = [record.tag] if record.tag else []
     for at, field in enumerate(record.fields):
         if kind in ("minimal", "older") and field.optional:

@@ -1,8 +1,8 @@
-"""zcbor, the generator of C codecs from CDDL: installed into a folder of its own, and run there.
+"""Installs and runs zcbor, which generates C codecs from CDDL.
 
-It needs an older cbor2 than the daemon has, so it shares nothing with the daemon's packages;
-versions and hashes are in zcbor.lock. The codecs that it writes need its C library, which lies in
-the same folder. This file must not know messages.
+zcbor needs an older cbor2 than the daemon, so it is installed in its own directory and shares no
+packages with the daemon. zcbor.lock pins the versions and hashes. The generated codecs need zcbor's
+C library, which is in the same directory. This module does not depend on the messages.
 """
 
 from __future__ import annotations
@@ -20,16 +20,16 @@ from pathlib import Path
 LOCK = Path(__file__).with_name("zcbor.lock")
 INSTALL_S, RUN_S = 300.0, 120.0
 UNBOUNDED_MAX = 64
-"""For zcbor's --default-max-qty; every list of ours has its own limit."""
+"""The value for zcbor's --default-max-qty. Each of our lists has its own limit."""
 _RUN = "import sys; sys.path.insert(0, sys.argv.pop(1)); from zcbor import main; sys.exit(main())"
 
 
 class ZcborError(Exception):
-    """It can't be installed, or refuses what it was given."""
+    """zcbor cannot be installed, or it rejected its input."""
 
 
 def version() -> str:
-    """What distinguishes its output: the locked versions."""
+    """Return zcbor's locked version, which determines its output."""
     return next(
         line.split()[0] for line in LOCK.read_text().splitlines() if line.startswith("zcbor==")
     )
@@ -43,16 +43,13 @@ def place(tools: Path) -> Path:
 
 
 def installed(tools: Path) -> Path:
-    """The folder that has it, which is made when it is missing (with pip, from the package index).
-
-    ZcborError.
-    """
+    """Return zcbor's directory, first installing it with pip if necessary. Raises ZcborError."""
     folder = place(tools)
     if folder.exists():
         return folder
     tools.mkdir(parents=True, exist_ok=True)
     with (tools / "zcbor.wait").open("w") as waiting:
-        fcntl.flock(waiting, fcntl.LOCK_EX)  # tests run in parallel
+        fcntl.flock(waiting, fcntl.LOCK_EX)  # Tests run in parallel.
         if not folder.exists():
             _install(tools, folder)
     return folder
@@ -91,12 +88,12 @@ def _install(tools: Path, folder: Path) -> None:
 
 
 def library(folder: Path) -> Path:
-    """The folder with zcbor's include/ and src/."""
+    """Return the directory that holds zcbor's include/ and src/."""
     return folder / "zcbor"
 
 
 def generate(folder: Path, cddl: str, rules: Sequence[str], stem: str) -> dict[str, str]:
-    """Codecs in both directions for the rules: file name -> text. ZcborError."""
+    """Generate encoders and decoders for the rules, by file name. Raises ZcborError."""
     with tempfile.TemporaryDirectory() as scratch:
         source = Path(scratch) / f"{stem}.cddl"
         source.write_text(cddl)
