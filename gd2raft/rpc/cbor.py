@@ -82,7 +82,7 @@ def loads(data: bytes, *, depth_max: int) -> Any:
         MemoryError,
     ) as error:
         cause = error.__cause__ or error
-        raise FrameError(f"not valid CBOR for this wire: {cause}") from None
+        raise FrameError(f"not valid CBOR for this protocol: {cause}") from None
     if (rest := len(data) - stream.tell()) != 0:
         raise FrameError(f"{rest} bytes follow the CBOR item")
     return value

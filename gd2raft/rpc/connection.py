@@ -312,7 +312,7 @@ class Connection(asyncio.BufferedProtocol):
                 return "ping"
             case wire.Refused():
                 return self._take_refusal(frame)
-        raise FrameError(f"a {type(frame).__name__} frame after the handshake")
+        raise FrameError(f"received a {type(frame).__name__} frame after the handshake")
 
     def _take_refusal(self, frame: wire.Refused) -> str:
         """Handle a refusal by the dialer, which checks the listener's hello after the handshake."""
@@ -407,7 +407,7 @@ class Connection(asyncio.BufferedProtocol):
     def _check_usable(self, method: Method[Any, Any], *, one_way: bool) -> None:
         if method.one_way is not one_way:
             raise TypeError(
-                f"{method.name} is {'one-way: use notify' if method.one_way else 'no one-way method: use call'}"
+                f"{method.name} is {'one-way: use notify' if method.one_way else 'not one-way: use call'}"
             )
         if self.join_mode and not method.join:
             raise TypeError(

@@ -150,7 +150,7 @@ class IncomingCalls:
             if len(self) >= self._endpoint.limits.calls_in_max:
                 raise RpcRefusal(
                     errors.BUSY,
-                    f"{len(self)} calls of this connection are in progress: try again later",
+                    f"{len(self)} calls are in progress on this connection: try again later",
                 )
             if self._lacks_membership(served.method):
                 self._start_call(frame, served.method, self._once_member(served, request))
@@ -230,7 +230,8 @@ class IncomingCalls:
     def _no_member(self, method: Method[Any, Any]) -> RpcRefusal:
         return RpcRefusal(
             errors.NO_MEMBER,
-            f"{method.name} is for members of the pool: peer {self._connection.peer.peer_id} is none (any more)",
+            f"{method.name} is only for members of the pool, "
+            f"and peer {self._connection.peer.peer_id} is not currently a member",
         )
 
     async def _once_member(self, served: Served, request: Any) -> Any:
@@ -266,7 +267,7 @@ class IncomingCalls:
             self._answer(frame.call_id, method, reply)
         except TimeoutError as error:
             late = RpcRefusal(
-                errors.DEADLINE, f"{method.name} was not done within {deadline_s:g} s"
+                errors.DEADLINE, f"{method.name} did not finish within {deadline_s:g} s"
             )
             self._send_error(frame.call_id, method.name, late if timeout.expired() else error)
         except Exception as error:
@@ -282,7 +283,8 @@ class IncomingCalls:
     def _answer(self, call_id: int, method: Method[Any, Any], reply: Any) -> None:
         if not isinstance(reply, method.reply):
             raise TypeError(
-                f"the handler of {method.name} returned {type(reply).__name__}, declared is {method.reply.__name__}"
+                f"the handler of {method.name} returned {type(reply).__name__}, "
+                f"but the declared type is {method.reply.__name__}"
             )
         self._connection.send_frame(wire.Reply(call_id, reply), method.name)
 
@@ -318,7 +320,7 @@ class IncomingCalls:
         )
         return RpcRefusal(
             errors.INTERNAL,
-            f"{name} failed inside the other peer ({type(error).__name__}): its log says more",
+            f"{name} failed inside the other peer ({type(error).__name__}): see that peer's log",
         )
 
     def _log_failed_notify(self, name: str, error: Exception) -> None:

@@ -48,7 +48,7 @@ OK = 0
 _STATUS = {  # status byte -> (code, message for the dialer)
     1: (
         hello.H_VERSION,
-        "the other peer speaks version {version} of the peer protocol, this one version "
+        "the other peer speaks version {version} of the peer protocol, but this one speaks version "
         + str(PROTOCOL_VERSION),
     ),
     2: (hello.H_OTHER_POOL, "the other peer is not a member of this pool"),
@@ -201,14 +201,14 @@ def _check_answer(theirs: bytes, mode: int, key_id: bytes) -> None:
     if magic != MAGIC:
         raise HelloRefused(
             hello.H_NOT_GD2R,
-            "what listens at this address is not the peer RPC of gd2raft: check the port",
+            "the program at this address is not the peer RPC of gd2raft: check the port",
         )
     _raise_status(status, version)
     if version != PROTOCOL_VERSION:
         _raise_status(_VERSION_DIFFERS, version)
     if their_mode != mode or their_key_id != key_id:
         raise HelloRefused(
-            hello.H_NOT_GD2R, "the listener answered for another mode or key than it was asked for"
+            hello.H_NOT_GD2R, "the listener answered with a different mode or key than requested"
         )
 
 
@@ -239,7 +239,7 @@ def _listener_steps(
     if not hmac.compare_digest(proof, prove(key, b"dialer", theirs, mine, link.binding)):
         raise HelloRefused(
             hello.H_WRONG_KEY,
-            "the dialer holds another key",
+            "the dialer holds a different key",
             bytes([_WRONG_KEY]) + bytes(PROOF_BYTES),
         )
     proof = prove(key, b"listener", theirs, mine, link.binding)
@@ -282,13 +282,15 @@ def _listener_answer(policy: HelloPolicy, theirs: bytes, nonce: bytes) -> tuple[
         secret = policy.token(key_id)
         if secret is None:
             raise HelloRefused(
-                hello.H_OTHER_POOL, "the dialer has a token of another pool", preface(_OTHER_POOL)
+                hello.H_OTHER_POOL,
+                "the dialer's token belongs to another pool",
+                preface(_OTHER_POOL),
             )
         return True, hello.join_key(secret), preface(OK)
     key = policy.key_for(key_id)
     if key is None:
         raise HelloRefused(
-            hello.H_OTHER_POOL, "the dialer is of another pool", preface(_OTHER_POOL)
+            hello.H_OTHER_POOL, "the dialer belongs to another pool", preface(_OTHER_POOL)
         )
     return False, key, preface(OK)
 
@@ -297,7 +299,8 @@ def _frame(send: bytes, limits: RpcLimits) -> Generator[tuple[bytes, int], bytes
     (length,) = wire.LENGTH.unpack((yield send, wire.LENGTH.size))
     if not 0 < length <= limits.hello_bytes_max:
         raise HelloRefused(
-            hello.H_BAD_HELLO, f"a hello of {length} bytes, allowed are {limits.hello_bytes_max}"
+            hello.H_BAD_HELLO,
+            f"the hello has {length} bytes, but it must have 1 to {limits.hello_bytes_max}",
         )
     payload = yield b"", length
     try:
@@ -313,7 +316,7 @@ def _frame(send: bytes, limits: RpcLimits) -> Generator[tuple[bytes, int], bytes
 def _expect_hello(frame: wire.Frame) -> wire.Hello:
     if not isinstance(frame, wire.Hello):
         raise HelloRefused(
-            hello.H_BAD_HELLO, f"a hello was expected, a {type(frame).__name__} came"
+            hello.H_BAD_HELLO, f"expected a hello, but received a {type(frame).__name__} frame"
         )
     return frame
 
@@ -323,7 +326,8 @@ def _same_pool(peer: HelloInfo, key_id: bytes) -> Verdict:
         return None
     return Refusal(
         hello.H_OTHER_POOL,
-        f"peer {peer.peer_id} says that it is of pool {peer.pool_id!r}, but used the key of another",
+        f"peer {peer.peer_id} claims to belong to pool {peer.pool_id!r}, "
+        "but it used the key of another pool",
     )
 
 

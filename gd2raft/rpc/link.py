@@ -75,7 +75,7 @@ def key_digest(certificate: bytes) -> str:
     if fields and fields[0][0] == VERSION_TAG:
         del fields[0]
     if len(fields) <= PUBLIC_KEY_FIELD:
-        raise ValueError("a certificate without a public key")
+        raise ValueError("the certificate has no public key")
     return hashlib.sha256(fields[PUBLIC_KEY_FIELD]).hexdigest()
 
 
@@ -83,7 +83,7 @@ def _first(data: bytes) -> bytes:
     """Return the content of the first DER value in `data`."""
     for _, content in _elements(data):
         return content
-    raise ValueError("an empty DER value")
+    raise ValueError("a DER value is empty")
 
 
 def _elements(data: bytes) -> Iterator[tuple[bytes, bytes]]:
@@ -96,7 +96,7 @@ def _elements(data: bytes) -> Iterator[tuple[bytes, bytes]]:
         if size & 0x80:
             digits = size & 0x7F
             if not 0 < digits <= 4:
-                raise ValueError("a DER value without a definite length")
+                raise ValueError("a DER value has no definite length")
             size, begin = int.from_bytes(data[begin : begin + digits], "big"), begin + digits
         end = begin + size
         if end > len(data):

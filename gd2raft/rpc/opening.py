@@ -27,7 +27,10 @@ from gd2raft.rpc.link import CLEAR, Link, link_of
 log = structlog.get_logger("gd2raft.rpc")
 
 PORT_MAX = 65535
-OTHER_AUTHORITY = "was one of the two machines detached, or installed anew? `gd2 peer replace` gives a new one its old place"
+OTHER_AUTHORITY = (
+    "one of the two machines may have been detached or reinstalled. "
+    "Use `gd2 peer replace` to let a reinstalled machine take its old place."
+)
 BROKEN_OFF = (ssl.SSLError, ConnectionResetError, ConnectionAbortedError, BrokenPipeError)
 """The errors of a dial whose other end accepts the connection but rejects the TLS hello."""
 
@@ -91,7 +94,7 @@ class Opening(asyncio.Protocol):
     def connection_lost(self, error: Exception | None) -> None:
         why = f"the connection was closed during the handshake{f': {error}' if error else ''}"
         if self._link.tls and self._certificate is None:
-            why += ": the other end may not take this peer's certificate; its log says why"
+            why += ": the other end may not accept this peer's certificate; see its log"
         self.fail(HelloRefused(hello.H_CLOSED, why))
 
     def fail(self, error: Exception, *, abort: bool = False) -> None:
@@ -116,7 +119,7 @@ class Opening(asyncio.Protocol):
     def _too_late(self) -> None:
         self.fail(
             HelloRefused(
-                hello.H_TIMEOUT, f"the handshake was not done within {self._deadline_s:g} s"
+                hello.H_TIMEOUT, f"the handshake did not finish within {self._deadline_s:g} s"
             ),
             abort=True,
         )
@@ -155,7 +158,7 @@ async def dial(
         connection = Connection(agreed, endpoint, on_close)
         connection.start(transport)
         if outcome.done():
-            connection.abort("the dial was given up")
+            connection.abort("the dial was abandoned")
         else:
             outcome.set_result(connection)
         return connection
@@ -190,11 +193,17 @@ async def dial(
 def tls_refused(error: Exception) -> HelloRefused:
     """Explain a failed TLS handshake, including what to do about it."""
     if isinstance(error, ssl.SSLCertVerificationError):
-        why = f"the other end's certificate is not of this pool ({error.verify_message}): {OTHER_AUTHORITY}"
+        why = (
+            "the other end's certificate does not belong to this pool "
+            f"({error.verify_message}): {OTHER_AUTHORITY}"
+        )
     elif "unknown ca" in alert_of(error):
-        why = f"the other end does not know this pool's authority ({alert_of(error)}): {OTHER_AUTHORITY}"
+        why = (
+            "the other end does not know this pool's certificate authority "
+            f"({alert_of(error)}): {OTHER_AUTHORITY}"
+        )
     else:
-        why = f"the other end does not speak TLS as a gd2raft does ({alert_of(error)})"
+        why = f"the other end does not speak TLS the way gd2raft does ({alert_of(error)})"
     return HelloRefused(hello.H_TLS, why)
 
 
@@ -244,17 +253,18 @@ def _why_no_connection(
     if isinstance(error, TimeoutError | HelloRefused):
         if silent:
             return (
-                f"somebody takes the connection, but does not answer as a gd2raft within {timeout_s:g} s",
-                "what listens there, and is it well?",
+                "the connection was accepted, but no gd2raft daemon answered "
+                f"within {timeout_s:g} s",
+                "check which program listens there and whether it is responsive",
             )
         return (
             f"no connection within {timeout_s:g} s",
-            "is the peer up, and is no firewall between?",
+            "check that the peer is up and that no firewall blocks the port",
         )
     if error.errno in (errno.EINVAL, errno.EAFNOSUPPORT) and local_address:
-        return (  # loopback, or other family
-            f"can't be reached from {local_address}, our own address",
-            "give this daemon an address of that network",
+        return (  # The local address is a loopback address or belongs to another family.
+            f"can't be reached from this daemon's own address {local_address}",
+            "give this daemon an address on that network",
         )
     if isinstance(error, socket.gaierror):
         return error.strerror or str(error), "add the name to DNS or /etc/hosts"
@@ -266,9 +276,9 @@ def _why_no_connection(
 def _abandon(opening: Opening, outcome: asyncio.Future[Connection]) -> None:
     """Close the socket of a failed or cancelled dial, and retrieve any pending exception."""
     if outcome.done() and not outcome.cancelled() and outcome.exception() is None:
-        outcome.result().abort("the dial was given up")
+        outcome.result().abort("the dial was abandoned")
     outcome.cancel()
-    opening.fail(HelloRefused(hello.H_CLOSED, "the dial was given up"), abort=True)
+    opening.fail(HelloRefused(hello.H_CLOSED, "the dial was abandoned"), abort=True)
 
 
 def split_address(address: str) -> tuple[str, int]:

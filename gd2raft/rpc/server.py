@@ -34,8 +34,8 @@ log = structlog.get_logger("gd2raft.rpc")
 
 BACKLOG = 512
 HUNG_UP = (
-    "the other end hung up during the TLS handshake: it gave the dial up, "
-    "or does not take this peer's certificate, and then its log says why"
+    "the other end hung up during the TLS handshake. Either it abandoned the dial, "
+    "or it does not accept this peer's certificate and its log says why."
 )
 LOG_BURST = 20
 LOG_PER_S = 1.0

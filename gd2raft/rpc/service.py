@@ -134,7 +134,7 @@ def check_message_type(message: type[Any]) -> None:
             and sum(isinstance(t, inspect.StructType) for t in part.types) > 1
         ):
             raise TypeError(
-                f"{message.__name__} holds a union of structs, which the wire does not have"
+                f"{message.__name__} holds a union of structs, which the protocol does not support"
             )
         if isinstance(part, inspect.DictType) and not isinstance(
             part.key_type, (inspect.StrType, inspect.BytesType)

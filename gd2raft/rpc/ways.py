@@ -59,6 +59,6 @@ def _succeeded(dial: asyncio.Future[Connection]) -> bool:
 
 def _give_up(dial: asyncio.Future[Connection]) -> None:
     if _succeeded(dial):
-        dial.result().abort("another address led there first")
+        dial.result().abort("another address of the peer connected first")
     elif not dial.done():
         dial.cancel()

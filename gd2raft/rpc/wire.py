@@ -227,7 +227,8 @@ class Decoder:
         (length,) = LENGTH.unpack_from(source, start)
         if not 0 < length <= self._frame_bytes_max:
             raise FrameError(
-                f"a frame of {length} bytes is announced, allowed are 1..{self._frame_bytes_max}"
+                f"the frame header announces {length} bytes, "
+                f"but a frame must have 1 to {self._frame_bytes_max}"
             )
         end = start + LENGTH.size + length
         return end if end <= len(source) else None

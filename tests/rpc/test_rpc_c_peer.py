@@ -251,12 +251,12 @@ def sent(*frames: bytes) -> Then:
 @pytest.mark.parametrize(
     ("frames", "why"),
     [
-        ([b"\0\0\0\2\x81\xf7"], "frame: what came is not a frame"),
-        ([b"\x7f\xff\xff\xff"], "frame: a frame of a length that is not allowed"),
+        ([b"\0\0\0\2\x81\xf7"], "frame: the received data is not a frame"),
+        ([b"\x7f\xff\xff\xff"], "frame: the frame header announces an invalid length"),
         ([struct.pack(">I", 100), b"\x83"], "closed: "),
         ([wire.encode(wire.Reply(1, ["digest"]))], "bad-reply: "),
         ([wire.encode(wire.Reply(1, ["d", -1, b""]))], "bad-reply: "),
-        ([wire.encode(wire.Refused("no", "no"))], "frame: a frame that has no place"),
+        ([wire.encode(wire.Refused("no", "no"))], "frame: this kind of frame is not allowed"),
         (
             [
                 wire.encode(wire.Reply(9, [])),
@@ -290,7 +290,7 @@ def test_a_c_client_says_what_was_wrong_with_an_answer(
 @pytest.mark.parametrize(
     ("times_ms", "frames", "why"),
     [
-        ((100, 20_000), [wire.Cancel(1)], "timeout: no answer within the time"),
+        ((100, 20_000), [wire.Cancel(1)], "timeout: no answer before the deadline"),
         ((20_000, 300), [wire.Ping()], "silent: the other end has been silent for too long"),
     ],
 )

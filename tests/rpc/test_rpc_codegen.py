@@ -72,7 +72,7 @@ def test_without_a_folder_it_is_docs_in_this_one(capsys, monkeypatch, tmp_path):
     assert codegen.main(["--check"]) == 0, capsys.readouterr().err
     monkeypatch.chdir(tmp_path)
     assert codegen.main([]) == codegen.CANT
-    assert f"there is no folder docs here ({tmp_path})" in capsys.readouterr().err
+    assert f"there is no directory docs in {tmp_path}" in capsys.readouterr().err
     assert not list(tmp_path.iterdir())
 
 
@@ -91,7 +91,7 @@ SPOILT = ["rpc/c/gd2_conn.c", "rpc/c/gd2_messages_decode.c", "wire-vectors.txt",
 def named_by_check(folder, capsys):
     assert codegen.main([str(folder), "--check"]) == codegen.DIFFERS
     return [
-        line.partition(f"{folder}/")[2].partition(" differs")[0]
+        line.partition(f"{folder}/")[2].partition(" is out of date")[0]
         for line in capsys.readouterr().err.splitlines()
     ]
 
@@ -179,7 +179,7 @@ def test_a_change_of_a_message_that_older_peers_would_misunderstand_is_named(fie
     ("more", "why"),
     [
         ({"number": 7}, "its number was 1 and is 7"),
-        ({"method": "a.other"}, "a number is not used again"),
+        ({"method": "a.other"}, "never reuse a number"),
         ({"join": True}, "join was False and is True"),
     ],
 )
@@ -214,7 +214,7 @@ def test_a_new_protocol_version_may_break_everything():
         (tuple[Name, Count], "no message may hold a tuple"),
         (Annotated[dict[Name, Name], Meta(max_length=3)], "no message may hold a dict"),
         (Any, "no message may hold a any"),
-        (Count | Name, "one type or None is possible"),
+        (Count | Name, "must be one type or None"),
     ],
 )
 def test_a_field_that_not_every_language_can_say_is_refused_by_name(kind, why):

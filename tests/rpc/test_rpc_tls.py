@@ -85,12 +85,14 @@ def test_a_certificate_of_another_pool_is_refused_and_both_ends_say_so(tmp_path:
     async def main() -> None:
         ours, theirs = issued("a"), issued("b", "another")
         async with serving(tls=listening(tmp_path, theirs)) as server:
-            with pytest.raises(HelloRefused, match="certificate is not of this pool") as said:
+            with pytest.raises(
+                HelloRefused, match="certificate does not belong to this pool"
+            ) as said:
                 await dial(server.address, policy(), Endpoint({}), tls=dialling(tmp_path, ours))
             assert said.value.code == H_TLS
             trusting = dialling(tmp_path, ours)
             trusting.verify_mode = ssl.CERT_NONE
-            with pytest.raises(HelloRefused, match="may not take this peer's certificate"):
+            with pytest.raises(HelloRefused, match="may not accept this peer's certificate"):
                 await dial(server.address, policy(), Endpoint({}), tls=trusting)
 
     run(main())
@@ -173,7 +175,7 @@ def test_who_is_no_member_may_only_do_what_guests_may(tmp_path: Path) -> None:
         async with serving(standing=Standing()) as server, dialled(server) as connection:
             assert (await connection.call(ECHO, Say("x"), timeout_s=9)).text == "x"
             members.clear()  # detached, while its connection is open
-            with pytest.raises(RemoteError, match="is none") as said:
+            with pytest.raises(RemoteError, match="is not currently a member") as said:
                 await connection.call(ECHO, Say("x"), timeout_s=9)
             assert said.value.code == errors.NO_MEMBER
 

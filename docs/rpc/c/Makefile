@@ -1,5 +1,5 @@
 # Written by gd2raft.rpc.codegen: do not edit.
-# ZCBOR: the folder of zcbor's C library, with include/ and src/ in it: README.md says where from.
+# ZCBOR is the directory of zcbor's C library, which holds include/ and src/. README.md explains how to get it.
 CFLAGS ?= -O2 -g
 WARNINGS = -Wall -Wextra -Werror
 DEFINES = -DZCBOR_CANONICAL
@@ -10,7 +10,7 @@ OUT ?= .
 all: $(OUT)/example_client $(OUT)/example_server $(OUT)/reencode
 
 $(OUT)/%.o: %.c $(wildcard *.h)
-	@test -d "$(ZCBOR)/include" || { echo "set ZCBOR to the folder of zcbor's C library" >&2; exit 2; }
+	@test -d "$(ZCBOR)/include" || { echo "set ZCBOR to the directory of zcbor's C library" >&2; exit 2; }
 	$(CC) $(CFLAGS) $(WARNINGS) $(DEFINES) -isystem $(ZCBOR)/include -isystem $(ZCBOR)/src -c -o $@ $<
 
 $(OUT)/gd2_zcbor.o: gd2_messages_decode.c gd2_messages_encode.c

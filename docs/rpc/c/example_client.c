@@ -1,11 +1,13 @@
-/* Asks a daemon who it is, or for a volume's volfile, and watches that change. Written by gd2raft.rpc.codegen: do not edit.
+/* An example client that queries a daemon's identity or watches a volume's volfile. Written by gd2raft.rpc.codegen: do not edit.
  *
- *     example_client HOST PORT ask [SECRET_FILE]                       as a prober does, before the pool: who are you?
+ *     example_client HOST PORT ask [SECRET_FILE]
+ *         Connects in join mode, like a probing peer, and prints the daemon's identity.
  *     example_client HOST PORT watch POOL_ID KEY_FILE VOLUME CHANGES [CALL_MS [DEAD_AFTER_MS]]
- *                                                  as a member does: each volfile, until it has changed so often
+ *         Connects in pool mode and prints each version of the volfile until it has changed CHANGES times.
  *
- * KEY_FILE holds the pool's key as 64 hexadecimal digits, SECRET_FILE the join secret. CALL_MS is a call's deadline, DEAD_AFTER_MS the silence
- * after which the daemon is given up. Exit code: 0, 1 refused or failed, 2 usage.
+ * KEY_FILE holds the pool's key as 64 hexadecimal digits, and SECRET_FILE holds the join secret. CALL_MS is the deadline of a call.
+ * DEAD_AFTER_MS is the silence after which the client disconnects.
+ * The exit code is 0 on success, 1 after a refusal or failure, and 2 after a usage error.
  */
 #include <ctype.h>
 #include <stdio.h>
@@ -16,7 +18,7 @@
 
 #define DIAL_MS 5000
 #define CALL_MS 5000
-#define WAIT_MS 30000 /* for a change; then the daemon answers that there was none, and is asked again */
+#define WAIT_MS 30000 /* How long one call waits for a change. The client then calls again. */
 
 static int failed(const char *what, const struct gd2_error *error)
 {
@@ -24,7 +26,7 @@ static int failed(const char *what, const struct gd2_error *error)
 	return 1;
 }
 
-/* The bytes of a small file without the white space at its end; -1: it can't be read. */
+/* Read a small file without its trailing white space. Return the length, or -1 if it cannot be read. */
 static int slurp(const char *path, uint8_t *to, size_t room)
 {
 	FILE *file = fopen(path, "rb");

@@ -1,8 +1,9 @@
-/* Answers two methods to whoever holds the key, one connection after the other. Written by gd2raft.rpc.codegen: do not edit.
+/* An example server that offers two methods to any client with the key, one connection at a time. Written by gd2raft.rpc.codegen: do not edit.
  *
- *     example_server ADDRESS PORT POOL_ID KEY_FILE FOLDER    volume.volfile: the file VOLUME.vol of FOLDER; peer.state: what it counts
+ *     example_server ADDRESS PORT POOL_ID KEY_FILE DIRECTORY
  *
- * Prints the port that it listens on (PORT 0: the system chooses). Ends when its standard input does.
+ * volume.volfile returns the file VOLUME.vol from DIRECTORY. peer.state returns the number of answers so far.
+ * The server prints its port, which the system chooses if PORT is 0. It exits when its standard input is closed.
  */
 #define _GNU_SOURCE
 #include <arpa/inet.h>
@@ -17,7 +18,7 @@
 #include "gd2_sha256.h"
 #include "gd2_stubs.h"
 
-#define TURN_MS 200 /* how often we look whether standard input has ended */
+#define TURN_MS 200 /* The interval between checks for the end of standard input. */
 
 struct served {
 	const char *folder;
@@ -36,7 +37,7 @@ static int on_state(void *user, int64_t deadline, const struct gd2_empty *reques
 	return 0;
 }
 
-/* A volume's name becomes a part of a path: nothing but letters, digits, - and _. */
+/* A volume's name becomes part of a path, so allow only letters, digits, - and _. */
 static bool is_name(const struct zcbor_string *name)
 {
 	for (size_t i = 0; i < name->len; i++)
@@ -125,7 +126,7 @@ int main(int count, char **words)
 	int listener;
 
 	if (count != 6) {
-		fprintf(stderr, "usage: %s ADDRESS PORT POOL_ID KEY_FILE FOLDER\n", words[0]);
+		fprintf(stderr, "usage: %s ADDRESS PORT POOL_ID KEY_FILE DIRECTORY\n", words[0]);
 		return 2;
 	}
 	self.pool_id = words[3];

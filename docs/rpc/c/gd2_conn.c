@@ -19,7 +19,7 @@
 #include "gd2_sha256.h"
 #include "gd2_stubs.h"
 
-#define SEND_MS 10000 /* for an answer of ours to leave: the other end doesn't read */
+#define SEND_MS 10000 /* The timeout for sending a reply when the other end does not read. */
 
 int64_t gd2_now_ms(void)
 {
@@ -50,7 +50,7 @@ static void copy(char *to, size_t room, const struct zcbor_string *text)
 {
 	size_t bytes = text->len < room - 1 ? text->len : room - 1;
 
-	while (bytes && bytes < text->len && (text->value[bytes] & 0xc0) == 0x80) /* no part of a character */
+	while (bytes && bytes < text->len && (text->value[bytes] & 0xc0) == 0x80) /* Do not split a character. */
 		bytes--;
 	if (bytes)
 		memcpy(to, text->value, bytes);
@@ -78,7 +78,7 @@ static enum gd2_status wait_for(struct gd2_conn *conn, short what, int64_t deadl
 		if (found < 0 && errno != EINTR)
 			return say_errno(error, "poll");
 		if (gd2_now_ms() >= deadline)
-			return gd2_say(error, GD2_TIMEOUT, "timeout", "the time is over");
+			return gd2_say(error, GD2_TIMEOUT, "timeout", "the deadline has passed");
 	}
 }
 
@@ -101,7 +101,7 @@ static enum gd2_status send_all(struct gd2_conn *conn, const uint8_t *data, size
 	return GD2_OK;
 }
 
-/* Until `bytes` that belong together are in the buffer, from its start on. */
+/* Read until the buffer holds `bytes` bytes, counted from its start. */
 static enum gd2_status fill(struct gd2_conn *conn, size_t bytes, int64_t deadline, struct gd2_error *error)
 {
 	while (conn->in_bytes < bytes) {
@@ -135,7 +135,7 @@ static void put_length(uint8_t *b, size_t length)
 		b[i] = (uint8_t)(length >> (24 - 8 * i));
 }
 
-/* The next frame, whatever it is. What was read before is forgotten. */
+/* Read the next frame of any kind. This overwrites the previous one. */
 static enum gd2_status next_frame(struct gd2_conn *conn, struct gd2_frame *frame, size_t most, int64_t deadline, struct gd2_error *error)
 {
 	enum gd2_status status;
@@ -148,16 +148,16 @@ static enum gd2_status next_frame(struct gd2_conn *conn, struct gd2_frame *frame
 		return status;
 	length = length_of(conn->in);
 	if (length == 0 || length > most)
-		return gd2_say(error, GD2_UNSOUND, "frame", "a frame of a length that is not allowed is announced");
+		return gd2_say(error, GD2_UNSOUND, "frame", "the frame header announces an invalid length");
 	if ((status = fill(conn, 4 + length, deadline, error)))
 		return status;
 	conn->in_taken = 4 + length;
 	if (!gd2_read_frame(conn->in + 4, length, frame))
-		return gd2_say(error, GD2_UNSOUND, "frame", "what came is not a frame");
+		return gd2_say(error, GD2_UNSOUND, "frame", "the received data is not a frame");
 	return GD2_OK;
 }
 
-/* A frame, with a body behind it when there is a writer. */
+/* Send a frame. If `write` is given, it appends the body. */
 static enum gd2_status send_frame(struct gd2_conn *conn, const struct gd2_frame *frame, gd2_writer write, void *body, int64_t deadline,
                                   struct gd2_error *error)
 {
@@ -166,12 +166,12 @@ static enum gd2_status send_frame(struct gd2_conn *conn, const struct gd2_frame 
 	if (bytes && write)
 		more = write(conn->out + 4 + bytes, conn->frame_bytes_max - bytes, body);
 	if (!bytes || (write && !more))
-		return gd2_say(error, GD2_TOO_LONG, GD2_E_TOO_LARGE, "a message is past its limits: it was not sent");
+		return gd2_say(error, GD2_TOO_LONG, GD2_E_TOO_LARGE, "the message exceeds its limits and was not sent");
 	put_length(conn->out, bytes + more);
 	return send_all(conn, conn->out, 4 + bytes + more, deadline, error);
 }
 
-/* The next frame that is not about keeping the connection. Pings are sent and answered; silence ends it. */
+/* Receive the next frame that is not a ping or pong. This sends and answers pings, and fails after prolonged silence. */
 static enum gd2_status receive(struct gd2_conn *conn, struct gd2_frame *frame, int64_t deadline, struct gd2_error *error)
 {
 	struct gd2_frame ping = {.kind = GD2_PING}, pong = {.kind = GD2_PONG};
@@ -188,7 +188,7 @@ static enum gd2_status receive(struct gd2_conn *conn, struct gd2_frame *frame, i
 		if (status && status != GD2_TIMEOUT)
 			return status;
 		if (gd2_now_ms() >= deadline)
-			return gd2_say(error, GD2_TIMEOUT, "timeout", "no answer within the time");
+			return gd2_say(error, GD2_TIMEOUT, "timeout", "no answer before the deadline");
 		if (gd2_now_ms() - conn->heard_ms >= conn->dead_after_ms)
 			return gd2_say(error, GD2_CLOSED, "silent", "the other end has been silent for too long");
 		if (gd2_now_ms() - conn->heard_ms >= conn->keepalive_ms && !conn->pinged) {
@@ -199,7 +199,7 @@ static enum gd2_status receive(struct gd2_conn *conn, struct gd2_frame *frame, i
 	}
 }
 
-/* ---- the handshake: docs/wire-services.md has its bytes */
+/* ---- the handshake, as described in docs/wire-services.md */
 
 struct prefaces {
 	uint8_t dialer[GD2_PREFACE_BYTES], listener[GD2_PREFACE_BYTES];
@@ -243,13 +243,13 @@ static void prove(const struct gd2_self *self, const uint8_t *join_key, const ch
 	else
 		gd2_hmac_start(&mac, join_key, GD2_DIGEST_BYTES);
 	gd2_hmac_add(&mac, "gd2raft ", 8);
-	gd2_hmac_add(&mac, role, strlen(role) + 1); /* and its zero */
+	gd2_hmac_add(&mac, role, strlen(role) + 1); /* Include the terminating zero. */
 	gd2_hmac_add(&mac, both->dialer, GD2_PREFACE_BYTES);
 	gd2_hmac_add(&mac, both->listener, GD2_PREFACE_BYTES);
 	gd2_hmac_end(&mac, proof);
 }
 
-/* In a time that does not depend on where they differ. */
+/* Compare two byte strings in constant time. */
 static bool same(const uint8_t *a, const uint8_t *b, size_t bytes)
 {
 	unsigned different = 0;
@@ -279,7 +279,7 @@ static enum gd2_status take_bytes(struct gd2_conn *conn, uint8_t *to, size_t byt
 	return GD2_OK;
 }
 
-/* Our hello out: `info` is a hello-info. */
+/* Send our hello frame, whose body is a hello-info. */
 static enum gd2_status send_hello(struct gd2_conn *conn, const struct gd2_self *self, struct zcbor_string dialled, int64_t deadline,
                                   struct gd2_error *error)
 {
@@ -295,7 +295,7 @@ static enum gd2_status send_hello(struct gd2_conn *conn, const struct gd2_self *
 	info->software_present = info->address_present = true;
 	frame.body = (struct zcbor_string){.value = written, .len = gd2_write_hello_info(written, sizeof(written), info)};
 	if (!frame.body.len)
-		return gd2_say(error, GD2_TOO_LONG, GD2_E_TOO_LARGE, "what we say about ourselves is too long");
+		return gd2_say(error, GD2_TOO_LONG, GD2_E_TOO_LARGE, "this peer's hello is too long");
 	return send_frame(conn, &frame, NULL, NULL, deadline, error);
 }
 
@@ -331,11 +331,11 @@ static enum gd2_status shake_as_dialer(struct gd2_conn *conn, const struct gd2_s
 	    (status = take_bytes(conn, both.listener, GD2_PREFACE_BYTES, deadline, error)))
 		return status;
 	if (memcmp(both.listener, GD2_MAGIC, 4))
-		return gd2_say(error, GD2_DENIED, "not-gd2raft", "what listens at this address is not the peer RPC of gd2raft: check the port");
+		return gd2_say(error, GD2_DENIED, "not-gd2raft", "the program at this address is not the peer RPC of gd2raft: check the port");
 	if (both.listener[7] || both.listener[4] || both.listener[5] != GD2_VERSION)
 		return say_status(error, both.listener[7] ? both.listener[7] : 1);
 	if (both.listener[6] != self->mode || memcmp(both.listener + 8, key_id, GD2_KEY_ID_BYTES))
-		return gd2_say(error, GD2_DENIED, "not-gd2raft", "the listener answered for another mode or key than it was asked for");
+		return gd2_say(error, GD2_DENIED, "not-gd2raft", "the listener answered with a different mode or key than requested");
 	prove(self, key, "dialer", &both, mine);
 	if ((status = send_all(conn, mine, sizeof(mine), deadline, error)) ||
 	    (status = take_bytes(conn, theirs, sizeof(theirs), deadline, error)))
@@ -410,7 +410,7 @@ static struct gd2_conn *new_conn(int fd, const struct gd2_self *self)
 	conn->answered = calloc(1, sizeof(*conn->answered));
 	if (conn->in && conn->out && conn->asked && conn->answered)
 		return conn;
-	conn->fd = -1; /* the caller's */
+	conn->fd = -1; /* The caller still owns the socket. */
 	gd2_close(conn);
 	return NULL;
 }
@@ -438,7 +438,7 @@ static enum gd2_status set_up(int fd, struct gd2_error *error)
 	return GD2_OK;
 }
 
-/* A socket that is being connected. Only numbers and names of one address: the caller tries the next one. */
+/* Start connecting a socket. Only the host's first address is used, so the caller must try any others. */
 static enum gd2_status connect_to(const char *host, const char *port, int *fd, struct gd2_error *error)
 {
 	struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *found = NULL;
@@ -545,7 +545,7 @@ enum gd2_status gd2_call(struct gd2_conn *conn, uint32_t method, int deadline_ms
 		if (frame.call_id == conn->last_call && frame.kind == GD2_REPLY) {
 			if (read(frame.body.value, frame.body.len, reply))
 				return GD2_OK;
-			return gd2_say(error, GD2_UNSOUND, "bad-reply", "the reply has another type: the two peers differ about the method");
+			return gd2_say(error, GD2_UNSOUND, "bad-reply", "the reply has the wrong type: the two peers disagree about the method");
 		}
 		status = gd2_dispatch(conn, &frame, conn->handlers, conn->user, error);
 	}
@@ -578,7 +578,7 @@ enum gd2_status gd2_send_reply(struct gd2_conn *conn, uint64_t call_id, gd2_writ
 
 	if (status != GD2_TOO_LONG)
 		return status;
-	return gd2_send_error(conn, call_id, GD2_E_TOO_LARGE, "the reply is past its limits", error);
+	return gd2_send_error(conn, call_id, GD2_E_TOO_LARGE, "the reply exceeds its limits", error);
 }
 
 enum gd2_status gd2_send_error(struct gd2_conn *conn, uint64_t call_id, const char *code, const char *message, struct gd2_error *error)

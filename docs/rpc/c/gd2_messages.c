@@ -6,7 +6,7 @@
 #include "gd2_messages_decode.h"
 #include "gd2_messages_encode.h"
 
-/* Left out: the default. `strict`: a known field after one that is left out, or an unknown one, is not this message. */
+/* Check text limits and set omitted fields to their defaults. With `strict`, no field may follow an omitted one. */
 static bool complete_hello_info(struct gd2_hello_info *m, bool strict)
 {
 	if (gd2_characters(&m->peer_id) > 255)
@@ -83,7 +83,7 @@ size_t gd2_write_hello_info(uint8_t *out, size_t room, struct gd2_hello_info *me
 	return made;
 }
 
-/* Left out: the default. `strict`: a known field after one that is left out, or an unknown one, is not this message. */
+/* Check text limits and set omitted fields to their defaults. With `strict`, no field may follow an omitted one. */
 static bool complete_raft_message(struct gd2_raft_message *m, bool strict)
 {
 	(void)strict;
@@ -108,7 +108,7 @@ size_t gd2_write_raft_message(uint8_t *out, size_t room, struct gd2_raft_message
 	return made;
 }
 
-/* Left out: the default. `strict`: a known field after one that is left out, or an unknown one, is not this message. */
+/* Check text limits and set omitted fields to their defaults. With `strict`, no field may follow an omitted one. */
 static bool complete_empty(struct gd2_empty *m, bool strict)
 {
 	(void)strict;
@@ -133,7 +133,7 @@ size_t gd2_write_empty(uint8_t *out, size_t room, struct gd2_empty *message)
 	return made;
 }
 
-/* Left out: the default. `strict`: a known field after one that is left out, or an unknown one, is not this message. */
+/* Check text limits and set omitted fields to their defaults. With `strict`, no field may follow an omitted one. */
 static bool complete_forwarded(struct gd2_forwarded *m, bool strict)
 {
 	(void)strict;
@@ -158,7 +158,7 @@ size_t gd2_write_forwarded(uint8_t *out, size_t room, struct gd2_forwarded *mess
 	return made;
 }
 
-/* Left out: the default. `strict`: a known field after one that is left out, or an unknown one, is not this message. */
+/* Check text limits and set omitted fields to their defaults. With `strict`, no field may follow an omitted one. */
 static bool complete_answer(struct gd2_answer *m, bool strict)
 {
 	(void)strict;
@@ -183,7 +183,7 @@ size_t gd2_write_answer(uint8_t *out, size_t room, struct gd2_answer *message)
 	return made;
 }
 
-/* Left out: the default. `strict`: a known field after one that is left out, or an unknown one, is not this message. */
+/* Check text limits and set omitted fields to their defaults. With `strict`, no field may follow an omitted one. */
 static bool complete_follow_request(struct gd2_follow_request *m, bool strict)
 {
 	if (!m->runs_present) {
@@ -214,7 +214,7 @@ size_t gd2_write_follow_request(uint8_t *out, size_t room, struct gd2_follow_req
 	return made;
 }
 
-/* Left out: the default. `strict`: a known field after one that is left out, or an unknown one, is not this message. */
+/* Check text limits and set omitted fields to their defaults. With `strict`, no field may follow an omitted one. */
 static bool complete_follow_reply(struct gd2_follow_reply *m, bool strict)
 {
 	if (gd2_characters(&m->verdict) > 255)
@@ -257,7 +257,7 @@ size_t gd2_write_follow_reply(uint8_t *out, size_t room, struct gd2_follow_reply
 	return made;
 }
 
-/* Left out: the default. `strict`: a known field after one that is left out, or an unknown one, is not this message. */
+/* Check text limits and set omitted fields to their defaults. With `strict`, no field may follow an omitted one. */
 static bool complete_frame_message(struct gd2_frame_message *m, bool strict)
 {
 	(void)strict;
@@ -282,7 +282,7 @@ size_t gd2_write_frame_message(uint8_t *out, size_t room, struct gd2_frame_messa
 	return made;
 }
 
-/* Left out: the default. `strict`: a known field after one that is left out, or an unknown one, is not this message. */
+/* Check text limits and set omitted fields to their defaults. With `strict`, no field may follow an omitted one. */
 static bool complete_frames(struct gd2_frames *m, bool strict)
 {
 	for (size_t i = 0; i < m->frames.items_count; i++)
@@ -310,7 +310,7 @@ size_t gd2_write_frames(uint8_t *out, size_t room, struct gd2_frames *message)
 	return made;
 }
 
-/* Left out: the default. `strict`: a known field after one that is left out, or an unknown one, is not this message. */
+/* Check text limits and set omitted fields to their defaults. With `strict`, no field may follow an omitted one. */
 static bool complete_snapshot_request(struct gd2_snapshot_request *m, bool strict)
 {
 	(void)strict;
@@ -335,7 +335,7 @@ size_t gd2_write_snapshot_request(uint8_t *out, size_t room, struct gd2_snapshot
 	return made;
 }
 
-/* Left out: the default. `strict`: a known field after one that is left out, or an unknown one, is not this message. */
+/* Check text limits and set omitted fields to their defaults. With `strict`, no field may follow an omitted one. */
 static bool complete_snapshot_chunk(struct gd2_snapshot_chunk *m, bool strict)
 {
 	if (!m->meta_present) {
@@ -366,7 +366,7 @@ size_t gd2_write_snapshot_chunk(uint8_t *out, size_t room, struct gd2_snapshot_c
 	return made;
 }
 
-/* Left out: the default. `strict`: a known field after one that is left out, or an unknown one, is not this message. */
+/* Check text limits and set omitted fields to their defaults. With `strict`, no field may follow an omitted one. */
 static bool complete_pool_state(struct gd2_pool_state *m, bool strict)
 {
 	if (gd2_characters(&m->leader) > 255)
@@ -424,7 +424,7 @@ size_t gd2_write_pool_state(uint8_t *out, size_t room, struct gd2_pool_state *me
 	return made;
 }
 
-/* Left out: the default. `strict`: a known field after one that is left out, or an unknown one, is not this message. */
+/* Check text limits and set omitted fields to their defaults. With `strict`, no field may follow an omitted one. */
 static bool complete_lease(struct gd2_lease *m, bool strict)
 {
 	if (!m->came_present) {
@@ -471,7 +471,7 @@ size_t gd2_write_lease(uint8_t *out, size_t room, struct gd2_lease *message)
 	return made;
 }
 
-/* Left out: the default. `strict`: a known field after one that is left out, or an unknown one, is not this message. */
+/* Check text limits and set omitted fields to their defaults. With `strict`, no field may follow an omitted one. */
 static bool complete_missed(struct gd2_missed *m, bool strict)
 {
 	(void)strict;
@@ -496,7 +496,7 @@ size_t gd2_write_missed(uint8_t *out, size_t room, struct gd2_missed *message)
 	return made;
 }
 
-/* Left out: the default. `strict`: a known field after one that is left out, or an unknown one, is not this message. */
+/* Check text limits and set omitted fields to their defaults. With `strict`, no field may follow an omitted one. */
 static bool complete_run(struct gd2_run *m, bool strict)
 {
 	(void)strict;
@@ -521,7 +521,7 @@ size_t gd2_write_run(uint8_t *out, size_t room, struct gd2_run *message)
 	return made;
 }
 
-/* Left out: the default. `strict`: a known field after one that is left out, or an unknown one, is not this message. */
+/* Check text limits and set omitted fields to their defaults. With `strict`, no field may follow an omitted one. */
 static bool complete_expect_message(struct gd2_expect_message *m, bool strict)
 {
 	if (gd2_characters(&m->key) > 8192)
@@ -548,7 +548,7 @@ size_t gd2_write_expect_message(uint8_t *out, size_t room, struct gd2_expect_mes
 	return made;
 }
 
-/* Left out: the default. `strict`: a known field after one that is left out, or an unknown one, is not this message. */
+/* Check text limits and set omitted fields to their defaults. With `strict`, no field may follow an omitted one. */
 static bool complete_host_message(struct gd2_host_message *m, bool strict)
 {
 	if (gd2_characters(&m->host) > 255)
@@ -578,7 +578,7 @@ size_t gd2_write_host_message(uint8_t *out, size_t room, struct gd2_host_message
 	return made;
 }
 
-/* Left out: the default. `strict`: a known field after one that is left out, or an unknown one, is not this message. */
+/* Check text limits and set omitted fields to their defaults. With `strict`, no field may follow an omitted one. */
 static bool complete_command_message(struct gd2_command_message *m, bool strict)
 {
 	if (gd2_characters(&m->id) > 1024)
@@ -633,7 +633,7 @@ size_t gd2_write_command_message(uint8_t *out, size_t room, struct gd2_command_m
 	return made;
 }
 
-/* Left out: the default. `strict`: a known field after one that is left out, or an unknown one, is not this message. */
+/* Check text limits and set omitted fields to their defaults. With `strict`, no field may follow an omitted one. */
 static bool complete_done_message(struct gd2_done_message *m, bool strict)
 {
 	for (size_t i = 0; i < m->warnings.items_count; i++)
@@ -661,7 +661,7 @@ size_t gd2_write_done_message(uint8_t *out, size_t room, struct gd2_done_message
 	return made;
 }
 
-/* Left out: the default. `strict`: a known field after one that is left out, or an unknown one, is not this message. */
+/* Check text limits and set omitted fields to their defaults. With `strict`, no field may follow an omitted one. */
 static bool complete_step_message(struct gd2_step_message *m, bool strict)
 {
 	if (gd2_characters(&m->transaction) > 1024)
@@ -701,7 +701,7 @@ size_t gd2_write_step_message(uint8_t *out, size_t room, struct gd2_step_message
 	return made;
 }
 
-/* Left out: the default. `strict`: a known field after one that is left out, or an unknown one, is not this message. */
+/* Check text limits and set omitted fields to their defaults. With `strict`, no field may follow an omitted one. */
 static bool complete_step_reply(struct gd2_step_reply *m, bool strict)
 {
 	if (gd2_characters(&m->error) > 8192)
@@ -736,7 +736,7 @@ size_t gd2_write_step_reply(uint8_t *out, size_t room, struct gd2_step_reply *me
 	return made;
 }
 
-/* Left out: the default. `strict`: a known field after one that is left out, or an unknown one, is not this message. */
+/* Check text limits and set omitted fields to their defaults. With `strict`, no field may follow an omitted one. */
 static bool complete_takeover_shown(struct gd2_takeover_shown *m, bool strict)
 {
 	if (gd2_characters(&m->digest) > 255)
@@ -763,7 +763,7 @@ size_t gd2_write_takeover_shown(uint8_t *out, size_t room, struct gd2_takeover_s
 	return made;
 }
 
-/* Left out: the default. `strict`: a known field after one that is left out, or an unknown one, is not this message. */
+/* Check text limits and set omitted fields to their defaults. With `strict`, no field may follow an omitted one. */
 static bool complete_invitation(struct gd2_invitation *m, bool strict)
 {
 	if (gd2_characters(&m->pool_id) > 255)
@@ -814,7 +814,7 @@ size_t gd2_write_invitation(uint8_t *out, size_t room, struct gd2_invitation *me
 	return made;
 }
 
-/* Left out: the default. `strict`: a known field after one that is left out, or an unknown one, is not this message. */
+/* Check text limits and set omitted fields to their defaults. With `strict`, no field may follow an omitted one. */
 static bool complete_ask_reply(struct gd2_ask_reply *m, bool strict)
 {
 	if (gd2_characters(&m->peer_id) > 255)
@@ -881,7 +881,7 @@ size_t gd2_write_ask_reply(uint8_t *out, size_t room, struct gd2_ask_reply *mess
 	return made;
 }
 
-/* Left out: the default. `strict`: a known field after one that is left out, or an unknown one, is not this message. */
+/* Check text limits and set omitted fields to their defaults. With `strict`, no field may follow an omitted one. */
 static bool complete_revocation(struct gd2_revocation *m, bool strict)
 {
 	if (gd2_characters(&m->pool_id) > 255)
@@ -910,7 +910,7 @@ size_t gd2_write_revocation(uint8_t *out, size_t room, struct gd2_revocation *me
 	return made;
 }
 
-/* Left out: the default. `strict`: a known field after one that is left out, or an unknown one, is not this message. */
+/* Check text limits and set omitted fields to their defaults. With `strict`, no field may follow an omitted one. */
 static bool complete_notice(struct gd2_notice *m, bool strict)
 {
 	if (gd2_characters(&m->code) > 255)
@@ -941,7 +941,7 @@ size_t gd2_write_notice(uint8_t *out, size_t room, struct gd2_notice *message)
 	return made;
 }
 
-/* Left out: the default. `strict`: a known field after one that is left out, or an unknown one, is not this message. */
+/* Check text limits and set omitted fields to their defaults. With `strict`, no field may follow an omitted one. */
 static bool complete_peer_state(struct gd2_peer_state *m, bool strict)
 {
 	if (gd2_characters(&m->role) > 255)
@@ -983,7 +983,7 @@ size_t gd2_write_peer_state(uint8_t *out, size_t room, struct gd2_peer_state *me
 	return made;
 }
 
-/* Left out: the default. `strict`: a known field after one that is left out, or an unknown one, is not this message. */
+/* Check text limits and set omitted fields to their defaults. With `strict`, no field may follow an omitted one. */
 static bool complete_recovered(struct gd2_recovered *m, bool strict)
 {
 	if (gd2_characters(&m->former) > 255)
@@ -1014,7 +1014,7 @@ size_t gd2_write_recovered(uint8_t *out, size_t room, struct gd2_recovered *mess
 	return made;
 }
 
-/* Left out: the default. `strict`: a known field after one that is left out, or an unknown one, is not this message. */
+/* Check text limits and set omitted fields to their defaults. With `strict`, no field may follow an omitted one. */
 static bool complete_moved(struct gd2_moved *m, bool strict)
 {
 	if (gd2_characters(&m->address) > 255)
@@ -1041,7 +1041,7 @@ size_t gd2_write_moved(uint8_t *out, size_t room, struct gd2_moved *message)
 	return made;
 }
 
-/* Left out: the default. `strict`: a known field after one that is left out, or an unknown one, is not this message. */
+/* Check text limits and set omitted fields to their defaults. With `strict`, no field may follow an omitted one. */
 static bool complete_token_shown(struct gd2_token_shown *m, bool strict)
 {
 	(void)strict;
@@ -1066,7 +1066,7 @@ size_t gd2_write_token_shown(uint8_t *out, size_t room, struct gd2_token_shown *
 	return made;
 }
 
-/* Left out: the default. `strict`: a known field after one that is left out, or an unknown one, is not this message. */
+/* Check text limits and set omitted fields to their defaults. With `strict`, no field may follow an omitted one. */
 static bool complete_volume_query(struct gd2_volume_query *m, bool strict)
 {
 	if (gd2_characters(&m->volume) > 255)
@@ -1093,7 +1093,7 @@ size_t gd2_write_volume_query(uint8_t *out, size_t room, struct gd2_volume_query
 	return made;
 }
 
-/* Left out: the default. `strict`: a known field after one that is left out, or an unknown one, is not this message. */
+/* Check text limits and set omitted fields to their defaults. With `strict`, no field may follow an omitted one. */
 static bool complete_volume_ask(struct gd2_volume_ask *m, bool strict)
 {
 	if (gd2_characters(&m->volume) > 255)
@@ -1122,7 +1122,7 @@ size_t gd2_write_volume_ask(uint8_t *out, size_t room, struct gd2_volume_ask *me
 	return made;
 }
 
-/* Left out: the default. `strict`: a known field after one that is left out, or an unknown one, is not this message. */
+/* Check text limits and set omitted fields to their defaults. With `strict`, no field may follow an omitted one. */
 static bool complete_volume_answer(struct gd2_volume_answer *m, bool strict)
 {
 	if (gd2_characters(&m->error) > 8192)
@@ -1149,7 +1149,7 @@ size_t gd2_write_volume_answer(uint8_t *out, size_t room, struct gd2_volume_answ
 	return made;
 }
 
-/* Left out: the default. `strict`: a known field after one that is left out, or an unknown one, is not this message. */
+/* Check text limits and set omitted fields to their defaults. With `strict`, no field may follow an omitted one. */
 static bool complete_volfile_query(struct gd2_volfile_query *m, bool strict)
 {
 	if (gd2_characters(&m->volume) > 255)
@@ -1190,7 +1190,7 @@ size_t gd2_write_volfile_query(uint8_t *out, size_t room, struct gd2_volfile_que
 	return made;
 }
 
-/* Left out: the default. `strict`: a known field after one that is left out, or an unknown one, is not this message. */
+/* Check text limits and set omitted fields to their defaults. With `strict`, no field may follow an omitted one. */
 static bool complete_volfile(struct gd2_volfile *m, bool strict)
 {
 	if (gd2_characters(&m->digest) > 255)
@@ -1217,7 +1217,7 @@ size_t gd2_write_volfile(uint8_t *out, size_t room, struct gd2_volfile *message)
 	return made;
 }
 
-/* Left out: the default. `strict`: a known field after one that is left out, or an unknown one, is not this message. */
+/* Check text limits and set omitted fields to their defaults. With `strict`, no field may follow an omitted one. */
 static bool complete_job_query(struct gd2_job_query *m, bool strict)
 {
 	if (gd2_characters(&m->job) > 255)
@@ -1244,7 +1244,7 @@ size_t gd2_write_job_query(uint8_t *out, size_t room, struct gd2_job_query *mess
 	return made;
 }
 
-/* Left out: the default. `strict`: a known field after one that is left out, or an unknown one, is not this message. */
+/* Check text limits and set omitted fields to their defaults. With `strict`, no field may follow an omitted one. */
 static bool complete_reach_check(struct gd2_reach_check *m, bool strict)
 {
 	if (gd2_characters(&m->kind) > 255)
@@ -1278,7 +1278,7 @@ size_t gd2_write_reach_check(uint8_t *out, size_t room, struct gd2_reach_check *
 	return made;
 }
 
-/* Left out: the default. `strict`: a known field after one that is left out, or an unknown one, is not this message. */
+/* Check text limits and set omitted fields to their defaults. With `strict`, no field may follow an omitted one. */
 static bool complete_reach_query(struct gd2_reach_query *m, bool strict)
 {
 	for (size_t i = 0; i < m->checks.items_count; i++)
@@ -1306,7 +1306,7 @@ size_t gd2_write_reach_query(uint8_t *out, size_t room, struct gd2_reach_query *
 	return made;
 }
 
-/* Left out: the default. `strict`: a known field after one that is left out, or an unknown one, is not this message. */
+/* Check text limits and set omitted fields to their defaults. With `strict`, no field may follow an omitted one. */
 static bool complete_reach_answer(struct gd2_reach_answer *m, bool strict)
 {
 	if (!m->time_s_present) {
@@ -1340,7 +1340,7 @@ size_t gd2_write_reach_answer(uint8_t *out, size_t room, struct gd2_reach_answer
 	return made;
 }
 
-/* Called by way of a table: with the type that the table's users know. */
+/* Wrappers with the generic signatures that the table needs. */
 static bool read_hello_info(const uint8_t *data, size_t bytes, void *message)
 {
 	return gd2_read_hello_info(data, bytes, message);

@@ -1,11 +1,13 @@
-/* Messages: the codecs that zcbor made, with what CDDL for zcbor leaves open. Written by gd2raft.rpc.codegen: do not edit.
+/* Wraps zcbor's message codecs with the checks that its CDDL cannot express. Written by gd2raft.rpc.codegen: do not edit.
  *
- * gd2_read_NAME: false unless the bytes are this message: within its limits, its fields in their order, unknown ones only after
- * all that are known. Fields that an older sender leaves out are set to their defaults, so every field may be used.
- * Texts and byte strings point into the bytes that were read.
- * gd2_write_NAME: bytes written, 0 when they don't fit or a field is past its limit. Every field is written: those with a default that
- * are not marked as present are set to it first.
- * A `struct` may be large (lists have room for their limits): not for the stack.
+ * gd2_read_NAME returns false unless the bytes are a valid message. It must be within its limits, have its fields in order, and have
+ * unknown fields only after all known ones. Fields that an older sender omits are set to their defaults, so every field can be used.
+ * Texts and byte strings point into the input.
+ *
+ * gd2_write_NAME returns the number of bytes written, or 0 if they do not fit or a field exceeds its limit. It writes every field.
+ * An optional field that is not marked as present is first set to its default.
+ *
+ * Do not put a message struct on the stack. It can be large, because each list has room for its maximum length.
  */
 #ifndef GD2_MESSAGES_H
 #define GD2_MESSAGES_H
@@ -95,7 +97,7 @@ size_t gd2_write_reach_answer(uint8_t *out, size_t room, struct gd2_reach_answer
 typedef bool (*gd2_reader)(const uint8_t *data, size_t bytes, void *message);
 typedef size_t (*gd2_writer)(uint8_t *out, size_t room, void *message);
 
-/* All of them, for programs that treat them alike. */
+/* The table of all messages, for programs that handle them generically. */
 struct gd2_message {
 	const char *name;
 	size_t struct_bytes;
@@ -148,7 +150,7 @@ enum gd2_message_number {
 #define GD2_MESSAGES 39
 extern const struct gd2_message gd2_messages[GD2_MESSAGES];
 
-/* Room for any of them. */
+/* A union that can hold any message. */
 union gd2_any_message {
 	struct gd2_hello_info hello_info_message;
 	struct gd2_raft_message raft_message_message;

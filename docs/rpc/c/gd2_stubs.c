@@ -177,12 +177,12 @@ static enum gd2_status unknown(struct gd2_conn *conn, const struct gd2_frame *fr
 	return refuse(conn, frame, GD2_E_UNKNOWN_METHOD, "this program does not serve that method", error);
 }
 
-/* The handler's end, as an answer. */
+/* Send the handler's result as the answer. */
 static enum gd2_status answer(struct gd2_conn *conn, const struct gd2_frame *frame, int no, int64_t deadline, gd2_writer write, void *reply,
                               struct gd2_error *said, struct gd2_error *error)
 {
 	if (gd2_now_ms() >= deadline)
-		return refuse(conn, frame, GD2_E_DEADLINE, "not done within the call's deadline", error);
+		return refuse(conn, frame, GD2_E_DEADLINE, "the call did not finish before its deadline", error);
 	if (no)
 		return refuse(conn, frame, said->code[0] ? said->code : GD2_E_INTERNAL, said->message, error);
 	return gd2_send_reply(conn, frame->call_id, write, reply, error);
@@ -213,7 +213,7 @@ static enum gd2_status serve_store_forward(struct gd2_conn *conn, const struct g
 	if (conn->mode == GD2_MODE_JOIN)
 		return refuse(conn, frame, GD2_E_JOIN_ONLY, "store.forward can't be used before the peer is a member of the pool", error);
 	if (!gd2_read_forwarded(frame->body.value, frame->body.len, request))
-		return refuse(conn, frame, GD2_E_BAD_REQUEST, "store.forward: the body is not its request", error);
+		return refuse(conn, frame, GD2_E_BAD_REQUEST, "store.forward: the body is not a valid request", error);
 	memset(reply, 0, sizeof(*reply));
 	no = handlers->store_forward(user, deadline, request, reply, &said);
 	return answer(conn, frame, no, deadline, gd2_messages[GD2_N_ANSWER].write, reply, &said, error);
@@ -233,7 +233,7 @@ static enum gd2_status serve_store_read(struct gd2_conn *conn, const struct gd2_
 	if (conn->mode == GD2_MODE_JOIN)
 		return refuse(conn, frame, GD2_E_JOIN_ONLY, "store.read can't be used before the peer is a member of the pool", error);
 	if (!gd2_read_forwarded(frame->body.value, frame->body.len, request))
-		return refuse(conn, frame, GD2_E_BAD_REQUEST, "store.read: the body is not its request", error);
+		return refuse(conn, frame, GD2_E_BAD_REQUEST, "store.read: the body is not a valid request", error);
 	memset(reply, 0, sizeof(*reply));
 	no = handlers->store_read(user, deadline, request, reply, &said);
 	return answer(conn, frame, no, deadline, gd2_messages[GD2_N_ANSWER].write, reply, &said, error);
@@ -253,7 +253,7 @@ static enum gd2_status serve_follow_open(struct gd2_conn *conn, const struct gd2
 	if (conn->mode == GD2_MODE_JOIN)
 		return refuse(conn, frame, GD2_E_JOIN_ONLY, "follow.open can't be used before the peer is a member of the pool", error);
 	if (!gd2_read_follow_request(frame->body.value, frame->body.len, request))
-		return refuse(conn, frame, GD2_E_BAD_REQUEST, "follow.open: the body is not its request", error);
+		return refuse(conn, frame, GD2_E_BAD_REQUEST, "follow.open: the body is not a valid request", error);
 	memset(reply, 0, sizeof(*reply));
 	no = handlers->follow_open(user, deadline, request, reply, &said);
 	return answer(conn, frame, no, deadline, gd2_messages[GD2_N_FOLLOW_REPLY].write, reply, &said, error);
@@ -284,7 +284,7 @@ static enum gd2_status serve_follow_snapshot(struct gd2_conn *conn, const struct
 	if (conn->mode == GD2_MODE_JOIN)
 		return refuse(conn, frame, GD2_E_JOIN_ONLY, "follow.snapshot can't be used before the peer is a member of the pool", error);
 	if (!gd2_read_snapshot_request(frame->body.value, frame->body.len, request))
-		return refuse(conn, frame, GD2_E_BAD_REQUEST, "follow.snapshot: the body is not its request", error);
+		return refuse(conn, frame, GD2_E_BAD_REQUEST, "follow.snapshot: the body is not a valid request", error);
 	memset(reply, 0, sizeof(*reply));
 	no = handlers->follow_snapshot(user, deadline, request, reply, &said);
 	return answer(conn, frame, no, deadline, gd2_messages[GD2_N_SNAPSHOT_CHUNK].write, reply, &said, error);
@@ -326,7 +326,7 @@ static enum gd2_status serve_follow_missed(struct gd2_conn *conn, const struct g
 	if (conn->mode == GD2_MODE_JOIN)
 		return refuse(conn, frame, GD2_E_JOIN_ONLY, "follow.missed can't be used before the peer is a member of the pool", error);
 	if (!gd2_read_missed(frame->body.value, frame->body.len, request))
-		return refuse(conn, frame, GD2_E_BAD_REQUEST, "follow.missed: the body is not its request", error);
+		return refuse(conn, frame, GD2_E_BAD_REQUEST, "follow.missed: the body is not a valid request", error);
 	memset(reply, 0, sizeof(*reply));
 	no = handlers->follow_missed(user, deadline, request, reply, &said);
 	return answer(conn, frame, no, deadline, gd2_messages[GD2_N_FRAMES].write, reply, &said, error);
@@ -357,7 +357,7 @@ static enum gd2_status serve_command_run(struct gd2_conn *conn, const struct gd2
 	if (conn->mode == GD2_MODE_JOIN)
 		return refuse(conn, frame, GD2_E_JOIN_ONLY, "command.run can't be used before the peer is a member of the pool", error);
 	if (!gd2_read_command_message(frame->body.value, frame->body.len, request))
-		return refuse(conn, frame, GD2_E_BAD_REQUEST, "command.run: the body is not its request", error);
+		return refuse(conn, frame, GD2_E_BAD_REQUEST, "command.run: the body is not a valid request", error);
 	memset(reply, 0, sizeof(*reply));
 	no = handlers->command_run(user, deadline, request, reply, &said);
 	return answer(conn, frame, no, deadline, gd2_messages[GD2_N_DONE_MESSAGE].write, reply, &said, error);
@@ -377,7 +377,7 @@ static enum gd2_status serve_step_run(struct gd2_conn *conn, const struct gd2_fr
 	if (conn->mode == GD2_MODE_JOIN)
 		return refuse(conn, frame, GD2_E_JOIN_ONLY, "step.run can't be used before the peer is a member of the pool", error);
 	if (!gd2_read_step_message(frame->body.value, frame->body.len, request))
-		return refuse(conn, frame, GD2_E_BAD_REQUEST, "step.run: the body is not its request", error);
+		return refuse(conn, frame, GD2_E_BAD_REQUEST, "step.run: the body is not a valid request", error);
 	memset(reply, 0, sizeof(*reply));
 	no = handlers->step_run(user, deadline, request, reply, &said);
 	return answer(conn, frame, no, deadline, gd2_messages[GD2_N_STEP_REPLY].write, reply, &said, error);
@@ -395,7 +395,7 @@ static enum gd2_status serve_join_takeover(struct gd2_conn *conn, const struct g
 	if (!handlers->join_takeover)
 		return unknown(conn, frame, error);
 	if (!gd2_read_takeover_shown(frame->body.value, frame->body.len, request))
-		return refuse(conn, frame, GD2_E_BAD_REQUEST, "join.takeover: the body is not its request", error);
+		return refuse(conn, frame, GD2_E_BAD_REQUEST, "join.takeover: the body is not a valid request", error);
 	memset(reply, 0, sizeof(*reply));
 	no = handlers->join_takeover(user, deadline, request, reply, &said);
 	return answer(conn, frame, no, deadline, gd2_messages[GD2_N_INVITATION].write, reply, &said, error);
@@ -413,7 +413,7 @@ static enum gd2_status serve_join_ask(struct gd2_conn *conn, const struct gd2_fr
 	if (!handlers->join_ask)
 		return unknown(conn, frame, error);
 	if (!gd2_read_empty(frame->body.value, frame->body.len, request))
-		return refuse(conn, frame, GD2_E_BAD_REQUEST, "join.ask: the body is not its request", error);
+		return refuse(conn, frame, GD2_E_BAD_REQUEST, "join.ask: the body is not a valid request", error);
 	memset(reply, 0, sizeof(*reply));
 	no = handlers->join_ask(user, deadline, request, reply, &said);
 	return answer(conn, frame, no, deadline, gd2_messages[GD2_N_ASK_REPLY].write, reply, &said, error);
@@ -431,7 +431,7 @@ static enum gd2_status serve_join_invite(struct gd2_conn *conn, const struct gd2
 	if (!handlers->join_invite)
 		return unknown(conn, frame, error);
 	if (!gd2_read_invitation(frame->body.value, frame->body.len, request))
-		return refuse(conn, frame, GD2_E_BAD_REQUEST, "join.invite: the body is not its request", error);
+		return refuse(conn, frame, GD2_E_BAD_REQUEST, "join.invite: the body is not a valid request", error);
 	memset(reply, 0, sizeof(*reply));
 	no = handlers->join_invite(user, deadline, request, reply, &said);
 	return answer(conn, frame, no, deadline, gd2_messages[GD2_N_EMPTY].write, reply, &said, error);
@@ -451,7 +451,7 @@ static enum gd2_status serve_join_revoke(struct gd2_conn *conn, const struct gd2
 	if (conn->mode == GD2_MODE_JOIN)
 		return refuse(conn, frame, GD2_E_JOIN_ONLY, "join.revoke can't be used before the peer is a member of the pool", error);
 	if (!gd2_read_revocation(frame->body.value, frame->body.len, request))
-		return refuse(conn, frame, GD2_E_BAD_REQUEST, "join.revoke: the body is not its request", error);
+		return refuse(conn, frame, GD2_E_BAD_REQUEST, "join.revoke: the body is not a valid request", error);
 	memset(reply, 0, sizeof(*reply));
 	no = handlers->join_revoke(user, deadline, request, reply, &said);
 	return answer(conn, frame, no, deadline, gd2_messages[GD2_N_EMPTY].write, reply, &said, error);
@@ -471,7 +471,7 @@ static enum gd2_status serve_peer_dismiss(struct gd2_conn *conn, const struct gd
 	if (conn->mode == GD2_MODE_JOIN)
 		return refuse(conn, frame, GD2_E_JOIN_ONLY, "peer.dismiss can't be used before the peer is a member of the pool", error);
 	if (!gd2_read_revocation(frame->body.value, frame->body.len, request))
-		return refuse(conn, frame, GD2_E_BAD_REQUEST, "peer.dismiss: the body is not its request", error);
+		return refuse(conn, frame, GD2_E_BAD_REQUEST, "peer.dismiss: the body is not a valid request", error);
 	memset(reply, 0, sizeof(*reply));
 	no = handlers->peer_dismiss(user, deadline, request, reply, &said);
 	return answer(conn, frame, no, deadline, gd2_messages[GD2_N_EMPTY].write, reply, &said, error);
@@ -491,7 +491,7 @@ static enum gd2_status serve_peer_state(struct gd2_conn *conn, const struct gd2_
 	if (conn->mode == GD2_MODE_JOIN)
 		return refuse(conn, frame, GD2_E_JOIN_ONLY, "peer.state can't be used before the peer is a member of the pool", error);
 	if (!gd2_read_empty(frame->body.value, frame->body.len, request))
-		return refuse(conn, frame, GD2_E_BAD_REQUEST, "peer.state: the body is not its request", error);
+		return refuse(conn, frame, GD2_E_BAD_REQUEST, "peer.state: the body is not a valid request", error);
 	memset(reply, 0, sizeof(*reply));
 	no = handlers->peer_state(user, deadline, request, reply, &said);
 	return answer(conn, frame, no, deadline, gd2_messages[GD2_N_PEER_STATE].write, reply, &said, error);
@@ -511,7 +511,7 @@ static enum gd2_status serve_peer_recovered(struct gd2_conn *conn, const struct 
 	if (conn->mode == GD2_MODE_JOIN)
 		return refuse(conn, frame, GD2_E_JOIN_ONLY, "peer.recovered can't be used before the peer is a member of the pool", error);
 	if (!gd2_read_recovered(frame->body.value, frame->body.len, request))
-		return refuse(conn, frame, GD2_E_BAD_REQUEST, "peer.recovered: the body is not its request", error);
+		return refuse(conn, frame, GD2_E_BAD_REQUEST, "peer.recovered: the body is not a valid request", error);
 	memset(reply, 0, sizeof(*reply));
 	no = handlers->peer_recovered(user, deadline, request, reply, &said);
 	return answer(conn, frame, no, deadline, gd2_messages[GD2_N_EMPTY].write, reply, &said, error);
@@ -531,7 +531,7 @@ static enum gd2_status serve_peer_moved(struct gd2_conn *conn, const struct gd2_
 	if (conn->mode == GD2_MODE_JOIN)
 		return refuse(conn, frame, GD2_E_JOIN_ONLY, "peer.moved can't be used before the peer is a member of the pool", error);
 	if (!gd2_read_moved(frame->body.value, frame->body.len, request))
-		return refuse(conn, frame, GD2_E_BAD_REQUEST, "peer.moved: the body is not its request", error);
+		return refuse(conn, frame, GD2_E_BAD_REQUEST, "peer.moved: the body is not a valid request", error);
 	memset(reply, 0, sizeof(*reply));
 	no = handlers->peer_moved(user, deadline, request, reply, &said);
 	return answer(conn, frame, no, deadline, gd2_messages[GD2_N_EMPTY].write, reply, &said, error);
@@ -549,7 +549,7 @@ static enum gd2_status serve_join_renew(struct gd2_conn *conn, const struct gd2_
 	if (!handlers->join_renew)
 		return unknown(conn, frame, error);
 	if (!gd2_read_revocation(frame->body.value, frame->body.len, request))
-		return refuse(conn, frame, GD2_E_BAD_REQUEST, "join.renew: the body is not its request", error);
+		return refuse(conn, frame, GD2_E_BAD_REQUEST, "join.renew: the body is not a valid request", error);
 	memset(reply, 0, sizeof(*reply));
 	no = handlers->join_renew(user, deadline, request, reply, &said);
 	return answer(conn, frame, no, deadline, gd2_messages[GD2_N_EMPTY].write, reply, &said, error);
@@ -567,7 +567,7 @@ static enum gd2_status serve_join_token(struct gd2_conn *conn, const struct gd2_
 	if (!handlers->join_token)
 		return unknown(conn, frame, error);
 	if (!gd2_read_token_shown(frame->body.value, frame->body.len, request))
-		return refuse(conn, frame, GD2_E_BAD_REQUEST, "join.token: the body is not its request", error);
+		return refuse(conn, frame, GD2_E_BAD_REQUEST, "join.token: the body is not a valid request", error);
 	memset(reply, 0, sizeof(*reply));
 	no = handlers->join_token(user, deadline, request, reply, &said);
 	return answer(conn, frame, no, deadline, gd2_messages[GD2_N_EMPTY].write, reply, &said, error);
@@ -587,7 +587,7 @@ static enum gd2_status serve_bricks_status(struct gd2_conn *conn, const struct g
 	if (conn->mode == GD2_MODE_JOIN)
 		return refuse(conn, frame, GD2_E_JOIN_ONLY, "bricks.status can't be used before the peer is a member of the pool", error);
 	if (!gd2_read_volume_query(frame->body.value, frame->body.len, request))
-		return refuse(conn, frame, GD2_E_BAD_REQUEST, "bricks.status: the body is not its request", error);
+		return refuse(conn, frame, GD2_E_BAD_REQUEST, "bricks.status: the body is not a valid request", error);
 	memset(reply, 0, sizeof(*reply));
 	no = handlers->bricks_status(user, deadline, request, reply, &said);
 	return answer(conn, frame, no, deadline, gd2_messages[GD2_N_ANSWER].write, reply, &said, error);
@@ -607,7 +607,7 @@ static enum gd2_status serve_volume_ask(struct gd2_conn *conn, const struct gd2_
 	if (conn->mode == GD2_MODE_JOIN)
 		return refuse(conn, frame, GD2_E_JOIN_ONLY, "volume.ask can't be used before the peer is a member of the pool", error);
 	if (!gd2_read_volume_ask(frame->body.value, frame->body.len, request))
-		return refuse(conn, frame, GD2_E_BAD_REQUEST, "volume.ask: the body is not its request", error);
+		return refuse(conn, frame, GD2_E_BAD_REQUEST, "volume.ask: the body is not a valid request", error);
 	memset(reply, 0, sizeof(*reply));
 	no = handlers->volume_ask(user, deadline, request, reply, &said);
 	return answer(conn, frame, no, deadline, gd2_messages[GD2_N_VOLUME_ANSWER].write, reply, &said, error);
@@ -627,7 +627,7 @@ static enum gd2_status serve_volume_volfile(struct gd2_conn *conn, const struct 
 	if (conn->mode == GD2_MODE_JOIN)
 		return refuse(conn, frame, GD2_E_JOIN_ONLY, "volume.volfile can't be used before the peer is a member of the pool", error);
 	if (!gd2_read_volfile_query(frame->body.value, frame->body.len, request))
-		return refuse(conn, frame, GD2_E_BAD_REQUEST, "volume.volfile: the body is not its request", error);
+		return refuse(conn, frame, GD2_E_BAD_REQUEST, "volume.volfile: the body is not a valid request", error);
 	memset(reply, 0, sizeof(*reply));
 	no = handlers->volume_volfile(user, deadline, request, reply, &said);
 	return answer(conn, frame, no, deadline, gd2_messages[GD2_N_VOLFILE].write, reply, &said, error);
@@ -647,7 +647,7 @@ static enum gd2_status serve_job_progress(struct gd2_conn *conn, const struct gd
 	if (conn->mode == GD2_MODE_JOIN)
 		return refuse(conn, frame, GD2_E_JOIN_ONLY, "job.progress can't be used before the peer is a member of the pool", error);
 	if (!gd2_read_job_query(frame->body.value, frame->body.len, request))
-		return refuse(conn, frame, GD2_E_BAD_REQUEST, "job.progress: the body is not its request", error);
+		return refuse(conn, frame, GD2_E_BAD_REQUEST, "job.progress: the body is not a valid request", error);
 	memset(reply, 0, sizeof(*reply));
 	no = handlers->job_progress(user, deadline, request, reply, &said);
 	return answer(conn, frame, no, deadline, gd2_messages[GD2_N_ANSWER].write, reply, &said, error);
@@ -667,7 +667,7 @@ static enum gd2_status serve_peer_reach(struct gd2_conn *conn, const struct gd2_
 	if (conn->mode == GD2_MODE_JOIN)
 		return refuse(conn, frame, GD2_E_JOIN_ONLY, "peer.reach can't be used before the peer is a member of the pool", error);
 	if (!gd2_read_reach_query(frame->body.value, frame->body.len, request))
-		return refuse(conn, frame, GD2_E_BAD_REQUEST, "peer.reach: the body is not its request", error);
+		return refuse(conn, frame, GD2_E_BAD_REQUEST, "peer.reach: the body is not a valid request", error);
 	memset(reply, 0, sizeof(*reply));
 	no = handlers->peer_reach(user, deadline, request, reply, &said);
 	return answer(conn, frame, no, deadline, gd2_messages[GD2_N_REACH_ANSWER].write, reply, &said, error);
@@ -687,7 +687,7 @@ static enum gd2_status serve_volume_clients(struct gd2_conn *conn, const struct 
 	if (conn->mode == GD2_MODE_JOIN)
 		return refuse(conn, frame, GD2_E_JOIN_ONLY, "volume.clients can't be used before the peer is a member of the pool", error);
 	if (!gd2_read_volume_query(frame->body.value, frame->body.len, request))
-		return refuse(conn, frame, GD2_E_BAD_REQUEST, "volume.clients: the body is not its request", error);
+		return refuse(conn, frame, GD2_E_BAD_REQUEST, "volume.clients: the body is not a valid request", error);
 	memset(reply, 0, sizeof(*reply));
 	no = handlers->volume_clients(user, deadline, request, reply, &said);
 	return answer(conn, frame, no, deadline, gd2_messages[GD2_N_ANSWER].write, reply, &said, error);
@@ -701,12 +701,12 @@ enum gd2_status gd2_dispatch(struct gd2_conn *conn, const struct gd2_frame *fram
 		break;
 	case GD2_NOTIFY:
 		break;
-	case GD2_CANCEL: /* calls are served one after the other: it is answered already */
+	case GD2_CANCEL: /* Calls are served one at a time, so this one has already been answered. */
 	case GD2_REPLY:
-	case GD2_ERROR: /* came after we gave up */
+	case GD2_ERROR: /* The answer arrived after we gave up. */
 		return GD2_OK;
 	default:
-		return gd2_say(error, GD2_UNSOUND, "frame", "a frame that has no place after the handshake");
+		return gd2_say(error, GD2_UNSOUND, "frame", "this kind of frame is not allowed after the handshake");
 	}
 	if (handlers) {
 		switch (frame->method) {

@@ -1,6 +1,7 @@
-/* One function for each method: to call it, and a place for whoever serves it. Written by gd2raft.rpc.codegen: do not edit.
+/* A calling function and a handler slot for each method. Written by gd2raft.rpc.codegen: do not edit.
  *
- * gd2_call_...: within deadline_ms. GD2_ANSWERED: the peer's own error is in *error. What *reply points to is valid until the next call.
+ * gd2_call_NAME waits for at most deadline_ms. If it returns GD2_ANSWERED, *error holds the other peer's error. The data that *reply
+ * points to is valid until the next call.
  */
 #ifndef GD2_STUBS_H
 #define GD2_STUBS_H
@@ -90,9 +91,11 @@ enum gd2_status gd2_call_peer_reach(struct gd2_conn *conn, struct gd2_reach_quer
 enum gd2_status gd2_call_volume_clients(struct gd2_conn *conn, struct gd2_volume_query *request, struct gd2_answer *reply,
                                    int deadline_ms, struct gd2_error *error);
 
-/* What serves the methods; NULL: unknown-method. A handler fills the reply (zero before) and returns 0, or says in *error why not and
- * returns something else. `deadline` by gd2_now_ms: nobody waits for an answer after it. What the reply points to must outlive the handler's
- * return until the answer is sent: static, or `user`'s. */
+/* The handlers of the methods. A NULL handler answers with unknown-method.
+ *
+ * A handler fills in the reply, which starts out zeroed, and returns 0. To fail, it fills in *error and returns another value.
+ * `deadline` is the gd2_now_ms time after which the caller stops waiting. The data that the reply points to must stay valid until the
+ * answer has been sent, so keep it in static storage or in `user`. */
 struct gd2_handlers {
 	void (*raft_message)(void *user, const struct gd2_raft_message *message);
 	int (*store_forward)(void *user, int64_t deadline, const struct gd2_forwarded *request, struct gd2_answer *reply,
@@ -147,7 +150,7 @@ struct gd2_handlers {
 	                 struct gd2_error *error);
 };
 
-/* Treat a frame that came: for gd2_conn.c. */
+/* Handle a received frame. gd2_conn.c calls this. */
 enum gd2_status gd2_dispatch(struct gd2_conn *conn, const struct gd2_frame *frame, const struct gd2_handlers *handlers, void *user,
                              struct gd2_error *error);
 

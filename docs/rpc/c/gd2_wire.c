@@ -5,9 +5,9 @@
 
 enum { UNSIGNED, NEGATIVE, BYTES, TEXT, ARRAY, MAP, TAG, SIMPLE };
 
-/* ---- CBOR, as far as frames need it */
+/* ---- the subset of CBOR that frames need */
 
-/* The head of an item: the byte after it, or NULL. */
+/* Parse an item's head. Return the byte after it, or NULL if it is invalid. */
 static const uint8_t *head(const uint8_t *at, const uint8_t *end, unsigned *major, uint64_t *value)
 {
 	static const uint64_t shortest[4] = {24, 0x100, 0x10000, 0x100000000};
@@ -75,7 +75,7 @@ static const uint8_t *map(const uint8_t *at, const uint8_t *end, uint64_t entrie
 	return at;
 }
 
-/* The byte after a sound item, or NULL. `depth`: so many containers in each other are allowed from here. */
+/* Validate an item and return the byte after it, or NULL. `depth` is the remaining allowed nesting of containers. */
 static const uint8_t *item(const uint8_t *at, const uint8_t *end, int depth)
 {
 	unsigned major, first = at == end ? 0 : *at;
@@ -125,7 +125,7 @@ struct zcbor_string gd2_text(const char *text)
 	return (struct zcbor_string){.value = (const uint8_t *)text, .len = strlen(text)};
 }
 
-/* ---- reading: a cursor over the elements of a sound array */
+/* ---- reading, with a cursor over the elements of a validated array */
 
 struct cursor {
 	const uint8_t *at, *end;

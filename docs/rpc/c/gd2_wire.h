@@ -1,6 +1,6 @@
-/* Frames: bytes to records and back, without I/O. docs/wire.cddl has them, docs/wire-services.md the rest. Written by gd2raft.rpc.codegen: do not edit.
+/* Encodes and decodes frames without I/O. docs/wire.cddl and docs/wire-services.md define the protocol. Written by gd2raft.rpc.codegen: do not edit.
  *
- * Texts and bodies of a frame that was read point into the bytes that it was read from.
+ * The texts and body of a decoded frame point into the input.
  */
 #ifndef GD2_WIRE_H
 #define GD2_WIRE_H
@@ -24,7 +24,7 @@
 #define GD2_JOIN_FRAME_BYTES_MAX 262144u
 #define GD2_HELLO_BYTES_MAX 16384u
 #define GD2_DEPTH_MAX 32
-#define GD2_MAP_ENTRIES_MAX 64 /* of a map anywhere in a message */
+#define GD2_MAP_ENTRIES_MAX 64 /* The limit for any map in a message. */
 #define GD2_KEEPALIVE_MS 5000
 #define GD2_DEAD_AFTER_MS 15000
 #define GD2_HANDSHAKE_MS 5000
@@ -49,7 +49,7 @@ enum gd2_kind {
 	GD2_PONG = 9,
 };
 
-/* Which of the fields a kind has: the comment behind. `fields` is a map of texts as CBOR, or empty. */
+/* Each comment lists the kinds of frame that use the field. `fields` is a CBOR map of texts, or empty. */
 struct gd2_frame {
 	enum gd2_kind kind;
 	uint64_t call_id;             /* call, reply, error, cancel */
@@ -62,16 +62,16 @@ struct gd2_frame {
 	struct zcbor_string fields;   /* error */
 };
 
-/* Exactly one item of what our wire allows: definite lengths, shortest heads, UTF-8, no tags, depth, no key twice. */
+/* Check that the data is exactly one item with definite lengths, shortest heads, valid UTF-8, no tags, limited depth and unique keys. */
 bool gd2_sound(const uint8_t *data, size_t bytes, int depth_max);
 
-/* The CBOR of one frame. */
+/* Decode the CBOR of one frame. */
 bool gd2_read_frame(const uint8_t *data, size_t bytes, struct gd2_frame *frame);
 
-/* Bytes written, 0 when they don't fit. With an empty body the caller writes the body behind it (of call, reply, notify). */
+/* Return the number of bytes written, or 0 if they do not fit. If a call, reply or notify has an empty body, the caller appends it. */
 size_t gd2_write_frame(uint8_t *out, size_t room, const struct gd2_frame *frame);
 
-/* Characters of a text whose UTF-8 is valid. */
+/* Count the characters in valid UTF-8 text. */
 size_t gd2_characters(const struct zcbor_string *text);
 
 struct zcbor_string gd2_text(const char *text);

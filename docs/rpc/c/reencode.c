@@ -1,6 +1,7 @@
-/* Reads messages on its standard input, and writes them again as this C code does: for tests that compare both. Written by gd2raft.rpc.codegen: do not edit.
+/* Decodes messages from standard input and encodes them again, so that tests can compare C with Python. Written by gd2raft.rpc.codegen: do not edit.
  *
- * In: 4 bytes number in gd2_messages (or GD2_MESSAGES: a whole frame), 4 bytes length, CBOR. Out: 4 bytes length, CBOR; length 0: refused.
+ * Each input is a 4-byte index into gd2_messages (or GD2_MESSAGES for a whole frame), a 4-byte length, and CBOR.
+ * Each output is a 4-byte length and CBOR. A length of 0 means that the input was refused.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,7 +13,7 @@ static uint32_t number(const uint8_t *b)
 	return (uint32_t)b[0] << 24 | (uint32_t)b[1] << 16 | (uint32_t)b[2] << 8 | b[3];
 }
 
-/* A hello's body, which gd2_read_frame leaves as it is. */
+/* Re-encode a hello's body, which gd2_read_frame does not decode. */
 static bool info_again(struct zcbor_string *body, void *scratch)
 {
 	static uint8_t written[GD2_HELLO_BYTES_MAX];
@@ -45,7 +46,7 @@ int main(void)
 
 	while (out && scratch && fread(head, 1, sizeof(head), stdin) == sizeof(head)) {
 		uint32_t which = number(head), bytes = number(head + 4);
-		uint8_t *in; /* of its own each time, exactly as long, so that a sanitizer sees a byte too far */
+		uint8_t *in; /* Allocated with the exact size for each message, so that a sanitizer detects any overrun. */
 		size_t made;
 
 		if (which > GD2_MESSAGES || bytes > GD2_FRAME_BYTES_MAX || !(in = malloc(bytes ? bytes : 1)))

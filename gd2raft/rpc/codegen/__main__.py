@@ -54,7 +54,8 @@ def main(words: list[str] | None = None) -> int:
     if options.out == HERE and not HERE.is_dir():
         return _no(
             CANT,
-            f"there is no folder {HERE} here ({Path.cwd()}): run this in a checkout, or name the folder to write to",
+            f"there is no directory {HERE} in {Path.cwd()}: "
+            "run this in a checkout, or name the output directory",
         )
     try:
         found, _ = schema.read(schema.methods_of(options.methods), PROTOCOL_VERSION)
@@ -64,7 +65,9 @@ def main(words: list[str] | None = None) -> int:
     breaks = broken(before, found) if before is not None else []
     if breaks and not options.break_the_wire:
         return _no(
-            BROKEN, *breaks, "append a field with a default, or add a method, instead (docs/rpc.md)"
+            BROKEN,
+            *breaks,
+            "instead, append a field with a default or add a method (see docs/rpc.md)",
         )
     if options.check:
         differ = sorted(
@@ -72,10 +75,7 @@ def main(words: list[str] | None = None) -> int:
         )
         return _no(
             DIFFERS,
-            *(
-                f"{options.out / name} differs from what the sources give: run this without --check"
-                for name in differ
-            ),
+            *(f"{options.out / name} is out of date: run this without --check" for name in differ),
         )
     try:
         files = documents(found) | (
@@ -100,33 +100,33 @@ def _options(words: list[str] | None) -> argparse.Namespace:
         metavar="OUT",
         nargs="?",
         default=HERE,
-        help="folder to write to (default: %(default)s)",
+        help="output directory (default: %(default)s)",
     )
     parser.add_argument(
-        "--check", action="store_true", help="write nothing, fail when what is there differs"
+        "--check", action="store_true", help="write nothing, and fail if a file is out of date"
     )
     parser.add_argument(
         "--methods",
         default="gd2raft.rpc.methods",
         metavar="MODULE",
-        help="which declares them (default: %(default)s)",
+        help="module that declares the methods (default: %(default)s)",
     )
     parser.add_argument(
         "--zcbor",
         action="store_true",
-        help="run zcbor also when what it once made is of this input",
+        help="run zcbor even if its output is up to date",
     )
     parser.add_argument(
         "--tools",
         type=Path,
         default=Path(".dev"),
         metavar="DIR",
-        help="where zcbor is, or is installed (default: %(default)s)",
+        help="directory in which zcbor is found or installed (default: %(default)s)",
     )
     parser.add_argument(
         "--break-the-wire",
         action="store_true",
-        help="write although older peers would misunderstand it",
+        help="write the files even if older peers would misunderstand the change",
     )
     return parser.parse_args(words)
 

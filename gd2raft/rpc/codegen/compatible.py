@@ -34,9 +34,9 @@ def _services(old: Schema, new: Schema) -> Iterator[str]:
         if was.name in names and names[was.name] != was.number:
             yield f"method {was.name}: its number was {was.number} and is {names[was.name]}"
         elif now is None:
-            yield f"method {was.number} {was.name} is gone: keep it, and let it refuse"
+            yield f"method {was.number} {was.name} is gone: keep it, and make its handler refuse"
         elif now.name != was.name:
-            yield f"method {was.number} was {was.name} and is {now.name}: a number is not used again"
+            yield f"method {was.number} was {was.name} and is {now.name}: never reuse a number"
         elif now != was:
             what = [
                 f"{n} was {getattr(was, n)} and is {getattr(now, n)}"

@@ -146,7 +146,8 @@ class _Reader:
         name = kebab(struct.__name__)
         if name in self._open:
             raise SchemaError(
-                f"{struct.__name__} holds itself, which C has no type for: use a list of parts that name each other"
+                f"{struct.__name__} holds itself, which C has no type for: "
+                "use a list of parts that refer to each other by name"
             )
         if self.types.setdefault(name, struct) is not struct:
             raise SchemaError(
@@ -187,7 +188,8 @@ class _Reader:
                 item = self.type(found.item_type, where, in_frame)
                 if item.null or item.kind == "list":
                     raise SchemaError(
-                        f"{where}: a list may not hold lists or nulls: declare a struct, and a list of it"
+                        f"{where}: a list may not hold lists or nulls: "
+                        "declare a struct and use a list of it"
                     )
                 return Type("list", most=_most(found, where), items=(item,))
             case inspect.StructType():
@@ -204,13 +206,16 @@ class _Reader:
                 return Type("any")
         kind = type(found).__name__.removesuffix("Type").lower()
         raise SchemaError(
-            f"{where}: no message may hold a {kind} (tuples and maps: declare a struct, and a list of it)"
+            f"{where}: no message may hold a {kind} "
+            "(for a tuple or a map, declare a struct and use a list of it)"
         )
 
     def _or_null(self, found: inspect.UnionType, where: str, in_frame: bool) -> Type:
         others = [t for t in found.types if not isinstance(t, inspect.NoneType)]
         if len(others) != 1:
-            raise SchemaError(f"{where}: one type or None is possible, not {len(others)} types")
+            raise SchemaError(
+                f"{where}: a union must be one type or None, but it has {len(others)} types"
+            )
         return msgspec.structs.replace(self.type(others[0], where, in_frame), null=True)
 
 
@@ -222,7 +227,7 @@ def _default(field: Any, where: str) -> Any:
     if default is None or isinstance(default, (bool, int, float, str)) or default in ([], {}):
         return default
     raise SchemaError(
-        f"{where}: its default is {default!r}; take a number, a text, bytes, an empty list or None"
+        f"{where}: its default is {default!r}; use a number, text, bytes, an empty list or None"
     )
 
 
@@ -231,7 +236,8 @@ def _integer(found: inspect.IntType, where: str) -> Type:
     high = found.le if found.le is not None else found.lt - 1 if found.lt is not None else None
     if low is None or high is None or not INT_MIN <= low <= high <= INT_MAX:
         raise SchemaError(
-            f"{where}: an integer needs limits within 64 bits: Annotated[int, Meta(ge=..., le=...)], or a type of rpc/fields.py"
+            f"{where}: an integer needs limits within 64 bits: "
+            "use Annotated[int, Meta(ge=..., le=...)] or a type from rpc/fields.py"
         )
     return Type("int", low=int(low), high=int(high))
 
@@ -240,7 +246,8 @@ def _most(found: Any, where: str) -> int:
     if (most := found.max_length) is None:
         kind = type(found).__name__.removesuffix("Type").lower()
         raise SchemaError(
-            f"{where}: a {kind} needs a limit: Annotated[..., Meta(max_length=...)], or a type of rpc/fields.py"
+            f"{where}: a {kind} needs a limit: "
+            "use Annotated[..., Meta(max_length=...)] or a type from rpc/fields.py"
         )
     return int(most)
 

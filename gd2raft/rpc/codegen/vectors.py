@@ -34,8 +34,10 @@ def document(schema: Schema) -> str:
         "# Golden vectors of the messages between daemons, peer protocol version "
         + str(schema.version)
         + ".",
-        "# Written by `python -m gd2raft.rpc.codegen`: do not edit. A line: message or frame, kind, hex of its CBOR (of a frame without its",
-        "# length). {65536x61} is the byte 61, 65536 times. A receiver reads `older` as it reads `minimal`, and `newer` as `typical`.",
+        "# Written by `python -m gd2raft.rpc.codegen`: do not edit.",
+        "# Each line holds a message or frame name, a variant, and its CBOR in hex. Frames have no",
+        "# length prefix. {65536x61} stands for the byte 61 repeated 65536 times.",
+        "# A receiver must read `older` as `minimal`, and `newer` as `typical`.",
         "",
     ]
     return (
