@@ -69,7 +69,7 @@ def c_kinds(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Reencoder]:
         "make",
         "-s",
         "-C",
-        out / c_tree.FOLDER,
+        out / c_tree.DIRECTORY,
         f"ZCBOR={zcbor}",
         f"OUT={out}",
         "CFLAGS=-O0 -fsanitize=undefined",

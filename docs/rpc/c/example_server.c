@@ -21,7 +21,7 @@
 #define TURN_MS 200 /* The interval between checks for the end of standard input. */
 
 struct served {
-	const char *folder;
+	const char *directory;
 	uint64_t answers;
 	uint8_t text[1 << 20];
 	char digest[2 * GD2_DIGEST_BYTES + 1];
@@ -57,7 +57,7 @@ static int on_volfile(void *user, int64_t deadline, const struct gd2_volfile_que
 	size_t bytes;
 
 	(void)deadline;
-	snprintf(path, sizeof(path), "%.3000s/%.*s.vol", served->folder, (int)query->volume.len, (const char *)query->volume.value);
+	snprintf(path, sizeof(path), "%.3000s/%.*s.vol", served->directory, (int)query->volume.len, (const char *)query->volume.value);
 	if (!is_name(&query->volume) || !(file = fopen(path, "rb"))) {
 		gd2_say(error, GD2_ANSWERED, "not-found", "there is no such volume");
 		return 1;
@@ -130,7 +130,7 @@ int main(int count, char **words)
 		return 2;
 	}
 	self.pool_id = words[3];
-	served.folder = words[5];
+	served.directory = words[5];
 	if ((file = fopen(words[4], "r")))
 		while (self.key_bytes < sizeof(key) && fscanf(file, "%2hhx", &key[self.key_bytes]) == 1)
 			self.key_bytes++;

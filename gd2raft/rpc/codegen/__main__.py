@@ -38,9 +38,9 @@ def documents(found: Schema) -> dict[str, str]:
     }
 
 
-def known(folder: Path) -> Schema | None:
+def known(directory: Path) -> Schema | None:
     """Return the schema that older peers know, or None if there is none. Raises SchemaError."""
-    path = folder / SCHEMA
+    path = directory / SCHEMA
     try:
         return msgspec.json.decode(path.read_bytes(), type=Schema)
     except FileNotFoundError:

@@ -18,7 +18,7 @@ from gd2raft.rpc.codegen import cddl, zcbor_tool
 from gd2raft.rpc.codegen.schema import Field, Record, Schema, Service, Type
 from gd2raft.rpc.limits import RpcLimits
 
-FOLDER = "rpc/c"
+DIRECTORY = "rpc/c"
 STEM = "gd2_messages"
 MANIFEST = "generated.json"
 TEMPLATES = Path(__file__).with_name("templates")
@@ -53,7 +53,7 @@ def ours(schema: Schema) -> dict[str, str]:
         for name in sorted(environment.list_templates())
     }
     files[f"{STEM}.cddl"] = cddl.for_zcbor(schema)
-    return {f"{FOLDER}/{name}": text for name, text in files.items()}
+    return {f"{DIRECTORY}/{name}": text for name, text in files.items()}
 
 
 def of_zcbor(schema: Schema, tools: Path) -> dict[str, str]:
@@ -65,27 +65,27 @@ def of_zcbor(schema: Schema, tools: Path) -> dict[str, str]:
         zcbor_tool.version(), _given(schema), {name: _digest(text) for name, text in files.items()}
     )
     files[MANIFEST] = msgspec.json.format(msgspec.json.encode(made), indent=1).decode() + "\n"
-    return {f"{FOLDER}/{name}": text for name, text in files.items()}
+    return {f"{DIRECTORY}/{name}": text for name, text in files.items()}
 
 
 def stale(schema: Schema, out: Path) -> list[str]:
     """Return the files in OUT that differ from zcbor's output for this schema or are obsolete."""
-    folder = out / FOLDER
+    directory = out / DIRECTORY
     try:
-        made = msgspec.json.decode((folder / MANIFEST).read_bytes(), type=Made)
+        made = msgspec.json.decode((directory / MANIFEST).read_bytes(), type=Made)
     except (OSError, msgspec.DecodeError):
-        return [f"{FOLDER}/{MANIFEST}"]
+        return [f"{DIRECTORY}/{MANIFEST}"]
     if made.given != _given(schema):
-        return [f"{FOLDER}/{name}" for name in sorted(made.files)]
+        return [f"{DIRECTORY}/{name}" for name in sorted(made.files)]
     wrong = [
         name
         for name, digest in made.files.items()
-        if not (folder / name).exists() or _digest((folder / name).read_text()) != digest
+        if not (directory / name).exists() or _digest((directory / name).read_text()) != digest
     ]
     known = {*made.files, MANIFEST, f"{STEM}.cddl", *(path.stem for path in TEMPLATES.glob("*.j2"))}
     return sorted(
-        f"{FOLDER}/{name}"
-        for name in [*wrong, *(path.name for path in folder.iterdir() if path.name not in known)]
+        f"{DIRECTORY}/{name}"
+        for name in [*wrong, *(path.name for path in directory.iterdir() if path.name not in known)]
     )
 
 

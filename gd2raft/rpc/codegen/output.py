@@ -6,16 +6,16 @@ from collections.abc import Mapping
 from pathlib import Path
 
 
-def differing(folder: Path, files: Mapping[str, str]) -> list[str]:
+def differing(directory: Path, files: Mapping[str, str]) -> list[str]:
     """Return the names of the files that are missing or have different contents."""
-    return sorted(name for name, text in files.items() if _read(folder / name) != text)
+    return sorted(name for name, text in files.items() if _read(directory / name) != text)
 
 
-def write(folder: Path, files: Mapping[str, str]) -> list[str]:
+def write(directory: Path, files: Mapping[str, str]) -> list[str]:
     """Write the files that differ, and return their names."""
-    changed = differing(folder, files)
+    changed = differing(directory, files)
     for name in changed:
-        path = folder / name
+        path = directory / name
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(files[name])
     return changed

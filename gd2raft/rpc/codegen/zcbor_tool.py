@@ -44,18 +44,18 @@ def place(tools: Path) -> Path:
 
 def installed(tools: Path) -> Path:
     """Return zcbor's directory, first installing it with pip if necessary. Raises ZcborError."""
-    folder = place(tools)
-    if folder.exists():
-        return folder
+    directory = place(tools)
+    if directory.exists():
+        return directory
     tools.mkdir(parents=True, exist_ok=True)
     with (tools / "zcbor.wait").open("w") as waiting:
         fcntl.flock(waiting, fcntl.LOCK_EX)  # Tests run in parallel.
-        if not folder.exists():
-            _install(tools, folder)
-    return folder
+        if not directory.exists():
+            _install(tools, directory)
+    return directory
 
 
-def _install(tools: Path, folder: Path) -> None:
+def _install(tools: Path, directory: Path) -> None:
     with tempfile.TemporaryDirectory(dir=tools) as scratch:
         made = Path(scratch) / "made"
         words = [
@@ -82,17 +82,17 @@ def _install(tools: Path, folder: Path) -> None:
         )
         if done.returncode:
             raise ZcborError(
-                f"{version()} can't be installed into {folder}: {done.stderr.strip()[-600:]}"
+                f"{version()} can't be installed into {directory}: {done.stderr.strip()[-600:]}"
             )
-        os.rename(made, folder)
+        os.rename(made, directory)
 
 
-def library(folder: Path) -> Path:
+def library(directory: Path) -> Path:
     """Return the directory that holds zcbor's include/ and src/."""
-    return folder / "zcbor"
+    return directory / "zcbor"
 
 
-def generate(folder: Path, cddl: str, rules: Sequence[str], stem: str) -> dict[str, str]:
+def generate(directory: Path, cddl: str, rules: Sequence[str], stem: str) -> dict[str, str]:
     """Generate encoders and decoders for the rules, by file name. Raises ZcborError."""
     with tempfile.TemporaryDirectory() as scratch:
         source = Path(scratch) / f"{stem}.cddl"
@@ -114,7 +114,9 @@ def generate(folder: Path, cddl: str, rules: Sequence[str], stem: str) -> dict[s
             *rules,
         ]
         done = _run(
-            [sys.executable, "-I", "-S", "-c", _RUN, str(folder.resolve()), *words], RUN_S, scratch
+            [sys.executable, "-I", "-S", "-c", _RUN, str(directory.resolve()), *words],
+            RUN_S,
+            scratch,
         )
         if done.returncode:
             raise ZcborError(f"zcbor refuses the messages: {done.stderr.strip()[-1000:]}")
@@ -124,10 +126,12 @@ def generate(folder: Path, cddl: str, rules: Sequence[str], stem: str) -> dict[s
 
 
 def _run(
-    words: Sequence[str], timeout_s: float, folder: str | None = None
+    words: Sequence[str], timeout_s: float, directory: str | None = None
 ) -> subprocess.CompletedProcess[str]:
     try:
-        return subprocess.run(words, cwd=folder, capture_output=True, text=True, timeout=timeout_s)
+        return subprocess.run(
+            words, cwd=directory, capture_output=True, text=True, timeout=timeout_s
+        )
     except subprocess.TimeoutExpired as error:
         raise ZcborError(f"{shutil.which(words[0])} took longer than {timeout_s:g} s") from error
 
