@@ -1,3 +1,1 @@
-"""GlusterFS on this peer: its bricks, services, volfiles and long work are made what the replicated
-state says.
-"""
+"""Reconciles GlusterFS on this peer with the replicated state: bricks, services, volfiles and jobs."""

@@ -1,10 +1,10 @@
-"""Whether every brick of a volume can be found when its rebalance begins. It must not know what a
-job does.
+"""Delays the start of a rebalance until every brick of the volume is reachable.
 
-Which peer moves a file is agreed by nobody: each process counts the peers of a set whose bricks it
-found at its start, and the first takes the share of those that it did not find. A daemon that is
-away for two seconds just then makes two processes move the same files, and the later one counts
-thousands of failures.
+Rebalance processes do not coordinate which peer moves a file. Each one counts the peers of a
+subvolume whose bricks it found at startup, and the first of them also takes the share of the
+missing ones. If a daemon is offline for just two seconds at that moment, two processes move the
+same files and the later one counts thousands of failures. This module must not depend on what a job
+does.
 """
 
 from __future__ import annotations
@@ -18,32 +18,30 @@ from gd2raft.sunrpc.portmap import port_of_brick
 from gd2raft.tasks import cancel_tasks
 
 WAIT_S = 10.0
-"""So long a job waits for bricks; then it begins without them, and the others of their sets move
-their share.
-"""
+"""Maximum wait for bricks. The job then starts, and the other bricks take over their share."""
 AGAIN_S = 0.3
 ASK_S = 1.0
 
 log = structlog.get_logger("rebalance")
 
 Where = tuple[str, str]
-"""Host and path of a brick."""
+"""The host and path of a brick."""
 
 
 class BrickReadiness:
-    """`changed(volume)`: its job can begin now."""
+    """Waits for bricks. `changed(volume)` is called when the volume's job can start."""
 
     def __init__(self, changed: Callable[[str], None]) -> None:
         self._changed = changed
-        self._over: dict[str, str] = {}  # volume -> the job that has begun, or can
-        self._tasks: dict[str, asyncio.Task[None]] = {}  # volume -> asks for its bricks
+        self._over: dict[str, str] = {}  # The job that has started or may start, by volume.
+        self._tasks: dict[str, asyncio.Task[None]] = {}  # The polling task, by volume.
         self._missing: dict[str, list[Where]] = {}
 
     async def close(self) -> None:
         await cancel_tasks(*self._tasks.values())
 
     def complete(self, volume: str, job: str, bricks: Sequence[Where]) -> bool:
-        """Whether the job may begin. Asks for the bricks when it is asked first."""
+        """Return whether the job may start. The first call begins polling the bricks."""
         if not bricks or self._over.get(volume) == job:
             return True
         if volume not in self._tasks:
@@ -54,11 +52,11 @@ class BrickReadiness:
         return False
 
     def missing(self, volume: str) -> list[Where]:
-        """Those that are waited for."""
+        """Return the bricks that the job is still waiting for."""
         return self._missing.get(volume, [])
 
     def forget(self, volume: str) -> None:
-        """It is gone."""
+        """Forget a volume that no longer exists here."""
         self._over.pop(volume, None)
 
     async def _ask(self, volume: str, job: str, bricks: Sequence[Where]) -> None:

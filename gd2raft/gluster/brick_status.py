@@ -1,4 +1,4 @@
-"""What this peer can say of its bricks: processes, and the file systems below them.
+"""Reports the status of this peer's bricks: their processes and their file systems.
 
 Blocking calls run in a thread.
 """
@@ -21,13 +21,13 @@ DISK_TIMEOUT_S = 2.0
 async def brick_facts(
     volume: model.Volume, peer_id: str, processes: ProcessManager
 ) -> dict[str, BrickFacts]:
-    """Brick id -> facts, of the volume's bricks on this peer."""
+    """Return the status of the volume's bricks on this peer, by brick id."""
     mine = [b for b in volume.bricks() if b.peer_id == peer_id]
     try:
         disks = await asyncio.wait_for(
             asyncio.to_thread(lambda: {b.id: disk_of(b.path) for b in mine}), DISK_TIMEOUT_S
         )
-    except TimeoutError:  # a dead disk must not make the processes invisible
+    except TimeoutError:  # Report the processes even if a disk is dead.
         disks = {}
     return {b.id: _facts(b, processes, disks.get(b.id, BrickFacts())) for b in mine}
 
@@ -44,8 +44,8 @@ def _facts(brick: model.Brick, processes: ProcessManager, disk: BrickFacts) -> B
 
 
 def disk_of(path: str) -> BrickFacts:
-    """Size and file system of a path; empty when it isn't there."""
-    import psutil  # here: a daemon that starts need not wait for it
+    """Return the size and file system of a path, or empty facts if it is not accessible."""
+    import psutil  # Imported late to speed up the daemon's start.
 
     try:
         found = os.statvfs(path)
@@ -75,7 +75,7 @@ def disk_of(path: str) -> BrickFacts:
 def _shares(
     view: model.View, volume: model.Volume, facts: dict[str, BrickFacts]
 ) -> dict[str, SizeInfo]:
-    """Brick id -> its part of the file system, which it divides with the volume's other bricks."""
+    """Return each brick's share of a file system that the volume's bricks may share, by id."""
     disks = {
         claim.brick: (peer_id, claim.fsid)
         for peer_id in volume.peer_ids()
@@ -93,8 +93,9 @@ def _shares(
 
 
 def volume_size(view: model.View, volume: model.Volume, facts: dict[str, BrickFacts]) -> SizeInfo:
-    """What a client would see with df: the smallest brick of a set times its data bricks, the sets
-    added up.
+    """Return the size that `df` would show on a client.
+
+    Each subvolume contributes the size of its smallest brick times its number of data bricks.
     """
     total, shares = SizeInfo(), _shares(view, volume, facts)
     for subvol in volume.subvols:

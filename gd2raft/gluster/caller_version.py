@@ -1,6 +1,7 @@
-"""The GlusterFS version of a process that asks for a volfile, and what it can be given.
+"""Determines the GlusterFS version of a process that requests a volfile, and what it supports.
 
-It need not be the installed one: clients are on other machines, and bricks outlive an upgrade.
+That version may differ from the installed one, because clients run on other machines and bricks
+keep running through an upgrade.
 """
 
 from __future__ import annotations
@@ -13,23 +14,23 @@ from gd2volgen.tables import option_table
 
 
 def op_version(request: GetspecRequest) -> int:
-    """The highest that the caller supports; 0 when it doesn't say."""
+    """Return the caller's highest supported op-version, or 0 if it does not report one."""
     said = request.xdata.get("max-op-version", "")
     return int(said) if said.isascii() and said.isdigit() and len(said) < 10 else 0
 
 
 def unknown_options(request: GetspecRequest, volume: model.Volume) -> dict[str, int]:
-    """Options of the volume that the client is too old for, with the op-version that each needs."""
+    """Return the volume options that the client is too old for, with the op-version of each."""
     has = op_version(request)
     needed = gluster_versions.needed_of_clients(option_table(), volume.options)
     return {name: version for name, version in needed.items() if 0 < has < version}
 
 
 def of_brick(request: GetspecRequest, pid: int) -> int:
-    """The op-version to make the volfile of this brick process for.
+    """Return the op-version for which this brick process's volfile must be generated.
 
-    A running brick can't add an xlator to its graph. One of GlusterFS 11 that an earlier gd2raft
-    started with the graph of 10 therefore keeps that graph until it is restarted.
+    A running brick cannot add an xlator to its graph. A GlusterFS 11 brick that an earlier gd2raft
+    started with the version 10 graph therefore keeps that graph until it is restarted.
     """
     has = op_version(request)
     if has > model.FIRST_OP_VERSION:

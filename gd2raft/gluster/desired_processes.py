@@ -1,9 +1,9 @@
-"""What should run on this peer, from the replicated state: its bricks, their self-heal daemons,
-rebalances, and the services of all volumes.
+"""Computes from the replicated state which processes should run on this peer.
 
-A peer may have bricks of thousands of volumes, and nearly every change is about none of them or
-one. So what a volume wants is remembered until something has changed that it follows from. It
-starts and stops nothing.
+These are bricks, self-heal daemons, rebalance processes and the services that all volumes share. A
+peer may have bricks of thousands of volumes, while nearly every change concerns at most one of
+them. The result for each volume is therefore cached until one of its inputs changes. This module
+does not start or stop anything.
 """
 
 from __future__ import annotations
@@ -29,18 +29,19 @@ from gd2raft.store.changed_keys import ChangedKeys
 from gd2volgen.description import Description
 
 Basis = tuple[int, int]
-"""Revisions at which the peers' names and the options of all volumes changed last."""
+"""The revisions at which the peer records and the global options last changed."""
 
 Seen = tuple[model.PeerBricks | None, Versioned | None, Basis]
-"""What the parts follow from: this peer's bricks, the guard key of all volumes, and the rest."""
+"""The inputs of the cached parts: this peer's bricks, the volumes' guard key, and the Basis."""
 UNSEEN: Seen = None, None, (-1, -1)
 
 log = structlog.get_logger("gluster")
 
 
 class _Part(NamedTuple):
-    """What follows from a volume alone: its bricks on this peer and the self-heal daemon; nothing
-    while it isn't started. `item`: its record.
+    """The processes that one volume needs here: its bricks and its self-heal daemon.
+
+    A volume that is not started needs none. `item` is the volume's stored record.
     """
 
     item: Versioned | None
@@ -54,9 +55,10 @@ class _Part(NamedTuple):
 
 
 class DesiredProcesses:
-    """`host`, `port`: where bricks and services reach this daemon.
+    """The set of processes that should run on this peer.
 
-    `misplaced`: no brick may run here for now, since clients would take it for another peer's.
+    Bricks and services reach this daemon at `host` and `port`. `misplaced` returns true while no
+    brick may run here, because clients would mistake it for another peer's.
     """
 
     def __init__(
@@ -82,28 +84,30 @@ class DesiredProcesses:
         self._misplaced = misplaced
         self._quorum = quorum
         self._changes = ChangedKeys(model.VOLUMES)
-        self._parts: dict[str, _Part] = {}  # of the volumes with bricks here, by name
-        self._busy: dict[str, _Part] = {}  # those of them that are started or have a job
+        self._parts: dict[str, _Part] = {}  # Volumes with bricks here, by name.
+        self._busy: dict[str, _Part] = {}  # The subset that is started or has a job.
         self._seen = UNSEEN
         self._services: tuple[Basis, list[model.Volume], list[ServiceSpec]] = (0, 0), [], []
         self._listed: dict[str, model.Volume] = {}
         self.held: dict[str, str] = {}
-        """Path of a brick that a transaction keeps stopped -> that transaction."""
+        """Maps the path of each brick that a transaction keeps stopped to that transaction."""
         self.released: set[str] = set()
-        """Bricks that have left their volume, and their clients them."""
+        """Bricks that were removed from their volume and no longer need to run for its clients."""
 
     def started(self) -> list[model.Volume]:
-        """The started volumes with bricks on this peer."""
+        """Return the started volumes that have bricks on this peer."""
         self._update(self._membership.view())
         return [part.volume for part in self._busy.values() if part.started]
 
     def add_listed(self, volume: model.Volume) -> None:
-        """quotad is to serve a volume without a brick here: `gluster` lists limits through it."""
+        """Make quotad serve a volume without a local brick, so that `gluster` can list limits."""
         self._listed[volume.name] = volume
 
     def listed(self) -> list[model.Volume]:
-        """Those of `add_listed`, until they stop, lose quota, get a brick here or other certificates;
-        and those that glusterd's quotad served here.
+        """Return the volumes that quotad serves although they have no local brick.
+
+        A volume from `add_listed` stays until it is stopped, loses quota, gains a local brick or
+        changes its certificates. Volumes that glusterd's quotad served here are included too.
         """
         view = self._membership.view()
         self._listed = {
@@ -118,7 +122,7 @@ class DesiredProcesses:
         return list((left | self._listed).values())
 
     def _elsewhere(self, view: model.View) -> list[model.Volume]:
-        """Started volumes without a brick here, whose services glusterd has left running."""
+        """Return started volumes without a local brick whose services glusterd left running."""
         return [
             volume
             for volume in filter(None, map(view.volume, self._processes.inherited.elsewhere))
@@ -128,12 +132,12 @@ class DesiredProcesses:
         ]
 
     def _inherited_heals(self, view: model.View) -> list[ServiceSpec]:
-        """glusterd's self-heal daemon stays for these volumes while it lasts: it has no work."""
+        """Return glusterd's idle self-heal daemons for those volumes, kept until they exit."""
         left = (v for v in self._elsewhere(view) if self._processes.is_inherited(f"shd/{v.name}"))
         return [heal for volume in left if (heal := self._part(view, volume).heal)]
 
     def look(self) -> tuple[list[BrickSpec], list[ServiceSpec]]:
-        """The bricks and services that the state wants here now."""
+        """Return the bricks and services that should be running on this peer now."""
         view = self._membership.view()
         started = self.started()
         self._quorum.decide(started)
@@ -163,9 +167,9 @@ class DesiredProcesses:
         return bricks, services + self._inherited_heals(view) + self._of_all(view, started)
 
     def _update(self, view: model.View) -> None:
-        """Look at the volumes that have changed.
+        """Recompute the parts of the volumes that have changed.
 
-        (Not at the others: of thousands that would take longer than the change itself.)
+        With thousands of volumes, recomputing all of them would take longer than the change itself.
         """
         held, guard, basis = (
             view.bricks_of(self._membership.peer_id),
@@ -175,7 +179,7 @@ class DesiredProcesses:
         seen = self._seen
         if held is seen[0] and guard is seen[1] and basis == seen[2]:
             return
-        self._seen = UNSEEN  # until all is done: what breaks off here is begun anew
+        self._seen = UNSEEN  # Reset first, so that an interrupted update is redone in full.
         get, parts, anew = view.reader.get, self._parts, basis != seen[2]
         touched, came, gone = (
             self._changes.take(self._membership.store),
@@ -236,9 +240,7 @@ class DesiredProcesses:
         return self._services[2]
 
     def _may_run(self, view: model.View, volume: model.Volume, brick: model.Brick) -> bool:
-        """Not while it is reset, or while a transaction that still lives holds it, or the servers
-        have no quorum.
-        """
+        """Return False if the brick is being reset, is held by a transaction or lacks quorum."""
         holder = self.held.get(brick.path)
         if holder is not None and view.reader.get(model.TRANSACTIONS + holder) is None:
             del self.held[brick.path]
@@ -246,8 +248,9 @@ class DesiredProcesses:
         return holder is None and not brick.reset and self._quorum.lets(volume, brick)
 
     def _leaving(self, view: model.View) -> dict[str, list[str]]:
-        """By volume: bricks that it is without already, and that still run for clients that don't
-        know yet. They aren't started again.
+        """Return, by volume, removed bricks that still run for clients with the old graph.
+
+        They are not restarted if they exit.
         """
         held = view.bricks_of(self._membership.peer_id)
         self.released.intersection_update(held.leaving)
@@ -273,9 +276,12 @@ class DesiredProcesses:
         )
 
     def _heal_spec(self, volume: Description, rekeys: int) -> ServiceSpec:
-        """A brick that took another's place changes no xlator, only where one connects to: a
-        self-heal daemon that runs takes that up as an option and stays with the old brick. So the
-        bricks stand in its command line, and it is replaced."""
+        """Return the spec of a self-heal daemon, with a digest of the bricks in its command line.
+
+        Replacing a brick changes only the address in an xlator's options, and a running self-heal
+        daemon would stay connected to the old brick. The digest makes the supervisor replace the
+        process instead.
+        """
         node = f"*replicate*.node-uuid={self._membership.peer_id}"
         places = repr(
             [(s.type, [(b.index, b.host, b.path) for b in s.bricks]) for s in volume.subvols]

@@ -1,10 +1,12 @@
-"""Ends the connections that former peers and revoked clients have to this peer's bricks, once their
-keys are void.
+"""Disconnects former peers and revoked clients from this peer's bricks once their keys are invalid.
 
-A brick has no command for that, but drops whom a new volfile rejects. So the addresses are rejected
-for a moment. GlusterFS connects again after some seconds, and is then checked like any client.
-While a volume waits for its new password, they stay rejected (former_peers.shut_out).
-Of a revoked client the pool knows no address, so auth.ssl-allow leaves out its name for a moment.
+A brick has no command for this, but it drops any client that a new volfile rejects. The addresses
+are therefore rejected briefly. GlusterFS reconnects after a few seconds and is then authenticated
+like any other client. While a volume waits for its new password, the addresses stay rejected
+(former_peers.shut_out).
+
+The pool does not know the address of a revoked client, so its name is briefly left out of
+auth.ssl-allow instead.
 """
 
 from __future__ import annotations
@@ -33,8 +35,11 @@ log = structlog.get_logger("secret")
 
 
 class FormerConnections:
-    """`listen(volume)`: whether its bricks here follow their volfiles. `reconfigure(name)`: has them
-    fetch these. `waits`: for a brick, so `end` is to be called again when a volfile is fetched.
+    """Forces reauthentication through temporary brick volfiles.
+
+    `listen(volume)` returns whether the volume's local bricks are following their volfiles, and
+    `reconfigure(name)` makes them fetch new ones. While `waits` is true, a brick is not ready, and
+    `end` must be called again when a volfile is fetched.
     """
 
     def __init__(
@@ -45,15 +50,16 @@ class FormerConnections:
     ) -> None:
         self._file = state / FILE
         self.waits = False
-        self._ended: set[tuple[str, int, int]] = set()  # id and revisions, while others wait
-        self._revoked: set[tuple[str, int]] = set()  # the same with a generation
+        # (volume id, revisions) of finished volumes, while others are pending.
+        self._ended: set[tuple[str, int, int]] = set()
+        self._revoked: set[tuple[str, int]] = set()  # Likewise, with a generation.
         self._listen = listen
         self._reconfigure = reconfigure
         self._rejected: dict[str, set[str]] = {}
-        self._only: dict[str, set[str]] = {}  # volume -> the names of clients that may stay
+        self._only: dict[str, set[str]] = {}  # Names of clients that may stay, by volume.
 
     def for_brick(self, view: model.View, volume: model.Volume) -> model.Volume:
-        """The volume as its bricks are to have it at this moment."""
+        """Return the volume with the access options that its bricks should have right now."""
         if (names := self._only.get(volume.name)) is not None:
             only = staying(names, volume.options.get(SSL_ALLOW, "*"))
             volume = msgspec.structs.replace(volume, options=volume.options | {SSL_ALLOW: only})
@@ -66,14 +72,14 @@ class FormerConnections:
         return msgspec.structs.replace(volume, options=volume.options | {REJECT: value})
 
     async def end(self, view: model.View, started: Sequence[model.Volume]) -> None:
-        """`started`: the volumes with bricks here."""
+        """Drop invalid connections. `started` holds the started volumes with local bricks."""
         self.waits = False
         if started:
             peers_ended = await self._end_peers(view, started)
             self.waits = not (await self._end_clients(view, started) and peers_ended)
 
     async def _end_peers(self, view: model.View, started: Sequence[model.Volume]) -> bool:
-        """Whether nothing is left to do."""
+        """Disconnect former peers. Return whether that is complete."""
         if not view.reader.list(former_peers.FORMER_PEERS, limit=1):
             return True
         done = self._done
@@ -98,7 +104,7 @@ class FormerConnections:
         return not lacking
 
     async def _end_clients(self, view: model.View, started: Sequence[model.Volume]) -> bool:
-        """Whether nothing is left to do."""
+        """Disconnect revoked clients. Return whether that is complete."""
         authority = volume_authority.find(view)
         if authority is None or not authority.forced:
             return True
@@ -130,7 +136,7 @@ class FormerConnections:
             )
 
     async def _reject_once(self, volume: model.Volume, addresses: set[str]) -> bool:
-        """Whether all bricks have heard of it."""
+        """Reject the addresses briefly. Return whether all bricks applied the rejection."""
         heard = await self._for_a_moment(volume, self._rejected, addresses)
         log.info("bricks disconnect former peers", volume=volume.name, addresses=sorted(addresses))
         return heard
@@ -149,8 +155,11 @@ class FormerConnections:
 
     @cached_property
     def _done(self) -> dict[str, int]:
-        """POOL/tls, or a squashed volume's id -> who left before this revision is dealt with.
-        AUTHORITY/clients -> who was revoked up to this generation is.
+        """Return the saved progress.
+
+        For POOL/tls and the ids of squashed volumes, peers that left before the stored revision
+        have been handled. For AUTHORITY/clients, clients revoked up to the stored generation have
+        been handled.
         """
         try:
             return msgspec.json.decode(self._file.read_bytes(), type=dict[str, int])
@@ -159,7 +168,10 @@ class FormerConnections:
 
 
 def staying(names: set[str], allowed: str) -> str:
-    """An auth.ssl-allow with those of these names that `allowed` has. Volfiles add the peers."""
+    """Return an auth.ssl-allow value with the names that `allowed` matches.
+
+    The peers' names are added when the volfile is generated.
+    """
     patterns = allowed.split(",")
     kept = sorted(name for name in names if any(fnmatchcase(name, p) for p in patterns))
     return ",".join(kept) or PEER_NAMES

@@ -1,11 +1,11 @@
-"""Keeps self-heal going after a brick was replaced, reset or added, until what this peer's bricks
-have noted is healed.
+"""Retriggers self-heal after a brick was replaced, reset or added, until the local indices are
+empty.
 
-A self-heal daemon looks through the index when a brick connects, and then every ten minutes
-(cluster.heal-timeout). Filling an empty brick finds new work while it goes on, and the daemons of a
-set take work from each other, so that one of them may stop early with entries left in the index
-(seen with 10.3). So it is told again, soon at first, then less and less often while nothing moves.
-Lost when the daemon ends: then the ten minutes count.
+A self-heal daemon scans the index when a brick connects and then every ten minutes
+(cluster.heal-timeout). Filling an empty brick creates new work as it proceeds, and the daemons of a
+subvolume take work from each other, so one may stop early and leave entries in the index (observed
+with 10.3). This module triggers it again, frequently at first and less often while there is no
+progress. If gd2raft restarts, the ten-minute interval applies again.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ class HealTrigger:
         self._tasks: dict[str, asyncio.Task[None]] = {}
 
     def begin(self, name: str) -> None:
-        """Keep the volume's self-heal going from now on; starts anew when it was going already."""
+        """Start retriggering the volume's self-heal, or restart if that is already under way."""
         if (task := self._tasks.pop(name, None)) is not None:
             task.cancel()
         self._tasks[name] = start_supervised("self-heal of new bricks", lambda: self._keep(name))
@@ -63,21 +63,18 @@ class HealTrigger:
         )
 
     def _left(self, volume: model.Volume) -> int:
-        """Entries in the indices of this peer's bricks."""
+        """Return the number of entries in the indices of this peer's bricks."""
         total = 0
         for brick in volume.bricks():
             if brick.peer_id == self._membership.peer_id:
                 try:
                     total += indexed(brick.path)
                 except OSError:
-                    continue  # a lost disk has nothing to heal from
+                    continue  # A lost disk has nothing to heal from.
         return total
 
     async def heal(self, volume: model.Volume) -> None:
-        """Let this peer's self-heal daemon look through what it knows to be bad, once.
-
-        Raises BrickOpFailed.
-        """
+        """Trigger one index heal on this peer's self-heal daemon. Raises BrickOpFailed."""
         socket = self._processes.socket_of(f"shd/{volume.name}")
         sets = [f"{volume.name}-{s.type.value}-{i}" for i, s in enumerate(volume.subvols)]
         await BrickOpClient(socket, timeout_s=5.0).heal(HealOp.INDEX, sets)

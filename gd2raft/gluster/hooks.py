@@ -1,11 +1,10 @@
-"""The hook scripts of this peer: what runs before a command's changes and after its end, and what
-the pool is told about them.
+"""Runs this peer's hook scripts and reports to the pool which ones are installed.
 
-`before` is a step of the command's transaction, with a deadline. What runs after is told by the
-state itself: the answer of a command that ended well names its operation and the peers
-(core.hooks); each of them runs its scripts then, one operation after the other, and nobody waits
-for it. A peer that is away, or whose daemon dies meanwhile, does not run them later; glusterd does
-neither. It must not know commands.
+Pre scripts run as a step of the command's transaction, with a deadline. Post scripts are triggered
+by the state: the stored result of a successful command names its operation and peers (see `Hook`).
+Each of those peers then runs its scripts, one operation at a time, and nothing waits for them. As
+with glusterd, a peer that is offline or whose daemon dies does not run them later. This module must
+not depend on commands.
 """
 
 from __future__ import annotations
@@ -33,19 +32,17 @@ from gd2raft.process.script_runner import Scripts, may_be_script, trouble
 from gd2raft.tasks import cancel_tasks, start_supervised, wait_event
 
 BEFORE_SCRIPT_S, BEFORE_ALL_S = 20.0, 45.0
-"""A command waits for the scripts before it for no longer than that, on all its peers at the same
-time.
-"""
+"""Timeouts for one pre script and for all of them. All peers run theirs in parallel."""
 AFTER_SCRIPT_S, AFTER_ALL_S = 120.0, 600.0
 QUEUE_MAX = 200
 LOOK_EVERY_S, LOOK_WATCHED_S = 5.0, 60.0
-"""New scripts are seen at once where the kernel tells of them (process/file_watch.py), after the first
-where it doesn't; the second is for what it can't tell, such as another file system mounted over a
-folder."""
-FRESH_NS = 2_000_000_000
-"""A folder that has changed so short a time ago may change again without another time of its
-change.
+"""Polling intervals without and with kernel notifications (process/file_watch.py).
+
+Notifications reveal new scripts immediately. The slow poll catches what they miss, such as a file
+system that is mounted over a directory.
 """
+FRESH_NS = 2_000_000_000
+"""A directory that changed this recently may change again without getting a new mtime."""
 ENVIRONMENT = "GLUSTERD_WORKDIR"
 VOLS, UNFINISHED = "vols", ".unfinished"
 
@@ -53,16 +50,16 @@ log = structlog.get_logger("hooks")
 
 
 class _Answer(msgspec.Struct, frozen=True):
-    """The part of a Remembered that is of interest here: one is decoded for each command of the
-    pool.
-    """
+    """The one field of a Remembered that is needed here. It is decoded for many commands."""
 
     hook: Hook | None = None
 
 
 class Hooks:
-    """`folder`: HOOKSDIR. `state`: the daemon's folder, the scripts' --gd-workdir. `on_change`:
-    `names` has changed.
+    """This peer's hook scripts.
+
+    `folder` is HOOKSDIR. `state` is the state directory, which scripts get as --gd-workdir.
+    `on_change` is called when `names` changes.
     """
 
     def __init__(
@@ -79,13 +76,13 @@ class Hooks:
         self._membership = membership
         self._on_change = on_change
         self._queue: asyncio.Queue[Hook] = asyncio.Queue(QUEUE_MAX)
-        # scripts after one command and before the next are run at the same time
+        # The post scripts of one command can run at the same time as the pre scripts of the next.
         self._writing = asyncio.Lock()
         self._look = asyncio.Event()
         self._watched: list[str] = []
         self._tasks: list[asyncio.Task[None]] = []
         self.names = self._found()[1]
-        """Which scripts there are: start/pre and the like."""
+        """The hooks that have scripts, such as start/pre."""
 
     def start(self) -> None:
         self._tasks = [
@@ -96,16 +93,16 @@ class Hooks:
     async def close(self) -> None:
         await cancel_tasks(*self._tasks)
 
-    # which there are
+    # Discovering scripts
 
     def _found(self) -> tuple[list[str], tuple[str, ...]]:
-        """The folders where scripts are, or may come to be, and which there are.
+        """Return the directories to watch and the hooks that have scripts.
 
-        (Every daemon does this while it starts, so each folder is read once.)
+        This runs during startup, so each directory is read only once.
         """
         version = str(self._scripts.folder)
-        # Others write into the folder above. It is looked at only for HOOKSDIR to come, or to be
-        # linked anew: of a folder that is moved or removed the kernel tells by itself.
+        # Other programs write to the parent directory, so watch it only if HOOKSDIR may be created
+        # or relinked. The kernel reports a moved or removed directory without that.
         above = (
             [] if os.path.isdir(self._top) and not os.path.islink(self._top) else [self._top.parent]
         )
@@ -137,9 +134,7 @@ class Hooks:
             watch.close()
 
     async def _until_look(self, every_s: float, seen: dict[str, int] | None) -> None:
-        """Until the kernel tells of a change, or one is seen by the folders' times, which is
-        cheaper than to look into them.
-        """
+        """Wait for a kernel notification or a new directory mtime, which is cheaper than listing."""
         while not self._look.is_set() and (seen is None or self._times() == seen):
             await wait_event(self._look, every_s)
             if seen is None:
@@ -147,8 +142,10 @@ class Hooks:
         self._look.clear()
 
     def _watch_all(self, watch: FolderWatch) -> tuple[bool, tuple[str, ...]]:
-        """Whether the kernel tells of all folders, and which scripts there are. Again until no
-        folder has come meanwhile: it would not be told of what is put into it."""
+        """Watch all directories. Return whether that worked, and the hooks that have scripts.
+
+        This repeats until no new directory has appeared, since changes inside one would be missed.
+        """
         told = False
         self._watched.clear()
         while (found := self._found())[0] != self._watched:
@@ -157,25 +154,22 @@ class Hooks:
         return told, found[1]
 
     def _times(self) -> dict[str, int] | None:
-        """When each of the folders changed last; None when that doesn't tell whether it will have
-        changed.
-        """
+        """Return each directory's mtime, or None if one is too recent to reveal further changes."""
         times: dict[str, int] = {}
         for folder in self._watched:
             with contextlib.suppress(OSError):
                 times[folder] = os.stat(folder).st_mtime_ns
         return times if time.time_ns() - max(times.values(), default=0) > FRESH_NS else None
 
-    # running
+    # Running scripts
 
     async def before(self, hook: Hook) -> None:
         await self._run(hook, "pre", BEFORE_SCRIPT_S, BEFORE_ALL_S)
 
     def on_events(self, events: Sequence[Event] | None) -> None:
-        """What ended well just now.
+        """Queue the post scripts of commands that have just succeeded.
 
-        Not what an old state catches up with (nor None, anything may have changed): that was for
-        then.
+        Results that arrive while this peer catches up are in the past and are ignored, as is None.
         """
         for event in events or ():
             if (
@@ -244,7 +238,7 @@ class Hooks:
 
 
 def troubles(folder: Path) -> Iterator[str]:
-    """Of the scripts in HOOKSDIR that can't run as they are. Blocks."""
+    """Yield a problem for each script in HOOKSDIR that cannot run. This blocks."""
     for operation, when in itertools.product(OPERATIONS, ("pre", "post")):
         place = f"{folder}/{VERSION}/{operation}/{when}"
         for entry in sorted(filter(may_be_script, _listed(place, []))):
@@ -254,7 +248,7 @@ def troubles(folder: Path) -> Iterator[str]:
 
 
 def _listed(folder: str, folders: list[str]) -> list[str]:
-    """What is in it; the folder is noted in `folders`. Nothing when it is none."""
+    """List a directory and add it to `folders`. Return nothing if it cannot be listed."""
     try:
         entries = os.listdir(folder)
     except OSError:
@@ -264,17 +258,17 @@ def _listed(folder: str, folders: list[str]) -> list[str]:
 
 
 def files_of(view: model.View, name: str) -> dict[str, str]:
-    """What glusterd has in its folder of the volume, as the state is now; nothing when there is no
-    such volume.
-    """
+    """Return the current contents of glusterd's files for the volume, if it exists."""
     volume = view.volume(name)
     return workdir.files(view.as_told(volume), view.host) if volume is not None else {}
 
 
 def write_files(folder: Path, texts: Mapping[str, str]) -> None:
-    """Only what is in `texts` is in `folder` afterwards. Whoever reads there meanwhile (a script of
-    the command before) finds whole files, old or new. They are made anew each time, so no care is
-    taken that they survive a crash."""
+    """Make the directory contain exactly the files in `texts`.
+
+    Each file is replaced atomically, because a script of the previous command may be reading it.
+    The files are regenerated every time, so they need not survive a crash.
+    """
     if not texts:
         shutil.rmtree(folder, ignore_errors=True)
         return

@@ -1,7 +1,7 @@
-"""What a peer has to say of its own machine in `gd2 health`: folders that can't be written, sockets
-that are gone, volumes whose options can't work, hook scripts that can't run, outdated processes.
+"""Produces a peer's `gd2 health` notices about its own machine.
 
-Blocks (it looks at files): runs in a thread.
+They cover unwritable directories, lost sockets, unusable volume options, broken hook scripts and
+outdated processes. These functions block on file access and run in a thread.
 """
 
 from __future__ import annotations
@@ -33,14 +33,14 @@ REFUSALS = {errno.EROFS: "is read-only", errno.EDQUOT: "is over its quota", errn
 
 
 class MachineNotice(NamedTuple):
-    """`code`: of `gd2 health`."""
+    """A notice. `code` is its `gd2 health` code."""
 
     code: str
     what: str
 
 
 class Serving(NamedTuple):
-    """A brick or service that runs."""
+    """A running brick or service."""
 
     key: str
     pid: int
@@ -57,7 +57,7 @@ def look(
     processes: Sequence[Serving],
     hooksdir: Path,
 ) -> list[MachineNotice]:
-    """One of each code at most. `folders`: path by what they are for."""
+    """Return at most one notice per code. `folders` maps each directory's purpose to its path."""
     volumes = [
         volume
         for name in sorted(view.bricks_of(peer.id).volumes if peer else ())
@@ -92,7 +92,7 @@ def look(
 
 
 def unwritable(path: str) -> str:
-    """Why nothing can be written there, as the end of a sentence; "" when it can."""
+    """Return why the path is unwritable as a predicate such as "is full", or "" if it is fine."""
     while not os.path.lexists(path) and path != "/":
         path = os.path.dirname(path)
     try:
@@ -102,7 +102,7 @@ def unwritable(path: str) -> str:
     try:  # ext4 that stops writing after an error doesn't show it in its flags
         with open(os.open(path, os.O_TMPFILE | os.O_WRONLY, 0o600), "wb", buffering=0) as file:
             if disk.f_bavail * disk.f_frsize < FREE_BYTES_MIN:
-                # what is left may be for root, or for nobody
+                # The remaining space may be reserved for root, or unusable.
                 os.posix_fallocate(file.fileno(), 0, FREE_BYTES_MIN)
     except OSError as error:
         if error.errno == errno.ENOSPC and (disk.f_ffree or not disk.f_files):
@@ -115,7 +115,10 @@ def unwritable(path: str) -> str:
 
 
 def _read_only_bricks(volumes: Sequence[model.Volume], peer_id: str) -> list[str]:
-    """They run, and fail every write. The kernel's table comes first: a brick's disk may hang."""
+    """Report bricks on read-only disks, which keep running but fail every write.
+
+    The mount table is checked first, because accessing a brick's disk may hang.
+    """
     paths = [
         brick.path
         for volume in volumes

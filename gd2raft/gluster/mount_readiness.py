@@ -1,9 +1,8 @@
-"""Clients that mount while the machines or the volume are starting get the volfile once their mount
-can succeed.
+"""Delays the volfile for a client that mounts during startup, until its mount can succeed.
 
-After a power cut the first machine is up before the others, and mounts from itself: a client that
-finds too few bricks gives up within a second, and its mount stays failed until somebody comes. It
-must not know how a volfile is made.
+After a power cut, the first machine is up before the others and mounts from itself. A client that
+finds too few bricks gives up within a second, and its mount stays failed until an administrator
+intervenes. This module must not depend on how a volfile is generated.
 """
 
 from __future__ import annotations
@@ -24,13 +23,13 @@ from gd2raft.store.interface import StoreError
 from gd2raft.sunrpc.portmap import port_of_brick
 
 STARTING_S = 300.0
-"""So long after this daemon's start others may still be starting."""
+"""Time after this daemon's start during which other peers may still be starting."""
 WAIT_S = 75.0
-"""Less than the 90 s that systemd gives a mount: then its client says itself what is missing."""
+"""Maximum delay. It is below systemd's 90 s mount timeout, so the client can report the cause."""
 BRICKS_S = 10.0
-"""For the bricks of peers that have come online. Clients may reach a peer that this one can't ask."""
+"""Wait for the bricks of online peers. Clients may reach a peer that this daemon cannot."""
 CATCH_UP_S = 3.0
-"""For the news of a volume's start: it is acknowledged before peers without its bricks have it."""
+"""Wait to learn of a volume start, which is acknowledged before peers without bricks see it."""
 
 log = structlog.get_logger("gluster")
 
@@ -39,10 +38,10 @@ class MountReadiness:
     def __init__(self, membership: Membership) -> None:
         self._membership = membership
         self._began = time.monotonic()
-        self._waits: dict[str, asyncio.Task[None]] = {}  # by volume, for all its clients
+        self._waits: dict[str, asyncio.Task[None]] = {}  # One per volume, shared by its clients.
 
     async def wait(self, name: str) -> None:
-        """Return when enough peers and bricks are there, or it has taken too long."""
+        """Wait until enough peers and bricks are available, or until the timeout."""
         store = self._membership.store
         if self._started(name) is None and store.status().quorum:
             with contextlib.suppress(StoreError):
@@ -64,7 +63,7 @@ class MountReadiness:
             if (volume := self._started(name)) is None:
                 return
             view = self._membership.view()
-            # without a quorum, peers that serve may not be seen online
+            # Without a quorum, working peers may not appear online.
             silent = {brick.id for brick in await without_port(view, list(volume.bricks()))}
             if mountable(volume, silent):
                 return
@@ -77,13 +76,13 @@ class MountReadiness:
         return volume if volume and volume.state is model.VolumeState.STARTED else None
 
     def _away(self, volume: model.Volume) -> set[str]:
-        """Bricks whose peers are not online."""
+        """Return the ids of the bricks whose peers are offline."""
         online = self._membership.online()
         return {brick.id for brick in volume.bricks() if brick.peer_id not in online}
 
 
 async def without_port(view: model.View, bricks: Sequence[model.Brick]) -> list[model.Brick]:
-    """Those that a client would not find now."""
+    """Return the bricks whose port a client could not look up right now."""
 
     async def port(brick: model.Brick) -> int:
         peer = view.peer(brick.peer_id)

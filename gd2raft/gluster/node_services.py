@@ -1,12 +1,13 @@
-"""The services that a peer has once, for all its volumes: quotad, bitd and scrub. Which are wanted,
-and their volfiles.
+"""Decides which per-peer services (quotad, bitd and scrub) run, and generates their volfiles.
 
-A peer runs them while it has a brick of a started volume with the feature; their volfiles have
-those volumes (glusterd's have all of the pool, on every peer: the same, when every peer has
-bricks). Other options reach them as new volfiles, as they reach clients. Another graph does not:
-none of them can take one up while it runs (quotad would listen twice, bitd sign twice). So a digest
-of the graph stands in the command line, and the process is replaced when it is another one. It must
-not know how processes are kept.
+A peer runs a service while it has a brick of a started volume that uses the feature. The volfile
+contains those volumes. glusterd's contains all such volumes of the pool, which is the same if every
+peer has bricks.
+
+Option changes reach these services through new volfiles, as they reach clients. A running service
+cannot switch graphs, however: quotad would listen twice and bitd would sign twice. The command line
+therefore contains a digest of the graph, and the process is replaced when the digest changes. This
+module must not depend on how processes are supervised.
 """
 
 from __future__ import annotations
@@ -25,9 +26,9 @@ from gd2volgen.description import Description
 PREFIX = "gluster/"
 BITD, SCRUB = "gluster/bitd", "gluster/scrub"
 QUOTAD = "gluster/quotad"
-"""A machine has one: its bricks find it by a socket whose path is compiled into GlusterFS."""
+"""There is one quotad per machine, because bricks find it at a compiled-in socket path."""
 ALL_VOLUMES = "all.volumes"
-"""An xlator of quotad; no volume has a dot in its name."""
+"""The name of an extra xlator in quotad. It cannot clash, as volume names contain no dots."""
 _PLACED = (
     *("option remote-host ", "option remote-subvolume ", "option brick-count "),
     *("option transport.socket.ssl-enabled on", "option transport.socket.ssl-enabled true"),
@@ -37,9 +38,10 @@ Describe = Callable[[model.Volume], Description]
 
 
 class Service(msgspec.Struct, frozen=True):
-    """`option`: of a volume that has had the feature at some time.
+    """A per-peer service.
 
-    `needed`: whether a volume has it now.
+    `option` is present on any volume that has ever used the feature. `needed` returns whether a
+    volume uses it now.
     """
 
     name: str
@@ -54,18 +56,20 @@ class Service(msgspec.Struct, frozen=True):
 
 
 def quotad_overflows(op_version: int, volumes: int) -> bool:
-    """Whether quotad would corrupt its heap with glusterd's graph.
+    """Return whether quotad would corrupt its heap with glusterd's graph.
 
-    It makes all inodes from the table of its first subvolume. Since GlusterFS 11 they have room only
-    for the xlators below that one, so those of the other volumes write beyond their end.
+    quotad allocates all inodes from the table of its first subvolume. Since GlusterFS 11, those
+    inodes only have room for the xlators below that subvolume, so the other volumes' xlators write
+    past their end.
     """
     return op_version >= 110000 and volumes > 1
 
 
 def quotad_volfile(volumes: Sequence[Description]) -> str:
-    """Where it would overflow, its first subvolume is one that spans all volumes and does nothing.
+    """Return quotad's volfile, with a workaround if it would overflow.
 
-    That is the last one too: an xlator's place in an inode follows from the last path to it.
+    The workaround is an idle first subvolume that spans all volumes. It is listed last as well,
+    because an xlator's slot in an inode is determined by the last path to it.
     """
     text = gd2volgen.quotad_volfile(volumes)
     if not quotad_overflows(volumes[0].op_version, len(volumes)):
@@ -83,7 +87,7 @@ SERVICES = (
     Service(BITD, "features.bitrot", gd2volgen.needs_bitd, gd2volgen.bitd_volfile, TIMER),
     Service(SCRUB, "features.bitrot", gd2volgen.needs_bitd, gd2volgen.scrub_volfile, TIMER),
 )
-"""(bitd signs files, scrub compares them with their signatures.)"""
+"""bitd signs files, and scrub verifies them against their signatures."""
 
 
 def wanted(
@@ -93,7 +97,10 @@ def wanted(
     port: int,
     listed: Sequence[model.Volume] = (),
 ) -> list[ServiceSpec]:
-    """`volumes`: the started ones with bricks on this peer. `listed`: more, for quotad only."""
+    """Return the services that should run.
+
+    `volumes` are the started volumes with local bricks. `listed` are additional ones for quotad.
+    """
     volumes = list(volumes)
     specs = []
     for service in SERVICES:
@@ -120,7 +127,7 @@ def volfile_of(
     describe: Describe,
     listed: Sequence[model.Volume],
 ) -> str:
-    """ "" when no volume needs it."""
+    """Return the service's volfile, or "" if no volume needs the service."""
     if service.name == QUOTAD:
         volumes = [*volumes, *listed]
     needing = [
@@ -134,7 +141,7 @@ def volfile_of(
 def reply(
     key: str, volumes: Iterable[model.Volume], describe: Describe, listed: Sequence[model.Volume]
 ) -> GetspecReply | None:
-    """To GETSPEC of a key that begins with PREFIX."""
+    """Answer a GETSPEC for a key that starts with PREFIX."""
     for service in SERVICES:
         if service.name == key and (text := volfile_of(service, volumes, describe, listed)):
             return GetspecReply(text, {}, key)
@@ -142,14 +149,12 @@ def reply(
 
 
 def names_for(volume: model.Volume) -> list[str]:
-    """Services that follow from this volume's options, wanted or not."""
+    """Return the services that depend on this volume's options, whether enabled or not."""
     return [service.name for service in SERVICES if service.option in volume.options]
 
 
 def graph_digest(volfile: str) -> str:
-    """Of the xlators, how they hang together, and which bricks they are about; other options left
-    out.
-    """
+    """Return a digest of the xlators, their links and their bricks, ignoring other options."""
     lines = (line.strip() for line in volfile.splitlines())
     kept = [line for line in lines if not line.startswith("option ") or line.startswith(_PLACED)]
     return hashlib.sha256("\n".join(kept).encode()).hexdigest()[:16]

@@ -1,7 +1,7 @@
-"""Groups of options that are files of this machine, as glusterd has them: /var/lib/glusterd/groups/NAME
-has a line KEY=VALUE for each option.
+"""Reads option groups from files on this machine, in glusterd's format.
 
-Blocks: runs in a thread.
+/var/lib/glusterd/groups/NAME has one KEY=VALUE line per option. These functions block and run in a
+thread.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from gd2raft.core.plan import Refused
 from gd2raft.core.text_file import NotText, decoded
 
 FOLDER = "groups"
-"""Beside the folder of the hook scripts."""
+"""The name of the groups directory, which is next to the hooks directory."""
 BYTES_MAX = 64 * 1024
 _COMMENT = re.compile(r"\s+#\s.*")
 _QUOTED = re.compile(r"""^(["'])(.*)\1$""")
@@ -29,10 +29,7 @@ def names(hooks_folder: str) -> list[str]:
 
 
 def read(hooks_folder: str, name: str) -> dict[str, str] | None:
-    """Names as they are written there, and values; None when there is no such file.
-
-    Raises Refused.
-    """
+    """Return the group's options as written, or None if it has no file. Raises Refused."""
     path = Path(hooks_folder).parent / FOLDER / name
     if not _NAME.fullmatch(name) or not path.is_file():
         return None

@@ -1,10 +1,11 @@
-"""Crawls of quota: every entry of this peer's bricks is looked at once quota is on (that makes the
-brick count it), and freed of quota's marks once it is off.
+"""Crawls this peer's bricks when quota is enabled or disabled.
 
-Level-triggered: what was done of each brick is noted on disk, so a crawl that a dying daemon cut
-short is begun anew by the next one. Each brick is crawled through a mount of it alone (glusterd
-does the same with find and stat, once, and never again when that is killed). It must not know what
-limits there are.
+Enabling quota looks up every entry once, which makes the brick count it. Disabling quota removes
+quota's extended attributes. Each brick is crawled through a mount of that brick alone.
+
+Progress is saved on disk, so a crawl that a crash interrupted is restarted by the next daemon.
+glusterd runs the same crawl with find and stat, but does not repeat it if it is killed. This module
+must not depend on which limits exist.
 """
 
 from __future__ import annotations
@@ -29,23 +30,21 @@ from gd2raft.membership import Membership
 from gd2raft.process.mount import MountFailed, MountPlace
 
 FOLDER = "quota"
-"""Of the notes, below the state folder."""
+"""The directory for the progress notes, inside the state directory."""
 AT_ONCE = 2
 MOUNT_S = 30.0
 POLL_S = 0.1
 LOOKED_UP_AGAIN_S = 1.1
-"""A mount remembers what it has looked up for a second."""
+"""A mount caches lookups for one second."""
 RETRY_FIRST_S, RETRY_MOST_S = 2.0, 60.0
 CLEANUP = "glusterfs.quota-xattr-cleanup"
-"""Setting it makes the marker xlator remove its marks from that entry."""
+"""Setting this attribute makes the marker xlator remove its attributes from the entry."""
 
 log = structlog.get_logger("crawls")
 
 
 class Note(msgspec.Struct, frozen=True):
-    """What was done on a brick: all counted under this quota version, or (`done` False) maybe a
-    part of it.
-    """
+    """The crawl progress of a brick for one quota version. Unless `done`, it may be partial."""
 
     volume_id: str
     path: str
@@ -54,13 +53,13 @@ class Note(msgspec.Struct, frozen=True):
 
 
 class _Running(msgspec.Struct):
-    version: int  # 0: cleaning up
+    version: int  # 0 means a cleanup.
     task: asyncio.Task[None]
     stop: threading.Event
 
 
 class Crawls:
-    """`volfile_id`: key of the graph that is a client of this brick alone."""
+    """Runs the crawls. `volfile_id` returns the id of a client graph for a single brick."""
 
     def __init__(
         self,
@@ -75,7 +74,7 @@ class Crawls:
         self._gate = asyncio.Semaphore(AT_ONCE)
 
     def follow(self, volumes: Iterable[model.Volume], membership: Membership) -> None:
-        """`volumes`: the started ones with bricks here."""
+        """Start and stop crawls as needed. `volumes` are the started volumes with local bricks."""
         wanted: dict[tuple[str, str], tuple[model.Volume, model.Brick, int]] = {}
         for volume in volumes:
             for brick in volume.bricks():
@@ -90,13 +89,13 @@ class Crawls:
         for key, (volume, brick, version) in wanted.items():
             if key not in self._running:
                 self._start(key, volume, brick, version)
-        if membership.current and self._notes:  # an old state may lack a volume
+        if membership.current and self._notes:  # A stale state may lack a volume.
             existing = {volume.id for volume in membership.view().volumes()}
             for key in [key for key in self._notes if key[0] not in existing]:
                 self._remove(key)
 
     def counted(self, volume: model.Volume, brick: model.Brick) -> bool:
-        """Whether nothing is left to do on this peer's brick, as far as the volume's options go."""
+        """Return whether this peer's brick needs no crawl for the volume's current options."""
         return self._version_due(volume, brick) is None
 
     async def close(self) -> None:
@@ -106,9 +105,7 @@ class Crawls:
         await asyncio.gather(*tasks, return_exceptions=True)
 
     def _version_due(self, volume: model.Volume, brick: model.Brick) -> int | None:
-        """The quota version that the brick is to be crawled for, 0 for a clean-up, None for
-        nothing.
-        """
+        """Return the quota version to crawl for, 0 for a cleanup, or None if no crawl is due."""
         note = self._notes.get((volume.id, brick.path))
         if quotas.is_on(volume):
             return (
@@ -149,7 +146,7 @@ class Crawls:
         stop: threading.Event,
     ) -> None:
         note = Note(volume.id, brick.path, version or self._notes[key].version)
-        # before the brick has any marks: they must be cleaned up again
+        # Save the note before the brick gets any attributes, so that they are cleaned up later.
         await asyncio.to_thread(self._write, note)
         wait_s = RETRY_FIRST_S
         while not stop.is_set():
@@ -180,7 +177,7 @@ class Crawls:
     async def _once(
         self, volume: model.Volume, brick: model.Brick, stop: threading.Event, *, clean: bool
     ) -> int:
-        """Entries seen. Raises MountFailed, OSError."""
+        """Crawl the brick once and return the number of entries. Raises MountFailed or OSError."""
         volfile_id = self._volfile_id(volume, brick)
         async with self._mounts.mounted(
             volume.name, client_pid=CLIENT_PID, timeout_s=MOUNT_S, volfile_id=volfile_id
@@ -188,7 +185,7 @@ class Crawls:
             await _until_brick_knows(root, on=not clean)
             return await asyncio.to_thread(visit, root, stop, clean)
 
-    # notes
+    # Progress notes
 
     @cached_property
     def _notes(self) -> dict[tuple[str, str], Note]:
@@ -217,8 +214,9 @@ def _file(folder: Path, volume_id: str, path: str) -> Path:
 
 
 async def _until_brick_knows(root: Path, *, on: bool) -> None:
-    """The brick learns of its new options about when the crawl begins, and counts (or stops
-    counting) only then. Raises OSError.
+    """Wait until the brick has started or stopped counting. Raises OSError.
+
+    The brick receives its new options at about the time when the crawl begins.
     """
     try:
         async with asyncio.timeout(MOUNT_S):
@@ -231,20 +229,24 @@ async def _until_brick_knows(root: Path, *, on: bool) -> None:
 
 
 def _counts(root: Path, on: bool) -> bool:
-    """Whether the brick counts, told by its root: one that counts makes the mark of a root that has
-    none when it is looked up. So a brick that should not is tried by taking the mark away."""
+    """Return whether the brick is counting usage, judging by its root directory.
+
+    A counting brick recreates a missing attribute on the root at the next lookup. To test that it
+    has stopped counting, the attribute is removed first.
+    """
     if not on:
         os.setxattr(root, CLEANUP, b"1")
         time.sleep(LOOKED_UP_AGAIN_S)
     os.stat(root)
-    os.listdir(root)  # of a volume that ran before quota, a look alone doesn't (seen with 10.3)
+    # If the volume ran before quota was enabled, a lookup is not enough (seen with 10.3).
+    os.listdir(root)
     return used_of(root) is not None
 
 
 def visit(root: Path, stop: threading.Event, clean: bool) -> int:
-    """Look every entry up, or take quota's marks off it.
+    """Look up every entry, or remove its quota attributes. Return the number of entries.
 
-    Entries that go meanwhile are no trouble. Raises OSError when the brick goes.
+    Entries that disappear meanwhile are ignored. Raises OSError if the brick goes down.
     """
     seen = 0
     waiting = [str(root)]

@@ -1,8 +1,9 @@
-"""This peer's part of jobs: its rebalance process, how far it is, and how it ended.
+"""Tracks this peer's part of a job: its rebalance process, its progress and its result.
 
-The process tells how it ended (EVENT_NOTIFY) and then goes; that is kept in a note until the store
-has it. A process that goes without a word is started again by the process supervisor and looks at
-everything anew: what it had moved is kept in the same note. It must not know volfiles nor who asks.
+The process reports its result with EVENT_NOTIFY and then exits. The result is kept in a note on
+disk until the store has it. If the process dies without reporting, the supervisor restarts it and
+it scans everything again. The same note keeps the counters of earlier runs. This module must not
+depend on volfiles or on who requests the status.
 """
 
 from __future__ import annotations
@@ -39,19 +40,24 @@ from gd2raft.sunrpc.brickop import BrickOpFailed
 from gd2raft.tasks import cancel_tasks, start_supervised, wait_event
 
 STOP, ASK = "2", "3"
-"""glusterfs's rebalance commands for a running process."""
+"""GlusterFS's command numbers for a running rebalance process."""
 POLL_S = 5.0
 REPORT_TIMEOUT_S = 10.0
 RETRY_S = 0.2
 STOP_AGAIN_S = 5.0
 FAILED_RUNS_MAX = 6
-"""So often a process that says that it failed is started again, with the back-off of the process
-supervisor: some 20 s in all. It fails when a brick can't be found at its start, as while a daemon
-restarts; a brick that stays away makes the job fail."""
+"""Maximum number of restarts of a process that reports a failure.
+
+With the supervisor's backoff, they take about 20 s in total. A process fails if a brick is
+unreachable at its start, for example while a daemon restarts. If the brick stays offline, the job
+fails.
+"""
 CLIENTS_LEARN_S = 5.0
-"""So long after a volume got other bricks or another LOOKUP_OPTIMIZE its rebalance begins, as
-glusterd's does (it sleeps before it gives the process its volfile; seen): clients have taken up
-their new volfile then."""
+"""Delay before a rebalance after a change of the bricks or of LOOKUP_OPTIMIZE.
+
+By then, clients have loaded their new volfile. glusterd also sleeps before it gives the process its
+volfile (observed).
+"""
 MISLED = (
     "it looked for directories on bricks that have just been added and don't have all of them yet, each time that it was started: "
     "start the rebalance again"
@@ -62,7 +68,7 @@ log = structlog.get_logger("rebalance")
 
 
 class Rebalances:
-    """`changed(volume)`: what should run may be another thing now."""
+    """This peer's rebalance processes. `changed(volume)` is called if their specs may change."""
 
     def __init__(
         self,
@@ -82,9 +88,9 @@ class Rebalances:
         self._notes = Notes(folder)
         self._tasks: dict[str, asyncio.Task[None]] = {}
         self._wakes: dict[str, asyncio.Event] = {}
-        # volume -> what its clients must know, and since when
+        # By volume: the layout that clients must know, and when it last changed.
         self._told: dict[str, tuple[tuple[str, ...], float]] = {}
-        # volume -> until its clients know that
+        # By volume: a timer that fires once clients know that layout.
         self._timers: dict[str, asyncio.TimerHandle] = {}
         self._brick_readiness = BrickReadiness(changed)
         self._runs: dict[str, Run] = {}  # by volume
@@ -95,12 +101,12 @@ class Rebalances:
         await cancel_tasks(*self._tasks.values())
         await self._brick_readiness.close()
 
-    # what should run
+    # Desired processes
 
     def spec(self, volume: model.Volume) -> ServiceSpec | None:
-        """The process that the volume's job wants on this peer.
+        """Return the process that the volume's job needs on this peer, if any.
 
-        One that is to stop is left to end by itself.
+        A process that has been asked to stop is left to exit on its own.
         """
         job = self._mine(volume)
         if job is None or self._stored(job) or self._notes.of(job).result:
@@ -122,7 +128,7 @@ class Rebalances:
         )
 
     def _clients_learn_s(self, volume: str) -> float:
-        """Seconds until its clients know where to look for files; 0 when they do."""
+        """Return the seconds until clients have loaded the new layout, or 0 if they have."""
         _, since = self._told.get(volume, NEVER_SEEN)
         return max(0.0, since + CLIENTS_LEARN_S - time.monotonic())
 
@@ -132,9 +138,7 @@ class Rebalances:
         self._timers[volume] = asyncio.get_running_loop().call_later(seconds, self._changed, volume)
 
     def tend(self, volume: model.Volume) -> None:
-        """See to it that the store learns how this peer's part of the volume's job ends, or has
-        ended. Comes before spec().
-        """
+        """Make sure that this peer's result is reported to the store. Call this before spec()."""
         job = self._mine(volume)
         emptied = job.bricks if job is not None and job.kind is Kind.REMOVE_BRICK else ()
         bricks = tuple(brick.id for brick in volume.bricks() if brick.id not in emptied)
@@ -145,7 +149,7 @@ class Rebalances:
             self._look_after(job)
 
     def forget(self, volume: str) -> None:
-        """It is gone, or has no brick here any more."""
+        """Forget a volume that was deleted or no longer has a local brick."""
         self._told.pop(volume, None)
         self._runs.pop(volume, None)
         self._brick_readiness.forget(volume)
@@ -162,18 +166,18 @@ class Rebalances:
         return jobs.commit_hash_again(job.commit_hash, self._notes.of(job).misled)
 
     def _stored(self, job: Job) -> Progress | None:
-        """How this peer's part ended, once the store has that."""
+        """Return this peer's result if the store has it."""
         return jobs.results(self._membership.view(), job).get(self._membership.peer_id)
 
     def _unreported(self, job_id: str) -> Job | None:
-        """The job, while it exists and the store lacks this peer's result."""
+        """Return the job if it exists and the store does not have this peer's result yet."""
         job = jobs.find(self._membership.view(), job_id)
         return job if job is not None and self._stored(job) is None else None
 
-    # what the process says
+    # Events from the process
 
     def process_changed(self, key: str) -> None:
-        """A process came online, went, or is another one now."""
+        """Handle a process that came online, exited or was replaced."""
         volume = volume_of(key)
         if volume and (pid := self._processes.status(key).pid):
             run = self._runs.get(volume)
@@ -183,7 +187,7 @@ class Rebalances:
             run.commit_hash = commit_hash_of(pid)
 
     def event(self, op: int, info: Mapping[str, str]) -> None:
-        """EVENT_NOTIFY of a local process."""
+        """Handle an EVENT_NOTIFY from a local process."""
         name = info.get("volname", "").rpartition("/")[2]
         volume = self._membership.view().volume(name)
         job = self._mine(volume) if volume is not None else None
@@ -201,7 +205,7 @@ class Rebalances:
         if told.status is Status.FAILED and self._may_run_again(job):
             self._runs_again(job, result, misled=False)
             return
-        by_us = told.status is Status.STOPPED and job.phase is Phase.WANTED  # see _end_misled
+        by_us = told.status is Status.STOPPED and job.phase is Phase.WANTED  # See _end_misled.
         if (told.status is Status.COMPLETED or by_us) and lists_well(run, volume) is False:
             if self._may_run_again(job):
                 self._runs_again(job, result, misled=True)
@@ -213,7 +217,7 @@ class Rebalances:
         return job.phase is Phase.WANTED and self._notes.of(job).failed_runs < FAILED_RUNS_MAX
 
     def _runs_again(self, job: Job, moved: Progress, *, misled: bool) -> None:
-        """The process supervisor starts another, when the one that ran is gone."""
+        """Prepare another run, which the supervisor starts once the current process has exited."""
         note, fresh = self._notes.of(job), Progress(status=Status.RUNNING)
         runs, misled_runs = note.failed_runs + 1, note.misled + misled
         log.info(
@@ -244,7 +248,7 @@ class Rebalances:
         self._wakes[job.id].set()
         self._changed(job.volume)
 
-    # looking after it
+    # Tracking
 
     def _look_after(self, job: Job) -> None:
         if job.id not in self._tasks:
@@ -258,8 +262,9 @@ class Rebalances:
         self._wakes.pop(job_id, None)
 
     async def _follow(self, job_id: str, volume: str) -> None:
-        """Until the store has this peer's result: note what is moved, stop what is to stop, report
-        the end.
+        """Track the job until the store has this peer's result.
+
+        This saves the progress, stops the process when requested, and reports the result.
         """
         while (job := self._unreported(job_id)) is not None:
             try:
@@ -273,7 +278,8 @@ class Rebalances:
                     continue
                 await self._ask(job)
                 await self._end_misled(job)
-            except Exception as error:  # the store may be without a leader: nothing may be lost
+            # The store may have no leader. Retry, so that no result is lost.
+            except Exception as error:
                 log.warning(
                     "can't get the status of a rebalance, trying again",
                     volume=volume,
@@ -284,7 +290,7 @@ class Rebalances:
         self._changed(volume)
 
     async def _report(self, job: Job, result: Progress) -> None:
-        """Put how this peer's part of the job ended into the store, for good. Raises StoreError."""
+        """Commit this peer's final result to the store. Raises StoreError."""
         key, store = jobs.job_key(job.id), self._membership.store
         if (item := store.get(key)) is not None:
             put = Put(jobs.result_key(job.id, self._membership.peer_id), model.dump(result))
@@ -293,8 +299,10 @@ class Rebalances:
             )
 
     async def _end_misled(self, job: Job) -> None:
-        """A process that lists directories at the wrong place may move files for days before it
-        says so by its end. It is asked to stop, not killed: then it finishes the files in hand.
+        """Stop a process that is listing directories on the wrong subvolume.
+
+        It could otherwise run for days before the problem is noticed. It is asked to stop instead
+        of being killed, so that it finishes the files that it is moving.
         """
         run, volume = self._runs.get(job.volume), self._membership.view().volume(job.volume)
         running = run is not None and run.pid == self._processes.status(key_of(job.volume)).pid
@@ -311,15 +319,13 @@ class Rebalances:
             await self._command(job.volume, STOP)
 
     def wake(self, volume: str) -> None:
-        """The state of its job changed: look now, not at the next poll."""
+        """Check the volume's job now instead of at the next poll, because its state changed."""
         found = self._membership.view().volume(volume)
         if found is not None and found.job in self._wakes:
             self._wakes[found.job].set()
 
     async def _stop(self, job: Job) -> None:
-        """Ask the process to end, as often as need be; when it has gone without a word, that is its
-        end.
-        """
+        """Ask the process to stop. If it has exited without reporting, record it as stopped."""
         status = self._processes.status(key_of(job.volume))
         if not status.pid:
             if self._notes.of(job).result is None:
@@ -339,7 +345,7 @@ class Rebalances:
             await asyncio.sleep(0.1)
 
     async def _ask(self, job: Job) -> Progress | None:
-        """Ask the process how far it is, and note it. None: it doesn't answer."""
+        """Query and save the process's progress. Return None if it does not answer."""
         pid = self._processes.status(key_of(job.volume)).pid
         if not pid:
             return None
@@ -360,7 +366,7 @@ class Rebalances:
     async def _command(self, volume: str, what: str) -> Mapping[str, str]:
         return await command(self._processes.socket_of(key_of(volume)), volume, what)
 
-    # what can be asked
+    # Queries
 
     def _ended_part(self, job: Job) -> Progress | None:
         if (stored := self._stored(job)) is not None:
@@ -375,15 +381,16 @@ class Rebalances:
         )
 
     async def progress(self, job: Job) -> Progress:
-        """This peer's part, now.
+        """Return this peer's current progress.
 
-        It has ended when the store says so: a command that follows is decided on that.
+        The job is reported as finished only once the store has the result, because later commands
+        are planned from the store.
         """
         if (result := self._ended_part(job)) is not None:
             return result
         if (now := await self._ask(job)) is not None:
             return msgspec.structs.replace(now, status=Status.RUNNING)
-        if (result := self._ended_part(job)) is not None:  # it ended while it was asked
+        if (result := self._ended_part(job)) is not None:  # It finished during the query.
             return result
         status = self._processes.status(key_of(job.volume))
         note = self._notes.of(job)
@@ -404,9 +411,7 @@ class Rebalances:
         )
 
     async def ended(self, job_id: str, timeout_s: float) -> bool:
-        """Wait until the process of a job that is to stop has gone; False when it still finishes a
-        file.
-        """
+        """Wait until a stopping job has ended here. Return False if it is still moving a file."""
         deadline = asyncio.get_running_loop().time() + timeout_s
         while asyncio.get_running_loop().time() < deadline:
             if self._unreported(job_id) is None:

@@ -1,12 +1,13 @@
-"""Whether a rebalance process looked for directories where all of them are. It must not know jobs,
-nor who runs the process.
+"""Determines from its log whether a rebalance process listed directories on a complete subvolume.
 
-GlusterFS's rebalance lists every directory on one set of bricks only: on that which it found first,
-by the time in whole seconds, and of those in the same second on the first of the volume. So a
-process whose connections came to be on both sides of a second may list the set that was added last.
-Directories are made there as somebody looks them up: those that nobody has used since are not
-there, their files stay where they were, and the process says "completed" with no failure. glusterd
-doesn't notice. The log tells which set was found when.
+GlusterFS's rebalance lists each directory on only one subvolume: the one that connected first,
+measured in whole seconds, with ties going to the first in the volume. If a process's connections
+straddle a second boundary, it may list the most recently added subvolume.
+
+Directories are only created there when they are looked up, so those that have not been used since
+are missing. Their files are not moved, yet the process reports "completed" without failures.
+glusterd does not notice this. The log shows when each subvolume connected. This module must not
+depend on jobs or on who runs the process.
 """
 
 from __future__ import annotations
@@ -18,13 +19,14 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 BEFORE_BYTES, AFTER_BYTES = 1 << 18, 1 << 20
-"""Of a log, around where it was when the process was seen first: it begins before, and connects
-within milliseconds.
+"""How much of the log is read around its size at the time when the process was first seen.
+
+The process starts logging before that and connects within milliseconds.
 """
 LATE_S = 0.05
-"""So much later than it is told a connection may be counted, on a busy machine ..."""
+"""On a busy machine, a connection may be counted this much later than it is logged."""
 COARSE_S = 0.02
-"""... and by a clock that is so much behind: time(2) ticks with the kernel, up to 10 ms."""
+"""The clock used for counting may lag by this much, because time(2) ticks up to every 10 ms."""
 
 STARTED = "Pid of current running process is {pid}\n"
 CONNECTED = re.compile(
@@ -38,7 +40,7 @@ CRAWLS = re.compile(
 
 
 def part_of(path: str, at: int) -> str:
-    """What was written around offset `at`; "" when it can't be read."""
+    """Return the part of the log around offset `at`, or "" if it cannot be read."""
     try:
         with Path(path).open("rb") as file:
             file.seek(max(0, at - BEFORE_BYTES))
@@ -48,10 +50,11 @@ def part_of(path: str, at: int) -> str:
 
 
 def lists_the_first_set(log: str, pid: int, sets: Sequence[Sequence[int]]) -> bool | None:
-    """`sets`: of distribute, in the volume's order, each by the indexes of its bricks. None when the log doesn't say.
+    """Return whether the process lists the first subvolume, or None if the log does not say.
 
-    In doubt, within some milliseconds of a second's end, it is False. A set of copies counts from when all its bricks were found, or at the
-    latest from when the crawl began.
+    `sets` holds the brick indexes of each DHT subvolume, in the volume's order. A doubtful case,
+    within a few milliseconds of a second boundary, returns False. A replicated subvolume is taken
+    as connected when all its bricks are, or at the latest when the crawl began.
 
     >>> line = "[2026-01-01 00:00:{}.{} +0000] I [x] 0-v-client-{}: Connected, attached to remote volume [{{}}]\\n".format
     >>> log = "Pid of current running process is 7\\n{}{}[2026-01-01 00:00:02.9 +0000] I [x] 0-: gf_defrag_start_crawl using commit hash 1\\n"
@@ -84,5 +87,5 @@ def lists_the_first_set(log: str, pid: int, sets: Sequence[Sequence[int]]) -> bo
 
 
 def seconds(at: str) -> float:
-    """Since the epoch."""
+    """Convert a log timestamp to seconds since the epoch."""
     return datetime.fromisoformat(at).replace(tzinfo=UTC).timestamp()

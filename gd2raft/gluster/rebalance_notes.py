@@ -1,4 +1,4 @@
-"""What this peer keeps of each volume's job in a file, so that it outlives the daemon."""
+"""Saves this peer's progress on each volume's job in a file, so that it survives a restart."""
 
 from __future__ import annotations
 
@@ -14,9 +14,12 @@ log = structlog.get_logger("rebalance")
 
 
 class Note(msgspec.Struct, frozen=True):
-    """What this peer keeps of a job. `earlier`: moved by processes that died; `seen`, `pid`: of the
-    one that was asked last. `failed_runs`: processes that failed, or were misled; `misled`: the
-    latter."""
+    """This peer's progress on a job.
+
+    `earlier` holds the counters of processes that have exited. `seen` and `pid` describe the
+    process that was queried last. `failed_runs` counts the processes that failed or listed the
+    wrong subvolume, and `misled` counts only the latter.
+    """
 
     job: str
     result: Progress | None = None
@@ -30,7 +33,7 @@ class Note(msgspec.Struct, frozen=True):
 class Notes:
     def __init__(self, folder: Path) -> None:
         self._folder = folder
-        self._notes: dict[str, Note] = {}  # by volume
+        self._notes: dict[str, Note] = {}  # By volume.
 
     def of(self, job: Job) -> Note:
         note = self._notes.get(job.volume)
@@ -53,7 +56,7 @@ class Notes:
         try:
             note = msgspec.json.decode(self._path(job).read_bytes(), type=Note)
         except (OSError, msgspec.MsgspecError):
-            return None  # then the process looks at everything again
+            return None  # The process will scan everything again.
         return note if note.job == job.id else None
 
     def _path(self, job: Job) -> Path:

@@ -1,6 +1,7 @@
-"""GlusterFS's rebalance process: its command line, its commands, and what it counts.
+"""The command line, commands and counters of GlusterFS's rebalance process.
 
-It must not know when one runs, or what becomes of its results (rebalance.py).
+This module must not depend on when the process runs or on what happens to its results
+(rebalance.py).
 """
 
 from __future__ import annotations
@@ -20,13 +21,16 @@ STATUSES = {
     1: Status.RUNNING, 2: Status.STOPPED, 3: Status.COMPLETED, 4: Status.FAILED,
     5: Status.RUNNING, 6: Status.STOPPED, 7: Status.COMPLETED, 8: Status.FAILED,
 }  # fmt: skip
-"""From 5 on: of a fix-layout."""
+"""GlusterFS's status numbers. Those from 5 upwards belong to fix-layout."""
 
 
 class Run(msgspec.Struct):
-    """The process of a volume that runs, or ran last. `commit_hash`: of its command line, by which
-    an event tells whose end it is; `log_bytes`: how long its log was when it was seen first;
-    `judged`: it is known to list directories where all of them are."""
+    """The current or most recent rebalance process of a volume.
+
+    `commit_hash` comes from its command line and shows which job an event belongs to. `log_bytes`
+    is the size of its log when it was first seen. `judged` is true once it is known to list
+    directories on a complete subvolume.
+    """
 
     pid: int
     commit_hash: str
@@ -36,11 +40,10 @@ class Run(msgspec.Struct):
 
 
 def spec_of(job: Job, peer_id: str, commit_hash: int, host: str, port: int) -> ServiceSpec:
-    # With lookup-optimize a process marks each directory as settled when it has found what to
-    # move there, before it is moved. And one that comes upon a directory of which another has
-    # marked its own half writes a layout of its own, by what it finds there (not that of the
-    # other, which has moved its files): then clients miss files for good. glusterd leaves it
-    # on.
+    # With lookup-optimize, a process marks each directory as settled once it has found the files to
+    # move, but before it has moved them. A process that finds a directory half marked by another
+    # one then writes its own layout, which differs from the one that the other used to move its
+    # files. Clients then permanently miss those files. glusterd leaves the option on.
     options = (
         "use-readdirp=no",
         "lookup-unhashed=yes",
@@ -59,7 +62,8 @@ def spec_of(job: Job, peer_id: str, commit_hash: int, host: str, port: int) -> S
         host=host,
         port_of_daemon=port,
         log_file=f"{job.volume}-rebalance.log",
-        # Its log tells where it looks for directories, whatever clients are to log.
+        # Log at INFO whatever the client log level is, because the log shows where directories are
+        # listed.
         xlator_options=(
             *(f"*dht.{option}" for option in (*options, *own)),
             f"{job.volume}.log-level=INFO",
@@ -69,7 +73,7 @@ def spec_of(job: Job, peer_id: str, commit_hash: int, host: str, port: int) -> S
 
 
 async def command(socket: str, volume: str, what: str) -> Mapping[str, str]:
-    """The counters that the process answers with. Raises BrickOpFailed."""
+    """Send a command to the process and return its counters. Raises BrickOpFailed."""
     client = BrickOpClient(socket, timeout_s=ASK_S)
     reply = await client.call(BrickOp.XLATOR_DEFRAG, f"{volume}-dht", {"rebalance-command": what})
     if reply.op_ret:
@@ -82,7 +86,7 @@ def key_of(volume: str) -> str:
 
 
 def sets_of(volume: model.Volume) -> list[list[int]]:
-    """What distribute spreads files over, in its order: each by the indexes of its bricks."""
+    """Return the brick indexes of each DHT subvolume, in DHT's order."""
     sets: list[list[int]] = []
     for subvol in volume.subvols:
         indexes = [brick.index for brick in subvol.bricks]
@@ -92,7 +96,7 @@ def sets_of(volume: model.Volume) -> list[list[int]]:
 
 
 def volume_of(key: str) -> str:
-    """The volume of a rebalance process's key; "" for any other process.
+    """Return the volume for the key of a rebalance process, or "" for any other process.
 
     >>> volume_of("rebalance/v1"), volume_of("/bricks/b1")
     ('v1', '')
@@ -102,9 +106,9 @@ def volume_of(key: str) -> str:
 
 
 def lists_well(run: Run, volume: model.Volume) -> bool | None:
-    """Whether the process lists directories where all of them are (rebalance_log).
+    """Return whether the process lists directories on a complete subvolume (rebalance_log).
 
-    None: its log doesn't say.
+    Return None if its log does not say.
     """
     return rebalance_log.lists_the_first_set(
         rebalance_log.part_of(run.log, run.log_bytes), run.pid, sets_of(volume)
@@ -122,7 +126,7 @@ def commit_hash_of(pid: int) -> str:
 
 
 def progress_of(counters: Mapping[str, str]) -> Progress | None:
-    """What glusterfs counts, as Progress; None when it makes no sense.
+    """Convert GlusterFS's counters to a Progress, or return None if they are invalid.
 
     >>> progress_of({"status": "3", "files": "2", "size": "10", "lookups": "5", "failures": "0", "skipped": "0", "run-time": "1.5"}).files
     2

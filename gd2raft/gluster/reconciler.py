@@ -1,9 +1,9 @@
-"""GlusterFS's side of the daemon: from the replicated state to bricks, self-heal daemons and
-notified clients. What they then fetch is volfile_server.py's.
+"""Reconciles bricks and services with the replicated state, and notifies clients of new volfiles.
 
-Level-triggered: whatever changed, the wanted processes are computed from the state as it is and
-handed to the process supervisor, and the connections whose volfile changed are told. It must not know how
-the state came about.
+The reconciler is level-triggered. Whatever changed, it computes the desired processes from the
+current state and passes them to the process supervisor. It then notifies the connections whose
+volfile changed, and volfile_server.py serves their requests. This module must not depend on how the
+state came about.
 """
 
 from __future__ import annotations
@@ -34,14 +34,16 @@ from gd2raft.sunrpc.server import SunRpcServer
 from gd2raft.tasks import Worker, loop_time, supervised
 
 BREATH_S = 0.01
-"""The answer to the client goes first, and changes that come together are followed together.
+"""Delay before reconciling, so that the reply goes out first and changes are batched.
 
-(Steps that wait for it follow at once.)
+Steps that wait for the result reconcile immediately.
 """
 CLIENTS_GO_S = 4.0
-"""So long a brick that has left its volume waits for its clients to go. One that does I/O has gone
-within a second; an idle one keeps its old graph until its next operation, and switches before that
-(seen)."""
+"""Maximum time that a removed brick waits for its clients to disconnect.
+
+An active client disconnects within a second. An idle client keeps its old graph, but switches
+before its next operation (observed).
+"""
 FETCH_S = 2.0
 CLIENTS_POLL_S = 0.2
 
@@ -49,10 +51,10 @@ log = structlog.get_logger("gluster")
 
 
 class Reconciler(Worker):
-    """Keeps this peer's processes as the state says.
+    """Keeps this peer's processes in line with the state.
 
-    `host`: the address that bricks and services reach this daemon at and listen on. `misplaced`: no
-    brick may run here for now, since clients would take it for another peer's.
+    `host` is the address at which bricks and services reach this daemon. `misplaced` returns true
+    while no brick may run here, because clients would mistake it for another peer's.
     """
 
     task_name = "brick and service management"
@@ -81,7 +83,7 @@ class Reconciler(Worker):
         self._dirty: set[str] = set()
         self._everything = False
         self._wake = asyncio.Event()
-        self._was_idle = False  # when the state was followed last
+        self._was_idle = False  # As of the last reconciliation.
         self._follow_lock = asyncio.Lock()
         self.rebalances = Rebalances(
             membership=membership,
@@ -114,9 +116,9 @@ class Reconciler(Worker):
             wake=self._wake,
         )
         self.crawls = Crawls(workdir / CRAWL_NOTES, mounts, self.volfiles.crawl_key)
-        self._volume_of: dict[str, str] = {}  # key of a process that was wanted -> its volume
+        self._volume_of: dict[str, str] = {}  # The volume of each desired process, by key.
 
-    # following the state
+    # Reconciliation
 
     def start(self) -> asyncio.Task[None]:
         if self._membership.view().reader.get(model.VOLUMES_GUARD) is None:
@@ -126,8 +128,10 @@ class Reconciler(Worker):
         return super().start()
 
     def _keep_unknown(self) -> None:
-        """A state that never had a volume can't say that one is to end: it may be a new one, where
-        the right folder was not found.
+        """Leave unknown processes running if the state has never had a volume.
+
+        Such a state may be a new one that was created because the real state directory was not
+        found.
         """
         if pids := self._processes.keep_unknown():
             log.warning(
@@ -142,9 +146,10 @@ class Reconciler(Worker):
         await self.crawls.close()
 
     def changed(self, volumes: Iterable[str] | None) -> None:
-        """These volumes changed (None: anything may have).
+        """Schedule a reconciliation for these volumes. None means that anything may have changed.
 
-        Of a thousand peers most have nothing to follow when others join.
+        An idle peer returns early, because in a large pool most peers have nothing to do when
+        others join.
         """
         if self._was_idle and self._nothing_here() and not self._claims():
             return
@@ -180,8 +185,10 @@ class Reconciler(Worker):
         self._was_idle = self._nothing_here() and not self._claims()
 
     def cares(self, changes: Changes) -> bool:
-        """False: nothing of GlusterFS runs here, nobody is connected, and these changes bring no
-        brick. (Of a thousand peers nearly all, at each change.)
+        """Return False if this peer is idle and the changes give it no brick.
+
+        Idle means that no GlusterFS process runs here and no client is connected. In a large pool,
+        that applies to nearly every peer for each change.
         """
         return not (self._was_idle and self._nothing_here()) or (
             bool(changes.under(model.BRICKS)) and bool(self._claims())
@@ -191,7 +198,7 @@ class Reconciler(Worker):
         return not self._processes.keys() and not (self.server and self.server.connected)
 
     def _claims(self) -> Mapping[str, model.BrickClaim]:
-        """The bricks that this peer is to have."""
+        """Return the bricks that this peer should have."""
         return self._membership.view().brick_claims(self._membership.peer_id)
 
     async def _refresh(self, names: set[str], everything: bool) -> None:
@@ -205,11 +212,11 @@ class Reconciler(Worker):
                 )
 
     async def follow(self) -> None:
-        """Make this peer's processes as the state says."""
+        """Start and stop this peer's processes according to the state."""
         async with self._follow_lock:
             bricks, services = self._desired.look()
             self._remember(bricks, services)
-            # An old state may lack a volume, or have it stopped: nothing is stopped on its word.
+            # A stale state may lack a volume or show it as stopped, so it must not stop anything.
             await self._processes.follow(
                 bricks,
                 services,
@@ -221,8 +228,9 @@ class Reconciler(Worker):
     async def follow_volume(
         self, volume: str, timeout_s: float, bricks: list[str] | None = None
     ) -> list[str]:
-        """Follow, then wait until this volume's processes (of its bricks only these) are as wanted:
-        what isn't, and why.
+        """Reconcile, wait for the volume's processes to settle, and return any problems.
+
+        If `bricks` is given, other bricks of the volume are not awaited.
         """
         await self.follow()
         await self._refresh({volume}, False)
@@ -244,7 +252,7 @@ class Reconciler(Worker):
         return [str(p) for p in await self._processes.settled(keys, timeout_s)]
 
     async def serve_quota(self, volume: model.Volume, timeout_s: float) -> bool:
-        """Have this peer's quotad serve the volume: whether it had to be started anew for that.
+        """Make this peer's quotad serve the volume, and return whether it had to be restarted.
 
         Raises OSError.
         """
@@ -257,7 +265,7 @@ class Reconciler(Worker):
         return True
 
     def _bricks_listen(self, volume: model.Volume) -> bool:
-        """Whether all that run here are connected to this daemon, and have their latest volfile."""
+        """Return whether all running local bricks are connected and have their latest volfile."""
         group, here = f"brick/{volume.name}", self._membership.peer_id
         if self.server is None or self.server.is_fetching(group):
             return False
@@ -269,26 +277,24 @@ class Reconciler(Worker):
         await self._bricks_fetch(volume)
 
     async def _bricks_fetch(self, volume: str) -> None:
-        """What is started next may need their new volfile, such as its password."""
+        """Wait for the bricks to fetch their volfiles, as the next process may need the password."""
         for _ in range(int(FETCH_S / BREATH_S)):
             if self.server is None or not self.server.is_fetching(f"brick/{volume}"):
                 return
             await asyncio.sleep(BREATH_S)
 
     async def mounted_from(self, volume: str, path: str) -> set[str]:
-        """Raises BrickOpFailed."""
+        """Return the addresses of the brick's clients. Raises BrickOpFailed."""
         return await volume_clients.mounted_from(volume, path, self._processes)
 
     async def brick_online(self, path: str, timeout_s: float) -> bool:
-        """Whether the brick serves, or comes to within the time."""
+        """Return whether the brick is online or comes online within the timeout."""
         if not self._processes.status(path).online:
             await self._processes.settled([path], timeout_s)
         return self._processes.status(path).online
 
     async def release_brick(self, volume: str, path: str, timeout_s: float) -> None:
-        """End a brick that its volume is without: its clients are told already, and get some time
-        to go by themselves.
-        """
+        """Stop a removed brick, after giving its already notified clients time to disconnect."""
         deadline = loop_time() + min(CLIENTS_GO_S, timeout_s / 2)
         while loop_time() < deadline and await self._clients_of(volume, path):  # noqa: ASYNC110
             await asyncio.sleep(CLIENTS_POLL_S)
@@ -297,7 +303,7 @@ class Reconciler(Worker):
         await self._processes.settled([path], timeout_s / 2)
 
     async def _clients_of(self, volume: str, path: str) -> int:
-        """How many are connected to a brick; 0 too when it doesn't run or can't be asked."""
+        """Return the brick's number of clients, or 0 if it is down or does not answer."""
         if not self._processes.status(path).online:
             return 0
         try:
@@ -316,8 +322,9 @@ class Reconciler(Worker):
         self._volume_of = {k: v for k, v in self._volume_of.items() if k in known or k in wanted}
 
     async def hold(self, path: str, transaction: str, timeout_s: float) -> list[str]:
-        """End the process of a brick, and don't start it again while the transaction lives: why it
-        still runs, or nothing.
+        """Stop a brick and keep it stopped for as long as the transaction exists.
+
+        Return the reasons why it is still running, if it is.
         """
         self._desired.held[path] = transaction
         await self.follow()
@@ -329,15 +336,15 @@ class Reconciler(Worker):
 
 
 def is_about(group: str, names: set[str]) -> bool:
-    """Whether a change of these volumes may concern a GETSPEC group.
+    """Return whether a change to these volumes may affect a GETSPEC group.
 
-    Services of several volumes are always looked at.
+    Services that cover several volumes are always considered affected.
     """
     return group.startswith(node_services.PREFIX) or group_volume(group) in names
 
 
 def group_volume(group: str) -> str:
-    """The volume of a GETSPEC group or key.
+    """Return the volume of a GETSPEC group or key.
 
     >>> group_volume("client/v1"), group_volume("shd/v1"), group_volume("/v1")
     ('v1', 'v1', 'v1')

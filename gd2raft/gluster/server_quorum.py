@@ -1,8 +1,7 @@
-"""Server quorum at the edge: watches how many peers are online while a volume of this peer asks
-for it, and tells when that changes.
+"""Monitors server quorum while a volume on this peer enables it, and reports changes.
 
-What is decided is core.server_quorum's; what is done about bricks is reconciler.py's. While no
-volume asks, nothing runs here.
+The core's `Judge` makes the decision, and reconciler.py starts and stops the bricks. Nothing runs
+here while no volume enables server quorum.
 """
 
 from __future__ import annotations
@@ -24,8 +23,10 @@ log = structlog.get_logger("quorum")
 
 
 class ServerQuorum(Worker):
-    """`live`: ids of the peers that this peer can count on; `running`: whether the brick at a path
-    is online here; `on_change`: bricks may have to stop or start.
+    """Tracks server quorum for this peer's bricks.
+
+    `running` returns whether the local brick at a path is online. `on_change` is called when bricks
+    may have to stop or start.
     """
 
     task_name = "server quorum"
@@ -42,12 +43,15 @@ class ServerQuorum(Worker):
         self._on_change = on_change
         self._judge = Judge()
         self._asked = asyncio.Event()
-        self._standing: Standing | None = None  # None: nobody has asked
+        self._standing: Standing | None = None  # None while no volume enables it.
         self.stopped: frozenset[str] = frozenset()
-        """Paths of bricks that must not run; also by an old state, since a peer that is cut off has no other."""
+        """Paths of the bricks that must not run.
+
+        This applies even with a stale state, because that is all that a partitioned peer has.
+        """
 
     def decide(self, volumes: Sequence[model.Volume]) -> None:
-        """`volumes`: all that are started and have bricks here."""
+        """Update the decision. `volumes` are all started volumes with local bricks."""
         if not (asking := [volume for volume in volumes if asks(volume)]):
             self._asked.clear()
             self._standing = None
@@ -64,22 +68,19 @@ class ServerQuorum(Worker):
         self.stopped = frozenset(b.path for b in bricks) if lost else frozenset()
 
     def lets(self, volume: model.Volume, brick: model.Brick) -> bool:
-        """Whether the brick may run, as it was decided.
-
-        Before anything is known, what runs goes on.
-        """
+        """Return whether the brick may run. While quorum is unknown, running bricks continue."""
         if not asks(volume) or self._standing is Standing.HELD:
             return True
         return self._standing is Standing.UNKNOWN and self._running(brick.path)
 
     def _live(self) -> frozenset[str]:
-        """The peers online, if a leader with a quorum says so; else this peer alone."""
+        """Return the online peers if there is a leader with a quorum, or else only this peer."""
         if self._membership.store.status().quorum:
             return self._membership.online()
         return frozenset({self._membership.peer_id})
 
     def _look(self) -> Standing:
-        """Peers that glusterd runs can't be counted: while there are some, the quorum is held."""
+        """Evaluate the quorum. It is assumed to hold while any peer still runs glusterd."""
         going = takeover.of(self._membership.view().reader)
         uncounted = going is not None and going.under_way
         members = {peer.id for peer in self._membership.view().peers()}

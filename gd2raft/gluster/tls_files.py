@@ -1,7 +1,6 @@
-"""The certificates with which bricks and clients of this machine talk TLS: where GlusterFS looks for
-them, and whether it can use what is there.
+"""Locates and validates the TLS certificates of this machine's bricks and clients.
 
-GlusterFS starts a brick without them as well, and then refuses every client.
+GlusterFS starts a brick even without usable certificates, and the brick then refuses every client.
 """
 
 from __future__ import annotations
@@ -22,18 +21,19 @@ from gd2raft.rpc.link import key_digest
 SERVER, CLIENT = "server.ssl", "client.ssl"
 FILES = {"ssl.own-cert": "pem", "ssl.private-key": "key", "ssl.ca-list": "ca"}
 USUAL_FOLDER = "/etc/ssl"
-"""Where guides put them."""
+"""The directory in which published guides put the certificates."""
 ASK_S = 10.0
 SECURE_ACCESS = Path("/var/lib/glusterd/secure-access")
-"""Where it exists, GlusterFS's processes talk TLS to port 24007, with the machine's own files."""
+"""If this file exists, GlusterFS processes use TLS on port 24007 with the machine's own files."""
 OF_A_POOL = b"gd2raft services"
-"""In the names of the authorities that a pool makes."""
+"""A string that appears in the name of every certificate authority that a pool creates."""
 _PEM = re.compile(f"{ssl.PEM_HEADER}.*?{ssl.PEM_FOOTER}", re.DOTALL)
 
 
 def trouble(options: Mapping[str, str]) -> str:
-    """Why no TLS can be talked on this machine for a volume with these options; "" when it can, or
-    when nobody wants to.
+    """Return why this machine cannot use TLS for a volume with these options.
+
+    Return "" if it can, or if the volume does not use TLS.
     """
     if not any(truth(options.get(name, "")) for name in (SERVER, CLIENT)):
         return ""
@@ -46,24 +46,25 @@ def trouble(options: Mapping[str, str]) -> str:
 
 
 def secure_access_trouble() -> str:
-    """Why no brick or client of this machine can reach a daemon; "" when they can."""
+    """Return why secure-access stops local processes from reaching a daemon, or ""."""
     if SECURE_ACCESS.exists() and (why := trouble({SERVER: "on"})):
         return f"{SECURE_ACCESS} makes GlusterFS talk TLS to the daemon, but {why}: no brick can start until that is mended, or secure-access is removed"
     return ""
 
 
 def secure_access_outdated(view: model.View) -> str:
-    """Why self-heal and mounts of this machine would fail on volumes with the pool's certificates:
-    its own files are of an earlier authority of the pool. "" when they aren't.
+    """Return a problem if the secure-access files come from an earlier authority of the pool.
+
+    Local self-heal and mounts would then fail on volumes that use the pool's certificates.
     """
     if not SECURE_ACCESS.exists():
         return ""
     if (authority := volume_authority.find(view)) is not None and not authority.root:
-        return ""  # 0.2.0 recorded no clients
+        return ""  # Version 0.2.0 did not record clients.
     try:
         shown = _certificates(Path(path := _default("pem")).read_text())
     except (OSError, ValueError):
-        return ""  # secure_access_trouble says that
+        return ""  # secure_access_trouble reports this.
     clients = volume_authority.valid_clients(view, authority) if authority else []
     issuers = {key_digest(der) for client in clients for der in _certificates(client.issuer)}
     if not any(OF_A_POOL in der for der in shown) or issuers & set(map(key_digest, shown)):
@@ -75,12 +76,12 @@ def secure_access_outdated(view: model.View) -> str:
 
 
 def _certificates(text: str) -> list[bytes]:
-    """In DER. Raises ValueError."""
+    """Return the certificates of a PEM text in DER form. Raises ValueError."""
     return [ssl.PEM_cert_to_DER_cert(pem) for pem in _PEM.findall(text)]
 
 
 def secure_access_context() -> ssl.SSLContext:
-    """What glusterd would show to GlusterFS's processes, and ask of them. Raises OSError."""
+    """Return the TLS context that glusterd would use for secure-access. Raises OSError."""
     certificate, key, authority = map(_default, FILES.values())
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_3
@@ -92,8 +93,9 @@ def secure_access_context() -> ssl.SSLContext:
 
 
 def certificate_ends(options: Mapping[str, str]) -> float:
-    """When the certificate of a volume with these options ends on this machine, in epoch seconds; 0
-    when it has none, or one that can't be read (`trouble` says why).
+    """Return when this machine's certificate for the volume expires, in epoch seconds.
+
+    Return 0 if there is none or it cannot be read. `trouble` then gives the reason.
     """
     if not truth(options.get(SERVER, "")):
         return 0.0
@@ -129,8 +131,8 @@ def _reason(error: Exception) -> str:
 
 
 def _ends(path: str) -> datetime:
-    """Raises OSError, ValueError."""
-    from cryptography import x509  # here: a daemon whose volumes have no TLS doesn't need it
+    """Return the certificate's expiry time. Raises OSError or ValueError."""
+    from cryptography import x509  # Imported late, because only volumes with TLS need it.
 
     return x509.load_pem_x509_certificate(Path(path).read_bytes()).not_valid_after_utc
 
@@ -142,7 +144,7 @@ def _expired(path: str) -> str:
 
 @functools.cache
 def _default(end: str) -> str:
-    """The path that is compiled into GlusterFS's transport; "" when that can't be found."""
+    """Return the default path that is compiled into GlusterFS's transport, or "" if unknown."""
     try:
         xlators = subprocess.run(
             ["glusterfsd", "--print-xlatordir"],

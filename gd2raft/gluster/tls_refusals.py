@@ -1,4 +1,4 @@
-"""Which clients a brick with TLS has turned away, and why. Only its log says that."""
+"""Finds out from a brick's log which clients failed the TLS handshake, and why."""
 
 from __future__ import annotations
 
@@ -20,11 +20,11 @@ _CAUSES = {
     "unexpected eof": "no-files",
     "Cannot authenticate client": "not-allowed",
 }
-"""What OpenSSL and GlusterFS write, and the keys of core.reachability.TLS_REFUSALS."""
+"""Maps OpenSSL and GlusterFS log messages to the keys of reachability.TLS_REFUSALS."""
 
 
 def in_log(path: str) -> dict[str, str]:
-    """See `refusals`; nothing when the log can't be read. Blocks."""
+    """Return the `refusals` at the end of a log, or none if it is unreadable. This blocks."""
     try:
         with open(path, "rb") as file:
             file.seek(max(0, os.fstat(file.fileno()).st_size - TAIL_BYTES))
@@ -34,8 +34,9 @@ def in_log(path: str) -> dict[str, str]:
 
 
 def refusals(text: str) -> dict[str, str]:
-    r"""The cause by address, of those whose last handshake failed. An error names no address: it is
-    of the handshake that began last.
+    r"""Return the cause for each address whose last handshake failed.
+
+    An error line contains no address, so it is attributed to the handshake that began last.
 
     >>> begins = "[socket.c:4287:ssl_setup_connection_params] ... for peer 10.0.0.2:49149\n"
     >>> refusals(begins + "SSL routines::tlsv1 alert unknown ca")

@@ -1,4 +1,4 @@
-"""Whether this machine has the xlators that `user.xlator.NAME` puts into bricks. Blocks."""
+"""Checks that this machine has the xlators that `user.xlator.NAME` adds to bricks. This blocks."""
 
 from __future__ import annotations
 
@@ -14,10 +14,10 @@ ASK_S = 5.0
 
 
 def trouble(options: Iterable[str]) -> str:
-    """Which one a brick with these options would not find; "" if none, or if nobody can tell."""
+    """Describe an xlator that these options need and that is missing, or return "" if unknown."""
     if not (wanted := user_xlators(options)):
         return ""
-    try:  # every time: the folder has GlusterFS's version in its name
+    try:  # Not cached, because the directory name contains the GlusterFS version.
         words = [find_program("glusterfsd"), "--print-xlatordir"]
         folder = subprocess.check_output(words, text=True, timeout=ASK_S).strip()
     except (Refusal, OSError, subprocess.SubprocessError):

@@ -1,5 +1,7 @@
-"""What GlusterFS's clients, bricks and services are answered on port 24007 (sunrpc's Backend):
-volfiles, made from the state as it is now, and the ports of bricks. It must not start or stop any.
+"""Serves volfiles and brick ports to GlusterFS clients, bricks and services on port 24007.
+
+This implements sunrpc's Backend. Volfiles are generated from the current state. This module must
+not start or stop processes.
 """
 
 from __future__ import annotations
@@ -35,16 +37,16 @@ from gd2raft.sunrpc.backend import CLIENT_GROUP, ConnectionInfo, GetspecReply, G
 SERVERS_LISTED_MAX = 16
 SIGN_IN_S = 2.0
 HIDDEN = "hidden"
-"""In place of credentials."""
+"""The placeholder that is shown instead of credentials."""
 CRAWLED = "client_per_brick/"
 CERTIFICATES = re.compile(rf"{volume_tls.FOLDER}/([0-9a-f]+)/")
-"""In the volfile of a process that needs them."""
+"""Matches the certificate directory in the volfile of a process that uses TLS."""
 
 log = structlog.get_logger("gluster")
 
 
 class VolfileServer:
-    """`wake`: set when a request has left the reconciler something to do."""
+    """Answers volfile requests. `wake` is set when a request creates work for the reconciler."""
 
     def __init__(
         self,
@@ -73,8 +75,10 @@ class VolfileServer:
             await self._mount_readiness.wait(volume_of(key))
 
     async def getspec(self, request: GetspecRequest) -> GetspecReply | None:
-        """Other machines get what a client mounts with, and nothing else: bricks, self-heal daemons,
-        rebalance and the other services, whose volfiles have passwords, are processes of this one.
+        """Return the requested volfile, or None if there is none for this caller.
+
+        Remote machines only get client volfiles. The volfiles of bricks and services contain
+        passwords and are served only to local processes.
         """
         reply = await self._volfile(request)
         stray = reply is None and is_of_mount(request.key) and never_had_volumes(self._membership)
@@ -85,7 +89,8 @@ class VolfileServer:
                 await self._certificates.ready(found[1])
             except (CannotIssue, OSError) as error:
                 log.error("no certificate for a volume", volfile=request.key, why=str(error))
-                if not self._certificates.has(found[1]):  # else clients go on with the old ones
+                # Otherwise clients keep using the old ones.
+                if not self._certificates.has(found[1]):
                     return None
         return reply
 
@@ -134,15 +139,12 @@ class VolfileServer:
         trusted = request.connection.is_local
         spec = gd2volgen.client_volfile(describer.describe(volume), trusted)
         if trusted and volume.tls:
-            # Only this daemon names the mount's certificate, so it must not move to another one.
+            # Only this daemon supplies the mount's certificate, so the mount must not fail over.
             return GetspecReply(spec, {}, subject)
         return GetspecReply(spec, {"cluster.brick-vol-servers": self._servers(volume)}, subject)
 
     def description(self, volume: model.Volume) -> dict[str, Any]:
-        """VOLUME.json for gd2volgen, as this peer has it.
-
-        It may be shown: the volume's credentials are not in it.
-        """
+        """Return this peer's VOLUME.json for gd2volgen, with the credentials hidden."""
         shown = msgspec.structs.replace(
             volume, username=HIDDEN, password=HIDDEN, tls=volume.tls and HIDDEN
         )
@@ -151,7 +153,7 @@ class VolfileServer:
         return built
 
     def client_volfile(self, volume: model.Volume, *, trusted: bool = True) -> str:
-        """What a client on this peer is given; on another machine it isn't `trusted`."""
+        """Return the client volfile. Local clients are `trusted`, and remote ones are not."""
         return gd2volgen.client_volfile(
             self._describer().describe(volume),
             trusted,
@@ -198,7 +200,7 @@ class VolfileServer:
         if volume is None:
             return None
         spec = gd2volgen.shd_volfile(self._describer().describe(volume))
-        # without it the shd stays idle
+        # Without the pid file, the self-heal daemon stays idle.
         pidfile = self._processes.pid_file_of(f"shd/{name}")
         self._processes.volfile_served(f"shd/{name}")
         return GetspecReply(spec, {"pidfile": pidfile}, f"shd/{name}")
@@ -212,8 +214,10 @@ class VolfileServer:
         return GetspecReply(spec, {}, f"rebalance/{name}")
 
     def _servers(self, volume: model.Volume) -> str:
-        """Up to 16 peers online, those with bricks of the volume first, so that clients fail over
-        by themselves. By the names of the bricks, which clients reach; GlusterFS takes no brackets.
+        """List up to 16 online peers as backup volfile servers, the volume's own peers first.
+
+        Peers are listed under their bricks' host names, which clients can reach. GlusterFS does not
+        accept brackets around IPv6 addresses.
         """
         view, online = self._membership.view(), self._membership.online()
         owners = [p for p in volume.peer_ids() if p in online]
@@ -235,7 +239,7 @@ class VolfileServer:
         return f"{CRAWLED}{volume.name}.client.{gd2volgen.brick_file_stem(describer.host(brick.peer_id), brick.path)}.vol"
 
     async def await_port(self, brick: str) -> None:
-        """Self-heal daemons start together with the bricks, and are quicker."""
+        """Wait for a starting brick's port, since self-heal daemons start faster than bricks."""
         if self._processes.status(brick).state == "starting":
             await self._processes.settled([brick], SIGN_IN_S)
 
@@ -260,7 +264,7 @@ class VolfileServer:
 
 
 def volume_of(key: str) -> str:
-    """The name in the key of a mount."""
+    """Return the volume name in a mount's volfile key."""
     return key.lstrip("/").removesuffix(".tcp")
 
 
@@ -273,5 +277,8 @@ def is_of_mount(key: str) -> bool:
 
 
 def never_had_volumes(membership: Membership) -> bool:
-    """As after a detach. A mount tries its next volfile server only when it is hung up on."""
+    """Return whether this peer's state has never had a volume, as after a detach.
+
+    Mounts are then disconnected, because only that makes them try their next volfile server.
+    """
     return membership.view().reader.get(model.VOLUMES_GUARD) is None and membership.current

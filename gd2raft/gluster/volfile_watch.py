@@ -1,7 +1,6 @@
-"""Volfiles for programs that speak the peer RPC: one is asked for, and its change waited for. It
-only reads.
+"""Lets programs that use the peer RPC fetch a volfile and wait for it to change.
 
-It must not know what a volfile says, or how it is made.
+This module only reads. It must not depend on a volfile's contents or on how it is generated.
 """
 
 from __future__ import annotations
@@ -25,12 +24,12 @@ NOT_FOUND, NOT_STARTED = "not-found", "not-started"
 
 
 class VolfileWatch:
-    """`make`: the volfile of a volume as this peer's state has it."""
+    """Serves volfile queries. `make` generates a volume's volfile from this peer's state."""
 
     def __init__(self, membership: Membership, make: Callable[[model.Volume], str]) -> None:
         self._membership = membership
         self._make = make
-        self._made: dict[str, methods.Volfile] = {}  # since the state last changed
+        self._made: dict[str, methods.Volfile] = {}  # Cached until the state changes.
         self._waiting: dict[asyncio.Future[None], str] = {}
 
     def handlers(self) -> Handlers:
@@ -38,11 +37,11 @@ class VolfileWatch:
 
     @property
     def wanted(self) -> bool:
-        """Whether anybody has asked since the state changed last, or waits."""
+        """Return whether there is a cached volfile or a waiting caller."""
         return bool(self._made or self._waiting)
 
     def changed(self, volumes: Collection[str] | None) -> None:
-        """The volfiles of these volumes may be others now (None: of all)."""
+        """Wake the callers that wait for these volumes. None means all volumes."""
         self._made.clear()
         for future, name in self._waiting.items():
             if not future.done() and (volumes is None or name in volumes):
@@ -51,7 +50,7 @@ class VolfileWatch:
     async def on_query(
         self, connection: Connection, query: methods.VolfileQuery
     ) -> methods.Volfile:
-        """Raises RpcRefusal."""
+        """Return the volfile once it differs from the known one, or on timeout. Raises RpcRefusal."""
         deadline = loop_time() + query.wait_ms / 1000
         while (found := self._find(query.volume)).digest == query.known:
             if not await self._change(query.volume, deadline - loop_time()):
@@ -82,7 +81,7 @@ class VolfileWatch:
         return found
 
     async def _change(self, name: str, wait_s: float) -> bool:
-        """Whether something about the volume changed within the time."""
+        """Wait for a change to the volume. Return False on timeout."""
         if wait_s <= 0:
             return False
         if len(self._waiting) >= WAITING_MAX:

@@ -1,6 +1,6 @@
-"""Volumes as gd2volgen wants them: from the replicated state, seen from one peer.
+"""Converts volumes from the replicated state to gd2volgen's input, as seen from one peer.
 
-It must not know processes or connections.
+This module must not depend on processes or connections.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ GLUSTER_TYPES = {
 
 
 class Describer:
-    """Volumes as gd2volgen wants them, seen from one peer."""
+    """Builds gd2volgen descriptions of volumes for one peer."""
 
     def __init__(self, view: model.View, peer_id: str, workdir: str) -> None:
         self._view = view
@@ -40,9 +40,7 @@ class Describer:
         return self._hosts[peer_id]
 
     def brick_ids(self, volume: str, path: str) -> tuple[str, ...]:
-        """Ids of a brick of this peer, as volfiles are asked for: they have the host's name in
-        them. The present one, then former ones.
-        """
+        """Return the volfile ids of a local brick: the current one, then those for former names."""
         peer = self._view.peer(self._peer_id)
         hosts = (self.host(self._peer_id), *((*peer.former, *peer.other_names) if peer else ()))
         return tuple(
@@ -50,7 +48,7 @@ class Describer:
         )
 
     def describe(self, volume: model.Volume, op_version: int = 0) -> Description:
-        """For the GlusterFS of this peer, unless another `op_version` is given."""
+        """Describe the volume for this peer's GlusterFS version, or for `op_version` if given."""
         peer = self._view.peer(self._peer_id)
         return Description(
             peer=self.host(self._peer_id),
@@ -103,8 +101,9 @@ class Describer:
         )
 
     def _shared(self, brick: model.Brick) -> int:
-        """Bricks of the same volume on its file system, by which a brick divides what `df` shows;
-        0 for bricks of other peers.
+        """Return how many bricks of the volume share this brick's file system, or 0 if remote.
+
+        The brick divides the sizes that `df` shows by this number.
         """
         if brick.peer_id != self._peer_id:
             return 0

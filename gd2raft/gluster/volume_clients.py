@@ -1,4 +1,4 @@
-"""What this peer knows of a volume's clients, from its bricks and from its own port 24007."""
+"""Collects what this peer knows about a volume's clients, from its bricks and from port 24007."""
 
 from __future__ import annotations
 
@@ -19,15 +19,15 @@ from gd2raft.sunrpc.server import SunRpcServer
 ASK_S, PATIENT_S = 1.0, 10.0
 SERVICES = ("glustershd", "quotad", "bitd", "scrub", "scrubber")
 RETURNING_S = 12.0
-"""So long after a daemon's start its mounts may still be on their way back."""
+"""Time after the daemon's start during which mounts may still be reconnecting."""
 CONNECTING_S = 3.0
-"""A client that has had the volfile for less than this may still be on its way to the bricks."""
+"""Time after fetching its volfile during which a client may still be connecting to the bricks."""
 
 
 async def volume_clients(
     volume: model.Volume, peer_id: str, processes: ProcessManager, server: SunRpcServer
 ) -> VolumeClients:
-    """Bricks that don't run or don't answer are left out."""
+    """Return the volume's clients, omitting bricks that are down or do not answer."""
     now, group = time.time(), CLIENT_GROUP + volume.name
     own = [b for b in volume.bricks() if b.peer_id == peer_id and processes.status(b.path).online]
     connected = await asyncio.gather(*(_connected(volume, brick, processes) for brick in own))
@@ -55,7 +55,7 @@ async def volume_clients(
 
 
 async def mounted_from(volume: str, path: str, processes: ProcessManager) -> set[str]:
-    """Addresses of a brick's clients, without the pool's services. Raises BrickOpFailed."""
+    """Return the addresses of a brick's clients, excluding services. Raises BrickOpFailed."""
     if not processes.status(path).online:
         return set()
     client = BrickOpClient(processes.socket_of(path), timeout_s=PATIENT_S)
@@ -77,7 +77,7 @@ async def _connected(
 async def _refused(
     volume: model.Volume, brick: model.Brick, processes: ProcessManager, server: SunRpcServer
 ) -> dict[str, str]:
-    """Of the clients that have lately asked for the brick's port: the log knows older ones too."""
+    """Return TLS failures of the clients that recently requested the brick's port."""
     asked = server.recent.asked(brick.path, time.time())
     if not asked or not (brick.tls or truth(volume.options.get("server.ssl", "off"))):
         return {}
@@ -86,7 +86,7 @@ async def _refused(
 
 
 def _clients(said: Mapping[str, str]) -> list[tuple[str, str]]:
-    """Address and process name. A brick says ADDRESS:PORT, without brackets around IPv6."""
+    """Return each client's address and process name. IPv6 addresses arrive without brackets."""
     return [
         (canonical(end.rpartition(":")[0]), said.get(key.replace(".hostname", ".name"), ""))
         for key, end in said.items()

@@ -1,6 +1,5 @@
-"""What a peer can be asked, or told, about the running processes of a volume, beside the replicated
-state: one file = one subject.
+"""Queries and actions on a volume's running processes, with one module per subject.
 
-Nothing here changes the state. An ask runs on the peer that has the process (daemon/peer_rpc.py
-brings it there); what comes back is JSON.
+Nothing here changes the replicated state. A query runs on the peer that has the process
+(daemon/volume_queries.py sends it there) and returns JSON.
 """

@@ -1,6 +1,4 @@
-"""Asks of bitrot: what this peer's scrub daemon has found in the bricks of a volume, and telling it
-to begin now.
-"""
+"""Bitrot queries: the results of this peer's scrub daemon, and starting a scrub on demand."""
 
 from __future__ import annotations
 
@@ -15,7 +13,7 @@ from gd2raft.sunrpc.messages import BrickOpReply
 
 TIMEOUT_S = 10.0
 BAD_MAX = 10_000
-"""Bad files that are listed; `bad-count` has all."""
+"""Maximum number of bad files that are listed. `bad-count` counts all of them."""
 
 
 async def status(here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
@@ -28,7 +26,7 @@ async def status(here: QueryContext, volume: model.Volume, arguments: Mapping[st
 async def ondemand(
     here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]
 ) -> Answer:
-    """`refused`: why the scrub daemon, which has not failed, does not begin; "" when it has begun."""
+    """Start a scrub. `refused` is why the scrub daemon declined, or "" if it started."""
     reply = await _ask(here, volume, "ondemand")
     return {
         "refused": "" if reply.op_ret == 0 else reply.error or "it is paused, or scrubs already"
@@ -36,7 +34,7 @@ async def ondemand(
 
 
 async def _ask(here: QueryContext, volume: model.Volume, value: str) -> BrickOpReply:
-    """Raises AskFailed when there is no answer."""
+    """Send a request to the scrub daemon. Raises AskFailed if it does not answer."""
     return await here.operate(
         SCRUB,
         lambda client: client.scrub(volume.name, value),
@@ -46,7 +44,9 @@ async def _ask(here: QueryContext, volume: model.Volume, value: str) -> BrickOpR
 
 
 def status_of(output: Mapping[str, str]) -> Answer:
-    """What the scrub daemon tells, as numbers. A bad file is "GFID ==> BRICK: path" and, if it is known, its path in the volume.
+    """Parse the scrub daemon's status output.
+
+    It reports a bad file as "GFID ==> BRICK: path", followed by its path in the volume if known.
 
     >>> status_of({"scrub-running": "0", "scrubbed-files": "2", "total-count": "0", "last-scrub-time": ""})["scrubbed-files"]
     2

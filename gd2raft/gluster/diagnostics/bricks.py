@@ -1,4 +1,4 @@
-"""Asks that each brick's process answers: status, profile, top."""
+"""Queries that each brick process answers: status, profile and top."""
 
 from __future__ import annotations
 
@@ -23,8 +23,8 @@ STATUS = {
     "callpool": StatusOf.CALLPOOL,
 }
 INFO_OPS = {"info": 1, "info-incremental": 2, "info-cumulative": 3, "info-clear": 4}
-"""What io-stats is to tell: both sums, those since the last time, those since the start; or to
-forget them.
+"""The io-stats operations: report both totals, only the last interval, only the totals since
+startup, or clear the counters.
 """
 CLEAR = "clear"
 TOPS = {
@@ -46,7 +46,10 @@ async def each(
     shape: Callable[[Mapping[str, str]], Answer],
     timeout_s: float = TIMEOUT_S,
 ) -> Answer:
-    """Brick id -> its process's answer in this shape, or why there is none. `ask` is given the path."""
+    """Call `ask` with each local brick's path, and return the results by brick id.
+
+    Each result is the reply converted by `shape`, or an error.
+    """
 
     async def one(path: str) -> Answer:
         try:
@@ -64,7 +67,7 @@ async def each(
 
 
 async def status(here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
-    """`of`: a key of STATUS."""
+    """Return the status of each local brick. `of` is a key of STATUS."""
     of = STATUS[str(arguments["of"])]
     return await each(
         here, volume, lambda client, path: client.status(volume.name, path, of), nested
@@ -72,7 +75,10 @@ async def status(here: QueryContext, volume: model.Volume, arguments: Mapping[st
 
 
 async def profile(here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
-    """`option`: a key of INFO_OPS, with `-peek` at its end to leave the running interval alone."""
+    """Return each local brick's profile.
+
+    `option` is a key of INFO_OPS. The suffix `-peek` leaves the current interval running.
+    """
     option = str(arguments["option"])
     values = {
         "volname": volume.name,
@@ -85,8 +91,11 @@ async def profile(here: QueryContext, volume: model.Volume, arguments: Mapping[s
 
 
 async def top(here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
-    """`of`: a key of TOPS, `clear` to forget what was counted; `count` files; `block-bytes` and `blocks`: with the -perf ones, how much
-    to read or write to measure.
+    """Return each local brick's top list.
+
+    `of` is a key of TOPS, where `clear` resets the counters. `count` is the number of files. For
+    the `-perf` keys, `block-bytes` and `blocks` set how much is read or written for the
+    measurement.
     """
     of = str(arguments["of"])
     values = {

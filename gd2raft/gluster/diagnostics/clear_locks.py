@@ -1,6 +1,6 @@
-"""Asks about locks: give up those that clients hold on a path.
+"""Clears the locks that clients hold on a path.
 
-For a client that hangs on a lock whose holder will never return.
+This frees a client that is blocked on a lock whose holder will never return.
 """
 
 from __future__ import annotations
@@ -15,13 +15,13 @@ from gd2raft.gluster.diagnostics.client_mount import through_mount
 from gd2raft.gluster.diagnostics.query import Answer, QueryContext
 
 CLIENT_PID = -4
-"""What glusterfs calls a client whose root is root whatever server.root-squash says."""
+"""The special client pid that GlusterFS exempts from server.root-squash."""
 
 
 async def clear(here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
-    """{"lines": what the bricks say was cleared}, or {"missing": true}.
+    """Clear locks and return {"lines": the bricks' reports} or {"missing": true}.
 
-    `path`: in the volume; `key`: the attribute that is the command.
+    `path` is the path in the volume. `key` is the extended attribute that encodes the command.
     """
     return await through_mount(
         here,

@@ -1,4 +1,4 @@
-"""Asks that only a client of the volume can answer: they mount it for a moment."""
+"""Mounts a volume briefly for queries that only a client can answer."""
 
 from __future__ import annotations
 
@@ -21,10 +21,10 @@ async def through_mount(
     *,
     shared: bool = True,
 ) -> Answer:
-    """What `look` finds below the volume's root; it may block.
+    """Run `look`, which may block, on the root of a mount of the volume. Raises AskFailed.
 
-    Raises AskFailed. `client_pid`: tells GlusterFS's xlators what it may do. `shared`: the
-    mount stays a moment for the next ask, and bricks list it as a client so long.
+    `client_pid` tells GlusterFS's xlators which privileges the mount has. A `shared` mount is kept
+    briefly for the next query, and bricks list it as a client during that time.
     """
     mount = (
         here.mounts.shared(volume, client_pid=client_pid, timeout_s=MOUNT_S)

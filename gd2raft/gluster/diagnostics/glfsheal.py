@@ -1,8 +1,8 @@
-"""GlusterFS's own glfsheal, a client that looks at every entry of the indices under AFR's locks,
-and can settle a split-brain.
+"""Runs glfsheal, GlusterFS's client that inspects heal indices and resolves split-brain.
 
-Run on the peer that was asked: it reaches the bricks over the network, so no other peer is
-concerned. It is given its volfile as a file, so it needs no glusterd and no socket.
+glfsheal examines every index entry under AFR's locks. It runs on the peer that received the request
+and reaches the bricks over the network, so no other daemon is involved. It gets its volfile as a
+file and therefore needs neither glusterd nor its socket.
 """
 
 from __future__ import annotations
@@ -35,9 +35,12 @@ OUTPUT_BYTES_MAX = 8 << 20
 
 
 async def info(here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
-    """{"bricks": [...], "late": bool}: `of` "" (all entries), "info-summary" or "split-brain-info".
-    `late`: it did not end in time, and these are the bricks that it had got to; the last one has no
-    status when it was still looking at it."""
+    """Return {"bricks": [...], "late": bool} with the entries that need healing.
+
+    `of` is "" (all entries), "info-summary" or "split-brain-info". `late` means that glfsheal timed
+    out, so only the bricks that it reached are listed. The last of them has no status if it was
+    still being examined.
+    """
     of = str(arguments["of"])
     code, text = await run(here.volfile(volume), volume, [of] if of else [])
     late = code is None
@@ -51,7 +54,10 @@ async def info(here: QueryContext, volume: model.Volume, arguments: Mapping[str,
 
 
 async def settle(here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
-    """Settle a split-brain: `words` of glfsheal. {"done": whether, "message": what it says}."""
+    """Resolve a split-brain by running glfsheal with the arguments in `words`.
+
+    Return {"done": whether it succeeded, "message": its output}.
+    """
     code, text = await run(here.volfile(volume), volume, [str(word) for word in arguments["words"]])
     if code is None:
         raise AskFailed(f"glfsheal did not end within {TIMEOUT_S:g} s: are enough bricks online?")
@@ -59,8 +65,9 @@ async def settle(here: QueryContext, volume: model.Volume, arguments: Mapping[st
 
 
 async def pending(graph: str, volume: model.Volume) -> int:
-    """How many entries the fullest brick has to heal, without those that are only being written.
-    `graph`: the text of a trusted client's volfile. Raises AskFailed.
+    """Return the largest number of entries that any brick has to heal. Raises AskFailed.
+
+    Entries that are merely being written are not counted. `graph` is a trusted client's volfile.
     """
     code, text = await run(graph, volume, [])
     counts = [brick["total-entries"] for brick in report_of(text)]
@@ -70,7 +77,7 @@ async def pending(graph: str, volume: model.Volume) -> int:
 
 
 async def run(graph: str, volume: model.Volume, words: list[str]) -> tuple[int | None, str]:
-    """Its exit code (None: it did not end in time) and output. Raises AskFailed."""
+    """Run glfsheal and return its exit code (None on timeout) and output. Raises AskFailed."""
     program = next((found for place in PLACES for found in sorted(glob(place))), None)
     if program is None:
         raise AskFailed("glfsheal is not installed on this peer (Debian: glusterfs-server)")
@@ -82,10 +89,13 @@ async def run(graph: str, volume: model.Volume, words: list[str]) -> tuple[int |
 
 @contextlib.contextmanager
 def _volfile(graph: str) -> Iterator[str]:
-    """A file without a name: it has the credentials of trusted clients, and needs no run folder."""
+    """Write the volfile to an anonymous file and yield a path to it.
+
+    The volfile holds the credentials of trusted clients. This way also needs no run directory.
+    """
     with contextlib.ExitStack() as stack:
         try:
-            # no fallback: glfsheal itself fails without a writable /tmp, and does not say why
+            # There is no fallback, because glfsheal itself fails silently without a writable /tmp.
             file = stack.enter_context(tempfile.TemporaryFile(buffering=0, dir="/tmp"))
             file.write(graph.encode())
         except OSError as error:
@@ -96,7 +106,7 @@ def _volfile(graph: str) -> Iterator[str]:
 
 
 def by_lines() -> list[str]:
-    """Have it write each line at once, so that what it has found is known when it takes too long."""
+    """Return a command prefix for line buffering, so that a timeout keeps partial output."""
     return ["stdbuf", "-oL"] if shutil.which("stdbuf") else []
 
 

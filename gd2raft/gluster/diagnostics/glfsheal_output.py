@@ -1,8 +1,8 @@
-"""What glfsheal prints, as data. PURE.
+"""Parses the output of glfsheal. This module does no I/O.
 
-It prints a paragraph for each brick: "Brick HOST:PATH", entries or counts, "Status: ...", and
-totals. (Its XML form can't be had together with a volfile of ours.) A file name with a line break
-in it comes out as two entries; their state is right all the same.
+glfsheal prints one paragraph per brick: "Brick HOST:PATH", entries or counts, "Status: ..." and
+totals. Its XML output cannot be combined with our own volfile. A file name that contains a line
+break is parsed as two entries, but their state is still correct.
 """
 
 from __future__ import annotations
@@ -24,9 +24,10 @@ _COUNT = re.compile(r"((?:Total )?Number of entries[a-z -]*): (-|[0-9]+)")
 
 
 def report_of(text: str, listed: str = PENDING) -> list[dict[str, Any]]:
-    """One map for each brick, in the volume's order: `brick` (HOST:PATH), `connected`, `status`, counts (None: not known), `entries`.
+    """Return one dictionary per brick, in the volume's order.
 
-    `listed`: state of entries without a mark (a list of split-brains doesn't mark them).
+    Each has `brick` (HOST:PATH), `connected`, `status`, `entries` and the counts (None if unknown).
+    `listed` is the state of unmarked entries, since the split-brain list does not mark them.
 
     >>> report_of("Brick n1:/b\\n/f - Is in split-brain\\n\\nStatus: Connected\\nNumber of entries: 1\\n")[0]["entries"]
     [{'path': '/f', 'state': 'split-brain'}]

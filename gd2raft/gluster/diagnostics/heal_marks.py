@@ -1,4 +1,4 @@
-"""What self-heal goes by, read from the disks of bricks: their processes may be down."""
+"""Reads self-heal's markers directly from the bricks' disks, so the bricks may be down."""
 
 from __future__ import annotations
 
@@ -25,14 +25,14 @@ SEARCH_S, DISK_S = 4.0, 8.0
 INDEX_PASSES = 4
 FRAGMENTS_MAX = 200
 BEING_HEALED = 1 << 62
-"""Set in the data version of a fragment while it is rebuilt."""
+"""The bit that is set in a fragment's data version while it is being rebuilt."""
 
 
 async def read(here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
-    """Marks for each brick of set number `set` whose disk answers.
+    """Return the markers of each brick in subvolume number `set` whose disk responds.
 
-    `gfids`: the fragments to look at; without them the root and the first ones in the index.
-    `bricks`: ids of those to look for on this peer's disks, in place of its own.
+    `gfids` selects the fragments, and defaults to the root and the first entries of the index.
+    `bricks` gives the ids of the bricks to look for on this peer's disks, and defaults to its own.
     """
     subvol = volume.subvols[arguments["set"]]
     gfids = [str(uuid.UUID(gfid)) for gfid in arguments.get("gfids", ())]
@@ -86,8 +86,10 @@ def _versions(brick: str, gfids: Iterable[str]) -> dict[str, Version]:
 
 
 def _indexed(brick: str) -> Iterator[str]:
-    """The root, and the gfids in the index. It is read several times: healing a directory takes the
-    mark from it and puts its children on the index.
+    """Yield the root gfid and the gfids in the brick's index.
+
+    The index is read several times, because healing a directory clears its marker and adds its
+    children to the index.
     """
     yield ROOT_GFID
     seen = {ROOT_GFID}
@@ -100,10 +102,10 @@ def _indexed(brick: str) -> Iterator[str]:
 
 
 def _attribute(brick: str, gfid: str, name: str) -> bytes | None:
-    """Empty if the file doesn't have it, None if there is no such file."""
+    """Return an extended attribute: empty if it is not set, or None if the file is missing."""
     handle = f"{brick}/{handle_of(gfid)}"
     try:
-        # A directory's handle is a symbolic link by way of its parent's, in a chain that may be
+        # A directory's handle is a symbolic link through its parent's handle, and the chain may be
         # longer than the kernel follows. All other handles are hard links.
         if os.lstat(handle).st_nlink == 1:
             handle = os.path.realpath(handle)

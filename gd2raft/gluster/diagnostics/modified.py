@@ -1,4 +1,4 @@
-"""When each copy of a file was last written, as its brick has it."""
+"""Reads the modification time of each copy of a file from its brick."""
 
 from __future__ import annotations
 
@@ -14,12 +14,12 @@ from gd2raft.core.volumes.brick_layout import handle_of
 from gd2raft.gluster.diagnostics.query import Answer, QueryContext
 
 TIMES = "trusted.glusterfs.mdata"
-"""With features.ctime: version, flags, then ctime, mtime and atime in seconds and nanoseconds."""
+"""Set by features.ctime: version, flags, then ctime, mtime and atime in seconds and nanoseconds."""
 _MTIME = struct.Struct(">25xqq")
 
 
 async def times(here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
-    """Brick id -> nanoseconds since 1970, of those that have `file`: a path, or gfid:ID."""
+    """Return the mtime of `file` (a path or gfid:ID) by brick id, in ns since the epoch."""
     file = str(arguments["file"])
     if file.startswith("gfid:"):
         file = handle_of(file.removeprefix("gfid:"))
@@ -31,11 +31,11 @@ def _mtime(brick: str, file: str) -> int | None:
     try:
         path = os.path.realpath(f"{brick}/{file}")
         found = os.stat(path)
-        link_file = stat.S_IMODE(found.st_mode) == stat.S_ISVTX  # of DHT: the data is elsewhere
+        link_file = stat.S_IMODE(found.st_mode) == stat.S_ISVTX  # DHT keeps the data elsewhere.
         if link_file or not path.startswith(f"{os.path.realpath(brick)}/"):
             return None
         if TIMES not in os.listxattr(path):
-            return None  # then there is nothing that glfsheal could have made equal
+            return None  # glfsheal cannot have made the times equal.
         seconds, nanoseconds = _MTIME.unpack_from(os.getxattr(path, TIMES))
     except (OSError, ValueError, struct.error):
         return None

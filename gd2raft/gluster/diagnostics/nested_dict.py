@@ -1,4 +1,4 @@
-"""Flat keys of GlusterFS's dicts as nested data. PURE."""
+"""Converts the flat keys of GlusterFS dictionaries to nested data. This module does no I/O."""
 
 from __future__ import annotations
 
@@ -11,7 +11,9 @@ KEYS_MAX = 100_000
 
 
 def nested(flat: Mapping[str, str]) -> dict[str, Any]:
-    """Dots part levels; a name with a number at its end is an item of a list. Numbers become numbers.
+    """Return the dictionary as nested data.
+
+    Dots separate levels, a name that ends in a number is a list item, and digits become integers.
 
     >>> nested({"clientcount": "1", "client0.name": "fuse", "client0.bytesread": "12", "mallinfo.arena": "5"})
     {'clientcount': 1, 'client': [{'name': 'fuse', 'bytesread': 12}], 'mallinfo': {'arena': 5}}
@@ -24,7 +26,8 @@ def nested(flat: Mapping[str, str]) -> dict[str, Any]:
             match = _NUMBERED.fullmatch(part)
             name, number = (match[1], int(match[2])) if match else (part, -1)
             below = place.setdefault(name, {})
-            if not isinstance(below, dict):  # a value and a level of one name: the value gives way
+            # If a value and a level have the same name, the level wins.
+            if not isinstance(below, dict):
                 below = place[name] = {}
             place = below if number < 0 else below.setdefault(number, {})
         place[last] = _number(value)

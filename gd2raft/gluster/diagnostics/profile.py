@@ -1,7 +1,7 @@
-"""What io-stats of a brick tells (profile and top), as data. PURE.
+"""Parses a brick's io-stats output for profile and top. This module does no I/O.
 
-Keys are "<interval>-<fop number>-hits" and so on, with interval -1 for everything since the start
-(seen with 10.3); latencies are in nanoseconds there, and in microseconds here.
+Keys have forms such as "<interval>-<fop number>-hits", where interval -1 covers everything since
+startup (observed with 10.3). Latencies are converted from nanoseconds to microseconds.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ _KEY = re.compile(r"(-1|[0-9]+)-(.+)")
 
 
 def profile_of(output: Mapping[str, str]) -> dict[str, Any]:
-    """{"cumulative": stats, "interval": stats with its `number`}; either may be missing."""
+    """Return {"cumulative": stats, "interval": stats and `number`}. Either may be missing."""
     parts: dict[str, dict[str, str]] = {}
     for key, value in output.items():
         if match := _KEY.fullmatch(key):
@@ -62,7 +62,7 @@ def _fop(number: int, values: Mapping[str, str]) -> dict[str, Any]:
 
 
 def top_of(output: Mapping[str, str]) -> dict[str, Any]:
-    """{"files": [{path, value}], ...}: value is a count of calls, or MB/s for the -perf ones."""
+    """Return {"files": [{path, value}], ...}. `value` is a call count, or MB/s for `-perf`."""
     files = []
     for i in range(1, whole(output.get("members", "")) + 1):
         file: dict[str, Any] = {

@@ -1,5 +1,7 @@
-"""Asks of quota: which directory a path is, what is in the directories that have limits (both mount
-the volume for a moment), and whether all of it is counted yet."""
+"""Quota queries: resolving a directory, reading its usage, and the progress of the crawl.
+
+The first two mount the volume briefly.
+"""
 
 from __future__ import annotations
 
@@ -19,15 +21,16 @@ NOT_THERE = (errno.ENOENT, errno.ENOTDIR, errno.ELOOP, errno.ESTALE)
 
 
 async def resolve(here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
-    """{"gfid": of the directory `path`, "" when there is none}."""
+    """Return {"gfid": the gfid of the directory `path`, or "" if it does not exist}."""
     return await through_mount(
         here, volume, CLIENT_PID, lambda root: {"gfid": _resolve(root, str(arguments["path"]))}
     )
 
 
 async def used(here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
-    """{"directories": [...]}: of `gfids`, and of the directory `path` if that isn't ""; {"gfid",
-    "path", "used", "error"} each.
+    """Return {"directories": [...]} for the directory `path` if given, or else for `gfids`.
+
+    Each entry has "gfid", "path", "used" and "error".
     """
 
     def look(root: Path) -> Answer:
@@ -42,7 +45,7 @@ async def used(here: QueryContext, volume: model.Volume, arguments: Mapping[str,
 async def counting(
     here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]
 ) -> Answer:
-    """{"left": paths of this peer's bricks that are not counted yet}."""
+    """Return {"left": the paths of this peer's bricks that quota has not fully counted}."""
     return {
         "left": [brick.path for brick in here.bricks(volume) if not here.counted(volume, brick)]
     }

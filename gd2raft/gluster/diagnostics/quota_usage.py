@@ -1,7 +1,6 @@
-"""What quota knows of directories, seen through a mount: which directory a path is, where it is
-now, how much is in it. Blocks.
+"""Reads a directory's gfid, current path and quota usage through a mount.
 
-It must not know which directories have limits.
+These functions block. This module must not depend on which directories have limits.
 """
 
 from __future__ import annotations
@@ -17,8 +16,9 @@ import msgspec
 from gd2raft.commands.quota import PREFIX
 
 CLIENT_PID = -5
-"""What glusterfs calls a client that sets limits: the quota xlator refuses its attributes from any
-other, and lets this one exceed them.
+"""The special client pid for setting limits.
+
+The quota xlator refuses its attributes from any other client, and lets this one exceed limits.
 """
 SIZE = PREFIX + "size"
 GFID = "glusterfs.gfid.string"
@@ -26,7 +26,7 @@ ANCESTRY = "glusterfs.ancestry.path"
 
 
 class Used(msgspec.Struct, frozen=True):
-    """Below a directory, itself included. `bytes` as files have them, holes left out."""
+    """The usage of a directory tree, including its root. `bytes` excludes holes in files."""
 
     bytes: int
     files: int
@@ -38,9 +38,9 @@ def by_gfid(root: Path, gfid: str) -> Path:
 
 
 def gfid_of(root: Path, path: str) -> str:
-    """Of a directory, by its path in the volume.
+    """Return the gfid of the directory at a path in the volume.
 
-    Raises OSError: ENOENT, ENOTDIR, and what the volume has to say.
+    Raises OSError with ENOENT, ENOTDIR or any error from the volume.
     """
     place = root / path.lstrip("/")
     descriptor = os.open(place, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW)
@@ -49,12 +49,12 @@ def gfid_of(root: Path, path: str) -> str:
 
 
 def path_of(folder: Path) -> str:
-    """Where a directory found by gfid is now. Raises OSError."""
+    """Return the current path of a directory that was opened by gfid. Raises OSError."""
     return os.getxattr(folder, ANCESTRY).decode(errors="replace").rstrip("\0") or "/"
 
 
 def used_of(folder: Path) -> Used | None:
-    """None while it is not counted yet. Raises OSError."""
+    """Return the directory's usage, or None if it is not counted yet. Raises OSError."""
     try:
         value = os.getxattr(folder, SIZE)
     except OSError as error:

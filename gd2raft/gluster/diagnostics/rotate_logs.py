@@ -1,6 +1,6 @@
-"""Asks about logs of bricks: begin new ones.
+"""Rotates brick logs.
 
-The old ones stay beside them, with the time in their names, as glusterd leaves them.
+As with glusterd, the old log stays in the same directory with a timestamp in its name.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from gd2raft.gluster.diagnostics.query import Answer, QueryContext
 
 
 async def rotate(here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
-    """Brick id -> {"log": its path, "kept": that of the old one}. `bricks`: their ids."""
+    """Rotate the logs of `bricks` (ids). Return {"log": path, "kept": old log} by brick id."""
     found: Answer = {}
     for brick in here.bricks(volume):
         if brick.id in arguments["bricks"]:

@@ -1,6 +1,4 @@
-"""Asks of self-heal: how many entries wait on each brick, what the self-heal daemon has healed, and
-telling it to begin.
-"""
+"""Self-heal queries: pending entries per brick, the daemon's statistics, and starting a heal."""
 
 from __future__ import annotations
 
@@ -21,9 +19,9 @@ STARTED = "Started"
 
 
 async def count(here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
-    """{"entries": n} for each brick: what it has noted that other copies may lack.
+    """Return {"entries": n} for each brick: the changes that other copies may be missing.
 
-    Counted in its index, so its process may be down.
+    The entries are counted in the brick's index on disk, so the brick may be down.
     """
     found: Answer = {}
     for brick in here.bricks(volume):
@@ -38,14 +36,14 @@ async def count(here: QueryContext, volume: model.Volume, arguments: Mapping[str
 
 
 def indexed(path: str) -> int:
-    """How many entries the brick's index has."""
+    """Return the number of entries in the brick's index."""
     return sum(is_entry(entry.name) for entry in os.scandir(os.path.join(path, INDEX)))
 
 
 async def statistics(
     here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]
 ) -> Answer:
-    """{"crawls": [...]} for each brick: the latest that this peer's self-heal daemon has made of it."""
+    """Return {"crawls": [...]} for each local brick: the self-heal daemon's latest crawls."""
     reply = await _ask_daemon(here, volume, HealOp.STATISTICS, range(len(volume.subvols)))
     return {
         brick.id: {"crawls": crawls_of(reply.output, f"{number}-{child}")}
@@ -67,7 +65,9 @@ CRAWL = {
 
 
 def crawls_of(output: Mapping[str, str], brick: str) -> list[dict[str, str]]:
-    """`brick`: SET-CHILD, as the daemon numbers them. Times are texts, as ctime makes them.
+    """Parse the crawls of one brick.
+
+    `brick` is SET-CHILD, as the daemon numbers them. Times are strings in ctime format.
 
     >>> crawls_of({"statistics-0-1-count": "1", "statistics_healed_cnt-0-1-0": "2"}, "0-1")[0]["healed"]
     '2'
@@ -82,9 +82,10 @@ def crawls_of(output: Mapping[str, str], brick: str) -> list[dict[str, str]]:
 
 
 async def launch(here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
-    """Begin to heal.
+    """Start a heal.
 
-    `type`: index or full. `sets`: peer id -> numbers of the sets that this peer's daemon cares for.
+    `type` is "index" or "full". `sets` maps each peer id to the numbers of the subvolumes that its
+    self-heal daemon is to heal.
     """
     numbers = [int(n) for n in arguments["sets"].get(here.peer_id, ())]
     if not numbers:
@@ -92,7 +93,7 @@ async def launch(here: QueryContext, volume: model.Volume, arguments: Mapping[st
     op = HealOp.FULL if arguments["type"] == "full" else HealOp.INDEX
     reply = await _ask_daemon(here, volume, op, numbers)
     said = sorted({str(value) for key, value in reply.output.items() if key.endswith("-status")})
-    # one brick that is away makes it -1 too
+    # op_ret is also -1 if just one brick is offline.
     if reply.op_ret != 0 and not any(text.startswith(STARTED) for text in said):
         why = reply.error or ", ".join(said) or "it does not say why"
         raise AskFailed(f"the self-heal daemon did not begin: {why}")

@@ -1,4 +1,4 @@
-"""Which daemons besides its bricks a volume has on this peer, and how they go."""
+"""Reports the status of a volume's services (its daemons other than bricks) on this peer."""
 
 from __future__ import annotations
 
@@ -12,13 +12,14 @@ from gd2raft.gluster.node_services import BITD, SCRUB
 
 
 async def status(here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
-    """{"services": [{name, online, pid}]}: those that should run here, or still do.
+    """Return {"services": [{name, online, pid}]} for services that run or should run here.
 
-    "inherited": this peer was taken over from glusterd, which runs services on all peers.
+    "inherited" is true if this peer was taken over from glusterd, which runs services on all peers.
     """
     inherited = here.processes.inherited
     keys = set(here.processes.keys())
-    if here.peer_id not in volume.peer_ids():  # glusterd lists bitrot's also where none runs
+    # glusterd lists the bitrot services even where they do not run.
+    if here.peer_id not in volume.peer_ids():
         keys = keys | {BITD, SCRUB} if volume.name in inherited.elsewhere else set()
     found = []
     for service in VOLUME_SERVICES:

@@ -1,4 +1,4 @@
-"""Statedumps: GlusterFS's processes write down what they are about when they get SIGUSR1."""
+"""Takes statedumps. A GlusterFS process writes its internal state to a file on SIGUSR1."""
 
 from __future__ import annotations
 
@@ -14,17 +14,19 @@ from gd2raft.gluster.diagnostics.query import Answer, AskFailed, QueryContext
 from gd2raft.gluster.machine_notices import unwritable
 
 FOLDER = "/var/run/gluster"
-"""Compiled into GlusterFS: where a process looks for what to dump, and where dumps go unless
-server.statedump-path says otherwise.
+"""The compiled-in directory from which a process reads its dump options.
+
+Dumps are written there too, unless server.statedump-path is set.
 """
 PATH_OPTION = "server.statedump-path"
 OPTIONS_READ_S = 1.0
 
 
 async def dump(here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
-    """Returns {"dumps": [{key, pid}], "folder": where}.
+    """Dump processes and return {"dumps": [{key, pid}], "folder": the dump directory}.
 
-    `what`: any of bricks, shd, quotad. `sections`: some parts of the state, none for all.
+    `what` lists any of bricks, shd and quotad. `sections` selects parts of the state, or all if
+    empty.
     """
     sections = [str(s) for s in arguments.get("sections", ())]
     folder = volume.options.get(PATH_OPTION) or FOLDER
@@ -39,7 +41,8 @@ async def dump(here: QueryContext, volume: model.Volume, arguments: Mapping[str,
         if here.processes.signal(key, signal.SIGUSR1):
             dumped.append({"key": key, "pid": status.pid})
         if sections:
-            await asyncio.sleep(OPTIONS_READ_S)  # the process tells nobody when it has read them
+            # The process does not signal when it has read the options.
+            await asyncio.sleep(OPTIONS_READ_S)
             options.unlink(missing_ok=True)
     return {"dumps": dumped, "folder": folder}
 
@@ -63,6 +66,6 @@ def _keys(here: QueryContext, volume: model.Volume, what: list[str]) -> Iterator
 
 
 def _write(options: Path, sections: list[str]) -> None:
-    os.makedirs(options.parent, exist_ok=True)  # dumps go there too
+    os.makedirs(options.parent, exist_ok=True)  # Dumps are written there too.
     if sections:
         options.write_text("".join(f"{section}=yes\n" for section in sections))

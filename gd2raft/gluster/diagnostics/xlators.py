@@ -1,4 +1,4 @@
-"""The ask whether this peer's bricks would find the xlators of options that are about to be set."""
+"""Checks that this peer has the xlators for options that are about to be set."""
 
 from __future__ import annotations
 
@@ -12,6 +12,6 @@ from gd2raft.gluster.diagnostics.query import Answer, QueryContext
 
 
 async def missing(here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
-    """`options`: their names."""
+    """Return {"trouble": a missing xlator, or ""} for the option names in `options`."""
     names = [str(name) for name in arguments.get("options", ())]
     return {"trouble": await asyncio.to_thread(user_xlators.trouble, names)}
