@@ -65,7 +65,7 @@ class BrickReadiness:
         while missing := await self._not_found(bricks):
             if loop.time() > until:
                 log.warning(
-                    "starting a rebalance though some bricks can't be reached",
+                    "starting a rebalance although some bricks are unreachable",
                     volume=volume,
                     bricks=missing,
                 )

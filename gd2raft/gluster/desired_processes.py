@@ -160,7 +160,8 @@ class DesiredProcesses:
                 services.append(part.heal)
         if bricks and self._misplaced():
             log.warning(
-                "bricks are not started: in the pool, this address is another peer's",
+                "bricks are not started because the pool has this address recorded for another "
+                "peer",
                 bricks=len(bricks),
             )
             bricks = []

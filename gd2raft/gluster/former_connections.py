@@ -116,7 +116,7 @@ class FormerConnections:
             mark = volume.id, authority.forced
             if volume.tls == authority.name and mark not in self._revoked:
                 if self._listen(volume) and await self._for_a_moment(volume, self._only, names):
-                    log.info("bricks disconnect revoked clients", volume=volume.name)
+                    log.info("disconnected revoked clients from the bricks", volume=volume.name)
                     self._revoked.add(mark)
                 else:
                     lacking = True
@@ -131,14 +131,19 @@ class FormerConnections:
             await asyncio.to_thread(write_durably, self._file, msgspec.json.encode(self._done))
         except OSError as error:
             log.warning(
-                "connections of former peers and revoked clients are checked again at the next start",
+                "cannot save progress; connections of former peers and revoked clients will be "
+                "checked again at the next start",
                 why=str(error),
             )
 
     async def _reject_once(self, volume: model.Volume, addresses: set[str]) -> bool:
         """Reject the addresses briefly. Return whether all bricks applied the rejection."""
         heard = await self._for_a_moment(volume, self._rejected, addresses)
-        log.info("bricks disconnect former peers", volume=volume.name, addresses=sorted(addresses))
+        log.info(
+            "disconnecting former peers from the bricks",
+            volume=volume.name,
+            addresses=sorted(addresses),
+        )
         return heard
 
     async def _for_a_moment(

@@ -83,6 +83,4 @@ class HealTrigger:
         try:
             await self.heal(volume)
         except BrickOpFailed as error:
-            log.debug(
-                "the self-heal daemon could not be told to heal", volume=volume.name, why=str(error)
-            )
+            log.debug("could not trigger the self-heal daemon", volume=volume.name, why=str(error))

@@ -187,7 +187,7 @@ class Hooks:
             self._queue.put_nowait(hook)
         except asyncio.QueueFull:
             log.warning(
-                "hook scripts not run: too many wait already",
+                "hook scripts were skipped because the queue is full",
                 hook=hook.name("post"),
                 volume=hook.volume,
                 waiting=QUEUE_MAX,
@@ -218,7 +218,7 @@ class Hooks:
                 )
         except OSError as error:
             log.warning(
-                "the files that hook scripts read can't be written",
+                "cannot write the files that hook scripts read",
                 folder=str(self._state / VOLS),
                 cause=str(error),
             )

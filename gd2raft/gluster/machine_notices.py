@@ -85,7 +85,7 @@ def look(
         OPTIONS_UNUSABLE: list(_options(volumes, peer)) if peer else [],
     }
     return [
-        MachineNotice(code, f"peer {peer.name if peer else 'this one'}: {'; '.join(texts)}")
+        MachineNotice(code, f"peer {peer.name if peer else '(local)'}: {'; '.join(texts)}")
         for code, texts in found.items()
         if texts
     ]
@@ -98,8 +98,8 @@ def unwritable(path: str) -> str:
     try:
         disk = os.statvfs(path)
     except OSError as error:
-        return f"can't be read: {error.strerror}"
-    try:  # ext4 that stops writing after an error doesn't show it in its flags
+        return f"cannot be read: {error.strerror}"
+    try:  # Really write, because ext4's flags do not show that it stopped writing after an error.
         with open(os.open(path, os.O_TMPFILE | os.O_WRONLY, 0o600), "wb", buffering=0) as file:
             if disk.f_bavail * disk.f_frsize < FREE_BYTES_MIN:
                 # The remaining space may be reserved for root, or unusable.
@@ -150,7 +150,7 @@ def _options(volumes: Sequence[model.Volume], peer: model.Peer) -> Iterator[str]
         for name in option_conflicts.beyond_memory(volume.options, memory):
             yield (
                 f"volume {volume.name}: {name} is {volume.options[name]}, and a client with less "
-                f"memory can't mount it (this peer has {memory >> 20}MB)"
+                f"memory than that cannot mount the volume (this peer has {memory >> 20}MB)"
             )
 
 
@@ -166,6 +166,10 @@ def _tls(view: model.View, volumes: Sequence[model.Volume]) -> Iterator[str]:
         )
         if bricks != clients:
             those, others = ("bricks", "clients") if bricks else ("clients", "bricks")
-            yield f"the {those} of volume {volume.name} talk TLS and its {others} don't: set {tls_files.SERVER} and {tls_files.CLIENT} alike, then stop the volume and start it"
+            yield (
+                f"the {those} of volume {volume.name} use TLS, but its {others} do not. Set "
+                f"{tls_files.SERVER} and {tls_files.CLIENT} to the same value, then stop and "
+                "start the volume"
+            )
         elif not volume.tls and (trouble := tls_files.trouble(running(volume))):
-            yield f"it can't talk TLS, which volume {volume.name} wants: {trouble}"
+            yield f"volume {volume.name} requires TLS, which this peer cannot use: {trouble}"

@@ -52,7 +52,7 @@ class MountReadiness:
         if mountable(volume, self._away(volume)):
             return
         if volume.name not in self._waits:
-            log.info("a client waits for bricks that are still starting", volume=volume.name)
+            log.info("a client is waiting for bricks that are still starting", volume=volume.name)
             task = self._waits[volume.name] = asyncio.create_task(self._poll(volume.name))
             task.add_done_callback(lambda _: self._waits.pop(volume.name))
         await asyncio.shield(self._waits[volume.name])

@@ -37,7 +37,7 @@ def read(hooks_folder: str, name: str) -> dict[str, str] | None:
         with path.open("rb") as file:
             text = decoded(file.read(BYTES_MAX))
     except OSError as error:
-        raise _unread(path, f"can't be read: {error.strerror}") from error
+        raise _unread(path, f"cannot be read: {error.strerror}") from error
     except NotText as error:
         raise _unread(path, str(error)) from error
     found = {}
@@ -49,13 +49,13 @@ def read(hooks_folder: str, name: str) -> dict[str, str] | None:
             raise _unread(path, f"line {number}, {line.strip()[:80]!r}, is not KEY=VALUE")
         found[key] = _QUOTED.sub(r"\2", value)
     if not found:
-        raise _unread(path, "has no option")
+        raise _unread(path, "contains no options")
     return found
 
 
 def _unread(path: Path, why: str) -> Refused:
     return Refused(
-        f"the group of options {path} {why}",
-        hint="a line for each option, as in performance.cache-size=256MB",
+        f"option group {path} {why}",
+        hint="write one option per line, for example performance.cache-size=256MB",
         code="bad-group",
     )

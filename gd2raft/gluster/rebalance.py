@@ -59,8 +59,8 @@ By then, clients have loaded their new volfile. glusterd also sleeps before it g
 volfile (observed).
 """
 MISLED = (
-    "it looked for directories on bricks that have just been added and don't have all of them yet, each time that it was started: "
-    "start the rebalance again"
+    "on every attempt, the process listed directories on newly added bricks that do not have all "
+    "of them yet; start the rebalance again"
 )
 NEVER_SEEN: tuple[tuple[str, ...], float] = ((), float("-inf"))
 EVENT_DEFRAG_STATUS = 0
@@ -222,7 +222,7 @@ class Rebalances:
         runs, misled_runs = note.failed_runs + 1, note.misled + misled
         log.info(
             "restarting rebalance: it listed directories on a brick that lacks some of them" if misled
-            else "a rebalance process failed, it is tried again",
+            else "a rebalance process failed and will be restarted",
             volume=job.volume, failed_runs=runs,
         )  # fmt: skip
         self._notes.keep(
@@ -281,7 +281,7 @@ class Rebalances:
             # The store may have no leader. Retry, so that no result is lost.
             except Exception as error:
                 log.warning(
-                    "can't get the status of a rebalance, trying again",
+                    "cannot get the status of a rebalance, trying again",
                     volume=volume,
                     cause=str(error),
                 )
@@ -376,7 +376,9 @@ class Rebalances:
             None
             if noted is None
             else msgspec.structs.replace(
-                noted, status=Status.RUNNING, note="it has ended, which is being reported"
+                noted,
+                status=Status.RUNNING,
+                note="the process has finished, and its result is being recorded",
             )
         )
 
@@ -396,13 +398,19 @@ class Rebalances:
         note = self._notes.of(job)
         why = "its process is not running"
         if status.pid:
-            why = f"its process runs (pid {status.pid}) but has not answered yet"
+            why = f"its process is running (pid {status.pid}) but has not answered yet"
         elif self._clients_learn_s(job.volume) > 0:
-            why = f"it begins {CLIENTS_LEARN_S:.0f} s after the volume has changed, when clients know of that"
+            why = (
+                f"it starts {CLIENTS_LEARN_S:.0f} s after the volume changed, so that clients can "
+                "load the change first"
+            )
         elif missing := self._brick_readiness.missing(job.volume):
-            why = f"it waits up to {BRICKS_WAIT_S:.0f} s for bricks that can't be found yet: {', '.join(f'{h}:{p}' for h, p in missing[:3])}"
+            why = (
+                f"it waits up to {BRICKS_WAIT_S:.0f} s for bricks that are not reachable yet: "
+                f"{', '.join(f'{h}:{p}' for h, p in missing[:3])}"
+            )
         if status.last_error:
-            why += f"; last: {status.last_error}"
+            why += f"; last error: {status.last_error}"
         return msgspec.structs.replace(
             note.seen.plus(note.earlier),
             status=Status.WAITING,

@@ -50,7 +50,7 @@ class Notes:
             draft.write_bytes(msgspec.json.encode(note))
             os.replace(draft, path)
         except OSError as error:
-            log.warning("can't note how far a rebalance is", path=str(path), cause=str(error))
+            log.warning("cannot save the progress of a rebalance", path=str(path), cause=str(error))
 
     def _read(self, job: Job) -> Note | None:
         try:

@@ -135,7 +135,9 @@ class Reconciler(Worker):
         """
         if pids := self._processes.keep_unknown():
             log.warning(
-                "processes of GlusterFS run here, and this peer's state has never had a volume: they are left alone. Is its state folder the right one?",
+                "GlusterFS processes are running here, but this peer's state has never had a "
+                "volume, so they are left alone. Check that localstatedir is the right state "
+                "directory",
                 state=str(self._workdir),
                 pids=pids,
             )

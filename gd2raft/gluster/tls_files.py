@@ -40,7 +40,7 @@ def trouble(options: Mapping[str, str]) -> str:
     paths = {name: options.get(name) or _default(end) for name, end in FILES.items()}
     for name, path in paths.items():
         if path and not Path(path).is_file():
-            return f"{path} is not there{_elsewhere(path, name)}"
+            return f"{path} does not exist{_elsewhere(path, name)}"
     certificate, key, authority = paths.values()
     return _unusable(certificate, key, authority) if all(paths.values()) else ""
 
@@ -48,7 +48,10 @@ def trouble(options: Mapping[str, str]) -> str:
 def secure_access_trouble() -> str:
     """Return why secure-access stops local processes from reaching a daemon, or ""."""
     if SECURE_ACCESS.exists() and (why := trouble({SERVER: "on"})):
-        return f"{SECURE_ACCESS} makes GlusterFS talk TLS to the daemon, but {why}: no brick can start until that is mended, or secure-access is removed"
+        return (
+            f"{SECURE_ACCESS} makes GlusterFS use TLS to reach the daemon, but {why}. No brick "
+            "can start until you fix that or remove secure-access"
+        )
     return ""
 
 
@@ -70,8 +73,9 @@ def secure_access_outdated(view: model.View) -> str:
     if not any(OF_A_POOL in der for der in shown) or issuers & set(map(key_digest, shown)):
         return ""
     return (
-        f"with secure-access it needs files of the pool's present authority, and {path} is of an earlier one: "
-        "replace the three files of all peers and clients together (gd2 client certificate NAME)"
+        f"secure-access needs files from the pool's current certificate authority, but {path} "
+        "comes from an earlier one. Replace the three files on all peers and clients together "
+        "(gd2 client certificate NAME)"
     )
 
 
@@ -110,7 +114,10 @@ def _elsewhere(path: str, option: str) -> str:
     usual = Path(USUAL_FOLDER) / Path(path).name
     if not usual.is_file():
         return ""
-    return f", where GlusterFS looks for it, but {usual} is: link it (ln -s {usual} {path}), or set {option}"
+    return (
+        f", which is where GlusterFS looks for it, but {usual} does. Link it (ln -s {usual} "
+        f"{path}) or set {option}"
+    )
 
 
 def _unusable(certificate: str, key: str, authority: str) -> str:
@@ -118,11 +125,11 @@ def _unusable(certificate: str, key: str, authority: str) -> str:
     try:
         context.load_cert_chain(certificate, key, password="")
     except (OSError, ValueError) as error:
-        return f"{certificate} and {key} can't be used together: {_reason(error)}"
+        return f"{certificate} and {key} cannot be used together: {_reason(error)}"
     try:
         context.load_verify_locations(authority)
     except OSError as error:
-        return f"{authority} can't be used: {_reason(error)}"
+        return f"{authority} cannot be used: {_reason(error)}"
     return _expired(certificate)
 
 
@@ -139,7 +146,7 @@ def _ends(path: str) -> datetime:
 
 def _expired(path: str) -> str:
     until = _ends(path)
-    return f"{path} has expired on {until:%Y-%m-%d}" if until < datetime.now(UTC) else ""
+    return f"{path} expired on {until:%Y-%m-%d}" if until < datetime.now(UTC) else ""
 
 
 @functools.cache

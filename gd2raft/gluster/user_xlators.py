@@ -24,5 +24,5 @@ def trouble(options: Iterable[str]) -> str:
         return ""
     for option, name in wanted.items():
         if not os.path.exists(path := f"{folder}/user/{name}.so"):
-            return f"no brick starts with option {option}, because {path} is not installed"
+            return f"bricks cannot start with option {option}, because {path} is not installed"
     return ""

@@ -128,7 +128,8 @@ class VolfileServer:
         subject = CLIENT_GROUP + volume.name
         if unknown := caller_version.unknown_options(request, volume):
             log.warning(
-                "a client is too old for the volume: upgrade it, or reset the options that it doesn't know",
+                "a client is too old for the volume; upgrade it, or reset the options that it "
+                "does not support",
                 volume=volume.name,
                 client=request.connection.peer_host,
                 op_version=caller_version.op_version(request),

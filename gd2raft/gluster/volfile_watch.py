@@ -65,13 +65,15 @@ class VolfileWatch:
             raise RpcRefusal(NOT_FOUND, f"there is no volume {name}")
         if volume.state is model.VolumeState.CREATED:
             raise RpcRefusal(
-                NOT_STARTED, f"volume {name} was never started, so it has no volfile yet: start it"
+                NOT_STARTED,
+                f"volume {name} was never started, so it has no volfile yet; start it first",
             )
         text = self._make(volume).encode()
         if len(text) > PAYLOAD_BYTES_MAX:
             raise RpcRefusal(
                 errors.TOO_LARGE,
-                f"the volfile of {name} has {len(text)} bytes, at most {PAYLOAD_BYTES_MAX} are possible",
+                f"the volfile of {name} has {len(text)} bytes, but the limit is "
+                f"{PAYLOAD_BYTES_MAX}",
             )
         if len(self._made) >= MADE_MAX:
             self._made.clear()
@@ -87,7 +89,8 @@ class VolfileWatch:
         if len(self._waiting) >= WAITING_MAX:
             raise RpcRefusal(
                 errors.BUSY,
-                f"{WAITING_MAX} others wait for a volfile to change: ask another peer, or try again later",
+                f"{WAITING_MAX} other callers are waiting for volfile changes; use another peer, "
+                "or try again later",
             )
         future: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         self._waiting[future] = name

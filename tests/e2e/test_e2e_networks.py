@@ -316,10 +316,10 @@ def test_a_mount_at_boot_waits_until_enough_machines_are_up(make_pool: MakePool)
             peer.kill_process(pid)
     first.start().ready()
     (pool.mount("local").path / "f").write_text("x")
-    assert "a client waits for bricks" not in first.log_tail(), "it lacked none"
+    assert "a client is waiting for bricks" not in first.log_tail(), "it lacked none"
     with ThreadPoolExecutor(1) as at_boot:
         mounting = at_boot.submit(pool.mount, "v")
-        until(lambda: "a client waits for bricks" in first.log_tail(), "the client waits")
+        until(lambda: "a client is waiting for bricks" in first.log_tail(), "the client waits")
         pause(Limits().backend_s + 1)  # longer than any other call may take
         assert not mounting.done()
         for peer in others:

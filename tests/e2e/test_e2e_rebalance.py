@@ -84,7 +84,7 @@ def test_no_file_is_moved_by_two_peers_though_a_daemon_was_away_when_the_rebalan
     pool[1].kill()
     notes = until(
         lambda: [
-            p["note"] for p in job_of(pool[0], "v")["parts"] if "can't be found yet" in p["note"]
+            p["note"] for p in job_of(pool[0], "v")["parts"] if "are not reachable yet" in p["note"]
         ],
         "bricks are waited for",
     )

@@ -206,10 +206,10 @@ def test_files_for_secure_access_that_have_ended_with_the_last_tls_volume_are_na
         pool.made("v", peers=(0, 0), replica=2, started=False)
         for wanted in ("on", "off"):
             peer.gd2_done("volume", "tls", "v", wanted)
-        assert "is of an earlier one" in peer.gd2("volume", "tls", "v", "on").err
+        assert "comes from an earlier one" in peer.gd2("volume", "tls", "v", "on").err
         peer.gd2_done("volume", "tls", "v", "on", "force")
         peer.gd2("volume", "start", "v")
-        health_says(peer, "TLS_UNUSABLE", "is of an earlier one")
+        health_says(peer, "TLS_UNUSABLE", "comes from an earlier one")
         certify(peer.machine, peer, "new")
         healthy(peer)
         until(lambda: peer.gd2("volume", "heal", "v").code == 0, "self-heal runs", every=1)

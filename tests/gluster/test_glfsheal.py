@@ -40,7 +40,7 @@ def test_what_was_found_before_the_time_was_over_is_told(slow: Any) -> None:
 
 
 def test_a_split_brain_that_is_not_settled_in_time_is_a_failure(slow: Any) -> None:
-    with pytest.raises(AskFailed, match="did not end within"):
+    with pytest.raises(AskFailed, match="did not finish within"):
         asyncio.run(
             glfsheal.settle(slow, SimpleNamespace(name="v"), {"words": ["bigger-file", "/f"]})
         )  # type: ignore[arg-type]

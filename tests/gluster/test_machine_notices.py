@@ -50,13 +50,13 @@ def test_certificates_that_can_be_used_are_no_trouble(tmp_path: Path) -> None:
 def test_what_is_wrong_with_the_certificates_is_named(tmp_path: Path) -> None:
     options = files(tmp_path)
     other = files(tmp_path / "other", days=-1)
-    assert "has expired" in tls_files.trouble(other)
+    assert "expired on" in tls_files.trouble(other)
     swapped = options | {"ssl.private-key": other["ssl.private-key"]}
-    assert "can't be used together" in tls_files.trouble(swapped)
+    assert "cannot be used together" in tls_files.trouble(swapped)
     Path(options["ssl.ca-list"]).write_text("no certificate")
-    assert f"{options['ssl.ca-list']} can't be used" in tls_files.trouble(options)
+    assert f"{options['ssl.ca-list']} cannot be used" in tls_files.trouble(options)
     Path(options["ssl.own-cert"]).unlink()
-    assert f"{options['ssl.own-cert']} is not there" in tls_files.trouble(options)
+    assert f"{options['ssl.own-cert']} does not exist" in tls_files.trouble(options)
 
 
 @pytest.mark.real

@@ -19,7 +19,7 @@ BAD_MAX = 10_000
 async def status(here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
     reply = await _ask(here, volume, "status")
     if reply.op_ret != 0:
-        raise AskFailed(reply.error or "the scrub daemon refused it")
+        raise AskFailed(reply.error or "the scrub daemon refused the request")
     return status_of(reply.output)
 
 
@@ -29,7 +29,7 @@ async def ondemand(
     """Start a scrub. `refused` is why the scrub daemon declined, or "" if it started."""
     reply = await _ask(here, volume, "ondemand")
     return {
-        "refused": "" if reply.op_ret == 0 else reply.error or "it is paused, or scrubs already"
+        "refused": "" if reply.op_ret == 0 else reply.error or "it is paused or already scrubbing"
     }
 
 
@@ -39,7 +39,7 @@ async def _ask(here: QueryContext, volume: model.Volume, value: str) -> BrickOpR
         SCRUB,
         lambda client: client.scrub(volume.name, value),
         TIMEOUT_S,
-        down="the scrub daemon does not run",
+        down="the scrub daemon is not running",
     )
 
 

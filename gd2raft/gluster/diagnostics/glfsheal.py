@@ -28,8 +28,8 @@ PLACES = (
     "/usr/local/libexec/glusterfs/glfsheal",
 )
 LOG_FOLDER = "/var/log/glusterfs"
-"""Compiled into the tool."""
-MEND_DISK = "free space on that disk or mount it writable, or ask another peer"
+"""The log directory that is compiled into glfsheal."""
+MEND_DISK = "free space on that disk or remount it read-write, or run the command on another peer"
 TIMEOUT_S = 20.0
 OUTPUT_BYTES_MAX = 8 << 20
 
@@ -49,7 +49,7 @@ async def info(here: QueryContext, volume: model.Volume, arguments: Mapping[str,
         listed=SPLIT_BRAIN if of == "split-brain-info" else PENDING,
     )
     if not bricks and not late:
-        raise AskFailed(f"glfsheal ended with {code}: {text.strip()[:500] or 'no output'}")
+        raise AskFailed(f"glfsheal exited with status {code}: {text.strip()[:500] or 'no output'}")
     return {"bricks": bricks, "late": late}
 
 
@@ -60,7 +60,9 @@ async def settle(here: QueryContext, volume: model.Volume, arguments: Mapping[st
     """
     code, text = await run(here.volfile(volume), volume, [str(word) for word in arguments["words"]])
     if code is None:
-        raise AskFailed(f"glfsheal did not end within {TIMEOUT_S:g} s: are enough bricks online?")
+        raise AskFailed(
+            f"glfsheal did not finish within {TIMEOUT_S:g} s; check that enough bricks are online"
+        )
     return {"done": code == 0, "message": text.strip()}
 
 
@@ -72,7 +74,7 @@ async def pending(graph: str, volume: model.Volume) -> int:
     code, text = await run(graph, volume, [])
     counts = [brick["total-entries"] for brick in report_of(text)]
     if code != 0 or not counts or None in counts:
-        raise AskFailed(f"glfsheal could not look through all bricks of volume {volume.name}")
+        raise AskFailed(f"glfsheal could not examine all bricks of volume {volume.name}")
     return int(max(counts))
 
 
@@ -82,7 +84,9 @@ async def run(graph: str, volume: model.Volume, words: list[str]) -> tuple[int |
     if program is None:
         raise AskFailed("glfsheal is not installed on this peer (Debian: glusterfs-server)")
     if not can_log(f"{LOG_FOLDER}/glfsheal-{volume.name}.log"):
-        raise AskFailed(f"glfsheal does not run without its log in {LOG_FOLDER}", MEND_DISK)
+        raise AskFailed(
+            f"glfsheal cannot run because it cannot write its log in {LOG_FOLDER}", MEND_DISK
+        )
     with _volfile(graph) as volfile:
         return await _run([*by_lines(), program, volume.name, *words, "volfile-path", volfile])
 
@@ -100,7 +104,7 @@ def _volfile(graph: str) -> Iterator[str]:
             file.write(graph.encode())
         except OSError as error:
             raise AskFailed(
-                f"glfsheal's volfile can't be written to /tmp: {error.strerror}", MEND_DISK
+                f"cannot write glfsheal's volfile to /tmp: {error.strerror}", MEND_DISK
             ) from error
         yield f"/proc/{os.getpid()}/fd/{file.fileno()}"
 
@@ -140,6 +144,7 @@ async def _read(stream: asyncio.StreamReader, parts: list[bytes]) -> None:
         size += len(chunk)
         if size > OUTPUT_BYTES_MAX:
             raise AskFailed(
-                f"glfsheal lists more than {OUTPUT_BYTES_MAX >> 20} MiB of entries: ask for the summary instead"
+                f"glfsheal lists more than {OUTPUT_BYTES_MAX >> 20} MiB of entries; request the "
+                "summary instead"
             )
         parts.append(chunk)

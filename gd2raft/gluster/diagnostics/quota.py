@@ -67,5 +67,5 @@ def _look(root: Path, gfid: str) -> dict[str, Any]:
         why = "" if counted else "not counted yet"
     except OSError as error:
         counted, path = None, ""
-        why = "the directory is gone" if error.errno in NOT_THERE else str(error.strerror)
+        why = "the directory no longer exists" if error.errno in NOT_THERE else str(error.strerror)
     return {"gfid": gfid, "path": path, "used": msgspec.to_builtins(counted), "error": why}

@@ -35,7 +35,7 @@ async def _rotate(here: QueryContext, brick: model.Brick) -> Answer:
     try:
         await asyncio.to_thread(os.rename, log, kept)
     except OSError as error:
-        return {"error": f"{log} can't be renamed: {error.strerror}"}
-    # it goes on in the old file until it hears of this
+        return {"error": f"cannot rename {log}: {error.strerror}"}
+    # The brick writes to the old file until it gets this signal.
     here.processes.signal(brick.path, signal.SIGHUP)
     return {"log": log, "kept": kept}

@@ -29,7 +29,7 @@ async def count(here: QueryContext, volume: model.Volume, arguments: Mapping[str
             async with asyncio.timeout(COUNT_TIMEOUT_S):
                 found[brick.id] = {"entries": await asyncio.to_thread(indexed, brick.path)}
         except TimeoutError:
-            found[brick.id] = {"error": "its disk does not answer"}
+            found[brick.id] = {"error": "its disk does not respond"}
         except OSError as error:
             found[brick.id] = {"error": f"{brick.path}: {error.strerror}"}
     return found
@@ -95,8 +95,8 @@ async def launch(here: QueryContext, volume: model.Volume, arguments: Mapping[st
     said = sorted({str(value) for key, value in reply.output.items() if key.endswith("-status")})
     # op_ret is also -1 if just one brick is offline.
     if reply.op_ret != 0 and not any(text.startswith(STARTED) for text in said):
-        why = reply.error or ", ".join(said) or "it does not say why"
-        raise AskFailed(f"the self-heal daemon did not begin: {why}")
+        why = reply.error or "it gave no reason".join(said) or "it does not say why"
+        raise AskFailed(f"the self-heal daemon did not start healing: {why}")
     return {"output": {k: str(v) for k, v in reply.output.items()}}
 
 
@@ -107,5 +107,5 @@ async def _ask_daemon(
         f"shd/{volume.name}",
         lambda client: client.heal(op, [f"{volume.name}-{volume.kind}-{n}" for n in sets]),
         LAUNCH_TIMEOUT_S,
-        down="the self-heal daemon does not run",
+        down="the self-heal daemon is not running",
     )

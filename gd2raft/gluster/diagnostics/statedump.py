@@ -48,12 +48,12 @@ async def dump(here: QueryContext, volume: model.Volume, arguments: Mapping[str,
 
 
 def _check(folder: str) -> None:
-    """A process that can't write its dump tells nobody. Raises AskFailed."""
-    other = f"or name another folder in the option {PATH_OPTION}"
+    """Raise AskFailed if the directory is unusable, because a failed dump is not reported."""
+    other = f"or set the option {PATH_OPTION} to another directory"
     if folder != FOLDER and not os.path.isdir(folder):
-        raise AskFailed(f"{folder}, where dumps go, is not a folder", f"make it, {other}")
+        raise AskFailed(f"the statedump path {folder} is not a directory", f"create it, {other}")
     if trouble := unwritable(folder):
-        raise AskFailed(f"the disk of {folder}, where dumps go, {trouble}", f"mend that, {other}")
+        raise AskFailed(f"the disk of the statedump path {folder} {trouble}", f"fix that, {other}")
 
 
 def _keys(here: QueryContext, volume: model.Volume, what: list[str]) -> Iterator[str]:
