@@ -89,14 +89,6 @@ class PeerAdd(Request, frozen=True, kw_only=True):
         check_metadata(self.metadata)
         check_addresses(self.addresses)
 
-    def not_awaited(self) -> PeerAdd:
-        """Return a copy of the request that completes as soon as it is committed.
-
-        The new peer queues incoming requests until it can answer them.
-        """
-        found = self.found and msgspec.structs.replace(self.found, awaited=False)
-        return msgspec.structs.replace(self, found=found)
-
 
 def check_addresses(addresses: Sequence[str]) -> None:
     if not addresses:

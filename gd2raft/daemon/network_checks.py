@@ -14,28 +14,12 @@ from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 
 import msgspec
 
-from gd2raft.commands.peer_add import PeerAdd
-from gd2raft.commands.peer_edit import PeerEdit
-from gd2raft.commands.peer_replace import PeerReplace
-from gd2raft.commands.peers_add import PeersAdd
-from gd2raft.commands.step_kinds import FILL_REPLICA
-from gd2raft.commands.volume_expand import VolumeExpand
-from gd2raft.commands.volume_replace_brick import VolumeReplaceBrick
-from gd2raft.commands.volume_reset import VolumeReset
-from gd2raft.commands.volume_reset_brick_commit import VolumeResetBrickCommit
-from gd2raft.commands.volume_set import VolumeSet
-from gd2raft.commands.volume_start import VolumeStart
-from gd2raft.commands.volume_tls import VolumeTls, has_own_certificates, next_bricks
 from gd2raft.core import model
 from gd2raft.core.findings import ASKED_MAX, Finding, brick_name
 from gd2raft.core.monitoring import reachability
 from gd2raft.core.monitoring.reachability import Check, VolumeClients
-from gd2raft.core.plan import Failed, Refused, Request
-from gd2raft.core.volumes.options import ADDRESS_FAMILY
-from gd2raft.daemon.admission.command_warnings import has_option
 from gd2raft.daemon.machine import Machine
 from gd2raft.daemon.peer_clocks import PeerClocks
-from gd2raft.gluster import tls_files
 from gd2raft.gluster.machine_notices import READ_ONLY_BRICK
 from gd2raft.peers.peer_client import PeerClient
 from gd2raft.peers.pool_membership import PoolMembership
@@ -60,14 +44,6 @@ OFFLINE_MAX, OFFLINE_S = 4, 1.0
 """Number of offline peers that are contacted to see whether their daemons run, and the timeout."""
 CONFIRM_S = 0.5
 """Delay before confirming a client problem. A client briefly lacks bricks while (un)mounting."""
-AFFECT_BRICKS = (
-    VolumeStart,
-    VolumeExpand,
-    VolumeReplaceBrick,
-    VolumeResetBrickCommit,
-    VolumeSet,
-    VolumeReset,
-)
 
 
 class NetworkChecks:
@@ -103,43 +79,26 @@ class NetworkChecks:
             self._running = asyncio.create_task(self._find())
         return await asyncio.shield(self._running)
 
-    async def check(self, request: Request) -> None:
-        """Raise Refused for a TLS change that a mount or self-heal could not follow."""
-        if not isinstance(request, VolumeTls) or request.force:
-            return
-        view = self._pool.view()
-        volume = view.volume(request.volume)
-        of_pool = request.tls == "on" and volume and not has_own_certificates(volume)
-        if of_pool and (outdated := tls_files.secure_access_outdated(view)):
-            raise Refused(
-                f"this peer: {outdated}",
-                hint="fix that, then repeat the command",
-                code="not-possible",
-            )
-        if (
-            volume is None
-            or any(b.tls for b in volume.bricks())
-            or not next_bricks(volume, request.tls)
-        ):
-            return
+    async def clients_without_daemon(self, volume: model.Volume) -> list[Finding]:
+        """Return a finding for the mounts of a volume that are not connected to any daemon."""
         peers = reachability.sample_volumes([volume], self._online()).get(volume.name, [])
-        if lost := await self._without_daemon(volume, await self.reports(peers, volume)):
-            raise Refused(
-                f"{lost[0].what}; that client would lose access to the volume",
-                hint="remount the volume on that client, or continue without it: gd2 volume tls "
-                f"{volume.name} {request.tls} force",
-                code="not-possible",
-            )
+        return await self._without_daemon(volume, await self.reports(peers, volume))
 
-    async def explain(self, request: Request, error: Failed) -> None:
-        """Add connectivity problems to the hint if self-heal could not populate a new brick."""
-        if error.fields.get("step") == FILL_REPLICA.name and (why := await self.warnings(request)):
-            error.hint = "; ".join(("fix this first: " + "; ".join(why), error.hint))
+    async def check_peers(self, peer_ids: Sequence[str]) -> list[str]:
+        """Return warnings about connections that fail between these new peers and the others."""
+        checks = reachability.probe_checks(self._pool.view(), peer_ids, self._online())
+        return await self._warnings(checks)
 
-    async def warnings(self, request: Request) -> list[str]:
-        """Return warnings about peers or bricks of the command that are unreachable or read-only."""
-        if not (checks := self._checks_after(request)):
+    async def check_bricks(self, volume_name: str) -> list[str]:
+        """Return warnings about the newest bricks that are read-only or that this peer cannot reach."""
+        if (volume := self._pool.view().volume(volume_name)) is None:
             return []
+        bricks = list(volume.bricks())[-reachability.GROUP_MAX :]
+        checks = (Check(self._pool.peer_id, "brick", b.id, volume.name) for b in bricks)
+        thin = reachability.thin_arbiter_checks(volume, [self._pool.peer_id])
+        return await self._warnings(list(filter(self._is_possible, (*checks, *thin))))
+
+    async def _warnings(self, checks: Sequence[Check]) -> list[str]:
         failed, read_only = await asyncio.gather(self._run(checks), self._read_only(checks))
         self._failed |= {check: why for check, why in failed.items() if check.kind != "name"}
         return [f.what for f in reachability.of_checks(self._pool.view(), failed)] + read_only
@@ -158,22 +117,6 @@ class NetworkChecks:
             for b in bricks
             if any(READ_ONLY_BRICK.format(b.path) in notice.what for notice in told[b.peer_id])
         ]
-
-    def _checks_after(self, request: Request) -> list[Check]:
-        """Choose the checks to run after a command. Only this peer checks the newest bricks."""
-        view = self._pool.view()
-        if isinstance(request, PeersAdd):
-            return reachability.probe_checks(view, [f.id for f in request.found], self._online())
-        if isinstance(request, PeerAdd | PeerReplace | PeerEdit) and request.found is not None:
-            return reachability.probe_checks(view, [request.found.id], self._online())
-        if isinstance(request, VolumeSet | VolumeReset) and not has_option(request, ADDRESS_FAMILY):
-            return []
-        if isinstance(request, AFFECT_BRICKS) and (volume := view.volume(request.volume)):
-            bricks = list(volume.bricks())[-reachability.GROUP_MAX :]
-            checks = (Check(self._pool.peer_id, "brick", b.id, volume.name) for b in bricks)
-            thin = reachability.thin_arbiter_checks(volume, [self._pool.peer_id])
-            return list(filter(self._is_possible, (*checks, *thin)))
-        return []
 
     def _online(self) -> list[str]:
         """Return the online peers: this peer, then the voters, then the rest in random order."""

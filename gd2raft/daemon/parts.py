@@ -26,7 +26,10 @@ from gd2raft.core.monitoring import throughput
 from gd2raft.core.security import secret_rotation
 from gd2raft.core.storage import heketi
 from gd2raft.daemon import glusterd_socket, heap
-from gd2raft.daemon.admission.request_facts import RequestFacts
+from gd2raft.daemon.admission import built_in
+from gd2raft.daemon.admission.peer_lookup import PeerLookup
+from gd2raft.daemon.admission.replica_reachability import NewCopies
+from gd2raft.daemon.admission.runner import AdmissionRunner
 from gd2raft.daemon.controllers import key_rotation, stale_volfiles
 from gd2raft.daemon.controllers.device_evacuation import Evacuation
 from gd2raft.daemon.controllers.heal_after_restart import HealAfterRestart
@@ -171,7 +174,7 @@ class Parts:
         """Joining, new addresses, and the notice of a recovery."""
         self.prober = Prober(self.connections, self.own_info.join_secret, config.store, self.names)
         self.tokens = TokenJoin(
-            config, pool, self.prober, lambda request, user: self.api.add_peer(request, user)
+            config, pool, self.prober, lambda *command: self.api.add_peer(*command)
         )
         self.movers = Movers(pool, self.connections, config.store)
         self.mover = Mover(
@@ -282,9 +285,6 @@ class Parts:
 
     def _make_servers(self, config: Config, pool: PoolMembership) -> None:
         """REST, ONC RPC of GlusterFS and its command, and the observer that they report from."""
-        facts = RequestFacts(
-            config, pool, self.prober, self.movers, self.queries, self.names, self.own_info.instance
-        )
         self.machine = Machine(config, pool, self.processes)
         reach = Reach(pool, self.connections, self.names)
         self.network = NetworkChecks(
@@ -300,11 +300,10 @@ class Parts:
             self.peers,
             self.gluster,
             self.queries,
-            facts,
+            self._make_admission(config, pool, reach),
             self.machine,
             self.tokens,
             self.network,
-            reach,
         )
         self.rest = RestServer(
             self.api,
@@ -346,16 +345,26 @@ class Parts:
         )
         self.queries.asks[throughput.ASK] = self.observer.history.answer
 
+    def _make_admission(
+        self, config: Config, pool: PoolMembership, reach: Reach
+    ) -> AdmissionRunner:
+        peer_lookup = PeerLookup(
+            config, pool, self.prober, self.movers, self.names, self.own_info.instance
+        )
+        new_copies = NewCopies(config, self.queries, self.names)
+        own = built_in.entries(config, peer_lookup, new_copies, self.peers, reach, self.network)
+        return AdmissionRunner(self.context, self.names.addresses, (*own, *self.registry.admission))
+
     def _make_controllers(self) -> None:
         evacuation = Evacuation(pending=self.queries.pending_heals, heal=self.queries.launch_heal)
-        built_in = (
+        own = (
             evacuation.controller(),
             HealAfterRestart(self.queries).controller(),
             key_rotation.PasswordRotation().controller(),
             key_rotation.certificate_renewal(self.gluster.certificates),
             self.stale.controller(),
         )
-        self.controllers = ControllerRunner(self.context, (*built_in, *self.registry.controllers))
+        self.controllers = ControllerRunner(self.context, (*own, *self.registry.controllers))
 
     def _connect(self, config: Config, pool: PoolMembership) -> None:
         """Which parts answer peers, follow the state, have work of their own, and are closed."""

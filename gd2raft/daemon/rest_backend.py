@@ -6,7 +6,7 @@ import asyncio
 import contextlib
 import os
 import uuid
-from collections.abc import AsyncIterator, Iterator, Mapping, Sequence, Set
+from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
 from typing import Any
 
 import msgspec
@@ -14,10 +14,6 @@ import msgspec
 from gd2raft import __version__
 from gd2raft.certificates import service_tls
 from gd2raft.certificates.issuing import CannotIssue
-from gd2raft.commands.peer_add import PeerAdd
-from gd2raft.commands.peer_remove import PeerRemove
-from gd2raft.commands.peer_replace import PeerReplace
-from gd2raft.commands.peers_add import PeersAdd
 from gd2raft.config import Config
 from gd2raft.core import model
 from gd2raft.core.findings import ASKED_MAX
@@ -33,9 +29,7 @@ from gd2raft.core.plan import (
 from gd2raft.core.security import export_secrets
 from gd2raft.core.security.volume_authority import Authority
 from gd2raft.core.volumes.options import OptionTable
-from gd2raft.daemon.admission import command_warnings, graph_switch
-from gd2raft.daemon.admission.early_detach import EarlyDetach
-from gd2raft.daemon.admission.request_facts import RequestFacts
+from gd2raft.daemon.admission.runner import AdmissionRunner, Resolved
 from gd2raft.daemon.machine import Machine
 from gd2raft.daemon.network_checks import NetworkChecks
 from gd2raft.daemon.volume_queries import VolumeQueries
@@ -45,7 +39,6 @@ from gd2raft.gluster.reconciler import Reconciler
 from gd2raft.peers.cluster_status import cluster_status
 from gd2raft.peers.peer_client import PeerClient
 from gd2raft.peers.pool_membership import PoolMembership
-from gd2raft.peers.reach import Reach
 from gd2raft.peers.store_backend import etcd_notices, snapshot_command
 from gd2raft.peers.token_join import TokenJoin
 from gd2raft.process import installed
@@ -62,7 +55,6 @@ from gd2raft.transaction.results import unavailable
 from gd2raft.transaction.wait_for_revision import ON_ITS_WAY_S, expected
 from gd2volgen.tables import option_table_of
 
-ONLINE_S, ONLINE_EVERY_S = 2.0, 0.01
 CATCH_UP_S = 10.0
 SETTLE_S = 3.0
 """Maximum time after startup for which replies wait for this peer to catch up."""
@@ -78,22 +70,18 @@ class DaemonApi:
         peers: PeerClient,
         gluster: Reconciler,
         queries: VolumeQueries,
-        facts: RequestFacts,
+        admission: AdmissionRunner,
         machine: Machine,
         tokens: TokenJoin,
         network: NetworkChecks,
-        reach: Reach,
     ) -> None:
         self._config = config
         self._pool = pool
         self._peers = peers
         self._gluster = gluster
-        self._facts = facts
+        self._admission = admission
         self._machine = machine
         self._tokens = tokens
-        self._network = network
-        self._early_detach = EarlyDetach()
-        self._reach = reach
         self.version = __version__
         self.log_level = config.loglevel.upper()
         # Methods that are delegated unchanged to other components.
@@ -102,7 +90,7 @@ class DaemonApi:
         self.brick_facts = queries.brick_facts
         self.job_progress = queries.job_progress
         self.describe = gluster.volfiles.description
-        self.look_up = facts.look_up
+        self.look_up = admission.look_up
         self.unreachable = network.findings
 
     @property
@@ -140,7 +128,7 @@ class DaemonApi:
         # The join has succeeded either way. If catching up is slow, the reply is marked as stale.
         await wait_event(self._pool.member.became_current, CATCH_UP_S)
 
-    async def add_peer(self, request: PeerAdd | PeerReplace, user: str) -> None:
+    async def add_peer(self, command: str, request: Request, user: str) -> None:
         """Add or replace a peer on behalf of the user. Raises CommandError."""
         context = RequestContext(
             request_id=str(uuid.uuid4()),
@@ -148,9 +136,7 @@ class DaemonApi:
             timeout_s=ADD_PEER_S,
             received=loop_time(),
         )
-        await self.run(
-            "peer-add" if isinstance(request, PeerAdd) else "peer-replace", request, context
-        )
+        await self.run(command, request, context)
 
     def revision(self) -> int:
         return self._pool.store.revision
@@ -245,52 +231,23 @@ class DaemonApi:
     async def run(self, command: str, request: Request, context: RequestContext) -> Done:
         request.check_body()
         await self._pool.switched()
-        if isinstance(request, PeerAdd | PeersAdd | PeerReplace):
-            await self._early_detach.finished()
-        elif isinstance(request, PeerRemove) and not context.shows_warnings:
-            found = self.view().find_peers(request.peer)
-            if len(found) == 1:
-                detach = self._run(command, request, context)
-                return await self._early_detach.answer(self._pool.store, found[0].id, detach)
-        return await self._run(command, request, context)
 
-    async def _run(self, command: str, request: Request, context: RequestContext) -> Done:
-        request = await self._facts.complete(request)
-        if isinstance(request, PeerAdd) and not context.shows_warnings:
-            request = request.not_awaited()
-        await self._network.check(request)
-        said = await graph_switch.await_daemons(self._pool, self._peers, request, context.timeout_s)
-        left = context.timeout_s - (loop_time() - context.received)
-        try:
-            done = await self._pool.member.initiator.run(
+        async def execute(prepared: Request, resolved: Resolved) -> Done:
+            left_s = context.timeout_s - (loop_time() - context.received)
+            return await self._pool.member.initiator.run(
                 command,
-                request,
+                prepared,
                 request_id=context.request_id,
                 user=context.user,
-                timeout_s=max(0.1, left),
+                timeout_s=max(0.1, left_s),
                 idempotency_key=context.idempotency_key,
                 expect=context.expect,
-                resolved=await self._facts.looked_up_hosts(request),
+                resolved=resolved,
             )
-        except Failed as error:
-            await self._network.explain(request, error)
-            raise
-        if isinstance(request, PeerAdd) and request.found is not None:
-            await self._come_online({request.found.id})
-        if isinstance(request, PeersAdd):
-            await self._come_online({found.id for found in request.found})
-        if not context.shows_warnings:
-            return done
-        said += await command_warnings.of_client_lists(self.view(), request, self._reach)
-        said += await self._network.warnings(request) + command_warnings.after(self.view(), request)
-        return msgspec.structs.replace(done, warnings=(*done.warnings, *said))
 
-    async def _come_online(self, peer_ids: Set[str]) -> None:
-        """Wait briefly for the first leases of new peers, so that they are not listed as offline."""
-        for _ in range(int(ONLINE_S / ONLINE_EVERY_S)):
-            if peer_ids <= self._pool.online():
-                return
-            await asyncio.sleep(ONLINE_EVERY_S)
+        return await self._admission.run(
+            request, execute, timeout_s=context.timeout_s, shows_warnings=context.shows_warnings
+        )
 
     async def keep(self, key: str, record: model.Record | None, revision: int) -> None:
         store = self._pool.store

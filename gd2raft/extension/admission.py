@@ -19,7 +19,8 @@ class Admission(msgspec.Struct, frozen=True, kw_only=True):
     the order of registration, before the next hook starts.
 
     Admission runs on the peer that received the request, and the state may change before the leader
-    plans the command. A rule that must always hold therefore belongs in the plan.
+    plans the command. A rule that must always hold therefore belongs in the plan. An
+    exception in a hook that runs after the command is logged and does not change the outcome.
     """
 
     requests: tuple[type[Request], ...]
@@ -31,9 +32,9 @@ class Admission(msgspec.Struct, frozen=True, kw_only=True):
     """Delays the command until it is safe, and returns warnings if it gave up. The third argument
     is the timeout of the whole command in seconds.
     """
-    host_names: Callable[[FeatureContext, Any], Sequence[str]] | None = None
-    """Returns the host names to resolve for the plan. By default these are the hosts in the request
-    that do not identify exactly one peer.
+    host_names: Callable[[FeatureContext, Any], Sequence[str] | None] | None = None
+    """Returns the host names to resolve for the plan, or None for the default: the hosts in the
+    request that do not identify exactly one peer.
     """
     explain: Callable[[FeatureContext, Any, Failed], Awaitable[None]] | None = None
     """Runs after the command has failed, and may improve the hint of the error."""

@@ -44,7 +44,7 @@ class TokenJoin:
         config: Config,
         pool: PoolMembership,
         prober: Prober,
-        add: Callable[[PeerAdd | PeerReplace, str], Awaitable[object]],
+        add: Callable[[str, PeerAdd | PeerReplace, str], Awaitable[object]],
     ) -> None:
         self._config = config
         self._pool = pool
@@ -81,7 +81,7 @@ class TokenJoin:
             )
             with self._prober.knowing(address, bytes.fromhex(invitation.secret)):
                 await self._add(
-                    _request(invitation, connection.token, address), invitation.user or "token"
+                    *_command(invitation, connection.token, address), invitation.user or "token"
                 )
         except CommandError as error:
             said = f"{error.message}\n{error.hint}" if error.hint else error.message
@@ -166,12 +166,13 @@ class TokenJoin:
             )
 
 
-def _request(invitation: Invitation, name: str, address: str) -> PeerAdd | PeerReplace:
+def _command(invitation: Invitation, name: str, address: str) -> tuple[str, PeerAdd | PeerReplace]:
+    """Return the name and the request of the command that admits the invited peer."""
     if invitation.replaces:
-        return PeerReplace(
+        return "peer-replace", PeerReplace(
             peer=invitation.replaces, force=invitation.force, addresses=[address], invitation=name
         )
-    return PeerAdd(addresses=[address], invitation=name)
+    return "peer-add", PeerAdd(addresses=[address], invitation=name)
 
 
 def _refused(error: HelloRefused) -> str:

@@ -1,1 +1,1 @@
-"""Checks and lookups that the initiator runs before planning a command, and warnings after it."""
+"""The built-in admission checks, and the runner for all of them (extension/admission.py)."""

@@ -10,11 +10,15 @@ from collections.abc import Iterable
 
 from gd2raft.commands import lookup
 from gd2raft.commands.volume_expand import VolumeExpand
+from gd2raft.commands.volume_set import VolumeSet
 from gd2raft.core import model
 from gd2raft.core.plan import Refused, View
 from gd2raft.core.volumes import options
 from gd2raft.core.volumes.gluster_versions import needed_of_clients, release
-from gd2raft.daemon.volume_queries import VolumeQueries
+from gd2raft.daemon.admission.volume_options import option_names
+from gd2raft.extension.admission import Admission
+from gd2raft.feature_context import FeatureContext
+from gd2volgen.tables import option_table
 
 ASK_S = 10.0
 NAMES_SHOWN = 5
@@ -24,18 +28,16 @@ SERVICES = frozenset({"glustershd", "rebalance", "quotad", "bitd", "scrub"})
 """Brick clients that use their own volfiles and are therefore not affected."""
 
 
-async def check_options(
-    view: View, queries: VolumeQueries, volume_name: str, names: Iterable[str]
-) -> None:
-    """Raise Refused, naming the clients, if any client is too old for one of these options.
+async def check_options(context: FeatureContext, request: VolumeSet) -> None:
+    """Refuse an option that a mounted client is too old for, because that client would exit.
 
-    Such a client would be refused its next volfile and exit. Other problems with the request are
-    left for the planner to report.
+    The plan reports everything else that is wrong with the request.
     """
-    newest = _newest(view, names)
+    view = View(context.view().reader, options=option_table())
+    newest = _newest(view, option_names(context, request))
     if newest is None or not EVERY_CLIENT < newest.op_version <= lookup.op_version(view):
         return
-    volume = view.volume(volume_name)
+    volume = view.volume(request.volume)
     if volume is None or volume.state is not model.VolumeState.STARTED:
         return
     if newest.op_version <= max(
@@ -44,7 +46,7 @@ async def check_options(
         return
     old = [
         f"client {host} has {release(version)}"
-        for host, version in sorted(await _clients(queries, volume))
+        for host, version in sorted(await _clients(context, volume))
         if 0 < version < newest.op_version
     ]
     if old:
@@ -57,18 +59,18 @@ async def check_options(
         )
 
 
-async def check_copies(view: View, queries: VolumeQueries, request: VolumeExpand) -> None:
-    """Raise Refused if a mounted volume would go from one copy to three or more without force.
+async def check_copies(context: FeatureContext, request: VolumeExpand) -> None:
+    """Refuse to take a mounted volume from one copy to three or more, unless it is forced.
 
     A client moves its open files to the new graph by gfid, which requires a quorum of copies that
-    have those files. Only a lookup by name creates the missing copies first.
+    have the files. Only a lookup by name creates the missing copies.
     """
-    volume = view.volume(request.volume)
+    volume = context.view().volume(request.volume)
     if request.force or request.replica < 3 or volume is None or volume.kind != "distribute":
         return
     if volume.state is not model.VolumeState.STARTED:
         return
-    if hosts := sorted({host for host, _ in await _clients(queries, volume)}):
+    if hosts := sorted({host for host, _ in await _clients(context, volume)}):
         more = f" and {len(hosts) - NAMES_SHOWN} more" if hosts[NAMES_SHOWN:] else ""
         raise Refused(
             f"volume {volume.name} is mounted on {', '.join(hosts[:NAMES_SHOWN])}{more}. Going "
@@ -91,9 +93,9 @@ def _newest(view: View, names: Iterable[str]) -> options.Option | None:
     return max((o for o in found if o.client), key=lambda o: o.op_version, default=None)
 
 
-async def _clients(queries: VolumeQueries, volume: model.Volume) -> set[tuple[str, int]]:
+async def _clients(context: FeatureContext, volume: model.Volume) -> set[tuple[str, int]]:
     """Return the address and op-version of each client of the bricks that answer."""
-    answers = await queries.ask(
+    answers = await context.query_peers(
         volume, "brick-status", {"of": "clients"}, peers=list(volume.peer_ids()), timeout_s=ASK_S
     )
     return {
@@ -104,3 +106,9 @@ async def _clients(queries: VolumeQueries, volume: model.Volume) -> set[tuple[st
         for client in brick.get("client", ())
         if client.get("name") not in SERVICES
     }
+
+
+ENTRIES = (
+    Admission(requests=(VolumeSet,), prepare=check_options),
+    Admission(requests=(VolumeExpand,), prepare=check_copies),
+)

@@ -1,17 +1,16 @@
-"""Produces warnings for a successful command from this peer's own knowledge.
+"""Warnings about a command that has succeeded, from what this peer knows.
 
-Warnings that require querying other peers are in daemon/network_checks.py.
+Warnings that require other peers are in connectivity.py.
 """
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterator
 
 from gd2raft.commands.cluster_rekey import ClusterRekey
 from gd2raft.commands.cluster_set import ClusterSet
 from gd2raft.commands.health_mute import HealthMute
-from gd2raft.commands.peer_add import PeerAdd
+from gd2raft.commands.peer_add import FoundPeer, PeerAdd
 from gd2raft.commands.peer_remove import PeerRemove
 from gd2raft.commands.peer_replace import PeerReplace
 from gd2raft.commands.peers_add import PeersAdd
@@ -19,91 +18,130 @@ from gd2raft.commands.volume_create import VolumeCreate
 from gd2raft.commands.volume_reset import VolumeReset
 from gd2raft.commands.volume_set import VolumeSet
 from gd2raft.commands.webhook_add import URL, WebhookAdd
-from gd2raft.core import model
 from gd2raft.core.addresses import is_loopback
 from gd2raft.core.findings import ALWAYS_TOLD
-from gd2raft.core.plan import Request
 from gd2raft.core.security import exposure, removed_acls, volume_tls
 from gd2raft.core.volumes.client_addresses import ALLOW, REJECT, host_names
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.volumes.options import idle_nfs_options
 from gd2raft.core.volumes.own_bricks import rejected_peers
+from gd2raft.daemon.admission.volume_options import has_option
+from gd2raft.extension.admission import Admission
+from gd2raft.feature_context import FeatureContext
 from gd2raft.peers.reach import Reach
 
 SHARED_STORAGE, MULTIPLEX = "cluster.enable-shared-storage", "cluster.brick-multiplex"
 NAMES_MAX = 16
-"""Maximum number of names in auth.allow and auth.reject that are looked up."""
+"""The most host names in auth.allow and auth.reject that are resolved."""
 
 
-def has_option(request: VolumeCreate | VolumeSet | VolumeReset, option: str) -> bool:
-    """Return whether the request names the option by its full or short name."""
-    return not {option, option.partition(".")[2]}.isdisjoint(request.options)
+def client_list_entries(reach: Reach) -> list[Admission]:
+    """Return the entries that warn when auth.allow or auth.reject cannot work as intended."""
+
+    async def check(
+        context: FeatureContext, request: VolumeCreate | VolumeSet, name: str
+    ) -> list[str]:
+        view, given = context.view(), [o for o in (ALLOW, REJECT) if has_option(request, o)]
+        if not given or (volume := view.volume(name)) is None:
+            return []
+        hosts = [host for option in given for host in host_names(volume.options.get(option, ""))]
+        problems = await asyncio.gather(*map(reach.name_problem, hosts[:NAMES_MAX]))
+        return [
+            *(f"{why}, so it matches no client until that is fixed" for why in problems if why),
+            rejected_peers(volume, filter(None, map(view.peer, volume.peer_ids()))),
+        ]
+
+    return [
+        Admission(requests=(VolumeCreate,), warnings=lambda c, r: check(c, r, r.name)),
+        Admission(requests=(VolumeSet,), warnings=lambda c, r: check(c, r, r.volume)),
+    ]
 
 
-async def of_client_lists(view: model.View, request: Request, reach: Reach) -> list[str]:
-    """Return warnings about auth.allow and auth.reject entries that will not work as intended."""
-    if not isinstance(request, VolumeCreate | VolumeSet):
+def _joined_without_tls(*joined: FoundPeer | None) -> list[str]:
+    """Warn about peers that run 0.1.0, which can join while a pool is being upgraded."""
+    return [
+        f"{found.hostname} runs a gd2raft without TLS, so the pool's secret was sent to it unencrypted; run `gd2 cluster rekey` once all peers are upgraded"
+        for found in joined
+        if found is not None and not found.tls_key
+    ]
+
+
+async def _after_probe(_: FeatureContext, request: PeerAdd | PeerReplace) -> list[str]:
+    return _joined_without_tls(request.found)
+
+
+async def _after_probes(_: FeatureContext, request: PeersAdd) -> list[str]:
+    return _joined_without_tls(*request.found)
+
+
+async def _after_detach(context: FeatureContext, request: PeerRemove) -> list[str]:
+    return list(exposure.warnings(context.view(), kept=request.keep_secret))
+
+
+async def _after_replace(context: FeatureContext, _: PeerReplace) -> list[str]:
+    return list(exposure.warnings(context.view(), kept=True))
+
+
+async def _after_rekey(context: FeatureContext, _: ClusterRekey) -> list[str]:
+    return list(exposure.warnings(context.view(), kept=False))
+
+
+async def _after_mute(_: FeatureContext, request: HealthMute) -> list[str]:
+    if request.code not in ALWAYS_TOLD:
         return []
-    given = [o for o in (ALLOW, REJECT) if has_option(request, o)]
-    name = request.volume if isinstance(request, VolumeSet) else request.name
-    if not given or (volume := view.volume(name)) is None:
+    return [
+        f"{request.code} still affects the health status, because clients may be unable to use a volume"
+    ]
+
+
+async def _after_webhook_add(_: FeatureContext, request: WebhookAdd) -> list[str]:
+    url = URL.fullmatch(request.url)
+    in_clear = request.url.startswith("http://") and url and not is_loopback(url[1].strip("[]"))
+    if not (request.token and in_clear):
         return []
-    hosts = [host for option in given for host in host_names(volume.options.get(option, ""))]
-    problems = await asyncio.gather(*map(reach.name_problem, hosts[:NAMES_MAX]))
-    said = [f"{why}, so it matches no client until that is fixed" for why in problems if why]
-    rejected = rejected_peers(volume, filter(None, map(view.peer, volume.peer_ids())))
-    return [*said, rejected] if rejected else said
+    return ["the token is sent unencrypted with each event; use an https:// URL"]
 
 
-def after(view: model.View, request: Request) -> list[str]:
-    return list(filter(None, _after(view, request)))
-
-
-def _after(view: model.View, request: Request) -> Iterator[str]:
-    yield from _joined_in_clear(request)
-    if isinstance(request, HealthMute) and request.code in ALWAYS_TOLD:
-        yield (
-            f"{request.code} still affects the health status, because clients may be unable to "
-            "use a volume"
-        )
-    elif isinstance(request, WebhookAdd) and request.token and _is_overheard(request.url):
-        yield "the token is sent unencrypted with each event; use an https:// URL"
-    elif isinstance(request, ClusterSet):
-        yield from _idle_pool_options(view, request)
-    elif isinstance(request, PeerRemove):
-        yield from exposure.warnings(view, kept=request.keep_secret)
-    elif isinstance(request, PeerReplace | ClusterRekey):
-        yield from exposure.warnings(view, kept=isinstance(request, PeerReplace))
-    elif isinstance(request, VolumeCreate) and (volume := view.volume(request.name)):
-        yield idle_nfs_options(request.options, volume.options)
-    elif isinstance(request, VolumeSet | VolumeReset) and (volume := view.volume(request.volume)):
-        yield removed_acls.still_in_effect(volume)
-        yield idle_nfs_options(request.options, volume.options)
-        yield volume_tls.pending(volume)
-
-
-def _is_overheard(url: str) -> bool:
-    found = URL.fullmatch(url)
-    return url.startswith("http://") and found is not None and not is_loopback(found[1].strip("[]"))
-
-
-def _joined_in_clear(request: Request) -> Iterator[str]:
-    """Warn about peers that joined without TLS, which only happens during an upgrade from 0.1.0."""
-    one = [request.found] if isinstance(request, PeerAdd | PeerReplace) else []
-    for found in request.found if isinstance(request, PeersAdd) else one:
-        if found is not None and not found.tls_key:
-            yield (
-                f"{found.hostname} runs a gd2raft without TLS, so the pool's secret was sent to "
-                "it unencrypted; run `gd2 cluster rekey` once all peers are upgraded"
-            )
-
-
-def _idle_pool_options(view: model.View, request: ClusterSet) -> Iterator[str]:
+async def _after_cluster_set(context: FeatureContext, request: ClusterSet) -> list[str]:
     given = {name if "." in name else f"cluster.{name}" for name in request.options}
+    warnings = []
     if SHARED_STORAGE in given:
-        yield (
-            f"{SHARED_STORAGE}: stored without effect; create, mount or delete the volume "
-            "gluster_shared_storage like any other volume"
+        warnings.append(
+            f"{SHARED_STORAGE}: stored without effect; create, mount or delete the volume gluster_shared_storage like any other volume"
         )
-    if MULTIPLEX in given and truth(view.global_options().get(MULTIPLEX, "off")):
-        yield f"{MULTIPLEX}: stored without effect, because every brick runs in its own process"
+    if MULTIPLEX in given and truth(context.view().global_options().get(MULTIPLEX, "off")):
+        warnings.append(
+            f"{MULTIPLEX}: stored without effect, because every brick runs in its own process"
+        )
+    return warnings
+
+
+async def _after_create(context: FeatureContext, request: VolumeCreate) -> list[str]:
+    volume = context.view().volume(request.name)
+    return [idle_nfs_options(request.options, volume.options)] if volume else []
+
+
+async def _after_option_change(
+    context: FeatureContext, request: VolumeSet | VolumeReset
+) -> list[str]:
+    if (volume := context.view().volume(request.volume)) is None:
+        return []
+    return [
+        removed_acls.still_in_effect(volume),
+        idle_nfs_options(request.options, volume.options),
+        volume_tls.pending(volume),
+    ]
+
+
+ENTRIES = (
+    Admission(requests=(PeerAdd, PeerReplace), warnings=_after_probe),
+    Admission(requests=(PeersAdd,), warnings=_after_probes),
+    Admission(requests=(PeerRemove,), warnings=_after_detach),
+    Admission(requests=(PeerReplace,), warnings=_after_replace),
+    Admission(requests=(ClusterRekey,), warnings=_after_rekey),
+    Admission(requests=(HealthMute,), warnings=_after_mute),
+    Admission(requests=(WebhookAdd,), warnings=_after_webhook_add),
+    Admission(requests=(ClusterSet,), warnings=_after_cluster_set),
+    Admission(requests=(VolumeCreate,), warnings=_after_create),
+    Admission(requests=(VolumeSet, VolumeReset), warnings=_after_option_change),
+)

@@ -9,6 +9,9 @@ returns a warning.
 from __future__ import annotations
 
 import asyncio
+import functools
+from collections.abc import Callable
+from typing import Any, NamedTuple
 
 from gd2raft.commands import brick_change, shrink
 from gd2raft.commands.remove_brick_commit import RemoveBrickCommit
@@ -21,7 +24,8 @@ from gd2raft.core.findings import ASKED_MAX
 from gd2raft.core.plan import Refused, Request
 from gd2raft.core.volumes.availability import can_spare, usable
 from gd2raft.core.wording import listed
-from gd2raft.daemon.admission.command_warnings import has_option
+from gd2raft.daemon.admission.volume_options import has_option
+from gd2raft.extension.admission import Admission
 from gd2raft.gluster.brick_readiness import AGAIN_S
 from gd2raft.gluster.mount_readiness import without_port
 from gd2raft.membership import Membership
@@ -39,16 +43,55 @@ SPLIT_BRAIN = (
 )
 
 
+class GraphChange(NamedTuple):
+    """Describes how one type of request changes the graph of a volume's clients.
+
+    `leaving` returns the ids of the bricks that the command removes, and may raise Refused.
+    """
+
+    request: type[Request]
+    applies: Callable[[Any], bool] = lambda _: True
+    leaving: Callable[[model.View, model.Volume, Any], set[str]] = lambda *_: set()
+
+
+def _changes_client_option(request: VolumeSet | VolumeReset) -> bool:
+    return any(has_option(request, option) for option in options_of_client_xlators())
+
+
+def _replaced(view: model.View, volume: model.Volume, request: VolumeReplaceBrick) -> set[str]:
+    return {brick_change.find(view, volume, request.src_peerid, request.src_brickpath).brick.id}
+
+
+def _removed(view: model.View, volume: model.Volume, request: RemoveBrickCommit) -> set[str]:
+    return {brick.id for brick in shrink.chosen(view, volume, request.bricks)}
+
+
+CHANGES = (
+    GraphChange(VolumeSet, applies=lambda r: bool(r.group) or _changes_client_option(r)),
+    GraphChange(VolumeReset, applies=lambda r: r.all or _changes_client_option(r)),
+    GraphChange(VolumeExpand),
+    GraphChange(VolumeReplaceBrick, leaving=_replaced),
+    GraphChange(RemoveBrickCommit, leaving=_removed),
+)
+
+
+def entries(peers: PeerClient) -> list[Admission]:
+    return [
+        Admission(requests=(change.request,), wait=functools.partial(await_daemons, change, peers))
+        for change in CHANGES
+    ]
+
+
 async def await_daemons(
-    membership: Membership, peers: PeerClient, request: Request, timeout_s: float
+    change: GraphChange, peers: PeerClient, membership: Membership, request: Any, timeout_s: float
 ) -> list[str]:
     """Wait up to half of the timeout for needed daemons. Return a warning if they stay down."""
     view, began = membership.view(), loop_time()
-    volume = view.volume(_with_new_graph(request))
+    volume = view.volume(request.volume) if change.applies(request) else None
     if volume is None or volume.state is not model.VolumeState.STARTED:
         return []
     try:
-        leaving = _leaving(view, volume, request)
+        leaving = change.leaving(view, volume, request)
     except Refused:
         return []  # The leader will report the error.
     lost = await _lost(membership, peers, volume, leaving)
@@ -64,26 +107,6 @@ async def await_daemons(
         await asyncio.sleep(AGAIN_S)
         lost = await without_port(view, lost)
     return []
-
-
-def _with_new_graph(request: Request) -> str:
-    """Return the name of the volume whose clients may get a new graph, or ""."""
-    if isinstance(request, VolumeSet | VolumeReset):
-        many = request.group if isinstance(request, VolumeSet) else request.all
-        named = any(has_option(request, option) for option in options_of_client_xlators())
-        return request.volume if many or named else ""
-    if isinstance(request, VolumeExpand | VolumeReplaceBrick | RemoveBrickCommit):
-        return request.volume
-    return ""
-
-
-def _leaving(view: model.View, volume: model.Volume, request: Request) -> set[str]:
-    """Return the ids of the bricks that the command removes. Raises Refused."""
-    if isinstance(request, VolumeReplaceBrick):
-        return {brick_change.find(view, volume, request.src_peerid, request.src_brickpath).brick.id}
-    if isinstance(request, RemoveBrickCommit):
-        return {brick.id for brick in shrink.chosen(view, volume, request.bricks)}
-    return set()
 
 
 async def _lost(

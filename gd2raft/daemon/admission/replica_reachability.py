@@ -9,7 +9,8 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import AsyncIterator, Mapping, Sequence
+import functools
+from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from typing import Any
 
 from gd2raft.commands import layout, lookup, new_bricks
@@ -20,7 +21,10 @@ from gd2raft.core import model
 from gd2raft.core.monitoring.reachability import MEMBERS_MAX, NEWCOMERS_MAX
 from gd2raft.core.plan import CommandError, Refused, View
 from gd2raft.core.volumes.options import ADDRESS_FAMILY
+from gd2raft.daemon.admission.runner import unknown_hosts
 from gd2raft.daemon.volume_queries import VolumeQueries
+from gd2raft.extension.admission import Admission
+from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.query import Answer, QueryContext
 from gd2raft.peers.names import Names
 from gd2raft.peers.reach import CHECK_S, why_no_brick
@@ -37,11 +41,26 @@ class NewCopies:
         self._names = names
         queries.asks |= {"be-reached": self._be_reached, "reach": self._reach}
 
-    async def check(self, view: View, request: VolumeExpand | VolumeReplaceBrick) -> None:
-        """Raise Refused if a new brick is unreachable. Other problems are left for the planner."""
+    def entries(self) -> list[Admission]:
+        check = self._check_request
+        return [
+            Admission(requests=(VolumeExpand,), prepare=functools.partial(check, _added)),
+            Admission(requests=(VolumeReplaceBrick,), prepare=functools.partial(check, _replacing)),
+        ]
+
+    async def _check_request(
+        self,
+        places: Callable[[model.Volume, Any], list[layout.BrickPlace]],
+        context: FeatureContext,
+        request: VolumeExpand | VolumeReplaceBrick,
+    ) -> None:
+        """Raises Refused. The plan reports everything else that is wrong with the request."""
+        unknown = unknown_hosts(context.view(), lookup.hosts_in(request))
+        resolved = await self._names.addresses(unknown)
+        view = View(context.view().reader, resolved=resolved)
         try:
             volume = lookup.started_volume(view, request.volume)
-            placed = [new_bricks.resolve(view, place) for place in _places(volume, request)]
+            placed = [new_bricks.resolve(view, place) for place in places(volume, request)]
         except CommandError:
             return
         hosts = {view.told_host(new.peer.id, new.host): new.peer.id for new in placed}
@@ -97,13 +116,14 @@ class NewCopies:
                 yield (port,)
 
 
-def _places(
-    volume: model.Volume, request: VolumeExpand | VolumeReplaceBrick
-) -> list[layout.BrickPlace]:
-    """Return the bricks named in the request that will be healed from other bricks."""
-    if isinstance(request, VolumeReplaceBrick):
-        named = request.dst_peerid and volume.kind != "distribute"
-        return [layout.BrickPlace(request.dst_peerid, request.dst_brickpath)] if named else []
+def _replacing(volume: model.Volume, request: VolumeReplaceBrick) -> list[layout.BrickPlace]:
+    """Return the replacement brick, if the request names one and self-heal must fill it."""
+    named = request.dst_peerid and volume.kind != "distribute"
+    return [layout.BrickPlace(request.dst_peerid, request.dst_brickpath)] if named else []
+
+
+def _added(volume: model.Volume, request: VolumeExpand) -> list[layout.BrickPlace]:
+    """Return the new bricks, if they add copies to the existing subvolumes."""
     if not (request.arbiter or request.replica > 1) or as_it_is(volume, request):
         return []
     return [

@@ -1,0 +1,51 @@
+"""The admission entries of the built-in commands, in the order in which they run."""
+
+from __future__ import annotations
+
+from gd2raft.commands import lookup
+from gd2raft.commands.volume_create import VolumeCreate
+from gd2raft.config import Config
+from gd2raft.daemon.admission import (
+    client_compatibility,
+    command_warnings,
+    graph_switch,
+    quota_paths,
+    volume_options,
+)
+from gd2raft.daemon.admission.connectivity import Connectivity
+from gd2raft.daemon.admission.peer_lookup import PeerLookup
+from gd2raft.daemon.admission.replica_reachability import NewCopies
+from gd2raft.daemon.network_checks import NetworkChecks
+from gd2raft.extension.admission import Admission
+from gd2raft.feature_context import FeatureContext
+from gd2raft.peers.peer_client import PeerClient
+from gd2raft.peers.reach import Reach
+
+
+def entries(
+    config: Config,
+    peer_lookup: PeerLookup,
+    new_copies: NewCopies,
+    peers: PeerClient,
+    reach: Reach,
+    network: NetworkChecks,
+) -> list[Admission]:
+    return [
+        *peer_lookup.entries(),
+        Admission(requests=(VolumeCreate,), host_names=_brick_hosts),
+        volume_options.group_expansion(config.hooksdir),  # The checks below need all options.
+        *client_compatibility.ENTRIES,
+        volume_options.USER_XLATORS,
+        *new_copies.entries(),
+        *quota_paths.ENTRIES,
+        *graph_switch.entries(peers),
+        *command_warnings.client_list_entries(reach),
+        *Connectivity(network).entries(),
+        *command_warnings.ENTRIES,
+    ]
+
+
+def _brick_hosts(context: FeatureContext, request: VolumeCreate) -> list[str]:
+    """Return all host names of a new volume, because they decide its address family."""
+    view = context.view()
+    return [host for host in lookup.hosts_in(request) if not view.peer(host)]

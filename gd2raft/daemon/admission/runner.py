@@ -1,0 +1,90 @@
+"""Runs a command with the admission entries that apply to its request."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+
+import msgspec
+import structlog
+
+from gd2raft.commands import lookup
+from gd2raft.core import model
+from gd2raft.core.plan import Failed, Request
+from gd2raft.extension.admission import Admission
+from gd2raft.feature_context import FeatureContext
+from gd2raft.transaction.messages import Done
+
+HOSTS_MAX = 1024
+"""The most host names that are resolved for one request."""
+
+Resolved = Mapping[str, tuple[str, ...]]
+"""The addresses of each host name."""
+Resolve = Callable[[Sequence[str]], Awaitable[Resolved]]
+
+log = structlog.get_logger("admission")
+
+
+def unknown_hosts(view: model.View, hosts: Iterable[str]) -> list[str]:
+    """Return the hosts that must be resolved because they do not identify exactly one peer."""
+    unknown = [model.host_of(host) for host in hosts if host and len(view.find_peers(host)) != 1]
+    return unknown[:HOSTS_MAX]
+
+
+class AdmissionRunner:
+    def __init__(
+        self, context: FeatureContext, resolve: Resolve, entries: Iterable[Admission]
+    ) -> None:
+        self._context = context
+        self._resolve = resolve
+        self._entries = tuple(entries)
+
+    async def run(
+        self,
+        request: Request,
+        execute: Callable[[Request, Resolved], Awaitable[Done]],
+        *,
+        timeout_s: float,
+        shows_warnings: bool,
+    ) -> Done:
+        """Prepare the request, pass it to `execute`, and add warnings. Raises CommandError."""
+        context = self._context
+        entries = [entry for entry in self._entries if entry.applies_to(request)]
+        for prepare in (entry.prepare for entry in entries if entry.prepare):
+            request = await prepare(context, request) or request
+        warnings: list[str] = []
+        for wait in (entry.wait for entry in entries if entry.wait):
+            warnings += await wait(context, request, timeout_s)
+        hosts = self._host_names(entries, request)
+        try:
+            done = await execute(request, await self._resolve(hosts) if hosts else {})
+        except Failed as error:
+            for explain in (entry.explain for entry in entries if entry.explain):
+                await _after_command(explain(context, request, error))
+            raise
+        for finish in (entry.finish for entry in entries if entry.finish):
+            warnings += await _after_command(finish(context, request))
+        if not shows_warnings:
+            return done
+        for warn in (entry.warnings for entry in entries if entry.warnings):
+            warnings += await _after_command(warn(context, request))
+        return msgspec.structs.replace(done, warnings=(*done.warnings, *warnings))
+
+    async def look_up(self, hosts: Sequence[str]) -> Resolved:
+        """Resolve the hosts that do not identify exactly one peer."""
+        unknown = unknown_hosts(self._context.view(), hosts)
+        return await self._resolve(unknown) if unknown else {}
+
+    def _host_names(self, entries: Iterable[Admission], request: Request) -> Sequence[str]:
+        for choose in (entry.host_names for entry in entries if entry.host_names):
+            if (hosts := choose(self._context, request)) is not None:
+                return hosts[:HOSTS_MAX]
+        return unknown_hosts(self._context.view(), lookup.hosts_in(request))
+
+
+async def _after_command(hook: Awaitable[Iterable[str] | None]) -> list[str]:
+    """Return the warnings of a hook. Its failure must not hide the outcome of the command."""
+    try:
+        return list(filter(None, await hook or ()))
+    except Exception:
+        log.exception("a check after a command failed")
+        return ["the command succeeded, but a check after it failed: see the daemon's log"]

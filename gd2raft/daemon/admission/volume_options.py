@@ -1,0 +1,71 @@
+"""Prepares `volume set`: expands option groups from files, and checks for user xlators."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+
+import msgspec
+
+from gd2raft.commands import lookup
+from gd2raft.commands.volume_create import VolumeCreate
+from gd2raft.commands.volume_reset import VolumeReset
+from gd2raft.commands.volume_set import VolumeSet, group_options
+from gd2raft.core import model
+from gd2raft.core.plan import NotFound, Refused, View
+from gd2raft.core.volumes.options import user_xlators
+from gd2raft.extension.admission import Admission
+from gd2raft.feature_context import FeatureContext
+from gd2raft.gluster import option_groups
+from gd2volgen.tables import option_table
+
+QUERY_S = 10.0
+
+
+def has_option(request: VolumeCreate | VolumeSet | VolumeReset, option: str) -> bool:
+    """Return whether the request names the option by its full or its short name."""
+    return not {option, option.partition(".")[2]}.isdisjoint(request.options)
+
+
+def option_names(context: FeatureContext, request: VolumeSet) -> list[str]:
+    """Return the names of all options that the request sets, including those of its group."""
+    names = list(request.options)
+    with contextlib.suppress(NotFound):  # The leader may already know the group.
+        names += group_options(View(context.view().reader, options=option_table()), request.group)
+    return names
+
+
+def group_expansion(hooksdir: str) -> Admission:
+    """Return the entry that replaces a group with its options, if it is a file on this peer."""
+
+    async def expand(_: FeatureContext, request: VolumeSet) -> VolumeSet | None:
+        if not request.group:
+            return None
+        found = await asyncio.to_thread(option_groups.read, hooksdir, request.group)
+        if found is None:
+            return None
+        return msgspec.structs.replace(request, options={**found, **request.options}, group="")
+
+    return Admission(requests=(VolumeSet,), prepare=expand)
+
+
+async def _check_user_xlators(context: FeatureContext, request: VolumeSet) -> None:
+    """Refuse a user xlator that a peer lacks. A stopped volume is checked when it starts."""
+    options = list(user_xlators(option_names(context, request)))
+    volume = context.view().volume(request.volume) if options else None
+    if volume is None or volume.state is not model.VolumeState.STARTED:
+        return
+    peers = list(volume.peer_ids())
+    answers = await context.query_peers(
+        volume, "missing-xlators", {"options": options}, peers=peers, timeout_s=QUERY_S
+    )
+    for peer_id, answered in answers.items():
+        if not answered.error and (trouble := answered.value["trouble"]):
+            raise Refused(
+                f"peer {lookup.peer(View(context.view().reader), peer_id).name}: {trouble}",
+                hint="install it on all peers of the volume first",
+                code="bad-option",
+            )
+
+
+USER_XLATORS = Admission(requests=(VolumeSet,), prepare=_check_user_xlators)
