@@ -64,7 +64,8 @@ class Listener(NamedTuple):
 def tell(listeners: Iterable[Listener], changes: Changes | None) -> None:
     """Call the listeners that the changes concern.
 
-    Every peer runs this for every change and usually no listener matches, so that case must be fast.
+    Every peer runs this for every change and usually no listener matches, so that case must be
+    fast.
     """
     for listen, about, kinds in listeners:
         if changes is None:

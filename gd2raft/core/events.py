@@ -6,7 +6,8 @@ folded into one event with a `count` before they are stored.
 An event's id encodes its position: the revision that created it and its index within that revision.
 Ids increase over time. They are formatted as UUIDs because GlusterD2's clients expect that.
 
-Events use glustereventsd's names where possible. KINDS lists the events that have their own message.
+Events use glustereventsd's names where possible. KINDS lists the events that have their own
+message.
 """
 
 from __future__ import annotations
@@ -88,8 +89,8 @@ PEERS_NAMED = 3
 class Event(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     """The record under events/KEY.
 
-    `at` is in epoch seconds, by the clock of `peer_id`, the peer that recorded the event. `data` uses
-    glustereventsd's field names. `count` is the number of similar events folded into this one.
+    `at` is in epoch seconds, by the clock of `peer_id`, the peer that recorded the event. `data`
+    uses glustereventsd's field names. `count` is the number of similar events folded into this one.
     """
 
     name: str

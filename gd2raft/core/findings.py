@@ -32,8 +32,8 @@ class Severity(enum.Enum):
 class Code(NamedTuple):
     """One health code.
 
-    `means` explains the code. The dashboard uses its first sentence as a summary. `do` is the advice
-    for the administrator. `command` is the first command to run, in which {name}, {peer} and
+    `means` explains the code. The dashboard uses its first sentence as a summary. `do` is the
+    advice for the administrator. `command` is the first command to run, in which {name}, {peer} and
     {volume} are replaced with the finding's values.
     """
 
@@ -237,7 +237,8 @@ CODES = (
         Severity.WARNING,
         "A brick process exists but has missed three of its own health checks. The process is "
         "suspended or its file system is frozen. Clients wait for the brick or continue without "
-        "it. Detection takes about two minutes, and is off if `storage.health-check-interval` is 0.",
+        "it. Detection takes about two minutes, "
+        "and is off if `storage.health-check-interval` is 0.",
         "Find the brick's pid with `gd2 volume status VOLUME`. If the process is in state T, "
         "resume it with `kill -CONT PID`. In state D it is waiting for its disk, so check `dmesg`, "
         "or run `fsfreeze -u` if the file system was frozen. Otherwise run `kill -9 PID`, and the "

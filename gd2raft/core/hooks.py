@@ -5,8 +5,9 @@ The behaviour matches that observed with glusterd 10.3:
     HOOKSDIR/1/OPERATION/pre/S*    run first, and the command waits for them
     HOOKSDIR/1/OPERATION/post/S*   run in the background after the command has succeeded
 
-A plan names its operation in Plan.hook, and commands/hooked.py finds the peers that have scripts for
-it. Each of those peers builds the arguments from its own state. This module does not run scripts.
+A plan names its operation in Plan.hook, and commands/hooked.py finds the peers that have scripts
+for it. Each of those peers builds the arguments from its own state. This module does not run
+scripts.
 """
 
 from __future__ import annotations
@@ -34,8 +35,8 @@ glusterd also has `copy-file` and `gsync-create`, for geo-replication.
 class Hook(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """The hook operation of one command.
 
-    `peers` lists the peers that run the post scripts. For `set`, `options` holds KEY=VALUE pairs with
-    the names as the user gave them.
+    `peers` lists the peers that run the post scripts. For `set`, `options` holds KEY=VALUE pairs
+    with the names as the user gave them.
     """
 
     operation: str

@@ -136,9 +136,9 @@ class StepKind(msgspec.Struct, Generic[A], frozen=True):
     the peer. A `traceless` step only reads, so it needs no undo and an offline peer cannot delay
     the rollback.
 
-    `missed` and `left` are messages for the user. `missed` describes the peer's state while the step
-    has not been done, and `left` while it has not been undone. In both, `{name}` is replaced with
-    the step's argument of that name.
+    `missed` and `left` are messages for the user. `missed` describes the peer's state while the
+    step has not been done, and `left` while it has not been undone. In both, `{name}` is replaced
+    with the step's argument of that name.
     """
 
     name: str
@@ -233,8 +233,8 @@ class Route(msgspec.Struct, frozen=True):
     `internal` lists the request fields that the daemon fills in and clients must not send.
 
     `reply` selects the response body: "volume" (VolumeInfo), "peer", "peers", "job", "options" (the
-    global options), "voters", "transaction", "device", "user" (a user and its new secret) or "none".
-    With status 201, a Location header points to the new object.
+    global options), "voters", "transaction", "device", "user" (a user and its new secret) or
+    "none". With status 201, a Location header points to the new object.
     """
 
     method: str

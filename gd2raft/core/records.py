@@ -217,7 +217,8 @@ class Volume(Record, frozen=True, kw_only=True, omit_defaults=True):
     lifted: tuple[str, ...] = ()
 
     def pending_name(self, brick: Brick) -> str:
-        """Return the NAME in trusted.afr.NAME, where other copies record this brick's pending heals.
+        """Return the NAME in trusted.afr.NAME, where other copies record this brick's pending
+        heals.
 
         A clone's files carry these attributes from before the cloning, so a clone keeps using the
         names of its original volume.

@@ -1,9 +1,9 @@
 """Records the highest version numbers that any glusterd had for the volumes and global options.
 
-During a takeover, the remaining glusterds keep incrementing these numbers, even for a change that is
-later reverted. A glusterd that sees a higher version of a volume restarts its bricks. When the pool
-returns to glusterd, all peers must therefore continue from the same numbers. Without this record,
-each peer continues from its own.
+During a takeover, the remaining glusterds keep incrementing these numbers, even for a change that
+is later reverted. A glusterd that sees a higher version of a volume restarts its bricks. When the
+pool returns to glusterd, all peers must therefore continue from the same numbers. Without this
+record, each peer continues from its own.
 
 Keys:
     takeover-versions    Versions
@@ -31,9 +31,10 @@ class Version(msgspec.Struct, frozen=True, array_like=True):
 class VolumeVersion(msgspec.Struct, frozen=True, array_like=True):
     """glusterd's versions of one volume.
 
-    `op_versions` holds the lines of the `info` file that are derived from options and included in its
-    checksum. `unusual` holds other lines that gd2raft does not use, if they differ from those of a
-    new volume, with None for a missing line. It is None itself if an older daemon wrote the record.
+    `op_versions` holds the lines of the `info` file that are derived from options and included in
+    its checksum. `unusual` holds other lines that gd2raft does not use, if they differ from those
+    of a new volume, with None for a missing line. It is None itself if an older daemon wrote the
+    record.
     """
 
     info: Version

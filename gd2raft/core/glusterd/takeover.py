@@ -32,9 +32,10 @@ LINE_BYTES_MAX = 8190
 class Takeover(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     """The state of a takeover.
 
-    `glusterds` lists the ids of the peers that currently run glusterd. `back` means that the cluster
-    is returning to glusterd, so the state is frozen as all glusterds will receive it. `unchanged`
-    means that the peers have never all run gd2raft, so glusterd's directories are still up to date.
+    `glusterds` lists the ids of the peers that currently run glusterd. `back` means that the
+    cluster is returning to glusterd, so the state is frozen as all glusterds will receive it.
+    `unchanged` means that the peers have never all run gd2raft, so glusterd's directories are still
+    up to date.
     """
 
     glusterds: tuple[str, ...] = ()
@@ -123,7 +124,10 @@ def against_going_back(view: model.View) -> Iterator[str]:
         elif jobs.under_way(view, volume):
             yield f"volume {name} is being rebalanced (wait, or gd2 volume rebalance {name} stop)"
         if any(brick.reset for brick in volume.bricks()):
-            yield f"a brick of volume {name} is being reset (gd2 volume reset-brick {name} ... commit)"
+            yield (
+                f"a brick of volume {name} is being reset (gd2 volume reset-brick "
+                f"{name} ... commit)"
+            )
         for option, value in options_for_glusterd(view, volume).items():
             if len(f"{option}={value}".encode()) > LINE_BYTES_MAX:
                 yield (

@@ -24,8 +24,8 @@ _NAME_BYTES_MAX = 255
 def files(volume: model.Volume, host: Callable[[str], str]) -> dict[str, str]:
     """Return the text of each file by its path below vols/NAME.
 
-    `host` returns a peer's host name for bricks that have none of their own. A brick gets no file if
-    its path is too long for a file name.
+    `host` returns a peer's host name for bricks that have none of their own. A brick gets no file
+    if its path is too long for a file name.
     """
     found = {"info": info(volume, host)}
     for brick in volume.bricks():

@@ -25,7 +25,8 @@ def ahead_s(told: float, asked_at: float, answered_at: float) -> float:
 def findings(view: model.View, own_id: str, ahead: Mapping[str, float]) -> list[Finding]:
     """Report each peer whose clock differs from the clock that most peers agree with.
 
-    `ahead` gives each peer's offset from this peer's clock in seconds. This peer's clock wins a tie.
+    `ahead` gives each peer's offset from this peer's clock in seconds. This peer's clock wins a
+    tie.
     """
     clocks = {own_id: 0.0, **ahead}
 

@@ -1,8 +1,9 @@
 """Renders metrics in the Prometheus text format, version 0.0.4.
 
-Each peer is scraped every few seconds and little changes in between. Metrics are therefore cached as
-pieces of text, and a piece is rendered again only when its values change. prometheus_client builds
-objects for all samples on every scrape, which costs more than everything else an idle peer does.
+Each peer is scraped every few seconds and little changes in between. Metrics are therefore cached
+as pieces of text, and a piece is rendered again only when its values change. prometheus_client
+builds objects for all samples on every scrape, which costs more than everything else an idle peer
+does.
 """
 
 from __future__ import annotations

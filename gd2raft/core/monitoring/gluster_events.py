@@ -1,8 +1,8 @@
 """Parses and filters the events that GlusterFS bricks, self-heal daemons and clients send.
 
 Each event is one datagram of the form `SECONDS NUMBER key=value;key=value`, without escaping. The
-sender is not authenticated, so events are displayed but never acted on. A thousand mounts can report
-the same problem, so identical events within a minute share one key.
+sender is not authenticated, so events are displayed but never acted on. A thousand mounts can
+report the same problem, so identical events within a minute share one key.
 
 Events from glusterd and the `gluster` command are ignored because gd2raft produces its own. Client
 connects and disconnects are also ignored, because every mount sends one for each brick.
@@ -136,8 +136,8 @@ class Settling:
     """Filters the "down" and "up" events of one subject, so that only real outages are reported.
 
     An "up" is reported only after a reported "down". A client also sends "down" when it discards a
-    graph, either on exit or after the "up" of a new volfile's graph. Each exit or new graph accounts
-    for one "down", unless the bricks really are lost.
+    graph, either on exit or after the "up" of a new volfile's graph. Each exit or new graph
+    accounts for one "down", unless the bricks really are lost.
 
     `switch_s` is how long a new graph can account for a "down". `unheard` lists the times of new
     graphs whose "up" was sent to another daemon.

@@ -197,7 +197,8 @@ def _of_peers(view: model.View, seen: Seen) -> Iterator[Finding]:
             do = (
                 "Run `gd2 takeover undo` on the remaining peers."
                 if going.back
-                else "Run `gd2 takeover run` on this peer. It prints the command to run on that one."
+                else "Run `gd2 takeover run` on this peer. "
+                "It prints the command to run on that one."
             )
             yield Finding("PEER_OFFLINE", what, About.PEER, peer.name, peer.id, do=do)
         else:

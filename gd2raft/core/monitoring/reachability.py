@@ -35,8 +35,8 @@ BY_ADDRESS = (
 class Check(NamedTuple):
     """One connectivity check that the peer `by` runs. `by` and `target` are ids.
 
-    Depending on `kind`, the peer connects to another peer's daemon, resolves another peer's name, or
-    connects to a brick or the thin arbiter of `volume` as a client would.
+    Depending on `kind`, the peer connects to another peer's daemon, resolves another peer's name,
+    or connects to a brick or the thin arbiter of `volume` as a client would.
     """
 
     by: str
@@ -74,8 +74,8 @@ TLS_REFUSALS = {
 class BrickClients(msgspec.Struct, frozen=True):
     """The addresses of one brick's clients.
 
-    `connected` holds the current clients, and `mounts` the FUSE mounts among them. `asked` holds the
-    clients that recently looked up the brick's port. `refused` maps each client whose last TLS
+    `connected` holds the current clients, and `mounts` the FUSE mounts among them. `asked` holds
+    the clients that recently looked up the brick's port. `refused` maps each client whose last TLS
     handshake failed to a key of TLS_REFUSALS.
     """
 
@@ -238,8 +238,8 @@ def of_clients(
     """Report clients that are not connected to a running brick, and mounts that failed.
 
     Each peer may see a client under a different address (NAT, several interfaces), so a brick is
-    reported only if it has fewer clients than are seen elsewhere. A former peer that no brick admits
-    does not count as cut off, because that is the purpose of a detach.
+    reported only if it has fewer clients than are seen elsewhere. A former peer that no brick
+    admits does not count as cut off, because that is the purpose of a detach.
     """
 
     def outside(hosts: Iterable[str]) -> set[str]:

@@ -80,7 +80,8 @@ FEATURES: Mapping[Feature, int] = {
 assert set(FEATURES) == set(get_args(Feature)) and set(FEATURES.values()) <= set(LEVELS)
 
 RAISE_AFTER_S = 60.0
-"""The delay between the last peer's upgrade and the level's rise, to allow a hold or a downgrade."""
+"""The delay between the last peer's upgrade and the level's rise, to allow a hold or a downgrade.
+"""
 
 NAMES_SHOWN = 5
 _LEVEL, _VERSION = "feature-level=", "version="

@@ -54,8 +54,8 @@ class Invitation(model.Record, frozen=True, kw_only=True, omit_defaults=True):
 class Token(msgspec.Struct, frozen=True, array_like=True):
     """The contents of a join token.
 
-    `authority` is the digest of the public key of the pool's certificate authority. `addresses` lists
-    HOST:PORT of some peers.
+    `authority` is the digest of the public key of the pool's certificate authority. `addresses`
+    lists HOST:PORT of some peers.
     """
 
     secret: bytes
@@ -103,7 +103,8 @@ def check(invitation: Invitation | None, now: float) -> Invitation:
         )
     if invitation.withdrawn:
         raise Refused(
-            "the token was revoked when the pool's secret changed, because a detached peer knows it",
+            "the token was revoked when the pool's secret changed, "
+            "because a detached peer knows it",
             hint=HINT,
             code="token-ended",
         )

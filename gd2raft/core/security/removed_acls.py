@@ -1,7 +1,7 @@
 """Handles the removal of auth.reject and auth.ssl-allow from a started volume.
 
-If a volfile has no list, a brick of GlusterFS 9 to 11 falls back to the list that it started with. A
-removed auth.reject is therefore written as a list that matches no one. The only replacement for
+If a volfile has no list, a brick of GlusterFS 9 to 11 falls back to the list that it started with.
+A removed auth.reject is therefore written as a list that matches no one. The only replacement for
 auth.ssl-allow is `*`, which admits clients from any address. It is written only if auth.allow also
 admits every address. Otherwise the user gets a warning.
 """

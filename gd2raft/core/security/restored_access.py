@@ -1,8 +1,8 @@
 """Decides who has access to a pool that was restored from an export.
 
-An export does not show who lost access after it was made. The volumes' keys are therefore treated as
-compromised, as after a detach. Users and clients are either revoked, or reported by the health check
-until they have new keys.
+An export does not show who lost access after it was made. The volumes' keys are therefore treated
+as compromised, as after a detach. Users and clients are either revoked, or reported by the health
+check until they have new keys.
 """
 
 from __future__ import annotations

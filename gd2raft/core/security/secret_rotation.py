@@ -5,7 +5,8 @@
 
 The new secret is the HMAC-SHA256 of a salt under the old secret. A departed peer has the old secret
 but never gets the salt, which is committed only after all peers have stopped talking to it. A copy
-of the state contains the salt but no secret. A peer that was offline applies the rotations in order.
+of the state contains the salt but no secret. A peer that was offline applies the rotations in
+order.
 """
 
 from __future__ import annotations

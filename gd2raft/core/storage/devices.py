@@ -2,12 +2,12 @@
 
 A device is a disk (provisioner lvm) or a directory of image files (provisioner loop) on one peer. A
 brick that was placed by size holds a Space on its device. The space is claimed in the commit that
-begins the command, so two commands cannot allocate the same bytes. Free space is never stored. It is
-the device's size minus its spaces.
+begins the command, so two commands cannot allocate the same bytes. Free space is never stored. It
+is the device's size minus its spaces.
 
-A space that is `leaving` no longer belongs to a volume, but its file or logical volume still exists.
-The peer removes that first and then deletes the record, so the records match the disks even after a
-crash. See docs/design/placement.md for the names and keys.
+A space that is `leaving` no longer belongs to a volume, but its file or logical volume still
+exists. The peer removes that first and then deletes the record, so the records match the disks even
+after a crash. See docs/design/placement.md for the names and keys.
 
 Keys:
     devices/ID              Device;     guard key: devices

@@ -1,8 +1,8 @@
 """Places bricks on devices for a requested size and durability. The result is deterministic.
 
 The algorithm follows heketi's, because its clients rely on it. The size is split into 1, 2, 4, ...
-sets until no brick exceeds `brick_bytes_max`. The devices form a ring that alternates between zones,
-and between peers within a zone. A brick's id determines where its search of the ring starts.
+sets until no brick exceeds `brick_bytes_max`. The devices form a ring that alternates between
+zones, and between peers within a zone. A brick's id determines where its search of the ring starts.
 
 The bricks of a set are always on different peers. They are in different zones where possible, or
 always if strict zones are requested.
@@ -62,10 +62,10 @@ class Candidate(msgspec.Struct, frozen=True):
 class Wanted(msgspec.Struct, frozen=True, kw_only=True):
     """A placement request.
 
-    `size` is the usable capacity in bytes. Each set has `set_size` bricks, and its contents are split
-    across `data` of them. With a `data` of 1, every brick holds a full copy. `sets` is the exact
-    number of sets, or 0 to derive it from the sizes. `snapshot_factor` is the size of a thin pool
-    relative to its brick.
+    `size` is the usable capacity in bytes. Each set has `set_size` bricks, and its contents are
+    split across `data` of them. With a `data` of 1, every brick holds a full copy. `sets` is the
+    exact number of sets, or 0 to derive it from the sizes. `snapshot_factor` is the size of a thin
+    pool relative to its brick.
     """
 
     size: int
@@ -395,7 +395,8 @@ def _refusal(
     more = [f"and {counted(count - NAMED_MAX, 'more device')}"] if count > NAMED_MAX else []
     bricks = (
         what
-        or f"{counted(sets * wanted.set_size, 'brick')} of {shown(brick_bytes)} ({sets} x {wanted.set_size})"
+        or f"{counted(sets * wanted.set_size, 'brick')} of {shown(brick_bytes)} ({sets} x "
+        f"{wanted.set_size})"
     )
     before = (
         f"; larger bricks did not fit either ({counted(len(tried) - 1, 'other layout')} tried)"

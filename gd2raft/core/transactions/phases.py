@@ -94,8 +94,9 @@ POSSIBLE = frozenset((m.old, m.new) for m in MOVES)
 class Transaction(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     """The record under txn/ID, with everything the next leader needs to finish or undo a command.
 
-    A small plan is stored in `plan`. A large one is stored in `packed` as JSON, compressed with zlib
-    and encoded in base64, because a plan for a thousand bricks would exceed the size of a value.
+    A small plan is stored in `plan`. A large one is stored in `packed` as JSON, compressed with
+    zlib and encoded in base64, because a plan for a thousand bricks would exceed the size of a
+    value.
 
     `undone` lists the `before` steps that have been undone or never began, by their index across
     all barriers. `giving_up` means that an administrator aborted the transaction, so an undo that

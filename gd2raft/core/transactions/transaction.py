@@ -70,8 +70,8 @@ class Run(msgspec.Struct, frozen=True):
 class Finish(msgspec.Struct, frozen=True):
     """Reports that this driver has nothing more to do.
 
-    `outcome` is one of: done, failed (the command was undone), stuck, conflict (nothing happened, so
-    plan again) and lost (another driver has taken over).
+    `outcome` is one of: done, failed (the command was undone), stuck, conflict (nothing happened,
+    so plan again) and lost (another driver has taken over).
     """
 
     outcome: str

@@ -48,8 +48,8 @@ class AddressRefused(ValueError):
 class _Reading(NamedTuple):
     """The translation of one entry for GlusterFS.
 
-    `patterns` match all intended clients. For IPv6 they can also match unintended ones. `exceptions`
-    then match those, and all of them lie within the larger network `around`.
+    `patterns` match all intended clients. For IPv6 they can also match unintended ones.
+    `exceptions` then match those, and all of them lie within the larger network `around`.
     """
 
     patterns: tuple[str, ...]
@@ -280,7 +280,8 @@ def _pattern_or_name(entry: str) -> _Reading:
     if len(entry) <= HOST_CHARS_MAX and _HOST.fullmatch(entry) and not _NUMBERS.fullmatch(entry):
         return _Reading((entry,))
     raise AddressRefused(
-        f"has {entry!r}, which is not an address, a network, a host name or a pattern such as 10.0.*"
+        f"has {entry!r}, which is not an address, a network, "
+        "a host name or a pattern such as 10.0.*"
     )
 
 
@@ -321,9 +322,9 @@ def _network_v6(network: IPv6Network) -> _Reading:
 def _whole_groups(network: IPv6Network, whole: int) -> _Reading:
     """Return patterns for all spellings of the addresses in a network of `whole` groups.
 
-    The longest run of zero groups is written `::`, and it may begin inside the prefix. A pattern can
-    require a minimum number of groups after `::`, but not a maximum. So if `::` replaces three or
-    more groups of the prefix, the pattern also matches addresses with fewer zeros there.
+    The longest run of zero groups is written `::`, and it may begin inside the prefix. A pattern
+    can require a minimum number of groups after `::`, but not a maximum. So if `::` replaces three
+    or more groups of the prefix, the pattern also matches addresses with fewer zeros there.
     """
     groups = [f"{int(g, 16):x}" for g in network.network_address.exploded.split(":")][:whole]
     if whole == GROUPS:

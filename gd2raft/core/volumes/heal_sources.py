@@ -20,8 +20,8 @@ Version = tuple[int, int]
 class Marks(msgspec.Struct, frozen=True):
     """The heal state on one brick's disk.
 
-    `lost` means that the brick is missing or unreadable. `pending` lists the ids of the replicas that
-    it has marked as needing heal. `versions` gives the versions of its fragments by gfid.
+    `lost` means that the brick is missing or unreadable. `pending` lists the ids of the replicas
+    that it has marked as needing heal. `versions` gives the versions of its fragments by gfid.
     """
 
     lost: bool = False

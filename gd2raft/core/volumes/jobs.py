@@ -1,8 +1,8 @@
 """The records of jobs: long operations that peers run in the background (rebalance, remove-brick).
 
-A Job describes the work and names the peers that do it. Each peer stores its final result in its own
-Progress record, so that peers do not contend for one record. Progress of a running job is not stored
-but queried from the peers. Only a volume's latest job, named in Volume.job, is current.
+A Job describes the work and names the peers that do it. Each peer stores its final result in its
+own Progress record, so that peers do not contend for one record. Progress of a running job is not
+stored but queried from the peers. Only a volume's latest job, named in Volume.job, is current.
 """
 
 from __future__ import annotations
@@ -20,7 +20,8 @@ RESULTS = "job-results/"
 COMMIT_HASHES = 1 << 31
 """The exclusive upper bound of commit hashes, which are positive.
 
-DHT marks directories with the commit hash, so that it can recognize layouts of an earlier rebalance.
+DHT marks directories with the commit hash, so that it can recognize layouts of an earlier
+rebalance.
 """
 LOOKUP_OPTIMIZE = "cluster.lookup-optimize"
 """An option that the manual advises turning off before a job.

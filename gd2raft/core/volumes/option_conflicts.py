@@ -45,7 +45,9 @@ def conflicts(options: Mapping[str, str], op_version: int) -> Iterator[str]:
     `op_version` is that of the newest GlusterFS that may serve the volume.
     """
     if not _on(options, ALLOW_INSECURE, True) and _on(options, BIND_INSECURE, True):
-        yield f"no client can mount while {ALLOW_INSECURE} is off, unless {BIND_INSECURE} is off too"
+        yield (
+            f"no client can mount while {ALLOW_INSECURE} is off, unless {BIND_INSECURE} is off too"
+        )
     if _on(options, AIO):
         yield f"with {AIO} on, writes fail on GlusterFS 10 and direct reads on 11: keep it off"
     if _on(options, COMPRESSION):
@@ -58,7 +60,9 @@ def conflicts(options: Mapping[str, str], op_version: int) -> Iterator[str]:
         yield f"no client can mount while {AGGREGATE} is above {WINDOW}: set both in one command"
     if _on(options, IO_CACHE):
         if _size(options, MIN_FILE) > _size(options, MAX_FILE):
-            yield f"no client can mount while {MIN_FILE} is above {MAX_FILE}: set both in one command"
+            yield (
+                f"no client can mount while {MIN_FILE} is above {MAX_FILE}: set both in one command"
+            )
         if _size(options, CACHE, 32 * MB) < 4 * MB:
             yield f"no client can mount while {IO_CACHE} is on, unless {CACHE} is 4MB or more"
 

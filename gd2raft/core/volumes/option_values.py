@@ -1,7 +1,7 @@
 """Parses volume option values (booleans, numbers, sizes, percentages, times) and checks ranges.
 
-The syntax is GlusterFS's own, so its xlators accept any value that passes here. This module knows no
-option by name.
+The syntax is GlusterFS's own, so its xlators accept any value that passes here. This module knows
+no option by name.
 """
 
 from __future__ import annotations
@@ -98,7 +98,8 @@ def _real(text: str) -> float:
 def _bool(value: str, _: Range) -> None:
     if truth(value) is None:
         raise ValueRefused(
-            "is not a valid boolean, allowed are on, yes, true, enable, 1, off, no, false, disable, 0"
+            "is not a valid boolean, allowed are on, yes, true, enable, 1, off, no, false, "
+            "disable, 0"
         )
 
 

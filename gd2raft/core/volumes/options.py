@@ -1,8 +1,8 @@
 """Looks up volume options by name, validates their values and determines their defaults.
 
 The option table is passed in as an argument. gd2volgen defines it and the daemon loads it. This
-module knows nothing about callers or about how values get into volfiles. A value is stored as it was
-given and appears verbatim in volfiles, where GlusterFS interprets it. Address lists are the
+module knows nothing about callers or about how values get into volfiles. A value is stored as it
+was given and appears verbatim in volfiles, where GlusterFS interprets it. Address lists are the
 exception (see client_addresses.py).
 """
 
@@ -99,7 +99,8 @@ def find(table: OptionTable, name: str) -> Option:
         return table.options[candidates[0]]
     if candidates:
         raise OptionRefused(
-            f"option {_shown(name)} is ambiguous: it may be {_listed(candidates)}; give the full name"
+            f"option {_shown(name)} is ambiguous: it may be {_listed(candidates)}; "
+            "give the full name"
         )
     raise OptionRefused(f"option {_shown(name)} does not exist{_suggestion(table, name)}")
 
@@ -113,8 +114,8 @@ def validate(
 ) -> str:
     """Return the value to store, without insignificant spaces and zeros, or raise OptionRefused.
 
-    `volume_type` is None for an option of the whole pool. `replicas` is the replica count, or 0 if it
-    is irrelevant.
+    `volume_type` is None for an option of the whole pool. `replicas` is the replica count, or 0 if
+    it is irrelevant.
     """
     _check_scope(option, volume_type)
     if option.set_by:
@@ -135,7 +136,8 @@ def validate(
         raise OptionRefused(f"option {option.name}: {value!r} {error}") from None
     if option.name == "cluster.quorum-count" and replicas and integer(value) > replicas:
         raise OptionRefused(
-            f"option {option.name}: {value!r} is out of range, allowed is 1 to {replicas}, the replica count"
+            f"option {option.name}: {value!r} is out of range, allowed is 1 to {replicas}, "
+            "the replica count"
         )
     return value
 
@@ -191,7 +193,8 @@ def check_together(table: OptionTable, options: Mapping[str, str], changed: Iter
         ]
         if idle and is_on(table, options, name):
             raise OptionRefused(
-                f"option {name} can't be on while {idle[0]} is set, which it overrules: reset that first"
+                f"option {name} can't be on while {idle[0]} is set, which it overrules: "
+                "reset that first"
             )
 
 
@@ -232,7 +235,10 @@ def idle_nfs_options(given: Iterable[str], options: Mapping[str, str]) -> str:
     ]
     if not idle:
         return ""
-    return f"{', '.join(idle)}: stored without effect, since gd2raft starts no NFS server; export the volume with NFS-Ganesha (Debian: nfs-ganesha-gluster)"
+    return (
+        f"{', '.join(idle)}: stored without effect, "
+        "since gd2raft starts no NFS server; export the volume with NFS-Ganesha (Debian: nfs-ganesha-gluster)"
+    )
 
 
 ADDRESS_FAMILY = "transport.address-family"
@@ -297,7 +303,8 @@ def resolve(
             char.isspace() or not char.isprintable() for char in name
         ):
             raise OptionRefused(
-                f"option {_shown(name)}: a name has at most {NAME_CHARS_MAX} characters and no spaces"
+                f"option {_shown(name)}: a name has at most {NAME_CHARS_MAX} characters and "
+                "no spaces"
             )
         return name, value
     option = find(table, name)
@@ -334,7 +341,8 @@ def _check_text(option: Option, value: str) -> None:
         return
     if bad := f"the keyword {value}" if value in VOLFILE_KEYWORDS else unsafe_in_volfile(value):
         raise OptionRefused(
-            f"option {option.name}: the value has {bad}, which volfiles can't carry{_instead(option)}"
+            f"option {option.name}: the value has {bad}, "
+            f"which volfiles can't carry{_instead(option)}"
         )
 
 

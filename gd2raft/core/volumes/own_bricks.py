@@ -1,8 +1,8 @@
 """Handles the effects of auth.allow and auth.reject on a volume's own peers.
 
 If /etc/hosts maps a machine's name to 127.0.1.1, as on Debian, its bricks see local mounts coming
-from 127.0.0.1 instead of the allowed address. Also, a brick refuses a rejected address regardless of
-the password, so auth.reject can lock out a peer's services.
+from 127.0.0.1 instead of the allowed address. Also, a brick refuses a rejected address regardless
+of the password, so auth.reject can lock out a peer's services.
 """
 
 from __future__ import annotations
@@ -48,7 +48,8 @@ def rejected_peers(volume: model.Volume, peers: Iterable[model.Peer]) -> str:
         return ""
     return (
         f"{REJECT} shuts out self-heal, quota and rebalance of peer {listed(names, 1)}: remove the "
-        f"peers from it, or list the permitted clients in {ALLOW}, which never blocks these services"
+        f"peers from it, or list the permitted clients in {ALLOW}, "
+        "which never blocks these services"
     )
 
 

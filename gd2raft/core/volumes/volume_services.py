@@ -1,6 +1,4 @@
-"""The daemons that a volume has on each of its peers, besides the bricks: glusterd's names for them,
-and when they belong to it. PURE.
-"""
+"""The services that a volume needs on each of its peers, under glusterd's names for them."""
 
 from __future__ import annotations
 
@@ -10,9 +8,10 @@ from gd2raft.core import model
 
 
 class VolumeService(msgspec.Struct, frozen=True):
-    """`key`: of its process.
+    """A service such as the self-heal daemon.
 
-    `option`: without which a daemon of several volumes is not this one's.
+    `key` identifies its process. For a service shared by several volumes, `option` is the volume
+    option that enables it.
     """
 
     name: str
@@ -20,7 +19,7 @@ class VolumeService(msgspec.Struct, frozen=True):
     option: str = ""
 
     def has(self, volume: model.Volume) -> bool:
-        """Whether the volume, started, has it on each of its peers."""
+        """Return whether the volume needs this service on each of its peers when it is started."""
         return (
             volume.options.get(self.option) == "on" if self.option else volume.kind != "distribute"
         )
@@ -35,7 +34,7 @@ VOLUME_SERVICES = (
 
 
 def expected(volume: model.Volume) -> list[str]:
-    """Names of those that should run on a peer of the volume."""
+    """Return the names of the services that should be running on each peer of the volume."""
     return (
         [service.name for service in VOLUME_SERVICES if service.has(volume)]
         if volume.state is model.VolumeState.STARTED
