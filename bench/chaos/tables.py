@@ -46,7 +46,7 @@ class Outcome(NamedTuple):
 def show(outcome: Outcome) -> None:
     report.show(count_rows("fault", outcome.faults))
     print()
-    report.show(count_rows("clients were told", outcome.counts))
+    report.show(count_rows("answer to a client", outcome.counts))
     for text, times in outcome.odd.most_common(SHOWN_MAX):
         print(f"unexpected answer, {times} times: {text}")
     if outcome.restarts:
@@ -58,7 +58,7 @@ def show(outcome: Outcome) -> None:
 def _recoveries(outcome: Outcome) -> str:
     times = outcome.recoveries
     return (
-        f"the pool found itself {len(times)} times, within {max(times):.1f} s at most; "
+        f"the pool recovered {len(times)} times, within {max(times):.1f} s at most; "
         if times
         else ""
     )
@@ -69,16 +69,16 @@ def count_rows(heading: str, counts: Counter[str]) -> list[list[str]]:
 
 
 def restart_rows(found: Sequence[Restart]) -> list[list[str]]:
-    rows = [["seconds after kill -9 of all", "median", "p99", "slowest", "times"]]
+    rows = [["seconds after kill -9 of all", "median", "slowest", "times"]]
     for title, times in (
         ("every daemon has served a read", sorted(restart.reads for restart in found)),
         ("a change was acknowledged", sorted(restart.commit for restart in found)),
-        ("CPU of a daemon until its first read", sorted(restart.cpu for restart in found)),
+        ("CPU time of a daemon until its first read", sorted(restart.cpu for restart in found)),
     ):
         rows.append(
             [
                 title,
-                *(f"{report.percentile(times, percent):.2f}" for percent in (50, 99, 100)),
+                *(f"{report.percentile(times, percent):.2f}" for percent in (50, 100)),
                 str(len(times)),
             ]
         )
@@ -108,28 +108,18 @@ def write_docs(
 ) -> None:
     """Each kind of run has a section of its own. `repeat`: the arguments that make it again."""
     kind = "kill-all" if outcome.kill_all else str(outcome.peers)
-    title = f"Chaos: {'every daemon killed again and again' if outcome.kill_all else f'{outcome.peers} daemons'}"
+    title = f"Chaos: {'killing all daemons repeatedly' if outcome.kill_all else f'{outcome.peers} daemons'}"
     lines = [
         f"{datetime.datetime.now(datetime.UTC).date()}, commit {commit}, seed {outcome.seed}.",
         f"{report.machine()}; the state on {'a disk' if state == 'disk' else 'a tmpfs for each daemon'}"
-        f"{', the daemons scheduled before all else on the machine' if first else ''}.",
+        f"{', and the daemons at a raised scheduling priority' if first else ''}.",
         f"{outcome.minutes:g} minutes, {outcome.faults.total()} faults, {outcome.acknowledged} acknowledged writes{_with_keys(outcome)}: "
-        f"**{outcome.lost} lost, {len(outcome.violations)} violations**; {_recoveries(outcome)}states of all peers identical at the end.",
-        "What is done and what is checked: [design/chaos.md](design/chaos.md).",
+        f"**{outcome.lost} lost, {len(outcome.violations)} violations**; {_recoveries(outcome)}all peers had the same state at the end.",
+        "[The design note](design/chaos.md) describes the faults and the checks.",
         f"Repeat: `./dev bench chaos {repeat} --write-docs`.",
     ]
-    tables = [count_rows("fault", outcome.faults), count_rows("clients were told", outcome.counts)]
-    if outcome.restarts:
-        tables[0] = restart_rows(outcome.restarts)
-    body = "\n".join(
-        [
-            f"## {title}",
-            "",
-            *(f"- {line}" for line in lines),
-            "",
-            "\n\n".join(map(report.markdown, tables)),
-        ]
-    )
+    table = ["", report.markdown(restart_rows(outcome.restarts))] if outcome.restarts else []
+    body = "\n".join([f"## {title}", "", *(f"- {line}" for line in lines), *table])
     report.replace_section(report.DOCS / "benchmarks.md", f"chaos-{kind}", body)
 
 

@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import argparse
 import contextlib
+import dataclasses
 import functools
 import http.client
 import json
@@ -42,7 +43,12 @@ PEERS = 3
 OPERATIONS = ("create", "start", "set", "info", "stop", "delete")
 # at most, of the opponent's median
 GOALS = {"create": 0.5, "start": 0.25, "set": 0.5, "stop": 0.1, "delete": 0.5}
-GOALS |= dict.fromkeys(("info", "quota limit", "quota list", "quota remove"), 1.0)
+IN_THE_MANUAL = (
+    *OPERATIONS, "status", "status detail", "get", "peer status", "peer probe", "peer detach",
+    "add-brick", "rebalance start", "remove-brick commit", "replace-brick", "reset-brick commit",
+    "heal V info summary, by gluster", "quota enable", "quota limit, after a pause",
+)  # fmt: skip
+"""The commands that docs/benchmarks.md shows. The benchmark itself prints all of them."""
 SERVING, GONE = "start, until all bricks listen", "stop, until no brick runs"
 ROUNDS, ROUNDS_ALL = 20, 3
 REPEATS = 2
@@ -217,7 +223,11 @@ def main(words: list[str]) -> int:
     wanted = [name for name in ("ours", "theirs") if options.only in (None, name)]
     reasons = [
         why_no_rig(),
-        *(module.why_not() for module in (ours, theirs) if module.__name__.split(".")[1] in wanted),
+        *(
+            module.why_not()
+            for module in (ours, theirs)
+            if module.__name__.split(".")[-1] in wanted
+        ),
     ]
     if blocked := [reason for reason in reasons if reason]:
         return _refuse("; ".join(blocked))
@@ -249,8 +259,7 @@ def _run(options: argparse.Namespace, wanted: list[str]) -> int:
         return 0
     print(losses(measured))
     if options.write_docs:
-        facts = [*_facts(options, time.monotonic() - began, load), losses(measured)]
-        report.write_docs("commands", "Commands, against glusterd", measured, facts)
+        write_docs(measured, _facts(options, time.monotonic() - began, load))
     if options.json:
         print(json.dumps(result(measured, names)))
     return 0
@@ -274,23 +283,30 @@ def losses(measured: Comparison) -> str:
     return f"Slower than glusterd: {named or 'nothing'}."
 
 
-JOBS_FACT = (
-    "rebalance start and remove-brick start: glusterd answers when its process runs, after 10 s asleep; ours when the pool has agreed on the job, "
-    "whose processes begin 5 s after a change of bricks. Neither waits for its end. "
-    "Rows 'by gluster' are the time for which the stock command waits for the daemon's answers, on both sides; starting and ending take it 0.1 to 0.2 s more. "
-    "heal info and split-brain are the work of glfsheal, and have the command's whole time. "
-    "Our quota commands share a mount for 2 s: the rows 'after a pause' make a new one. For quota list glusterd only mounts, ours reads the limits too."
+def write_docs(measured: Comparison, facts: list[str]) -> None:
+    """Write the manual's section, which has only the common commands."""
+    shown = [name for name in IN_THE_MANUAL if name in measured.operations]
+    selection = dataclasses.replace(measured, operations=shown)
+    report.write_docs("commands", "Commands, against glusterd", selection, facts)
+
+
+SPECIAL_ROWS = (
+    "For `rebalance start`, glusterd answers when its process runs, which includes a sleep of 10 s. "
+    "gd2raft answers when the job is stored. Neither waits for the job to finish. "
+    "`heal info summary` is the whole time of the stock command, most of which is spent in glfsheal. "
+    "The quota row includes mounting the volume, which gd2raft skips if another quota command ran in the last 2 s."
 )
 
 
 def _facts(options: argparse.Namespace, took_s: float, load: float) -> list[str]:
     disk = report.file_system(options.folder)
     return [
-        *([JOBS_FACT] if options.all else []),
-        f"{options.rounds} alternating rounds after one that does not count, {took_s:.0f} s in all; load before: {load:.2f}.",
-        f"{PEERS} peers a side, each in its own network namespace, on this one machine; all disk use on one {disk}.",
-        f"glusterd with the package's hook scripts, as installed; both sides come to rest between commands ({TURN_S:g} s before a side's turn); glusterd's own sleeps count.",
-        f"Time from call to acknowledgement, over a kept connection (glusterd: RPC on its unix socket; {ours.PROGRAM}: REST with a token).",
+        f"Each side has {PEERS} peers in network namespaces on this machine, with all files on one {disk} file system.",
+        f"The sides alternate for {options.rounds} rounds after a warm-up round. The run took {took_s:.0f} s, and the load average before it was {load:.2f}.",
+        "A time runs from the request to its acknowledgement, over an open connection. glusterd is called by its RPC on the unix socket, and gd2raft by REST with a token.",
+        "glusterd runs with its package's hook scripts, and its built-in sleeps are included. Both sides are idle before each command.",
+        *([SPECIAL_ROWS] if options.all else []),
+        "The benchmark's own output has more commands than this table.",
     ]
 
 

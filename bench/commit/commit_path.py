@@ -174,8 +174,8 @@ def main(words: list[str]) -> int:
         *([f"{who}: {what}", f"{us:.0f}"] for (who, _, what), us in zip(PARTS, parts, strict=True)),
     ]
     facts = [
-        f"One client, {COMMITS} commits in TLS; every process notes the time at each read, write and fdatasync; medians.",
-        f"The parts add up to {total:.0f} µs, {total / least:.1f} times the floor.",
+        f"One client, {COMMITS} commits over TLS. Every process records the time of each read, write and fdatasync. The plot shows medians.",
+        f"The parts add up to {total:.0f} µs, {total / least:.1f} times the minimum of two round trips and one fdatasync.",
         counted,
     ]
     report.show(rows)
@@ -184,7 +184,7 @@ def main(words: list[str]) -> int:
         _plot(parts, floor)
         report.write_section(
             "commit-path",
-            "The way of one commit",
+            "Where one commit spends its time",
             facts,
             "![The parts of a commit in time](plots/commit-path.svg)",
         )

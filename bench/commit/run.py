@@ -335,12 +335,12 @@ def _write_docs(
         "## Commits, against etcd",
         "",
         f"- Commit {report.commit()}; {report.machine()}, {kind}; load average at the end {load:.1f}.",
-        f"- etcd {etcd_build.version_of(options.etcd)}, three members, gRPC on a port of its own; ours: three daemons. "
-        "Both speak mutual TLS 1.3, with the client too, and fsync before they acknowledge. "
-        f"{options.rounds} alternating rounds of {options.seconds:g} s, values of {VALUE_BYTES} bytes, median (lowest - highest).",
-        "- Clients: one process that talks to the leader; ours speaks the peer RPC (store.forward), as every other peer does "
-        "(commits asked for in one turn of its event loop share a frame), etcd's is gRPC over a small HTTP/2 client of the benchmark's "
-        "own (a gRPC library in Python costs more than the rest of the client).",
+        f"- etcd {etcd_build.version_of(options.etcd)} runs with three members, and gd2raft with three daemons. "
+        "Both use mutual TLS 1.3, also with the client, and fsync before they acknowledge. "
+        f"{options.rounds} alternating rounds of {options.seconds:g} s, values of {VALUE_BYTES} bytes. The table shows the median, with the lowest and highest round in parentheses.",
+        "- One client process talks to the leader. For gd2raft it uses the peer RPC (store.forward), as a peer does "
+        "(commits from one turn of its event loop share a frame). For etcd it uses gRPC over a small HTTP/2 client of our "
+        "own, because Python's gRPC library would cost more than the rest of the client.",
         *(f"- {note}" for note in notes),
         f"- Repeat: `./dev bench commit --rounds {options.rounds} --seconds {options.seconds:g} --write-docs`.",
         "",

@@ -93,7 +93,7 @@ class Comparison:
         compared = len(self.labels) == 2
         heading = ["ms"]
         for label in self.labels:
-            heading += [f"{label} median", "middle half", "p99", "n"]
+            heading += [f"{label} median", "middle half", "n"]
         rows = [heading + (["ours/theirs", "goal"] if compared else [])]
         for operation in self.operations:
             cells = [cell for label in self.labels for cell in self._cells(label, operation)]
@@ -111,12 +111,12 @@ class Comparison:
         return rows
 
     def _cells(self, label: str, operation: str) -> list[str]:
-        low, high, top = (
+        low, high = (
             milliseconds(self.samples.percentile_ms(label, operation, percent))
-            for percent in (25, 75, 99)
+            for percent in (25, 75)
         )
         median = milliseconds(self.samples.median_ms(label, operation))
-        return [median, f"{low} - {high}", top, str(len(self.samples.of(label, operation)))]
+        return [median, f"{low} - {high}", str(len(self.samples.of(label, operation)))]
 
 
 def _verdict(ratio: float, goal: float | None) -> list[str]:
@@ -182,7 +182,7 @@ def write_docs(
     """Replace (or append) the section `name` in docs/benchmarks.md, and its plot
     docs/plots/<name>.svg. `repeat`: the benchmark, when it is called otherwise."""
     plot(name, title, measured)
-    note = "Middle half: 25th to 75th percentile. p99 is by nearest rank: with fewer than 100 values it is the largest."
+    note = "The middle half is the range from the 25th to the 75th percentile of the n samples."
     body = f"{markdown(measured.table())}\n\n{note}\n\n![{title}](plots/{name}.svg)"
     write_section(name, title, facts, body, repeat=repeat)
 
@@ -239,13 +239,13 @@ def figure(name: str, *grid: int, figsize: tuple[float, float]) -> Iterator[Any]
 
 
 def plot(name: str, title: str, measured: Comparison) -> None:
-    """Medians as dots on a logarithmic scale (bars would start nowhere), the whisker ends at p99."""
+    """Plot medians as dots on a logarithmic scale, with a whisker to the 75th percentile."""
     samples, labels, operations = measured.samples, measured.labels, measured.operations
     with figure(name, figsize=(8, 0.36 * len(operations) + 1.5)) as axes:
         for index, label in enumerate(labels):
             medians = [samples.median_ms(label, operation) for operation in operations]
             whiskers = [
-                max(samples.percentile_ms(label, name, 99) - median, 0.0)
+                max(samples.percentile_ms(label, name, 75) - median, 0.0)
                 for name, median in zip(operations, medians, strict=True)
             ]
             places = [
@@ -272,6 +272,8 @@ def plot(name: str, title: str, measured: Comparison) -> None:
         axes.margins(x=0.15, y=0.5 / len(operations))
         axes.set_yticks(range(len(operations)), operations)
         axes.invert_yaxis()
-        axes.set(xscale="log", xlabel="milliseconds, median; whisker to p99", title=title)
+        axes.set(
+            xscale="log", xlabel="milliseconds, median; whisker to the 75th percentile", title=title
+        )
         axes.grid(axis="x", alpha=0.3)
         axes.legend()

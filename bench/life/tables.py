@@ -116,16 +116,16 @@ def write_docs(outcome: Outcome, repeat: str) -> None:
     lines = [
         f"{datetime.datetime.now(datetime.UTC).date()}, commit {report.commit()}, seed {outcome.seed}.",
         f"{report.machine()}; five peers in network namespaces on this one machine, all bricks on one disk.",
-        "A replica 3 volume; two mounted clients create files (written, fsynced, closed) all the time; daemons die by kill -9, one, two or all at once, "
-        f"about {outcome.every_s:g} s after those before are back, and are started again within 2 s.",
-        f"**{verdict(outcome)}**, by a fresh mount and on the disk of every brick.",
-        f"{informed(outcome)}: a client of GlusterFS 10.3 goes through its list of daemons once and stays with the last, which may be that one.",
-        "Asked again: a command that got no answer, or failed because a peer had just died, until it was done.",
+        "Two mounted clients keep creating, writing, fsyncing and closing files on a replica 3 volume. One, two or all daemons are killed with kill -9 "
+        f"about {outcome.every_s:g} s after the previous ones have returned, and are restarted within 2 s.",
+        f"**{verdict(outcome)}**, checked through a fresh mount and on the disk of every brick.",
+        f"{informed(outcome)}. A GlusterFS 10.3 client goes through its list of daemons only once and stays with the last, which may be the dead peer.",
+        "A command that got no answer, or failed because a peer had just died, was repeated until it succeeded.",
         f"Repeat: `./dev bench life {repeat} --write-docs`.",
     ]
     body = "\n".join(
         [
-            "## A volume's life under kill -9",
+            "## A volume's life cycle under kill -9",
             "",
             *(f"- {line}" for line in lines),
             "",

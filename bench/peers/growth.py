@@ -183,10 +183,10 @@ def main(words: list[str]) -> int:
     if options.write_docs:
         _plot(found)
         facts = [
-            "One pool that grows. Five voters, the learner and those that join are real daemons. The other peers are **simulated**: "
-            "each has its record in the store, and 28 for each voter really follow it in TLS and hold leases for the rest.",
-            f"Medians of {ROUNDS}; commits at 50 a second; bytes without TLS's own. The last row is a model of the tree with 0.2 to 2 ms a hop and no busy processor.",
-            "Growth is over the last factor of ten: n^0 is constant, n^1 linear. What follows from it: [many peers](design/many-peers.md).",
+            "One pool grows step by step. Five voters, one learner and the joining peers are real daemons. The other peers are **simulated**. "
+            "Each has a record in the store, and 28 per voter really follow that voter over TLS and hold leases for the rest.",
+            f"Medians of {ROUNDS} rounds, at 50 commits per second. Byte counts exclude TLS overhead. The last row is a model of the tree, with 0.2 to 2 ms per hop and idle processors.",
+            "The last column is the growth between the last two sizes, where n^0 is constant and n^1 is linear. [The design note](design/many-peers.md) draws the conclusions.",
         ]
         body = f"{report.markdown(rows)}\n\n![Growth with the number of peers](plots/growth.svg)"
         report.write_section("growth", "From ten to ten thousand peers", facts, body)

@@ -11,32 +11,34 @@ from bench.common import report
 from bench.common.curve import Curve, fit
 from bench.crowd.crowd import ALONE
 
+Result = dict[str, Any]
+
 ROWS = (
     ("form_s", "form the pool, s"),
-    ("join_ms", "one more joins, ms"),
+    ("join_ms", "one more peer joins, ms"),
     ("messages_per_join", "messages for a join"),
     ("memory_mib_median", "memory of a daemon (PSS, median), MiB"),
-    ("memory_gib", "memory of all, GiB"),
-    ("idle_cores", "cores at rest, all"),
+    ("memory_gib", "memory of all daemons, GiB"),
+    ("idle_cores", "cores used by the idle pool"),
     *((f"{what}_ms", f"{what}, ms") for what in ("create", "start", "set", "stop", "delete")),
     ("messages_per_create", "messages for a create"),
-    ("messages_of_bystanders", "messages of ten others meanwhile"),
-    ("leader_cpu_ms_per_commit", "leader's CPU for a commit, 50 a second, ms"),
-    ("spread_p50_ms", "a change is everywhere, median, ms"),
-    ("spread_p99_ms", "a change is everywhere, p99, ms"),
-    ("fast_behind_max_s", "anybody behind under 50 changes a second, at most, s"),
-    ("leader_kill_s", "leader killed: writes again, s"),
-    ("restart_all_s", "all killed and started: whole again, s"),
-    ("detach_new_keys_s", "a peer is detached: all have new keys, s"),
+    ("messages_of_bystanders", "messages of ten uninvolved peers meanwhile"),
+    ("leader_cpu_ms_per_commit", "leader's CPU per commit at 50 per second, ms"),
+    ("spread_p50_ms", "a change reaches every peer, median, ms"),
+    ("spread_p99_ms", "a change reaches every peer, p99, ms"),
+    ("fast_behind_max_s", "largest lag at 50 changes per second, s"),
+    ("leader_kill_s", "leader killed, until writes work again, s"),
+    ("restart_all_s", "all daemons killed, until all are online again, s"),
+    ("detach_new_keys_s", "a peer is detached, until all have new keys, s"),
     ("detach_commands_failed", "commands that failed meanwhile"),
-    ("catch_up_s", "away for 10,000 changes: current again, s"),
+    ("catch_up_s", "catching up on 10,000 missed changes, s"),
 )
 """What a reader asks for. The raw results have more."""
 ROWS_OF_GLUSTERD = (
     ("form_s", "form the pool, s"),
-    ("join_ms", "one more is probed, ms"),
+    ("join_ms", "one more peer is probed, ms"),
     ("memory_mib_median", "memory of a glusterd (PSS, median), MiB"),
-    ("idle_cores", "cores at rest, all"),
+    ("idle_cores", "cores used by the idle pool"),
     *((f"{what}_ms", f"{what}, ms") for what in ("create", "start", "set", "stop", "delete")),
     ("packets_per_create", "packets for a create"),
     ("packets_per_join", "packets for a join"),
@@ -47,51 +49,61 @@ EXTRAPOLATED = (100, 1000)
 
 
 def write_docs() -> None:
-    """The section of docs/benchmarks.md, from all results that are kept."""
+    """Write the section of docs/benchmarks.md from all kept results."""
     kept, rivals = _results("peers"), _results("glusterd")
-    plot(kept, rivals)
+    series = _series(kept, "commit", "machine", "per_process")
+    plot(max(series, key=len, default=[]), max(_series(rivals, "machine"), key=len, default=[]))
     lines = [
         "## Many peers", "",
-        *_about(kept),
-        "- Real daemons on this one machine, forked from one process; a replica 3 volume with real bricks. Voters, hosts and the client run before the others, as on machines of their own.",
-        "- Messages for a join are those of all peers in that time: in the run with 2000 also of peers that changed their upstream after the forming.",
-        "- Raw results: docs/plots/peers-N.json. Repeat: `./dev bench peers --peers N --write-docs`; the table from the kept results: `--report`.",
-        "- How it is arranged and why: [many peers](design/many-peers.md).",
-        "", report.markdown(_table(kept, ROWS)), "", *(_beside(rivals) if rivals else []), "![Many peers](plots/peers.svg)",
+        "- All daemons are real and run on one machine, forked from one process. The pool has one replica 3 volume with real bricks.",
+        "- The voters, the volume's peers and the client have a raised scheduling priority, as if they had their own machines. [The design note](design/many-peers.md) explains the set-up.",
+        "- Messages for a join include all peers' messages during that time, such as those of peers that are still changing their upstream.",
+        "- Each table comes from one commit on one machine. Do not compare times between the tables.",
+        "- Repeat: `./dev bench peers --peers N --write-docs`. The raw results are in docs/plots/peers-N.json, and `--report` rebuilds this section from them.", "",
+        *(line for runs in series for line in _runs(runs, f"Commit {runs[0]['commit']}", ROWS)),
+        *(_beside(rivals) if rivals else []),
+        "The plot shows the longest series of each daemon.", "", "![Many peers](plots/peers.svg)",
     ]  # fmt: skip
     report.replace_section(report.DOCS / "benchmarks.md", "peers", "\n".join(lines))
 
 
-def _results(name: str) -> list[dict[str, Any]]:
+def _results(name: str) -> list[Result]:
     """Those that are kept, by size."""
     kept = [json.loads(path.read_text()) for path in (report.DOCS / "plots").glob(f"{name}-*.json")]
     return sorted(kept, key=lambda found: int(found["peers"]))
 
 
-def _about(kept: list[dict[str, Any]]) -> list[str]:
-    return [
-        f"- {found['peers']} peers: {found.get('date', '')} commit {found['commit']}, {found['machine']}."
-        + (
-            f" **{n} daemons share a process**, except the first {ALONE}."
-            if (n := found.get("per_process", 1)) > 1
-            else ""
-        )
-        + (f" It ended early: {found['failed'].splitlines()[0][:200]}" if "failed" in found else "")
-        for found in kept
-    ]
+def _series(kept: list[Result], *keys: str) -> list[list[Result]]:
+    """Group the results that agree in these keys, so that no table mixes unlike runs."""
+    groups: dict[tuple[object, ...], list[Result]] = {}
+    for found in kept:
+        groups.setdefault(tuple(found.get(key) for key in keys), []).append(found)
+    return list(groups.values())
 
 
-def _table(kept: list[dict[str, Any]], wanted: tuple[tuple[str, str], ...]) -> list[list[str]]:
-    rows = [["", *(str(found["peers"]) + " peers" for found in kept)]]
-    return rows + [[text, *(_cell(found.get(name)) for found in kept)] for name, text in wanted]
+def _runs(runs: list[Result], subject: str, wanted: tuple[tuple[str, str], ...]) -> list[str]:
+    """Return the lines that introduce one series and show its table."""
+    about = f"{subject}, measured on {runs[0].get('date', '')} with {runs[0]['machine']}."
+    if (shared := runs[0].get("per_process", 1)) > 1:
+        about += f" **{shared} daemons share a process**, except the first {ALONE}."
+    for found in runs:
+        if "failed" in found:
+            about += f" The run with {found['peers']} peers failed: {found['failed'].splitlines()[0][:200]}"
+    rows = [["", *(f"{found['peers']} peers" for found in runs)]]
+    for name, text in wanted:
+        if any(found.get(name) is not None for found in runs):
+            rows.append([text, *(_cell(found.get(name)) for found in runs)])
+    return [about, "", report.markdown(rows), ""]
 
 
-def _beside(rivals: list[dict[str, Any]]) -> list[str]:
-    """The opponent: what was measured, and the curves through it."""
+def _beside(rivals: list[Result]) -> list[str]:
+    """Return the lines about glusterd: its measurements, and the curves fitted to them."""
+    series = _series(rivals, "machine")
+    name_and_version = f"glusterd {rivals[-1]['version']}"
     texts = dict(ROWS_OF_GLUSTERD)
     rows = [["", "n peers", "residual", *(f"at {n}, extrapolated" for n in EXTRAPOLATED)]]
     for name in FITTED:
-        if curve := fit(_points(rivals, name)):
+        if curve := fit(_points(max(series, key=len), name)):
             rows.append(
                 [
                     texts[name],
@@ -101,20 +113,20 @@ def _beside(rivals: list[dict[str, Any]]) -> list[str]:
                 ]
             )
     return [
-        f"### Beside them: glusterd {rivals[-1]['version']}", "", *_about(rivals),
-        "- Each glusterd in a network namespace of its own, with the package's hook scripts. Probed one after the other. A replica 3 volume with real bricks on the three that joined last, asked of "
-        "the first by its RPC over a kept connection; medians of five. All of them share the cores and the disk: a part of each time is that.",
-        "- Packets and bytes: what left all peers by their cables until 2 s after the work was done everywhere, without bare acknowledgements, less what they say at rest in as long. It is what "
-        "corresponds to messages of the first table, with two differences: several messages may share a packet, and for a command of ours the commit and its feed are not among its messages.",
-        "- Repeat: `./dev bench peers --glusterd --peers N --write-docs`. Raw results: docs/plots/glusterd-N.json.",
-        "", report.markdown(_table(rivals, ROWS_OF_GLUSTERD)), "",
-        "Fitted by least squares of relative errors: of c0 + c1 n + c2 n², the terms (c1 and c2 positive) that leave the smallest residual (root of the mean square, over the degrees of freedom). "
-        "Beyond the largest size of the table above nothing was measured.",
+        f"### The same with {name_and_version}", "",
+        "- Each glusterd runs in its own network namespace, with the package's hook scripts. All of them share the cores and the disk, which is part of every time.",
+        "- The peers are probed one at a time. A replica 3 volume is created on the last three, through the first peer's RPC. Times are medians of five.",
+        "- Packets are counted on all peers until 2 s after the work is done, without pure acknowledgements and idle traffic. They correspond roughly to the messages above. However, several "
+        "messages can share a packet, and gd2raft's message counts exclude the commit and its replication.",
+        "- Repeat: `./dev bench peers --glusterd --peers N --write-docs`. The raw results are in docs/plots/glusterd-N.json.", "",
+        *(line for runs in series for line in _runs(runs, name_and_version, ROWS_OF_GLUSTERD)),
+        "The following curves are fitted to the longest series, by least squares of the relative errors. Each uses those terms of c0 + c1 n + c2 n² that leave the smallest residual. "
+        "The last two columns are extrapolations, not measurements.",
         "", report.markdown(rows), "",
     ]  # fmt: skip
 
 
-def _points(kept: list[dict[str, Any]], name: str) -> list[tuple[float, float]]:
+def _points(kept: list[Result], name: str) -> list[tuple[float, float]]:
     return [(found["peers"], found[name]) for found in kept if name in found]
 
 
@@ -144,7 +156,7 @@ PANELS = (
             "create_ms": "create",
             "set_ms": "set",
             "delete_ms": "delete",
-            "spread_p99_ms": "a change is everywhere, p99",
+            "spread_p99_ms": "a change reaches every peer, p99",
         },
         {"create_ms": "create", "set_ms": "set", "delete_ms": "delete"},
     ),
@@ -170,7 +182,7 @@ PANELS = (
 """Unit, lines of ours, lines of glusterd: these have the colours of ours in the same order."""
 
 
-def plot(kept: list[dict[str, Any]], rivals: list[dict[str, Any]]) -> None:
+def plot(kept: list[Result], rivals: list[Result]) -> None:
     """docs/plots/peers.svg: four panels over the number of peers, both axes logarithmic.
 
     Of glusterd the points, and a curve, dashed where extrapolated.

@@ -85,10 +85,12 @@ def main(words: list[str]) -> int:
     report.show(rows)
     if options.write_docs:
         facts = [
-            f"Three of each in an empty pool. Memory: the median of the three. Start: of one that was killed, median of {ROUNDS} alternating rounds.",
-            "Installed: our .deb with its libraries for three versions of Python, without Python itself; glusterfs-server and glusterd.so, without GlusterFS's libraries; etcd's server, stripped.",
+            f"Each system runs three daemons in an empty pool, and memory is their median. The start time is that of a killed daemon, as the median of {ROUNDS} alternating rounds.",
+            "The installed size of gd2raft is its .deb, with libraries for three Python versions but without Python. For glusterd it is glusterfs-server and glusterd.so, without GlusterFS's libraries. For etcd it is the stripped server.",
         ]
-        report.write_section("footprint", "What there is to carry", facts, report.markdown(rows))
+        report.write_section(
+            "footprint", "Memory, start time and size", facts, report.markdown(rows)
+        )
     if options.json:
         print(json.dumps({"name": "footprint", "sides": rows[0][1:4], **found}))
     return 0

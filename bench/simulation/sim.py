@@ -237,16 +237,16 @@ def _write_docs(
         "## Simulated pools",
         "",
         f"- Commit {report.commit()}; {report.machine()}.",
-        f"- Seeds {options.seed} to {options.seed + options.runs - 1}; odd ones with 3 peers, even ones with 5.",
+        f"- Seeds {options.seed} to {options.seed + options.runs - 1}. Odd seeds have 3 peers, and even seeds have 5.",
         f"- Repeat: `./dev bench sim --runs {options.runs} --seed {options.seed} --write-docs`; "
-        "one of them with a trace: `python -m tests.store.sim SEED`, those that 4 divides `python -m tests.store.simtransactions SEED`.",
+        "to trace one seed, run `python -m tests.store.sim SEED`, or `python -m tests.store.simtransactions SEED` if it is a multiple of 4.",
         "",
         report.markdown(rows),
     ]
     if found:
         lines += [
             "",
-            f"Planted bugs, from seed 0 on, at most {PLANTED_SEEDS_MAX}:",
+            f"To check the simulator, each of these bugs is planted and searched for from seed 0, in at most {PLANTED_SEEDS_MAX} seeds:",
             "",
             report.markdown(_planted_rows(found)),
         ]

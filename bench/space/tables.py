@@ -71,7 +71,7 @@ def show(outcome: Outcome) -> None:
 
 def full(outcome: Outcome) -> str:
     return (
-        f"at most {100 * outcome.fullest:.0f} % of the devices were given away in {outcome.looks} looks at the allocation records; "
+        f"At most {100 * outcome.fullest:.0f} % of the devices' space was allocated in {outcome.looks} samples of the allocation records. There were "
         f"{outcome.comparisons} comparisons with the disks, of {outcome.compared_bricks} bricks with {outcome.compared_bytes} bytes in all"
     )
 
@@ -100,15 +100,15 @@ def write_docs(outcome: Outcome, repeat: str) -> None:
     """The section of docs/benchmarks.md. `repeat`: the arguments that make it again."""
     lines = [
         f"{datetime.datetime.now(datetime.UTC).date()}, commit {report.commit()}, seed {outcome.seed}; {outcome.seconds:.0f} s.",
-        f"{report.machine()}; three peers in network namespaces on this one machine, {outcome.devices} devices (folders with files on loop devices, XFS) of "
+        f"{report.machine()}; three peers in network namespaces on this one machine, {outcome.devices} devices (directories with XFS images on loop devices) of "
         f"{outcome.capacity // outcome.devices} bytes each.",
-        f"{outcome.clients} clients ask all peers in turn for volumes by size, sizes to the byte; daemons die by kill -9, one, two or all at once, about "
-        f"{outcome.every_s:g} s after those before are back, and are started again within 2 s. Some volumes are started.",
+        f"{outcome.clients} clients request volumes of arbitrary sizes from all peers in turn. One, two or all daemons are killed with kill -9 about "
+        f"{outcome.every_s:g} s after the previous ones have returned, and are restarted within 2 s. Some volumes are started.",
         f"**{verdict(outcome)}.**",
-        "Compared, with the pool at rest, after each of four rounds and after the last volumes were deleted: sums of each device's bricks, image files and their sizes, mounts and the files "
-        "behind them, the kernel's loop devices, the bricks of all volumes, what clients had acknowledged. At the end every device has its first free space again.",
-        f"{full(outcome)}. No space: refused for want of it, then asked again once something had gone. Failed: undone, or found done by the next look.",
-        f"Asked again: {outcome.repeated.total()} times, since a daemon had just died.",
+        "After each of four rounds and after the last deletion, the idle pool's records are compared with the image files and their sizes, the mounts and the files "
+        "behind them, the kernel's loop devices, the bricks of all volumes, and the acknowledged commands. At the end every device must have its original free space.",
+        f"{full(outcome)}. A request that was refused for lack of space was repeated after a deletion. A failed request was either undone or later found to be complete.",
+        f"Requests were repeated {outcome.repeated.total()} times because a daemon had just died.",
         f"Repeat: `./dev bench space {repeat} --write-docs`.",
     ]
     body = "\n".join(

@@ -227,7 +227,7 @@ def _is_nfs(name: str) -> bool:
 
 INTENDED: tuple[Deviation, ...] = (
     Deviation(
-        "a value that GlusterFS misreads, or with which the volume can't be used, is refused (bench options); glusterd takes it",
+        "a value that GlusterFS misreads, or with which the volume can't be used, is refused (bench options); glusterd accepts it",
         lambda words, theirs, ours, before: (
             theirs.accepted and '"bad-option"' in ours.text and bool(UNUSABLE.search(ours.text))
         ),
@@ -263,7 +263,7 @@ INTENDED: tuple[Deviation, ...] = (
         parts=True,
     ),
     Deviation(
-        "a value of the wrong type or range is refused; glusterd takes any text where no xlator of the volume's bricks and clients declares the option",
+        "a value of the wrong type or range is refused; glusterd accepts any text for an option that none of the volume's xlators declares",
         lambda words, theirs, ours, before: (
             words[0] == "set"
             and theirs.accepted
@@ -316,7 +316,7 @@ INTENDED: tuple[Deviation, ...] = (
         lambda words, theirs, ours, before: ours.accepted and "rest.plain-http" in words,
     ),
     Deviation(
-        "a folder that is not empty replaces no brick, since self-heal would trust what is in it; glusterd takes it",
+        "a directory that is not empty cannot replace a brick, because self-heal would trust its contents; glusterd accepts it",
         lambda words, theirs, ours, before: (
             words[0] == "replace-brick" and theirs.accepted and "is not empty" in ours.text
         ),

@@ -361,15 +361,15 @@ def write_docs(tally: Tally, options: argparse.Namespace, took_s: float) -> None
     facts = [
         f"{today}, commit {report.commit()}.",
         f"{report.machine()}.",
-        f"{tally.cases} random cases from seed {options.seed} on: {len(tally.different)} different. {tally.parted} of them ended early, where the sides "
-        f"mean to differ. {tally.volfiles} volfiles compared, {took_s:.0f} s; "
+        f"{tally.cases} random cases from seed {options.seed} on: {len(tally.different)} different. {tally.parted} of them stopped early at a difference "
+        f"that is intended. {tally.volfiles} volfiles compared, {took_s:.0f} s; "
         f"{PEERS} peers a side.",
-        "After every command: both accept or both refuse; then state, type, bricks and options of `volume info`, and every volfile, are equal.",
-        "What only glusterd takes, on purpose, is counted below and taken from it again, so that the life goes on where that is possible.",
-        "Ours: gd2raft daemons by REST; volfiles rendered by gd2volgen from the description that a daemon gives (GETSPEC renders from the same).",
+        "Both sides must accept or refuse each command alike. After it, every volfile and the state, type, bricks and options in `volume info` must be equal.",
+        "A change that gd2raft refuses on purpose is counted below and reverted in glusterd, so that the case can continue where possible.",
+        "gd2raft is driven by REST. Its volfiles are rendered by gd2volgen from the same description that the daemon uses for GETSPEC.",
         f"Repeat: `./dev bench volfiles --random {options.random} --seed {options.seed} --write-docs`; one case: `--case SEED`.",
         *(
-            f"Meant to differ ({times} here): {why}."
+            f"Intended difference ({times} here): {why}."
             for why, times in tally.deviations.most_common()
         ),
     ]

@@ -78,8 +78,8 @@ def configuration() -> str:
     return "\n\n".join(
         (
             "# Configuration of the daemon",
-            "`gd2raft --config FILE`, in TOML. Every key is also a flag (`--loglevel DEBUG`), and a"
-            " flag wins. An unknown key is a warning in the log.",
+            "`gd2raft --config FILE` reads a TOML file. Every key is also a flag (`--loglevel DEBUG`),"
+            " and a flag overrides the file. An unknown key causes a warning in the log.",
             _table(("key", "meaning", "default"), rows),
         )
     )
@@ -92,13 +92,13 @@ def health() -> str:
     return "\n\n".join(
         (
             "# Codes of `gd2 health`",
-            "`gd2 health` and `GET /v1/health` say what is wrong, since when, and what to do. The codes"
-            " are stable, for scripts: `gd2 --json health`. The exit code says only whether the pool"
-            " could be asked; with `gd2 health --check` it is 1 when the pool isn't healthy.",
-            "**error**: clients can't use a volume, or nothing can be changed. **warning**: it can come"
-            " to that.",
-            "`gd2 health mute CODE for 2h` takes a code out of the count for a while, `gd2 health unmute"
-            f" CODE` brings it back. {', '.join(sorted(ALWAYS_TOLD))} always count: `healthy` means"
+            "`gd2 health` and `GET /v1/health` report what is wrong, since when, and what to do. The codes"
+            " are stable, so scripts can use them with `gd2 --json health`. The command exits with 0"
+            " whenever the pool answers. With `--check`, it exits with 1 if the pool is not healthy.",
+            "An **error** means that clients cannot use a volume, or that the configuration cannot be"
+            " changed. A **warning** means that this could happen next.",
+            "`gd2 health mute CODE for 2h` makes the verdict ignore a code for a while, and `gd2 health unmute"
+            f" CODE` ends that. {', '.join(sorted(ALWAYS_TOLD))} always affect the verdict, because `healthy` means"
             " that clients can use every started volume.",
             _table(("code", "severity", "meaning"), rows),
         )
@@ -108,7 +108,7 @@ def health() -> str:
 def health_code(code: Code) -> str:
     command = code.command.format(name="NAME", peer="PEER", volume="VOLUME")
     metric = f'`gd2raft_health_findings{{code="{code.name}"}}`'
-    counts = "; the pool stays unhealthy" if code.name in ALWAYS_TOLD else ""
+    counts = ". The pool is still reported as unhealthy." if code.name in ALWAYS_TOLD else ""
     rows = [
         ("severity", code.severity.value),
         ("meaning", code.means.replace("](../", "](../../")),
@@ -117,7 +117,7 @@ def health_code(code: Code) -> str:
         ("events", ", then ".join(f"`{name}`" for name in EVENTS.get(code.name, ()))),
         (
             "metric",
-            "none: it is looked for when health is asked for"
+            "None. This condition is checked only when health is requested."
             if code.name in ON_REQUEST
             else metric,
         ),
@@ -137,8 +137,8 @@ def options() -> str:
     }
     lines = [
         "# Options",
-        "Those of GlusterFS, with its names, values and defaults; `gd2 volume get VOLUME all` shows"
-        " what is in force. How to set them: [options](../operate/options.md).",
+        "The names, values and defaults are those of GlusterFS. `gd2 volume get VOLUME all` shows the"
+        " current values. The manual explains [how to set options](../operate/options.md).",
     ]
     for title, found in scopes.items():
         rows = [(f"`{o.name}`", _values(o), _shown(o.default), o.help) for o in found]
@@ -177,8 +177,9 @@ def rest() -> str:
     return "\n\n".join(
         (
             "# REST",
-            "On port 24007 of every peer. `GET /openapi.json` (`gd2 cluster openapi`) has the"
-            " fields, errors and headers of each; [how to call it](../rest.md).",
+            "Every peer serves these routes on port 24007. `GET /openapi.json` (`gd2 cluster openapi`)"
+            " describes their fields, errors and headers. The manual explains"
+            " [how to call the API](../rest.md).",
             _table(("route", ""), sorted(rows, key=lambda row: row[0].split()[1])),
         )
     )

@@ -110,7 +110,7 @@ def test_an_outcome_is_one_json_object_and_one_section_of_the_docs(
         and "commit abc1234, seed 7" in text
         and "**0 lost, 0 violations**" in text
     )
-    assert "| every daemon has served a read | 1.00 | 1.50 | 1.50 | 2 |" in text
+    assert "| every daemon has served a read | 1.00 | 1.50 | 2 |" in text
 
 
 @pytest.mark.fast

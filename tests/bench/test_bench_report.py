@@ -40,8 +40,8 @@ def test_a_percentile_is_a_value_that_was_seen() -> None:
 
 def test_the_table_compares_medians_and_says_which_goal_is_missed() -> None:
     rows = {row[0]: row for row in measured().table()}
-    assert rows["create"][1:5] == ["50", "25 - 100", "100", "3"]
-    assert rows["create"][5] == "200"
+    assert rows["create"][1:4] == ["50", "25 - 100", "3"]
+    assert rows["create"][4] == "200"
     assert rows["create"][-2:] == ["0.250", "0.5 met"]
     assert rows["start"][-2:] == ["0.250", "0.2 MISSED"]
     assert rows["info"][-1] == ""

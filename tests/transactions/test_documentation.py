@@ -44,19 +44,19 @@ def test_what_is_committed_is_never_undone_again() -> None:
 @pytest.mark.parametrize(
     ("pattern", "value"),
     [
-        (r"waited for up to (\d+) s", LOCK_WAIT_S),
-        (r"offline for (\d+) s", LEASE_S),
-        (r"commit has (\d+) s", driver.COMMIT_TIMEOUT_S),
-        (r"tries its undos again every (\d+) s", undo_worker.RETRY_S),
-        (r"last (\d+) answers", driver.RESULTS_KEPT),
-        (r"takes to notice \((\d+) s\)", LEASE_S),
-        (r"lost after (\d+) s of silence", RpcLimits().dead_after_s),
+        (r"waits up to (\d+) s for a held lock", LOCK_WAIT_S),
+        (r"down after (\d+) s offline", LEASE_S),
+        (r"exceeds its (\d+) s deadline", driver.COMMIT_TIMEOUT_S),
+        (r"it retries every (\d+) s", undo_worker.RETRY_S),
+        (r"last ([\d,]+) answers", driver.RESULTS_KEPT),
+        (r"until it notices \((\d+) s\)", LEASE_S),
+        (r"closed after (\d+) s of silence", RpcLimits().dead_after_s),
     ],
 )
 def test_a_number_in_the_text_is_that_of_the_code(pattern: str, value: float) -> None:
     found = re.search(pattern, " ".join(TEXT.split()))
     assert found is not None
-    assert float(found[1]) == value
+    assert float(found[1].replace(",", "")) == value
 
 
 def test_tests_that_the_text_names_exist() -> None:
