@@ -99,7 +99,10 @@ def main(words: list[str]) -> int:
     rows += [[name, *map(report.milliseconds, (a, b, a / b))] for name, (a, b) in found.items()]
     report.show(rows)
     if options.write_docs:
-        fact = f"Two pools of {PEERS} daemons are queried alternately. The table shows medians of {ROUNDS} rounds. The volumes are replica 3 and are not started, and each daemon has one brick of each."
+        fact = (
+            f"Two pools of {PEERS} daemons are queried alternately. The table shows medians of {ROUNDS} rounds. "
+            "The volumes are replica 3 and are not started, and each daemon has one brick of each."
+        )
         report.write_section("volumes", "Many volumes", [fact], report.markdown(rows))
     if options.json:
         print(json.dumps({"name": "volumes", "volumes": options.volumes, **found}))
