@@ -524,7 +524,7 @@ def test_non_members_other_pools_and_garbage_change_nothing(tmp_path: Path) -> N
         store.receive("evil", m.Encoder(POOL).encode("a", m.Vote(99, 0, 0, False)))
         store.receive("evil", m.Encoder(POOL).encode("a", m.AppendReply(before.term, 99, 10**9, 0)))
         assert store.status() == before
-        assert b"not operations" in await forwarded(store, b"\xff\xff", 1.0)
+        assert b"cannot decode the operations" in await forwarded(store, b"\xff\xff", 1.0)
 
     scene(tmp_path, body)
 

@@ -165,7 +165,7 @@ def test_a_record_moved_to_another_place_is_none() -> None:
 
 
 def test_a_log_of_another_peer_is_refused() -> None:
-    with pytest.raises(WalCorrupt, match="belongs to the peer peer, this is impostor"):
+    with pytest.raises(WalCorrupt, match="belongs to the peer peer, but this is the peer impostor"):
         wal.recover("raft.wal", sample().data, "impostor")
 
 
