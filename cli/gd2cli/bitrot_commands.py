@@ -1,4 +1,4 @@
-"""gd2 volume bitrot: sign files, and find those that have changed below GlusterFS."""
+"""gd2 volume bitrot: sign files and detect those that were corrupted on disk."""
 
 from __future__ import annotations
 
@@ -15,7 +15,8 @@ if TYPE_CHECKING:
     from gd2cli.session import Session
 
 USAGE = (
-    "VOLUME enable | disable | signing-time SECONDS | signer-threads COUNT | scrub-throttle lazy|normal|aggressive | "
+    "VOLUME enable | disable | signing-time SECONDS | signer-threads COUNT | scrub-throttle "
+    "lazy|normal|aggressive | "
     "scrub-frequency hourly|daily|weekly|biweekly|monthly | scrub pause|resume|status|ondemand"
 )
 

@@ -1,6 +1,4 @@
-"""gd2 volume add-brick, remove-brick, rebalance, and gd2 job: volumes that grow and shrink, and the
-long work that this is.
-"""
+"""gd2 volume add-brick, remove-brick and rebalance, and gd2 job, which tracks their progress."""
 
 from __future__ import annotations
 
@@ -31,7 +29,7 @@ REBALANCE_ACTIONS = ("start", "stop", "status")
 
 
 def action_of(words: Parsed, actions: tuple[str, ...], usage: str) -> str:
-    """The one word of `actions` that was given."""
+    """Return the action that the user gave, or raise WordError unless there is exactly one."""
     given = [a for a in actions if words.flag(a)]
     if len(given) != 1:
         raise WordError(
@@ -112,7 +110,7 @@ def remove_brick(session: Session, words: Parsed) -> None:
 
 
 def show_remove_status(session: Session, name: str, bricks: list[str]) -> None:
-    """As gluster: the bricks must be those of the start."""
+    """Show the status of a removal. As in gluster, the bricks must be those being removed."""
     answer = session.get("volumes", name, "remove-brick")
     known = {path_of(b) for b in answer.data["bricks"]} if isinstance(answer.data, dict) else set()
     wrong = [b for b in bricks if path_of(b) not in known]
@@ -125,7 +123,7 @@ def show_remove_status(session: Session, name: str, bricks: list[str]) -> None:
 
 
 def path_of(brick: str) -> str:
-    """The path of PEER:/path: a peer has several names.
+    """Return the normalised path of PEER:/path. The peer is ignored, as it has several names.
 
     >>> path_of("node1:/b//1/")
     '/b/1'
@@ -183,7 +181,7 @@ def status_cell(status: str) -> Cell:
 
 
 def job_text(job: dict[str, Any], paint: Paint) -> str:
-    """In gluster's columns."""
+    """Format a job's progress with the same columns as gluster."""
     what = job["kind"] + (f" {job['option']}" if job["option"] else "")
     lines = [f"{what} of volume {job['volume']}: {job['status']}", f"ID: {job['id']}"]
     lines += [f"emptied: {brick}" for brick in job["bricks"]]

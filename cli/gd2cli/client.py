@@ -1,10 +1,9 @@
-"""Requests to the pool: endpoints tried in turn, what may be repeated and what may not, and errors
-that say what to do.
+"""Send requests to the pool, trying endpoints in turn and retrying where that is safe.
 
-A write carries an Idempotency-Key, the same on every try, so that the pool does it once although we
-ask twice. Once a try was lost, only a real answer tells what became of it: "connection refused" by
-the next endpoint does not. A daemon that hangs is passed over within seconds; one that works on
-something long is waited for. It must not know commands or tables.
+Every attempt of a write carries the same Idempotency-Key, so the pool executes it only once. After
+an attempt is lost, only a real response can reveal its outcome. A "connection refused" from the
+next endpoint does not. A hung daemon is skipped within seconds, while a daemon that is busy with a
+long request is waited for. This module must not depend on commands or tables.
 """
 
 from __future__ import annotations
@@ -39,21 +38,21 @@ NOBODY = "no peer answered"
 IN_CLEAR = "asked without TLS"
 EXPOSED = "not asked: a secret would cross the network in clear"
 READ_S, WRITE_S = 38.0, 130.0
-"""Longer than the server's own limits for a read and a command: its answer says more than our
-silence.
-"""
+"""Default timeouts. They exceed the server's own, because its error says more than a timeout."""
 SERVER_LIMIT_S = 600
 AGAIN_AFTER_S = 0.3
 OTHERS_S, ALONE_S, SENT_S = 2.0, 4.0, 10.0
-"""How long a daemon that is asked whether it is there may say nothing: when there is another one to
-ask, when there is none, and when there is none and it has got a change, whose outcome we would
-never know."""
+"""How long a liveness check may go unanswered.
+
+OTHERS_S applies when another endpoint is available, and ALONE_S when none is. SENT_S applies when
+none is and a write was already sent, because giving up would leave its outcome unknown.
+"""
 
 
 class Answer(NamedTuple):
-    """`data`: the JSON of `text`; None for no body.
+    """A successful response. `data` is `text` parsed as JSON, or None if there is no body.
 
-    `stale`: the peer that answered sees no quorum, or has only just started.
+    `stale` means that the responding peer has no quorum or has only just started.
     """
 
     status: int
@@ -64,7 +63,7 @@ class Answer(NamedTuple):
 
 
 class Client:
-    """`request_id`: one per run, so that the daemons' logs tell the whole story."""
+    """A REST client. All its requests share one `request_id`, which links the daemons' logs."""
 
     def __init__(self, settings: Settings) -> None:
         self.settings = settings
@@ -73,18 +72,18 @@ class Client:
         self.silent: set[Endpoint] = set()
 
     def endpoints(self) -> list[Endpoint]:
-        """Those of which nothing was heard in this run are asked last."""
+        """Return the endpoints to try, with those that timed out earlier in this run last."""
         first = (endpoint for endpoint in self.settings.endpoints if not endpoint.fallback)
         return sorted(first, key=lambda endpoint: endpoint in self.silent)
 
     def get(self, *path: str, query: Mapping[str, str] | None = None) -> Answer:
-        """`path`: segments, not encoded yet. Raises Problem."""
+        """Send a GET request, or raise Problem. `path` holds unencoded path segments."""
         return _Attempt(self, "GET", path, None, query).run()
 
     def raw(
         self, *path: str, query: Mapping[str, str] | None = None, prefix: str = PREFIX
     ) -> tuple[bytes, tuple[str, ...]]:
-        """The body of a read, as it came, whatever it is; and its warnings."""
+        """Send a GET request, and return the unparsed response body and the warnings."""
         attempt = _Attempt(self, "GET", path, None, query, prefix)
         endpoint, raw = attempt.heard()
         return raw.body, attempt.warnings(endpoint, raw)
@@ -99,7 +98,7 @@ class Client:
 
 
 class _Attempt:
-    """One request, on its way through the endpoints."""
+    """One request and its attempts on the endpoints."""
 
     def __init__(
         self,
@@ -123,11 +122,12 @@ class _Attempt:
         self.key = str(uuid.uuid4())
         self.notes: list[tuple[str, str]] = []
         self.maybe_done = False
-        self.in_clear: dict[Endpoint, str] = {}  # asked without TLS because of this certificate
+        # Endpoints tried without TLS, each with the certificate error that caused it.
+        self.in_clear: dict[Endpoint, str] = {}
         self.waiting = client.endpoints()
 
     def heard(self) -> tuple[Endpoint, RawAnswer]:
-        """The first real answer. Raises Problem when there is none, or it is no success."""
+        """Return the first successful response, or raise Problem if there is none."""
         waiting = self.waiting
         again: list[Endpoint] = []
         unavailable: tuple[Endpoint, RawAnswer] | None = None
@@ -151,8 +151,10 @@ class _Attempt:
         raise self._no_answer(unavailable)
 
     def _share(self, others: int) -> float:
-        """A read gives each endpoint its share of the time; a write has all the time there is: sent
-        is sent.
+        """Return the deadline for the next endpoint.
+
+        A read divides the remaining time among the endpoints. A write gets all of it, because it
+        cannot be taken back once it is sent.
         """
         if self.write:
             return self.deadline
@@ -164,7 +166,7 @@ class _Attempt:
     ) -> RawAnswer | None:
         patience_s = ALONE_S if alone else OTHERS_S
         try:
-            if self.write:  # a daemon that hangs would do it when it wakes up, however long after
+            if self.write:  # A hung daemon would execute the write when it recovers, however late.
                 look_alive(
                     endpoint, self.settings.tls, min(deadline, time.monotonic() + patience_s)
                 )
@@ -222,7 +224,7 @@ class _Attempt:
         return Request(self.method, self.path + self._query(), headers, self.body)
 
     def _query(self) -> str:
-        """The server shall give up a little before us: its answer says more."""
+        """Build the query string, with a timeout that makes the server give up just before us."""
         query = dict(self.query)
         if self.write and self.settings.timeout_s:
             query["timeout"] = f"{max(1, min(SERVER_LIMIT_S, int(self.settings.timeout_s - 0.5)))}s"
@@ -248,7 +250,7 @@ class _Attempt:
         return Answer(raw.status, text, data, warnings, stale)
 
     def warnings(self, endpoint: Endpoint, raw: RawAnswer) -> tuple[str, ...]:
-        """The daemon's, and those about the way to it."""
+        """Return the daemon's warnings and any warnings about the connection's security."""
         told = tuple(raw.headers.get_all("X-Gluster-Warning") or ())
         if endpoint in self.in_clear:
             return (*told, f"{IN_CLEAR}: {self.in_clear[endpoint]}")
@@ -296,7 +298,7 @@ class _Attempt:
 
 
 def read_json(body: bytes) -> tuple[str, Any, str]:
-    """(text, value, what is wrong)."""
+    """Parse a response body, and return its text, its value and any error message."""
     try:
         text = body.decode()
         return text, json.loads(text), ""

@@ -1,4 +1,4 @@
-"""gd2 cluster status: one screen to look at when something is wrong."""
+"""gd2 cluster status, voters and openapi: inspect the state store and set its voters."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 LOCK_OLD_S = 60.0
 AUTO = "auto"
 ROWS_MAX = 20
-"""A screen; those who are down, and the voters, come first."""
+"""Rows that fit on one screen. Voters and offline peers are listed first."""
 SHOWN = (
     "leader",
     "term",
@@ -54,7 +54,7 @@ def quorum_cell(cluster: dict[str, Any], paint: Paint) -> str:
 
 
 def peers_if_known(session: Session) -> list[dict[str, Any]]:
-    """Names make a table readable, but this must also answer when little else does."""
+    """Return the peers, or [] on failure, because the status must work when little else does."""
     try:
         found = session.get("peers").data if session.settings.output == "table" else []
     except Problem:
@@ -71,7 +71,8 @@ def status_text(cluster: dict[str, Any], peers: list[dict[str, Any]], paint: Pai
     lag = cluster["log-index"] - cluster["applied"]
     lines = [
         f"Quorum:    {quorum}",
-        f"Leader:    {clean(f'{names.get(leader, str())} ({leader})'.strip()) if leader else paint('bad', 'none known')}",
+        "Leader:    "
+        f"{clean(f'{names.get(leader, str())} ({leader})'.strip()) if leader else paint('bad', 'none known')}",
         f"Term:      {cluster['term']}",
         f"Revision:  {cluster['revision']}",
         *state_lines(cluster, lag),
@@ -79,9 +80,10 @@ def status_text(cluster: dict[str, Any], peers: list[dict[str, Any]], paint: Pai
         *upgrade_lines(cluster, paint),
         *unfinished_lines(cluster, paint),
         *(
-            f"{clean(key).capitalize() + ':':<10} {paint('bad', 'YES') if value is True else clean(str(value))}"
+            f"{clean(key).capitalize() + ':':<10} "
+            f"{paint('bad', 'YES') if value is True else clean(str(value))}"
             for key, value in sorted(cluster.items())
-            # a flag is worth a line when it is set
+            # Show a boolean only when it is true.
             if key not in SHOWN and isinstance(value, str | int | float) and value is not False
         ),
         "",
@@ -91,7 +93,7 @@ def status_text(cluster: dict[str, Any], peers: list[dict[str, Any]], paint: Pai
 
 
 def state_lines(cluster: dict[str, Any], lag: int) -> list[str]:
-    """Where the state is kept, and by whom."""
+    """Return the lines that describe where the state is stored."""
     if cluster.get("store") == "etcd":
         members = ", ".join(
             clean(str(name)).removeprefix("etcd:") for name in cluster.get("etcd-members", [])
@@ -109,23 +111,25 @@ def state_lines(cluster: dict[str, Any], lag: int) -> list[str]:
 
 
 def asked_lines(cluster: dict[str, Any], names: dict[str, str]) -> list[str]:
-    """Which peer says all this, and how it comes to know."""
+    """Return the line that names the responding peer, its role and its upstream."""
     if not (asked := cluster.get("peer-id")):
         return []
     upstream = cluster.get("upstream")
     follows = f", follows {clean(names.get(upstream, upstream))}" if upstream else ""
     return [
-        f"Asked:     {clean(names.get(asked, asked))} ({clean(str(cluster.get('role', '?')))}{follows})"
+        f"Asked:     {clean(names.get(asked, asked))} "
+        f"({clean(str(cluster.get('role', '?')))}{follows})"
     ]
 
 
 def unfinished_lines(cluster: dict[str, Any], paint: Paint) -> list[str]:
-    """Locks with their age, and what has not ended: a lock that is minutes old is a command that
-    hangs.
-    """
+    """Return lines for locks and unfinished commands. A lock held for minutes indicates a hang."""
     lines = []
     for lock in cluster.get("locks", [])[:ROWS_MAX]:
-        held = f"{lock['name']}, for {lock['age-s']:.0f} s by {lock['owner']} (transaction {lock['transaction']})"
+        held = (
+            f"{lock['name']}, for {lock['age-s']:.0f} s by {lock['owner']} (transaction "
+            f"{lock['transaction']})"
+        )
         lines.append(
             "Locked:    " + paint("warn" if lock["age-s"] > LOCK_OLD_S else "", clean(held))
         )

@@ -1,4 +1,4 @@
-"""gd2 device ...: disks and folders from which bricks are made for volumes by size."""
+"""gd2 device: manage the disks and directories on which bricks are placed automatically."""
 
 from __future__ import annotations
 
@@ -32,7 +32,8 @@ def add(session: Session, words: Parsed) -> None:
     session.show(
         answer,
         lambda d: (
-            f"device add: success: {d['host']}:{d['device']} is device {d['id']}, {size(d['size']['capacity'])}"
+            f"device add: success: {d['host']}:{d['device']} is device {d['id']}, "
+            f"{size(d['size']['capacity'])}"
         ),
     )
 
@@ -101,7 +102,7 @@ def tags(session: Session, words: Parsed) -> None:
 
 
 def place_of(session: Session, text: str) -> tuple[str, str]:
-    """(peer, device) of PEER:/path, or of an id in any peer. Raises Problem."""
+    """Return the peer and device for PEER:/path or a device id, or raise Problem."""
     peer, colon, path = text.partition(":/")
     if colon and peer:
         return peer, "/" + path

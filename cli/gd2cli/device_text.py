@@ -1,4 +1,4 @@
-"""Devices and placements as text for people. PURE."""
+"""Format devices and brick placements for display. This module performs no I/O."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def device_table(found: list[dict[str, Any]], paint: Paint) -> str:
 
 
 def free_cell(device: dict[str, Any]) -> str | Cell:
-    """As recorded, with what of it is missing."""
+    """Format the recorded free space, and any amount that the file system is missing."""
     free, short = size(device["size"]["free"]), int(device.get("short", 0))
     return Cell(f"{free} ({size(short)} missing)", "bad") if short else free
 
@@ -42,7 +42,8 @@ def device_text(device: dict[str, Any], paint: Paint) -> str:
         f"ID:          {device['id']}",
         f"Provisioner: {device['provisioner']}",
         "State:       " + paint(STYLES.get(device["state"], ""), device["state"]),
-        f"Size:        {size(sizes['capacity'])}, used {size(sizes['used'])}, free {size(sizes['free'])}",
+        f"Size:        {size(sizes['capacity'])}, used {size(sizes['used'])}, free "
+        f"{size(sizes['free'])}",
         f"Tags:        {tags_text(device['tags']) or '-'}",
     ]
     short = int(device.get("short", 0))
@@ -71,7 +72,7 @@ def tags_text(found: dict[str, str]) -> str:
 
 
 def placement_text(plan: dict[str, Any], paint: Paint) -> str:
-    """Where the bricks of a volume would go."""
+    """Format the result of a dry run, which shows where the bricks would be placed."""
     rows = [
         [
             number,
@@ -89,5 +90,5 @@ def placement_text(plan: dict[str, Any], paint: Paint) -> str:
 
 
 def zone_text(thing: dict[str, Any]) -> str:
-    """ "-": a zone of its own."""
+    """Return the zone's name, or "-" for a peer that forms its own zone."""
     return "-" if thing["zone"] == thing["peer-id"] else str(thing["zone"])

@@ -1,4 +1,4 @@
-"""gd2 events: what changed, when, and who did it."""
+"""gd2 events: show what changed in the pool, when, and who changed it."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ STYLES = {"error": "bad", "warning": "warn"}
 
 
 def events(session: Session, words: Parsed) -> None:
-    from gd2cli.client import Answer  # late: --help needs no HTTP
+    from gd2cli.client import Answer  # Imported late, because --help does not need HTTP.
 
     last = words.count("last") or 0
     query = {"limit": str(PAGE)}
@@ -38,7 +38,7 @@ def events(session: Session, words: Parsed) -> None:
     if words.name(0) and not found:
         try:
             session.get("volumes", words.name(0))
-        except Problem as problem:  # no error: it may have been deleted, or be about to be made
+        except Problem as problem:  # Only a warning: the volume may be deleted or not created yet.
             session.warn((problem.message,))
     if not words.flag("follow"):
         as_sent = json.dumps(found, ensure_ascii=False, separators=(",", ":"))
@@ -51,7 +51,7 @@ def events(session: Session, words: Parsed) -> None:
 
 
 def all_pages(session: Session, query: dict[str, str]) -> list[dict[str, Any]]:
-    """Goes on with `since`, because daemons before 0.4.0 have no cursor for events."""
+    """Fetch all pages of events, using `since` because daemons before 0.4.0 have no cursor."""
     found: list[dict[str, Any]] = []
     while True:
         page = session.get("events", query=query).data
@@ -62,7 +62,9 @@ def all_pages(session: Session, query: dict[str, str]) -> list[dict[str, Any]]:
 
 
 def follow(session: Session, found: list[dict[str, Any]], query: dict[str, str]) -> None:
-    """Until Ctrl-C. Each time any peer will do: it goes on after the last event's id."""
+    """Print new events until Ctrl-C. Polls resume from the last event id, so any peer can
+    answer.
+    """
     query.setdefault("since", str(time.time()))
     while True:
         for event in found:
@@ -74,7 +76,8 @@ def follow(session: Session, found: list[dict[str, Any]], query: dict[str, str])
 
 
 def line(event: dict[str, Any], paint: Paint) -> str:
-    """
+    """Format an event as one line.
+
     >>> line({"timestamp": "2026-01-31T12:00:00.5Z", "name": "VOLUME_STOP", "text": "volume stop v1", "severity": "info", "user": "ann"}, Paint(False))
     '2026-01-31 12:00:00Z  VOLUME_STOP  volume stop v1, by ann'
     """

@@ -1,4 +1,4 @@
-"""gd2 volume heal: what waits to be healed, begin to heal, settle split-brain."""
+"""gd2 volume heal: list pending heals, start self-heal and resolve split-brain."""
 
 from __future__ import annotations
 
@@ -17,7 +17,8 @@ if TYPE_CHECKING:
     from gd2cli.session import Session
 
 USAGE = (
-    "VOLUME [full | enable | disable | granular-entry-heal enable|disable | info [summary|split-brain] | statistics heal-count | "
+    "VOLUME [full | enable | disable | granular-entry-heal enable|disable | info "
+    "[summary|split-brain] | statistics heal-count | "
     "split-brain bigger-file FILE | latest-mtime FILE | source-brick BRICK [FILE]]"
 )
 SHD = {"Disperse": "cluster.disperse-self-heal-daemon", "Replicate": "cluster.self-heal-daemon"}

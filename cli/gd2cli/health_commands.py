@@ -1,6 +1,6 @@
-"""gd2 health: what is wrong and what to do, as the daemons found it; and which of it is muted.
+"""gd2 health: show the daemons' findings with advice, and mute or unmute their codes.
 
-Codes are stable: scripts and runbooks may rely on them.
+The codes are stable, so scripts and runbooks may rely on them.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ def health(session: Session, words: Parsed) -> None:
 
 
 def print_notices(findings: list[dict[str, Any]]) -> None:
-    """Findings of a healthy pool. On standard error: programs compare the line on standard output."""
+    """Print a healthy pool's findings to stderr, because programs compare the line on stdout."""
     shown = findings[:FINDINGS_SHOWN_MAX]
     lines = []
     for code, last in {f["code"]: f for f in shown}.items():
@@ -52,12 +52,12 @@ def print_notices(findings: list[dict[str, Any]]) -> None:
     if more := len(findings) - len(shown):
         lines.append(f"... and {more} more (--json shows all)")
     if lines:
-        print(end="", flush=True)  # the verdict comes first where both go to one pipe
+        print(end="", flush=True)  # Keep the verdict first when both streams share a pipe.
         print("\n".join(lines), file=sys.stderr)
 
 
 def change(session: Session, words: Parsed) -> None:
-    """mute CODE [for TIME], unmute CODE."""
+    """Run `mute CODE [for TIME]` or `unmute CODE`."""
     what, code, time_given = words.name(0), words.name(1).upper(), words.text("for")
     check_word(what, CHANGES, "possible here: " + ", ".join(CHANGES))
     if not code:
@@ -67,7 +67,7 @@ def change(session: Session, words: Parsed) -> None:
         session.show(answer, lambda _: f"health unmute: success: {code}")
         return
     body = {"seconds": parse_duration("for", time_given)} if time_given else {}
-    if body.get("seconds") == 0:  # to the daemon, 0 means without end
+    if body.get("seconds") == 0:  # The daemon would treat 0 as "until unmuted".
         raise WordError(
             f"for needs 1s or more, not {time_given!r}", f"to end a mute: gd2 health unmute {code}"
         )
@@ -83,7 +83,10 @@ def whole_text(data: dict[str, Any], paint: Paint) -> str:
 
 
 def health_text(data: dict[str, Any], paint: Paint) -> str:
-    count = f"{counted(data['peers'], 'peer')}, {counted(data['volumes'], 'volume')} ({data['started']} started)"
+    count = (
+        f"{counted(data['peers'], 'peer')}, {counted(data['volumes'], 'volume')} "
+        f"({data['started']} started)"
+    )
     findings, muted = data["findings"], data["muted"]
     quiet = [f"muted: {', '.join(sorted({f['code'] for f in muted}))}"] if muted else []
     if data["healthy"]:
@@ -105,7 +108,7 @@ def health_text(data: dict[str, Any], paint: Paint) -> str:
 
 
 def advice(findings: list[dict[str, Any]]) -> Iterator[str]:
-    """For each code what to do, then the first commands to type."""
+    """Yield the advice for each code, followed by the first few suggested commands."""
     for code, do in {f["code"]: f["do"] for f in findings}.items():
         yield f"  {code}: {clean(do)}"
         commands = {f["command"]: 0 for f in findings if f["code"] == code and f.get("command")}

@@ -1,4 +1,4 @@
-"""Global options may stand anywhere: `gd2 volume list --json`. PURE."""
+"""Accept global options anywhere on the command line, as in `gd2 volume list --json`."""
 
 from __future__ import annotations
 
@@ -8,7 +8,9 @@ from gd2cli.words import WordError
 
 
 def hoist(line: Sequence[str], takes_value: Mapping[str, bool]) -> list[str]:
-    """Global options stand first for click, but people put them anywhere: move them to the front. After `--` nothing is moved. Raises WordError.
+    """Move global options to the front of the command line, where click expects them.
+
+    Arguments after `--` are not moved. Raises WordError if an option lacks its value.
 
     >>> hoist(["volume", "list", "-o", "json", "--", "-y"], {"-o": True, "-y": False})
     ['-o', 'json', 'volume', 'list', '--', '-y']

@@ -1,6 +1,4 @@
-"""gd2 volume profile, top, statedump, barrier, and the details of volume status: what the processes
-of a volume tell of themselves.
-"""
+"""Commands that inspect a volume's processes: profile, top, statedump, barrier, status details."""
 
 from __future__ import annotations
 
@@ -93,7 +91,7 @@ def clients_text(bricks: list[dict[str, Any]], paint: Paint) -> str:
 def by_brick(
     bricks: list[dict[str, Any]], lines: Callable[[dict[str, Any], Paint], list[str]], paint: Paint
 ) -> str:
-    """A paragraph for each brick, below its name."""
+    """Format one paragraph per brick, headed by the brick's name."""
     return "\n\n".join(
         "\n".join([clean(f"Brick {brick_name(b['info'])}"), *lines(b, paint)]) for b in bricks
     )
@@ -106,7 +104,8 @@ def brick_details(brick: dict[str, Any], paint: Paint) -> list[str]:
 
 
 def flat_lines(value: Any, name: str = "") -> list[str]:
-    """
+    """Flatten nested data into "name: value" lines.
+
     >>> flat_lines({"a": {"b": 1}, "c": [{"d": 2}]})
     ['a.b: 1', 'c[0].d: 2']
     """
@@ -160,7 +159,8 @@ def profile_lines(brick: dict[str, Any], paint: Paint) -> list[str]:
     for part in ("cumulative", "interval"):
         if (stats := brick["details"].get(part)) is None:
             continue
-        lines.append(f"{part} {stats.get('number', '')}".strip() + f": {stats['duration-s']} s, {size(stats['read-bytes'])} read, "
+        lines.append(f"{part} {stats.get('number', '')}".strip() + f": {stats['duration-s']} s, "
+        f"{size(stats['read-bytes'])} read, "
                      f"{size(stats['write-bytes'])} written")  # fmt: skip
         rows = [
             [f["name"], f["hits"], f["avg-us"], f["min-us"], f["max-us"]] for f in stats["fops"]
@@ -199,11 +199,13 @@ def top_lines(brick: dict[str, Any], paint: Paint) -> list[str]:
     lines = []
     if "open-max" in details:
         lines.append(
-            f"open files: {details.get('open-now', 0)} now, {details['open-max']} at most ({details.get('open-max-at', '')})"
+            f"open files: {details.get('open-now', 0)} now, {details['open-max']} at most "
+            f"({details.get('open-max-at', '')})"
         )
     if "throughput-mb-s" in details:
         lines.append(
-            f"throughput {details['throughput-mb-s']:.2f} MB/s, measured in {details['time-s']:.4f} s"
+            f"throughput {details['throughput-mb-s']:.2f} MB/s, measured in "
+            f"{details['time-s']:.4f} s"
         )
     if details["files"]:
         lines.append(
@@ -251,7 +253,8 @@ COMMANDS = {
     ),
     "top": Spec(
         Grammar(
-            "VOLUME open|read|write|opendir|readdir|read-perf|write-perf [bs BYTES count BLOCKS] [brick BRICK] [list-cnt N]",
+            "VOLUME open|read|write|opendir|readdir|read-perf|write-perf [bs BYTES count BLOCKS] "
+            "[brick BRICK] [list-cnt N]",
             names=("VOLUME", "WHAT"),
             words=(
                 Word("bs", "count"),

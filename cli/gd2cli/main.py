@@ -1,7 +1,7 @@
-"""`gd2`: the entry. Global options, exit codes, and what must never end in a traceback: a full
-disk, a closed pipe, Ctrl-C.
+"""The entry point of `gd2`, with its global options and exit codes.
 
-It imports click and our own small pure files, and nothing else before it is known what is wanted.
+A full disk, a closed pipe or Ctrl-C must never cause a traceback. For a fast start, this module
+imports only click and a few small modules until the command is known.
 """
 
 from __future__ import annotations
@@ -92,12 +92,12 @@ def show_version(context: click.Context) -> None:
 
 @click.pass_context
 def root(context: click.Context, /, **given: Any) -> None:
-    # Made when a command runs: help and usage errors need no secret.
+    # The settings are built only when a command runs, because help and usage errors need no secret.
     context.obj = lambda: settings_of(given)
 
 
 def settings_of(given: dict[str, Any]) -> Settings:
-    """Raises Problem, click.UsageError."""
+    """Build the settings from the global options. Raises Problem or click.UsageError."""
     from gd2cli import settings
     from gd2cli.wire import BadEndpoint, Tls
 
@@ -139,10 +139,10 @@ def command() -> LazyGroup:
 
 
 def main(line: list[str] | None = None) -> int:
-    """Run one command; the exit code."""
+    """Run one command and return its exit code."""
     for stream in (sys.stdout, sys.stderr):
         if stream is not None and hasattr(stream, "reconfigure"):
-            # a name must not break a terminal that can't show it
+            # Escape characters that the terminal's encoding cannot represent.
             stream.reconfigure(errors="backslashreplace")
     try:
         code = run(sys.argv[1:] if line is None else line)
@@ -176,7 +176,7 @@ def run(line: list[str]) -> int:
             sys.stdout.flush()
         complain(problem.text())
         return problem.exit_code
-    return code if isinstance(code, int) else 0  # click makes a return value of Exit
+    return code if isinstance(code, int) else 0  # click turns Exit into a return value.
 
 
 def hoisted(line: list[str]) -> list[str]:
@@ -190,7 +190,9 @@ def complain(text: str) -> None:
 
 
 def silenced(code: int) -> int:
-    """Python flushes stdout once more when it ends: into nothing."""
+    """Redirect stdout to /dev/null, so that Python's flush at exit cannot fail, and return
+    `code`.
+    """
     if sys.stdout is not None:
         nothing = os.open(os.devnull, os.O_WRONLY)
         os.dup2(nothing, sys.stdout.fileno())

@@ -1,4 +1,4 @@
-"""gd2 volume set | get | reset: options of a volume, and of the whole pool (`all`)."""
+"""gd2 volume set, get, reset and group: manage the options of a volume or the pool (`all`)."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ SET_GRAMMAR = Grammar(
 def set_options(session: Session, words: Parsed) -> None:
     name = words.name(0)
     if name == "help" and not words.rest:
-        session.report("options", text=help_text)  # as the pool knows them
+        session.report("options", text=help_text)  # List the options that the pool supports.
         return
     if words.rest[:1] == ("group",):
         set_group(session, name, words.rest[1:])
@@ -50,7 +50,7 @@ def set_group(session: Session, name: str, rest: Sequence[str]) -> None:
 
 
 def pairs(words: Sequence[str]) -> dict[str, str]:
-    """Raises WordError."""
+    """Turn KEY VALUE arguments into a dictionary, or raise WordError."""
     if not words:
         raise WordError("KEY VALUE is missing", "gd2 volume set help shows the options")
     if len(words) % 2:
@@ -107,7 +107,7 @@ def options_text(options: Sequence[Mapping[str, Any]], paint: Paint) -> str:
 
 
 def value_of(option: Mapping[str, Any]) -> str:
-    """A default is marked, as gluster does."""
+    """Return an option's value, marking a default as gluster does."""
     value = str(option["value"])
     return value if option.get("modified") else f"{value} (DEFAULT)".lstrip()
 
@@ -117,7 +117,7 @@ def groups(session: Session) -> dict[str, dict[str, Any]]:
 
 
 def group(session: Session, words: Parsed) -> None:
-    """list, show NAME, create NAME KEY VALUE..., delete NAME."""
+    """Run `list`, `show NAME`, `create NAME KEY VALUE...` or `delete NAME`."""
     what, name, rest = words.name(0), words.name(1), words.rest
     check_word(what, GROUP_WORDS, f"possible here: {', '.join(GROUP_WORDS)}")
     if (what == "list") == bool(name) or (rest and what != "create"):

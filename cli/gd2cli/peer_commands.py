@@ -1,4 +1,4 @@
-"""gd2 peer ...: who is in the pool."""
+"""gd2 peer: add, remove, edit and list the peers of the pool."""
 
 from __future__ import annotations
 
@@ -17,9 +17,9 @@ if TYPE_CHECKING:
 
 JOIN_WORDS = "gd2 peer join "
 AT_ONCE = 100
-"""As many peers may join by one request."""
+"""Maximum number of peers that can join in one request."""
 SHOWN_MAX = 30
-"""`peer status` fits a screen: those who are down come first."""
+"""Rows per page, so that `peer status` fits on one screen. Offline peers are listed first."""
 
 
 def probe(session: Session, words: Parsed) -> None:
@@ -40,7 +40,7 @@ def probed_text(peer: dict[str, Any]) -> str:
 
 
 def invite(session: Session, words: Parsed) -> None:
-    """The token goes to stdout, what is said of it to stderr."""
+    """Create an invitation, and print its token to stdout and the instructions to stderr."""
     body: dict[str, object] = {"host": words.name(0)}
     if old := words.text("replace"):
         session.confirm(
@@ -71,11 +71,11 @@ def join(session: Session, words: Parsed) -> None:
 
 
 def probe_many(session: Session, hosts: Sequence[str]) -> None:
-    """As many at once as can be; of those, all join or none does."""
+    """Probe the hosts in batches. Within a batch, either all of them join or none does."""
     joined: list[dict[str, Any]] = []
     for first in range(0, len(hosts), AT_ONCE):
         if joined:
-            # should the next ones be refused
+            # Report progress, in case the next batch is refused.
             print(
                 f"gd2: {len(joined)} of {len(hosts)} are in the pool", file=sys.stderr, flush=True
             )
@@ -126,7 +126,10 @@ def edit(session: Session, words: Parsed) -> None:
 
 
 def edited_text(peer: dict[str, Any]) -> str:
-    return f"peer edit: success: {peer['name']} ({peer['id']}) is at {','.join(peer['peer-addresses'])}, zone {zone_of(peer)}"
+    return (
+        f"peer edit: success: {peer['name']} ({peer['id']}) is at "
+        f"{','.join(peer['peer-addresses'])}, zone {zone_of(peer)}"
+    )
 
 
 def status(session: Session, words: Parsed) -> None:
@@ -158,8 +161,9 @@ def ask_for(
     words: Parsed,
     render: Callable[[list[dict[str, Any]], list[dict[str, Any]], bool], str],
 ) -> None:
-    """Show the peers that the words ask for (`render` is given them, all, and whether the answer is
-    stale); without any, the answer as it came.
+    """Show the peers that match the filters, or the unchanged response if there are no filters.
+
+    `render` receives the matching peers, all peers, and whether the response is stale.
     """
     if words.flag("online") and words.flag("offline"):
         raise WordError(
@@ -180,7 +184,7 @@ def ask_for(
 
 
 def called(session: Session, peers: list[dict[str, Any]], who: str) -> list[dict[str, Any]]:
-    """By id or name; any other name or address of a machine is left to the daemon."""
+    """Find a peer by id or name, and let the daemon resolve any other name or address."""
     if found := [p for p in peers if who.lower() == p["id"] or who == p["name"]]:
         return found
     try:
@@ -203,11 +207,10 @@ def status_text(
     *,
     stale: bool = False,
 ) -> str:
-    """Summary of the pool first, then a page of those who were asked for, who is down before the
-    others.
+    """Format a summary of the pool and one page of the matching peers, offline peers first.
 
-    `stale`: the peer that was asked sees no quorum. Then nobody tells it who is online, but those
-    that talk to it.
+    `stale` means that the responding peer has no quorum. It then knows only about the peers that
+    contact it directly.
     """
     offline = sum(not p["online"] for p in everybody)
     lines = [
@@ -242,19 +245,19 @@ def peer_table(peers: list[dict[str, Any]], paint: Paint, *, stale: bool = False
 
 
 def by_name(peer: dict[str, Any]) -> list[str | int]:
-    """As people sort: node9 before node10."""
+    """Return a natural sort key, which puts node9 before node10."""
     return [int(part) if part.isdecimal() else part for part in re.split(r"([0-9]+)", peer["name"])]
 
 
 def online_cell(online: bool, *, stale: bool = False) -> Cell:
-    """`stale`: who says so sees no quorum, and so not everybody that is there."""
+    """Format a peer's state. A `stale` response cannot show that a peer is really offline."""
     if online:
         return Cell("Online", "good")
     return Cell("Unknown", "warn") if stale else Cell("Offline", "bad")
 
 
 def zone_of(peer: dict[str, Any]) -> str:
-    """ "-": a zone of its own."""
+    """Return the peer's zone, or "-" if it forms its own zone."""
     zone = str(peer.get("metadata", {}).get("_zone", ""))
     return "-" if zone in ("", peer["id"]) else zone
 

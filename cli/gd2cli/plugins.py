@@ -1,8 +1,8 @@
-"""Commands of other packages: entry points of the group `gd2cli.commands`, named BRANCH.WORD, that
-load a Spec.
+"""Load `gd2` commands from extension packages.
 
-Looked for only when help is wanted or a word isn't one of ours: finding them costs time, and ours
-go before theirs.
+An extension declares an entry point named BRANCH.WORD in the group `gd2cli.commands`, which refers
+to a Spec. Discovery is slow and built-in commands take precedence, so entry points are searched
+only for help or for a command that is not built in.
 """
 
 from __future__ import annotations
@@ -29,8 +29,9 @@ GROUP = "gd2cli.commands"
 
 
 def mentioned() -> bool:
-    """Whether any installed package names the group: importlib.metadata is slow to import, and
-    mostly there is nothing to find.
+    """Return whether any installed package mentions the entry point group.
+
+    This avoids the slow import of importlib.metadata in the common case of no extensions.
     """
     for folder in sys.path:
         try:
@@ -49,7 +50,7 @@ def mentioned() -> bool:
 
 
 def found() -> dict[str, dict[str, EntryPoint]]:
-    """Branch -> word -> entry point. Names of another form are passed over."""
+    """Return the entry points by branch and word, skipping names that are not BRANCH.WORD."""
     if not mentioned():
         return {}
     from importlib.metadata import entry_points
@@ -63,9 +64,10 @@ def found() -> dict[str, dict[str, EntryPoint]]:
 
 
 def load(entry: EntryPoint) -> Spec:
-    """Raises Problem when the package is broken.
+    """Load an extension's command, or raise Problem if its package is broken.
 
-    What its function does wrong later is told as its fault, and is no traceback of ours.
+    If the command raises an exception later, it is reported as that package's error, without a
+    traceback.
     """
     try:
         spec = entry.load()
@@ -77,7 +79,7 @@ def load(entry: EntryPoint) -> Spec:
 
 
 def short(entry: EntryPoint) -> str:
-    """For the list of commands: it must not fail because one package does."""
+    """Return the summary for the command list, which a broken package must not make fail."""
     try:
         return load(entry).help.partition(". ")[0].rstrip(".") + "."
     except Problem as problem:
@@ -96,7 +98,7 @@ def _package(entry: EntryPoint) -> str:
 
 
 def _wrong(spec: Any) -> str:
-    """What an author gets wrong easily, and would hear of in a traceback only."""
+    """Describe a common mistake in a Spec that would cause a traceback, or return ""."""
     if not isinstance(spec, Spec):
         return f"it is {type(spec).__name__}, not a gd2cli.spec.Spec"
     if not isinstance(spec.grammar, Grammar):
@@ -132,7 +134,7 @@ def _guarded(
             BrokenPipeError,
             Unwritable,
         ):
-            raise  # meant so, or about our own output
+            raise  # These are intentional, or concern our own output.
         except Exception as error:
             raise Problem(
                 f"package {_package(entry)} broke: {type(error).__name__}: {error}",
@@ -144,7 +146,9 @@ def _guarded(
 
 
 def _where(entry: EntryPoint, error: BaseException) -> str:
-    """The last line of the package itself: what it calls is seldom at fault."""
+    """Return the innermost traceback line in the package itself, since callees are rarely at
+    fault.
+    """
     frames = list(walk_tb(error.__traceback__))
     own = [
         f

@@ -1,6 +1,6 @@
-"""What a command can end with, and how that looks on stderr.
+"""The errors that a command can end with, and their format on stderr.
 
-Exit codes are the contract with scripts; a problem says what, where, why and the way out.
+Scripts rely on the exit codes. The text states what failed, where, why, and what to do next.
 """
 
 from __future__ import annotations
@@ -19,8 +19,10 @@ Lines = Sequence[tuple[str, str]]
 
 
 class Problem(Exception):
-    """`lines` and, after the hint, `trail` are (label, text), in the order in which they are shown.
-    `what`: the command, once it is known.
+    """An error to report to the user.
+
+    `lines` and `trail` hold (label, text) pairs, shown before and after the hint. `what` is the
+    name of the command, once it is known.
     """
 
     what = ""
@@ -52,7 +54,7 @@ class Problem(Exception):
 
 
 class OutcomeUnknown(Problem):
-    """It was sent, and may or may not have been done."""
+    """The request was sent, and may or may not have been executed."""
 
     def __init__(self, message: str, *, lines: Lines = (), trail: Lines = ()) -> None:
         hint = "look at the state before you try again (`gd2 transaction list` shows what is still running; gd2 volume info, gd2 peer list, gd2 cluster status)"
@@ -60,20 +62,17 @@ class OutcomeUnknown(Problem):
 
 
 class BadShape(Problem):
-    """What shows an answer doesn't find in it what it looks for."""
+    """A response lacks the fields that are needed to display it."""
 
 
 class Unwritable(OSError):
-    """Standard output takes no more: no fault of the command that wrote to it."""
+    """Standard output cannot be written. The command that was writing is not at fault."""
 
 
 def of_answer(
     status: int, body: Any, *, where: str, request_id: str, secret_source: str, write: bool
 ) -> Problem:
-    """The problem that an error answer of the server tells of.
-
-    `body`: its JSON, None when it had none.
-    """
+    """Convert an error response into a Problem. `body` is its JSON, or None if it had none."""
     items = _items(body)
     trail = [("answered by", where), ("request id", _field(items, "request-id") or request_id)]
     if status == 401:
@@ -91,7 +90,10 @@ def of_answer(
 
 
 def exit_code(status: int, code: str, write: bool) -> int:
-    """`code`: the server's stable word. A read that came too late (504) changed nothing."""
+    """Return the exit code for an HTTP status and the server's error code.
+
+    A read that timed out (504) changed nothing, so its outcome is not unknown.
+    """
     if status == 504 and (not write or code == "too-late"):
         return FAILED
     return CODES.get(status, FAILED)
@@ -106,7 +108,7 @@ def _unauthorized(
         "the pool's secret is in the file `auth` of the daemon's state folder (/var/lib/gd2raft/auth, readable for root): "
         "name it with --secret-file, or give it in GD2_AUTH_SECRET; for --user, the secret that `gd2 user add` showed"
     )
-    if "clocks" in (told := _field(items, "hint")):  # another secret would not help
+    if "clocks" in (told := _field(items, "hint")):  # A different secret would not help.
         hint = told
     return Problem(f"401 {reason}", hint=hint, lines=[used], trail=trail)
 
@@ -118,7 +120,7 @@ def _items(body: Any) -> list[Mapping[str, Any]]:
 
 def _details(items: Sequence[Mapping[str, Any]]) -> list[tuple[str, str]]:
     labels = {"peer": "peer", "peer-id": "peer", "step": "step", "error": "why"}
-    # the message names the devices
+    # The message already names the devices.
     known = {*labels, "hint", "request-id", "code", "all", "devices"}
     lines = []
     for item in items:
@@ -141,8 +143,8 @@ def _details(items: Sequence[Mapping[str, Any]]) -> list[tuple[str, str]]:
 
 
 def _others(fields: Mapping[str, Any]) -> list[str]:
-    """Steps that failed beside the one that is told already: `all` is a list of texts, as JSON."""
-    import json  # late: help needs none
+    """Return the failed steps other than the first. The field `all` is a JSON list of texts."""
+    import json  # Imported late, because help does not need it.
 
     try:
         told = json.loads(fields.get("all", ""))
@@ -165,7 +167,7 @@ def _text(value: Any) -> str:
 
 
 def clean(text: str) -> str:
-    """What came from elsewhere must not steer the terminal.
+    """Replace control characters, so that untrusted text cannot control the terminal.
 
     >>> clean("a\\x1b[31mb")
     'a?[31mb'

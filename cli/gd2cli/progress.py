@@ -1,6 +1,6 @@
-"""A line on a terminal while a request takes long, so that nobody wonders whether it hangs.
+"""Show the elapsed time during a slow request, so that the command does not appear to hang.
 
-Nothing at all anywhere else.
+Nothing is printed unless stderr is a terminal.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ FIRST_S, EVERY_S = 1.5, 1.0
 
 @contextlib.contextmanager
 def progress(what: str) -> Iterator[None]:
-    """`what`: the command, e.g. "volume start"."""
+    """Show a progress line while the block runs. `what` is the command, such as "volume start"."""
     if sys.stderr is None or not sys.stderr.isatty():
         yield
         return

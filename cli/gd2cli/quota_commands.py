@@ -1,4 +1,4 @@
-"""gd2 volume quota, gd2 volume inode-quota: limits of directories."""
+"""gd2 volume quota and gd2 volume inode-quota: manage the limits of directories."""
 
 from __future__ import annotations
 
@@ -14,8 +14,10 @@ if TYPE_CHECKING:
     from gd2cli.session import Session
 
 USAGE = (
-    "VOLUME enable | disable | list [PATH ...] | list-objects [PATH ...] | limit-usage PATH SIZE [SOFT%] | limit-objects PATH NUMBER [SOFT%] | "
-    "remove PATH | remove-objects PATH | default-soft-limit PERCENT | soft-timeout TIME | hard-timeout TIME | alert-time TIME"
+    "VOLUME enable | disable | list [PATH ...] | list-objects [PATH ...] | limit-usage PATH SIZE "
+    "[SOFT%] | limit-objects PATH NUMBER [SOFT%] | "
+    "remove PATH | remove-objects PATH | default-soft-limit PERCENT | soft-timeout TIME | "
+    "hard-timeout TIME | alert-time TIME"
 )
 SETTINGS = ("default-soft-limit", "soft-timeout", "hard-timeout", "alert-time")
 SAMPLES = {

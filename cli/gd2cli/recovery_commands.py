@@ -1,8 +1,7 @@
-"""gd2 cluster export, verify, restore, recover: the pool's state in a file, and what to do when a
-majority of the voters is lost for good.
+"""gd2 cluster export, verify, restore and recover: back up the pool's state and recover it.
 
-All but export work on the files of a stopped daemon: they are handed over to the daemon's own
-program on this machine.
+`recover` is for the permanent loss of a majority of the voters. All commands except export work on
+the files of a stopped daemon, so they run the gd2raft program on this machine.
 """
 
 from __future__ import annotations
@@ -54,9 +53,9 @@ def there_already(path: str) -> Problem:
 
 
 def write_new(path: str, data: bytes) -> None:
-    """The file has its name only once it is whole and on the disk.
+    """Create a file atomically, so that it appears only once it is complete and on disk.
 
-    Raises OSError, FileExistsError: nothing is left then.
+    Raises OSError or FileExistsError, and leaves no file behind in that case.
     """
     folder = os.path.dirname(path) or "."
     draft = os.path.join(folder, f".gd2-export.{os.getpid()}.new")
@@ -86,12 +85,12 @@ def sync_folder(folder: str) -> None:
 
 
 def give_name(draft: str, path: str) -> None:
-    """A rename that overwrites nothing. Raises OSError, FileExistsError."""
+    """Rename a file without overwriting another. Raises OSError or FileExistsError."""
     try:
         os.link(draft, path)
     except FileExistsError:
         raise
-    except OSError:  # no hard links there (vfat, some network file systems)
+    except OSError:  # The file system has no hard links (vfat, some network file systems).
         if os.path.lexists(path):
             raise FileExistsError(path) from None
         os.rename(draft, path)
@@ -115,7 +114,7 @@ def recover(session: Session, words: Parsed) -> None:
 
 
 def become_daemon(session: Session, words: Parsed, work: list[str]) -> NoReturn:
-    """Hand the work over to the daemon's own program on this machine."""
+    """Replace this process with the gd2raft program on this machine, which does the work."""
     beside = os.path.join(os.path.dirname(os.path.abspath(sys.argv[0])), DAEMON)
     program = beside if os.access(beside, os.X_OK) else shutil.which(DAEMON)
     if program is None:

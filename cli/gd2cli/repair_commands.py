@@ -1,4 +1,4 @@
-"""gd2 volume replace-brick | reset-brick: a lost brick is replaced, or its disk worked on."""
+"""gd2 volume replace-brick and reset-brick: replace a lost brick, or service a brick's disk."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ ACCEPT_LOSS = "accept-loss: also when the brick has data that self-heal has yet 
 
 
 def brick_of(text: str) -> tuple[str, str]:
-    """Peer and path of PEER:/path; raises WordError.
+    """Split PEER:/path into the peer and the path, or raise WordError.
 
     >>> brick_of("node1:/b/1"), brick_of("[fd00::1]:/b")
     (('node1', '/b/1'), ('fd00::1', '/b'))

@@ -1,6 +1,6 @@
-"""What a command gets to work with: requests, output in the wanted form, questions.
+"""The session through which a command sends requests, prints results and asks for confirmation.
 
-The only place that prints results.
+Results are printed only here.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ SHAPE_ERRORS = (KeyError, TypeError, AttributeError, IndexError, ValueError, Rec
 
 
 class Session:
-    """`what`: the command's name, for texts."""
+    """The context of one command. `what` is the command's name, for use in messages."""
 
     def __init__(self, settings: Settings, what: str) -> None:
         self.settings = settings
@@ -35,7 +35,7 @@ class Session:
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: object
     ) -> None:
-        """Ctrl-C in the middle of a write: say that it may be done all the same."""
+        """Report that a write which was interrupted by Ctrl-C may still be executed."""
         if kind is KeyboardInterrupt and self.client.writing:
             raise Problem(
                 "interrupted after it was sent: it may be done all the same",
@@ -54,7 +54,7 @@ class Session:
             return self._heard(self.client.write(method, *path, body=body, query=query))
 
     def report(self, *path: str, text: Callable[[Any, Paint], str]) -> None:
-        """Read, and show the answer."""
+        """Send a GET request and show the response."""
         self.show(self.get(*path), lambda data: text(data, self.paint))
 
     def _heard(self, answer: Answer) -> Answer:
@@ -64,19 +64,21 @@ class Session:
     def warn(self, warnings: tuple[str, ...]) -> None:
         for warning in warnings:
             if warning in self._warned:
-                continue  # once a command, however many requests it takes
+                continue  # Warn once per command, however many requests it sends.
             self._warned.add(warning)
             print(f"gd2: {self.what}: warning: {clean(warning)}", file=sys.stderr)
 
     def show(self, answer: Answer, render: Callable[[Any], str]) -> None:
-        """JSON as it came; tables by `render`, which gets the JSON's value."""
+        """Print a response as unchanged JSON, as YAML, or as the text that `render` makes of its
+        data.
+        """
         if self.settings.output == "json":
             emit(answer.text)
         else:
             self.show_data(answer.data, render)
 
     def show_data(self, data: Any, render: Callable[[Any], str]) -> None:
-        """For what is put together of several answers."""
+        """Print data that was assembled from several responses, in the selected format."""
         if self.settings.output == "json":
             import json
 
@@ -96,8 +98,10 @@ class Session:
             ) from error
 
     def confirm(self, warning: str) -> None:
-        """Ask before something is lost. Raises Problem when the answer isn't yes: also when there
-        is nobody to ask (a standard input that is closed or empty is no yes; scripts say -y)."""
+        """Ask for confirmation before a destructive action, and raise Problem unless it is given.
+
+        A closed or empty standard input does not count as yes. Scripts must pass -y.
+        """
         if self.settings.script:
             return
         print(f"{warning}\nGo on? (y/n) ", end="", file=sys.stderr, flush=True)
@@ -113,10 +117,10 @@ class Session:
 
 
 def read_answer() -> str:
-    """A line of standard input, "" when there is none to come."""
+    """Read a line from standard input, or return "" if none can be read."""
     try:
         return sys.stdin.readline() if sys.stdin is not None else ""
-    except (OSError, ValueError):  # closed, a folder, no text
+    except (OSError, ValueError):  # It is closed, is a directory, or does not contain text.
         return ""
 
 
@@ -138,7 +142,7 @@ def to_yaml(data: Any) -> str:
 
 
 def wants_colour() -> bool:
-    """https://no-color.org"""
+    """Return whether output should be coloured, following https://no-color.org."""
     return (
         not os.environ.get("NO_COLOR")
         and os.environ.get("TERM") != "dumb"

@@ -1,6 +1,6 @@
-"""What the user set for this run: where, as whom, how long, how to show.
+"""The settings of one run: endpoints, credentials, timeout and output format.
 
-Made once from options and environment, then trusted.
+They are validated once, from the options and the environment, and trusted afterwards.
 """
 
 from __future__ import annotations
@@ -17,17 +17,18 @@ from gd2cli.wire import BadEndpoint, Endpoint, Tls, parse_endpoint
 DEFAULT_ENDPOINT = "127.0.0.1:24007"
 DEFAULT_SECRET_FILE = "/var/lib/gd2raft/auth"
 POOL_CA = "/var/lib/gd2raft/tls/services/ca.pem"
-"""On a peer, for who may read it."""
+"""The pool's CA certificate on a peer, for users who can read the state directory."""
 PUBLIC_CA = "/run/gd2raft/ca.pem"
-"""The same for its other users."""
+"""A copy of that certificate for all other users of the peer."""
 ENDPOINTS_MAX = 64
 SECRET_BYTES_MAX = 4096
 
 
 class Settings(NamedTuple):
-    """`timeout_s`: 0 = the default of each kind of request.
+    """The validated global options.
 
-    `secret`: b"" = ask without a token. `secret_source`: for error texts.
+    A `timeout_s` of 0 selects the default for each kind of request. With an empty `secret`,
+    requests carry no token. `secret_source` is used in error messages.
     """
 
     endpoints: tuple[Endpoint, ...]
@@ -41,8 +42,10 @@ class Settings(NamedTuple):
     secret_file: str = ""
 
     def secret_now(self) -> bytes:
-        """A command may run longer than the secret in its file lasts: a detach changes it."""
-        if os.path.isfile(self.secret_file):  # a pipe is read once
+        """Return the secret, rereading its file, because a detach can rotate it during a
+        command.
+        """
+        if os.path.isfile(self.secret_file):  # A pipe can be read only once.
             with contextlib.suppress(Problem):
                 return _read(self.secret_file).strip() or self.secret
         return self.secret
@@ -53,8 +56,10 @@ def pool_ca() -> str:
 
 
 def schemes(tls: Tls) -> tuple[str, ...]:
-    """For an endpoint that names none: HTTPS where it can be checked. A peer goes on to HTTP for
-    daemons that are older, or in no pool yet.
+    """Return the schemes to try for an endpoint that does not specify one.
+
+    HTTPS is used if the certificate can be verified. On a peer, HTTP is the fallback for daemons
+    that are older or not in a pool yet.
     """
     if tls.cacert:
         return ("https",)
@@ -62,7 +67,7 @@ def schemes(tls: Tls) -> tuple[str, ...]:
 
 
 def read_endpoints(text: str, tried: tuple[str, ...] = ("http",)) -> tuple[Endpoint, ...]:
-    """A list with commas; `tried`: see `schemes`. Raises BadEndpoint."""
+    """Parse a comma-separated list, or raise BadEndpoint. `tried` is the result of `schemes`."""
     parts = [p for p in (part.strip() for part in text.split(",")) if p]
     if not parts:
         raise BadEndpoint("no endpoint is given")
@@ -76,9 +81,9 @@ def read_endpoints(text: str, tried: tuple[str, ...] = ("http",)) -> tuple[Endpo
 def find_secret(
     secret: str | None, secret_file: str | None, environ: Mapping[str, str]
 ) -> tuple[bytes, str]:
-    """(secret, where it is from): an option, then the environment, then the local daemon's file.
+    """Return the secret and its source, or raise Problem.
 
-    Raises Problem.
+    The options take precedence, followed by the environment and then the local daemon's file.
     """
     if secret is not None:
         return _checked(secret.encode(errors="surrogateescape"), "--secret")
@@ -90,7 +95,7 @@ def find_secret(
         )
     try:
         return _checked(_read(DEFAULT_SECRET_FILE), DEFAULT_SECRET_FILE)
-    except Problem as problem:  # the daemon may ask for none
+    except Problem as problem:  # The daemon might not require a secret.
         return b"", f"none ({problem.message})"
 
 

@@ -1,4 +1,4 @@
-"""Sizes as people write them: 20GiB, 512MB, 1.5T. PURE. Units count in 1024s, as gluster's do."""
+"""Parse sizes such as 20GiB, 512MB or 1.5T. As in gluster, all units are powers of 1024."""
 
 from __future__ import annotations
 
@@ -7,12 +7,12 @@ import re
 from gd2cli.words import WordError
 
 SIZE_MAX = 909 << 40
-"""The API takes numbers of 15 digits."""
+"""The API accepts numbers of up to 15 digits."""
 UNITS = {"": 1, "K": 1 << 10, "M": 1 << 20, "G": 1 << 30, "T": 1 << 40, "P": 1 << 50}
 
 
 def parse_size(what: str, text: str) -> int:
-    """Bytes, at least 1. Raises WordError.
+    """Return a size in bytes, which must be at least 1, or raise WordError.
 
     >>> parse_size("size", "20GiB"), parse_size("size", "1.5k"), parse_size("size", "7")
     (21474836480, 1536, 7)

@@ -1,6 +1,6 @@
-"""What a command is: its words, what it does, what its help says.
+"""The definition of a `gd2` command: its grammar, its help text and the function that runs it.
 
-The tables of commands are made of these.
+Each command module lists its Specs in a table named COMMANDS.
 """
 
 from __future__ import annotations
@@ -15,7 +15,10 @@ if TYPE_CHECKING:
 
 
 class Spec(NamedTuple):
-    """`run` gets the parsed words; it raises Problem, or WordError for what the grammar can't tell."""
+    """A command. `run` receives the parsed arguments.
+
+    It raises Problem on failure, or WordError for a usage error that the grammar cannot detect.
+    """
 
     grammar: Grammar
     help: str

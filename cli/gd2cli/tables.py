@@ -1,6 +1,6 @@
-"""Text for people: aligned tables, colour on a terminal.
+"""Format aligned tables and coloured text.
 
-PURE: text in, text out; whether there is a terminal is an argument.
+This module performs no I/O. The caller decides whether to use colour.
 """
 
 from __future__ import annotations
@@ -13,11 +13,12 @@ from gd2cli.problems import clean
 STYLES = {"good": "32", "bad": "31", "warn": "33", "head": "1"}
 GAP = "  "
 ALIGNED_MAX = 100
-"""A wider cell pushes the rest of its own line aside, and widens no other."""
+"""A cell wider than this shifts the rest of its own row instead of widening the column."""
 
 
 class Paint:
-    """
+    """Applies a named style to text if colour is on.
+
     >>> Paint(False)("bad", "down"), Paint(True)("head", "x") == chr(27) + "[1mx" + chr(27) + "[0m"
     ('down', True)
     """
@@ -31,7 +32,7 @@ class Paint:
 
 
 class Cell(str):
-    """A text with a style."""
+    """A string with a display style."""
 
     style: str
 
@@ -42,7 +43,8 @@ class Cell(str):
 
 
 def counted(number: int, noun: str) -> str:
-    """
+    """Format a number with its noun in the singular or plural.
+
     >>> counted(1, "peer"), counted(0, "volume")
     ('1 peer', '0 volumes')
     """
@@ -50,7 +52,8 @@ def counted(number: int, noun: str) -> str:
 
 
 def table(heads: Sequence[str], rows: Iterable[Sequence[Any]], paint: Paint) -> str:
-    """
+    """Format rows as a table with aligned columns.
+
     >>> print(table(["Name", "Pid"], [["a", 1]], Paint(False)))
     Name  Pid
     a     1
@@ -81,7 +84,7 @@ def shown(value: Any) -> str:
 
 
 def width(text: str) -> int:
-    """Columns on a terminal."""
+    """Return the number of terminal columns that the text occupies."""
     if text.isascii():
         return len(text)
     from unicodedata import combining, east_asian_width
@@ -90,7 +93,8 @@ def width(text: str) -> int:
 
 
 def size(number: Any) -> str:
-    """
+    """Format a number of bytes with a binary unit.
+
     >>> size(0), size(1536), size(5 << 30)
     ('0 B', '1.5 KiB', '5.0 GiB')
     """

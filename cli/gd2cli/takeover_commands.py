@@ -1,5 +1,6 @@
-"""gd2 takeover ...: from glusterd to gd2raft and back, on this machine. Handed over to the daemon's
-own program.
+"""gd2 takeover: switch this machine from glusterd to gd2raft, or back.
+
+The gd2raft program on this machine does the work.
 """
 
 from __future__ import annotations
@@ -35,10 +36,10 @@ def finish(session: Session, words: Parsed) -> None:
 
 
 def undo(session: Session, words: Parsed) -> None:
-    """The pool's state is to stay as it is from now on.
+    """Freeze the pool's state, then return this peer to glusterd.
 
-    The last peers have no quorum, or no daemon that runs: then their state says it already, which
-    the daemon's program makes sure of.
+    The last peers to return have no quorum or no running daemon, so the freeze request fails there.
+    Their state is already frozen by then, which the gd2raft program verifies.
     """
     session.confirm("This peer goes back to glusterd.")
     try:

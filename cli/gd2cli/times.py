@@ -1,4 +1,4 @@
-"""Times as people write and read them. PURE."""
+"""Parse durations and format elapsed times. This module performs no I/O."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ UNITS_S = {"s": 1, "m": 60, "h": 3600, "d": 86400, "w": 7 * 86400}
 
 
 def parse_duration(name: str, text: str) -> int:
-    """Seconds. Raises WordError.
+    """Return a duration in seconds, or raise WordError.
 
     >>> parse_duration("for", "2h"), parse_duration("for", "1d12h")
     (7200, 129600)
@@ -23,7 +23,7 @@ def parse_duration(name: str, text: str) -> int:
 
 
 def ago(timestamp: str | None, now: float) -> str:
-    """How long ago a moment of an answer was; "" when there is none.
+    """Format the time elapsed since a timestamp, or return "" if there is no timestamp.
 
     >>> ago("1970-01-01T00:00:00Z", 7300.0), ago(None, 0.0)
     ('2 h', '')

@@ -1,6 +1,4 @@
-"""gd2 volume tls, gd2 client certificate: GlusterFS's own TLS, between clients and bricks. And new
-keys for a volume or the pool.
-"""
+"""Commands for TLS between clients and bricks, client certificates, and key rotation."""
 
 from __future__ import annotations
 
@@ -33,7 +31,7 @@ def tls(session: Session, words: Parsed) -> None:
 
 
 def change(session: Session, volume: str, wanted: str, *, force: bool) -> None:
-    """Brick after brick, until all speak it. Begun again, it goes on from where it was."""
+    """Switch the bricks one after another. If the command is repeated, it resumes where it was."""
     info = session.get("volumes", volume).data
     serves = info["state"] == "Started" and info["type"] != "Distribute"
     users = with_all(clients(session, volume)) if serves else set()
@@ -50,7 +48,8 @@ def change(session: Session, volume: str, wanted: str, *, force: bool) -> None:
         session.write("POST", "volumes", volume, "tls", body=body)
         if session.get("volumes", volume, "tls").data["tls"] == wanted:
             return
-        # first: what a client writes without the new bricks would never be healed
+        # Check clients first, because writes that bypass the switched bricks would never finish
+        # healing.
         check_clients(session, volume, set() if force else users, wanted)
         wait_healed(session, volume, dispersed=dispersed)
 
@@ -58,7 +57,10 @@ def change(session: Session, volume: str, wanted: str, *, force: bool) -> None:
 def wait_healed(
     session: Session, volume: str, *, dispersed: bool, down_s: float = STARTS_S
 ) -> None:
-    """Or until a brick has been down for `down_s`: the next request says why. Raises Problem."""
+    """Wait until the volume is healed, or raise Problem on timeout.
+
+    The wait also ends once a brick has been down for `down_s`. The next request then reports why.
+    """
     whole_at = time.monotonic()
     end = whole_at + HEALED_S
     while time.monotonic() < end:
@@ -66,7 +68,7 @@ def wait_healed(
         if all(b["online"] for b in bricks):
             if is_healed(session, volume, dispersed=dispersed):
                 return
-            with contextlib.suppress(Problem):  # by itself it looks every ten minutes
+            with contextlib.suppress(Problem):  # Otherwise self-heal runs only every ten minutes.
                 session.client.write("POST", "volumes", volume, "heal")
             whole_at = time.monotonic()
         elif time.monotonic() > whole_at + down_s:
@@ -79,7 +81,11 @@ def wait_healed(
 
 
 def is_healed(session: Session, volume: str, *, dispersed: bool) -> bool:
-    """Counting is cheap, but bricks of a dispersed volume count what is being written, too."""
+    """Return whether no heals are pending.
+
+    The cheap heal count is tried first. On a dispersed volume it includes files that are being
+    written, so the full heal info decides there.
+    """
     if not any(c.get("entries") for c in session.get("volumes", volume, "heal-count").data):
         return True
     return dispersed and all(
@@ -88,7 +94,7 @@ def is_healed(session: Session, volume: str, *, dispersed: bool) -> bool:
 
 
 def check_clients(session: Session, volume: str, users: set[str], wanted: str) -> None:
-    """That nobody was lost, before more bricks follow. Raises Problem."""
+    """Raise Problem unless all clients reconnect to the switched bricks in time."""
     end = time.monotonic() + CLIENTS_S
     while missing := users & with_some(clients(session, volume)):
         if time.monotonic() > end:
@@ -102,7 +108,7 @@ def check_clients(session: Session, volume: str, users: set[str], wanted: str) -
 
 
 def clients(session: Session, volume: str) -> list[set[str]]:
-    """For each brick, the machines that are connected to it."""
+    """Return, for each brick, the set of client machines that are connected to it."""
     found = []
     for brick in session.get("volumes", volume, "status", "clients").data:
         using = (
@@ -117,7 +123,9 @@ def with_all(clients: list[set[str]]) -> set[str]:
 
 
 def with_some(clients: list[set[str]]) -> set[str]:
-    """Machines that lack bricks. One that has none at all has unmounted: it is not waited for.
+    """Return the machines that are connected to only some of the bricks.
+
+    A machine with no connections has unmounted the volume and is not waited for.
 
     >>> with_some([{"whole"}, {"whole", "lost"}, {"whole", "lost"}])
     {'lost'}

@@ -1,4 +1,4 @@
-"""Why a daemon's certificate isn't trusted, each cause with its way out."""
+"""Explain why a daemon's certificate is not trusted, and how to fix each cause."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ OLD_AUTHORITY = (
 )
 NOT_YET_VALID, EXPIRED, OTHER_HOST, OTHER_ADDRESS = 9, 10, 62, 64  # OpenSSL's X509_V_ERR_*
 _SIGNER = re.compile(rb"\x06\x03\x55\x1d\x23\x04\x18\x30\x16\x80\x14(.{20})", re.DOTALL)
-"""The authority key identifier in DER (RFC 5280, 4.2.1.1), which `ssl` doesn't decode."""
+"""Matches the authority key identifier in DER (RFC 5280, 4.2.1.1), which `ssl` does not decode."""
 
 
 def untrusted(error: ssl.SSLCertVerificationError, host: str) -> str:
@@ -37,7 +37,7 @@ def untrusted(error: ssl.SSLCertVerificationError, host: str) -> str:
 
 
 def by_old_authority(sock: object) -> bool:
-    """Whether the daemon was trusted only because an earlier authority of its pool vouches for it."""
+    """Return whether the daemon is trusted only through an earlier CA of its pool."""
     if not isinstance(sock, ssl.SSLSocket) or sock.context.verify_mode == ssl.CERT_NONE:
         return False
     shown = sock.getpeercert(binary_form=True) or b""

@@ -1,5 +1,6 @@
-"""A request with a secret in it or in its answer goes by HTTPS, also where no --cacert is given: the
-daemon shows the pool's certificate authority, and proves it with the pool's secret.
+"""Upgrade a request to HTTPS if it or its response contains a secret, even without --cacert.
+
+The daemon presents the pool's CA certificate and authenticates it with the pool's secret.
 """
 
 from __future__ import annotations
@@ -27,9 +28,10 @@ def exposes(path: str, endpoint: Endpoint) -> bool:
 
 
 def way_for(path: str, endpoint: Endpoint, settings: Settings) -> tuple[Endpoint, Tls]:
-    """The given one where there is no better: an older daemon, a proxy, a user's own secret.
+    """Return the endpoint and TLS settings to use for a request.
 
-    Raises NotSent for a daemon that is too slow to tell.
+    The given endpoint is kept if it cannot be upgraded, as with an older daemon, a proxy or a
+    user's personal secret. Raises NotSent if the daemon does not respond in time.
     """
     given = endpoint, settings.tls
     if not (settings.secret and exposes(path, endpoint)):

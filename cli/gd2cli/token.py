@@ -1,7 +1,7 @@
-"""The token that every request carries: a JWT bound to that request, signed with a user's key
-(EdDSA) or a shared secret (HS256).
+"""Build the JWT that authenticates a request and is bound to it.
 
-By hand: importing a library takes longer than all the rest.
+The token is signed with a user's key (EdDSA) or a shared secret (HS256). No JWT library is used,
+because importing one takes longer than the rest of the command.
 """
 
 from __future__ import annotations
@@ -18,9 +18,10 @@ USER_KEY = re.compile(rb"gd2key-([0-9a-f]{64})")
 
 
 def bearer(user: str, secret: bytes, method: str, path: str, now_s: int, **more: object) -> str:
-    """`path`: as on the wire, without the query. `more`: claims.
+    """Return a signed token (RFC 7519) with the additional claims in `more`.
 
-    RFC 7519; qsh as in GlusterD2: hex(sha256(METHOD + "&" + path)).
+    `path` is the encoded path without the query. As in GlusterD2, the claim qsh is
+    hex(sha256(METHOD + "&" + path)).
     """
     qsh = hashlib.sha256(f"{method}&{path}".encode()).hexdigest()
     claims = {"iss": user, "iat": now_s, "exp": now_s + LIFE_S, "qsh": qsh, **more}
@@ -32,7 +33,7 @@ def bearer(user: str, secret: bytes, method: str, path: str, now_s: int, **more:
 
 
 def request_hash(query: str, idempotency_key: str, body: bytes) -> str:
-    """The claim rsh: with it a token that somebody has read is good for nothing else."""
+    """Return the claim rsh, which makes an intercepted token useless for any other request."""
     return hashlib.sha256(f"{query}\n{idempotency_key}\n".encode() + body).hexdigest()
 
 

@@ -1,4 +1,4 @@
-"""gd2 transaction ...: commands that hang or could not be undone, and what to do about them."""
+"""gd2 transaction: inspect and resolve commands that hang or could not be undone."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ def forget(session: Session, words: Parsed) -> None:
 
 
 def end(session: Session, identity: str) -> None:
-    """Wait until it has ended or is stuck (again), and show that."""
+    """Wait until the transaction has ended or is stuck, and show its state."""
     deadline = time.monotonic() + (session.settings.timeout_s or WAIT_S)
     while (answer := session.get("transactions", identity)).data["phase"] in UNDER_WAY:
         if time.monotonic() >= deadline:
@@ -139,12 +139,14 @@ def trouble(found: dict[str, Any]) -> str:
 
 
 def host(place: dict[str, Any]) -> str:
-    """The peer's name, its id when it is not known."""
+    """Return the peer's name, or its id if the name is unknown."""
     return clean(place.get("host") or place["peer"])
 
 
 def age(started: float) -> str:
-    """By the clocks of two machines: good for a rough idea."""
+    """Format the time since `started`. It is approximate, because it compares two machines'
+    clocks.
+    """
     return f"{max(0, round(time.time() - started))} s" if started else "?"
 
 

@@ -1,5 +1,6 @@
-"""The tree of commands for click: which there are, and where each one's code is. Nothing of a
-command is imported before it is run or its help is wanted, so that `gd2 --help` answers at once.
+"""The click command tree, which lists each command and the module that implements it.
+
+A command's module is imported only to run it or show its help, which keeps `gd2 --help` fast.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ EPILOG = "Global options (gd2 --help) can be given here too. `--` ends options a
 
 
 class Leaf(NamedTuple):
-    """`place`: module:name in its COMMANDS."""
+    """A command. `place` is MODULE:KEY, where KEY is its name in the module's COMMANDS table."""
 
     place: str
     short: str
@@ -200,13 +201,13 @@ ALONE = {
     "health": Leaf("health_commands:health", "What is wrong, and what to do, on one screen."),
     "events": Leaf("event_commands:events", "What changed, when, and who did it."),
 }
-"""Commands of one word."""
+"""Top-level commands that have no subcommands."""
 
 FOREIGN = Branch("Commands of another package.", {})
 
 
 class WordsCommand(click.Command):
-    """A command whose words gd2cli.words understands, not click."""
+    """A command whose arguments are parsed by gd2cli.words instead of click."""
 
     def __init__(self, name: str, what: str, spec: Spec) -> None:
         super().__init__(name, help=spec.help, epilog=EPILOG, add_help_option=False)
@@ -215,7 +216,7 @@ class WordsCommand(click.Command):
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         before_end = args[: args.index("--")] if "--" in args else args
-        # resilient: of a shell that completes
+        # Parsing is resilient during shell completion.
         if not ctx.resilient_parsing and ("--help" in before_end or "-h" in before_end):
             click.echo(ctx.get_help())
             ctx.exit()
@@ -223,9 +224,9 @@ class WordsCommand(click.Command):
         return []
 
     def shell_complete(self, ctx: click.Context, incomplete: str) -> list[CompletionItem]:
-        """The command's words that were not typed yet.
+        """Complete the command's keywords that have not been typed yet.
 
-        Names of volumes and bricks are not asked for: no Tab waits for a daemon.
+        Volume and brick names are not completed, so that Tab never waits for a daemon.
         """
         from click.shell_completion import CompletionItem
 
@@ -251,7 +252,7 @@ class WordsCommand(click.Command):
         except WordError as error:
             hint = f" ({error.hint})" if error.hint else ""
             raise click.UsageError(f"{error.message}{hint}", ctx) from None
-        except BrokenPipeError:  # click's own way out would be sys.exit
+        except BrokenPipeError:  # click would call sys.exit here.
             raise click.exceptions.Exit(BROKEN_PIPE) from None
 
     def run(self, ctx: click.Context, words: Parsed) -> None:
@@ -266,9 +267,9 @@ class WordsCommand(click.Command):
 
 
 class LazyGroup(click.Group):
-    """`gd2` itself (without `branch`), or one of its branches.
+    """The `gd2` command itself (if `branch` is None) or one of its command groups.
 
-    Takes unambiguous beginnings too, as gluster does: `vol info`.
+    Like gluster, it accepts unambiguous prefixes, as in `vol info`.
     """
 
     def __init__(self, name: str, branch: Branch | None = None, **settings: Any) -> None:
@@ -277,14 +278,14 @@ class LazyGroup(click.Group):
         self.own: Mapping[str, Branch | Leaf] = branch.leaves if branch else {**TREE, **ALONE}
 
     def choices(self) -> dict[str, str]:
-        """Name -> short help."""
+        """Return the short help of each built-in command, by name."""
         return {name: found.short for name, found in self.own.items()}
 
     def aliases(self) -> dict[str, str]:
         return self.branch.aliases if self.branch else {}
 
     def others(self) -> dict[str, str]:
-        """Name -> short help of commands that other packages bring."""
+        """Return the short help of each extension command, by name."""
         from gd2cli import plugins
 
         if self.branch is None:
@@ -295,7 +296,7 @@ class LazyGroup(click.Group):
         }
 
     def load(self, name: str) -> click.Command:
-        """One of `choices` or of `others`."""
+        """Load a command that is listed in `choices` or `others`."""
         found = self.own.get(name, None if self.branch else FOREIGN)
         if isinstance(found, Branch):
             return LazyGroup(name, found, help=found.short, epilog=EPILOG)

@@ -1,4 +1,4 @@
-"""gd2 cluster upgrade: which version each peer runs, and whether the pool uses all of the newest."""
+"""gd2 cluster upgrade: show each peer's version, and hold or finish an upgrade."""
 
 from __future__ import annotations
 
@@ -26,11 +26,11 @@ def upgrade(session: Session, words: Parsed) -> None:
 
 
 def upgrade_lines(cluster: dict[str, Any], paint: Paint, *, always: bool = True) -> list[str]:
-    """Versions of the peers, and what the pool waits for; also a part of other screens.
+    """Return lines with the peers' versions and anything that the upgrade is waiting for.
 
-    `always` False: nothing when all have one version and nothing is waited for.
-
-    A daemon of release 0.1 says nothing of it.
+    Other commands also show these lines. If `always` is false, the result is empty when all peers
+    run one version and nothing is pending. It is also empty for a 0.1 daemon, which does not report
+    versions.
     """
     versions: dict[str, list[str]] = {}
     for peer in cluster.get("peers", []):
@@ -47,7 +47,8 @@ def upgrade_lines(cluster: dict[str, Any], paint: Paint, *, always: bool = True)
     lines = [f"Versions:  {clean(text)}"]
     if waiting := upgrade["waiting-for"]:
         lines.append(
-            f"Upgrade:   {paint('warn', 'not finished')}, feature level {upgrade['feature-level']} of {upgrade['newest']}: {clean('; '.join(waiting))}"
+            f"Upgrade:   {paint('warn', 'not finished')}, feature level "
+            f"{upgrade['feature-level']} of {upgrade['newest']}: {clean('; '.join(waiting))}"
         )
     elif upgrade["mode"] == "hold":
         lines.append("Upgrade:   the next one will be held: gd2 cluster upgrade auto")

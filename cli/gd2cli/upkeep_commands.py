@@ -1,4 +1,4 @@
-"""gd2 volume clear-locks and log rotate, in glusterd's words."""
+"""gd2 volume clear-locks and gd2 volume log rotate, with gluster's syntax."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def clear_locks(session: Session, words: Parsed) -> None:
 
 
 def log(session: Session, words: Parsed) -> None:
-    """`VOLUME rotate [BRICK]`, and the older `rotate VOLUME [BRICK]`."""
+    """Run `VOLUME rotate [BRICK]`, also accepting the older form `rotate VOLUME [BRICK]`."""
     one, other = words.name(0), words.name(1)
     if "rotate" not in (one, other):
         raise WordError(f"unexpected word {other!r}", "VOLUME rotate [BRICK]")

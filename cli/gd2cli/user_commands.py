@@ -1,4 +1,4 @@
-"""gd2 user ...: who may use REST, gd2 and the dashboard, and for what."""
+"""gd2 user: manage who may use the REST API, gd2 and the dashboard, and with which role."""
 
 from __future__ import annotations
 

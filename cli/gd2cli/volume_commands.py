@@ -1,4 +1,4 @@
-"""gd2 volume ...: a volume's life, and what can be seen of it. Options are in option_commands."""
+"""gd2 volume: create, start, stop, delete and inspect volumes. See option_commands for options."""
 
 from __future__ import annotations
 
@@ -39,7 +39,10 @@ def clone(session: Session, words: Parsed) -> None:
 
 
 def made_text(how: str, volume: dict[str, Any]) -> str:
-    return f"volume {how}: {volume['name']}: success\nstart it to use it: gd2 volume start {volume['name']}"
+    return (
+        f"volume {how}: {volume['name']}: success\nstart it to use it: gd2 volume start "
+        f"{volume['name']}"
+    )
 
 
 def start(session: Session, words: Parsed) -> None:
@@ -130,7 +133,7 @@ def tasks_of(session: Session, name: str) -> list[dict[str, Any]]:
 
 
 def to_look_at(session: Session) -> list[str]:
-    """The names of all started volumes; of the others it is said that they aren't."""
+    """Return the names of the started volumes, and report the other volumes on stderr."""
     volumes = session.get("volumes").data
     say_if_none(volumes)
     for name in sorted(v["name"] for v in volumes if v["state"] != "Started"):

@@ -1,6 +1,6 @@
-"""How volumes look to people: as `gluster volume info` and `gluster volume status` print them.
+"""Format volumes like `gluster volume info` and `gluster volume status` do.
 
-PURE.
+This module performs no I/O.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ def volumes_text(volumes: list[dict[str, Any]], paint: Paint) -> str:
 
 
 def volume_text(volume: dict[str, Any], paint: Paint) -> str:
-    """In gluster's order, so that what people and scripts look for is where it was."""
+    """Format a volume in gluster's field order, which people and scripts rely on."""
     bricks = [b for s in volume["subvols"] for b in s["bricks"]]
     thin = next((s["thin-arbiter"] for s in volume["subvols"] if s.get("thin-arbiter")), "")
     before = [
@@ -45,7 +45,7 @@ def volume_text(volume: dict[str, Any], paint: Paint) -> str:
 
 
 def brick_count(volume: dict[str, Any]) -> str:
-    """How many sets of how many bricks: 2 x (2 + 1) = 6."""
+    """Format the number of sets and of bricks per set, as in "2 x (2 + 1) = 6"."""
     subvols = volume["subvols"]
     total = sum(len(s["bricks"]) for s in subvols)
     first = subvols[0]
@@ -83,12 +83,12 @@ def status_text(
 
 TASKS = {"rebalance": "Rebalance", "remove-brick": "Remove brick"}
 OVER = ("stopped", "committed")
-"""Tasks of which gluster shows nothing any more either."""
+"""Job states that are hidden from the task list, as they are in gluster."""
 
 
 def tasks_text(name: str, jobs: list[dict[str, Any]]) -> str:
-    """Line by line as gluster 10 shows what a volume is busy with, or was busy with last (without
-    its spaces at the ends of lines).
+    """Format a volume's current or latest task exactly as gluster 10 does, without trailing
+    spaces.
     """
     head = [f"Task Status of Volume {clean(name)}", "-" * 78]
     blocks = ["\n".join(task_lines(job)) for job in jobs if job["status"] not in OVER]
@@ -107,7 +107,7 @@ def task_lines(job: dict[str, Any]) -> list[str]:
 
 def process_cells(process: dict[str, Any]) -> list[Any]:
     online = bool(process["online"])
-    if not process.get("known", True):  # its peer's daemon doesn't answer; the brick may well run
+    if not process.get("known", True):  # The daemon did not answer, but the brick may be running.
         return ["?", Cell("?", "bad"), "?"]
     cell = Cell("Y", "good") if online else Cell("N", "bad")
     return [process["port"] if online else "N/A", cell, process["pid"] if online else "N/A"]

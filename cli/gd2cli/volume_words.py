@@ -1,6 +1,6 @@
-"""`volume create` in gluster's words, as the body of POST /v1/volumes.
+"""Translate gluster's `volume create` arguments into the body of POST /v1/volumes.
 
-PURE: the server makes the layout, this only understands the words.
+The server computes the layout. This module only parses arguments and performs no I/O.
 """
 
 from __future__ import annotations
@@ -21,12 +21,12 @@ BY_SIZE = (
     "provisioner",
     "tags",
 )
-"""Words that mean something with a size only."""
+"""Keywords that are valid only together with size."""
 COUNTS = ("replica", "arbiter", "thin-arbiter", "disperse", "disperse-data", "disperse-redundancy")
 
 
 def brick_problem(text: str) -> str:
-    """What is wrong with a brick, "" when it looks like PEER:/path.
+    """Describe what is wrong with a brick argument, or return "" if it looks like PEER:/path.
 
     >>> brick_problem("node1:/b/1"), brick_problem("[fd00::1]:/b"), brick_problem("node1:b")
     ('', '', "brick 'node1:b' has no absolute path: PEER:/path")
@@ -50,8 +50,10 @@ def name_problem(text: str) -> str:
 
 
 CREATE = Grammar(
-    usage="VOLUME [replica N [arbiter 1 | thin-arbiter 1]] [disperse [N]] [disperse-data N] [redundancy N] [transport tcp] BRICK... [force]"
-    " | VOLUME size SIZE [replica ...] [zones strict] [distribute N] [max-brick-size SIZE] [average-file-size SIZE] [snapshot-factor N]"
+    usage="VOLUME [replica N [arbiter 1 | thin-arbiter 1]] [disperse [N]] [disperse-data N] "
+    "[redundancy N] [transport tcp] BRICK... [force]"
+    " | VOLUME size SIZE [replica ...] [zones strict] [distribute N] [max-brick-size SIZE] "
+    "[average-file-size SIZE] [snapshot-factor N]"
     " [provisioner lvm|loop] [tags NAME=VALUE,...] [--dry-run]",
     names=("VOLUME",),
     words=(
@@ -79,7 +81,7 @@ CREATE = Grammar(
 
 
 def create_body(parsed: Parsed) -> dict[str, Any]:
-    """Raises WordError.
+    """Build the request body from the parsed arguments, or raise WordError.
 
     >>> from gd2cli.words import parse
     >>> create_body(parse(CREATE, ["v1", "replica", "2", "n1:/b", "n2:/b"]))["replica"]
@@ -100,7 +102,7 @@ def create_body(parsed: Parsed) -> dict[str, Any]:
 
 
 def brick_flags(parsed: Parsed) -> dict[str, bool]:
-    """Users of gluster expect that the brick's folder is made."""
+    """Return the brick flags. create-brick-dir is always set, because gluster users expect it."""
     return {flag: True for flag in FLAGS if flag == "create-brick-dir" or parsed.flag(flag)}
 
 

@@ -1,4 +1,4 @@
-"""gd2 webhook ...: URLs that the pool's events are sent to."""
+"""gd2 webhook: manage the URLs that the pool's events are sent to."""
 
 from __future__ import annotations
 

@@ -1,13 +1,14 @@
-"""One HTTP exchange with one peer, within a deadline, and what can go wrong, told apart: nothing
-was sent, or the answer was lost.
+"""One HTTP exchange with one peer, within a deadline.
 
-A daemon that hangs (stopped, its disk stuck) takes connections and answers nothing, as does one
-that works on something long. So a peer that is silent is asked on another connection whether it is
-there: one that works answers that.
+Errors distinguish a request that was never sent from one whose response was lost.
 
-http.client on purpose: it starts fast, and knows nothing of proxies (a proxy in the environment
-must not see the pool's secret). It must not know what the request means or whether it may be
-repeated.
+A hung daemon (suspended, or with a stuck disk) accepts connections and sends nothing, and so does a
+daemon that is busy with a long request. A silent peer therefore gets a liveness check on a second
+connection, which a busy daemon answers.
+
+http.client is used because it imports quickly and ignores proxies. A proxy configured in the
+environment must not see the pool's secret. This module must not know what a request means or
+whether it can be retried.
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ from gd2cli import tls_problems
 PORT = 24007
 CONNECT_S = 5.0
 QUIET_S, ASK_AGAIN_S = 1.0, 3.0
-"""So long a peer may be silent before it is asked whether it is there, and asked again."""
+"""How long a peer may be silent before the first liveness check, and between later checks."""
 ANSWER_BYTES_MAX = 64 << 20
 SCHEMES = ("http", "https")
 
@@ -41,16 +42,16 @@ class NoAnswer(Exception):
 
 
 class NotSent(NoAnswer):
-    """No connection, or no HTTP there: the peer did not get the request.
+    """The peer did not receive the request, because there was no connection or no HTTP server.
 
-    `timed_out`: there was nothing to be heard at all.
+    `timed_out` means that the peer did not respond at all.
     """
 
 
 class Lost(NoAnswer):
-    """The request may have arrived, the answer did not.
+    """The request may have arrived, but no response was received.
 
-    `timed_out`: the deadline passed, or the peer hangs.
+    `timed_out` means that the deadline passed or the peer hangs.
     """
 
 
@@ -59,9 +60,10 @@ class BadEndpoint(ValueError):
 
 
 class Endpoint(NamedTuple):
-    """`fallback`: asked only when that host has turned HTTPS down.
+    """The address of a daemon. A `fallback` is tried only after HTTPS failed on the same host.
 
-    `typed`: the user wrote its scheme, and so has chosen clear text if that is http.
+    `typed` means that the user wrote the scheme, and so chose plain HTTP deliberately if it is
+    http.
     """
 
     scheme: str
@@ -77,9 +79,11 @@ class Endpoint(NamedTuple):
 
 
 class Tls(NamedTuple):
-    """`pool_ca`: trusted beside the system's certificates, if it can be read and no `cacert` is given.
+    """The settings for verifying a daemon's certificate.
 
-    `proved_ca`: PEM, trusted alone and under any name: it signs for peers only.
+    `pool_ca` is trusted in addition to the system's CAs, if it is readable and no `cacert` is
+    given. `proved_ca` is a PEM certificate that replaces all other CAs. It is trusted for any host
+    name, because it signs only the certificates of peers.
     """
 
     cacert: str = ""
@@ -103,7 +107,8 @@ class RawAnswer(NamedTuple):
 
 
 def parse_endpoint(text: str, scheme: str = "http") -> Endpoint:
-    """
+    """Parse a host name, an address or a URL, or raise BadEndpoint.
+
     >>> parse_endpoint("node1").url, parse_endpoint("https://[fd00::1]:7").url, parse_endpoint("::1").url
     ('http://node1:24007', 'https://[fd00::1]:7', 'http://[::1]:24007')
     """
@@ -136,8 +141,11 @@ def parse_endpoint(text: str, scheme: str = "http") -> Endpoint:
 def exchange(
     endpoint: Endpoint, request: Request, tls: Tls, deadline: float, patience_s: float = 0.0
 ) -> RawAnswer:
-    """`deadline`: of time.monotonic. A peer that hangs is given up when it does not say for
-    `patience_s` that it is there (0: it is not asked). Raises NotSent, Lost."""
+    """Send a request and return the response, or raise NotSent or Lost.
+
+    `deadline` is a time.monotonic value. A peer is considered hung if it does not answer a liveness
+    check within `patience_s`. With 0, no liveness checks are made.
+    """
     connection = connect(
         endpoint,
         tls,
@@ -163,7 +171,7 @@ PING = Request("GET", "/ping", {"User-Agent": "gd2", "Connection": "close"}, Non
 
 
 def look_alive(endpoint: Endpoint, tls: Tls, deadline: float) -> None:
-    """Raises NotSent when it hangs; any sign of life will do, a refused connection too."""
+    """Raise NotSent if the peer hangs. Any reaction passes, even a refused connection."""
     try:
         exchange(endpoint, PING, tls, deadline)
     except NoAnswer as error:
@@ -198,8 +206,9 @@ def _connection(endpoint: Endpoint, tls: Tls, timeout_s: float) -> http.client.H
 
 @functools.cache
 def _context(tls: Tls, _changed: tuple[int, ...]) -> ssl.SSLContext:
-    """Made anew only when its files have changed: loading the system's certificates takes longer
-    than a request, and a command that waits makes many.
+    """Build a TLS context, which is cached until one of its files changes.
+
+    Loading the system's certificates takes longer than a request, and polling makes many requests.
     """
     try:
         context = ssl.create_default_context(
@@ -210,7 +219,7 @@ def _context(tls: Tls, _changed: tuple[int, ...]) -> ssl.SSLContext:
     if tls.pool_ca and not tls.cacert:
         with contextlib.suppress(OSError):
             context.load_verify_locations(tls.pool_ca)
-    context.set_alpn_protocols(["http/1.1"])  # the port speaks more than HTTP within TLS
+    context.set_alpn_protocols(["http/1.1"])  # The port also serves other protocols over TLS.
     context.check_hostname = not tls.proved_ca
     if tls.insecure:
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
@@ -233,7 +242,7 @@ def _converse(
             request.method, request.target, body=request.body, headers=dict(request.headers)
         )
         answer = connection.getresponse()
-        # no daemon of ours answers so: http.client takes a head that broke off for this
+        # Our daemons never respond like this, but http.client reports truncated headers this way.
         if answer.length is None and not answer.chunked:
             raise Lost("the connection broke off in the head of the answer")
         if (answer.length or 0) > ANSWER_BYTES_MAX:
@@ -241,7 +250,7 @@ def _converse(
                 f"the answer has {answer.length} bytes, at most {ANSWER_BYTES_MAX} are taken"
             )
         body = answer.read(ANSWER_BYTES_MAX + 1)
-        # read(n) passes over a connection that broke off
+        # read(n) does not raise an error if the connection breaks off.
         if answer.length and len(body) <= ANSWER_BYTES_MAX:
             raise Lost("the connection broke off in the middle of the answer")
     except http.client.RemoteDisconnected:
@@ -252,7 +261,7 @@ def _converse(
             raise NotSent("what answers there does not speak HTTP") from None
         raise _lost("the connection broke off in the answer's first line", deadline) from None
     except (OSError, http.client.HTTPException, ValueError, AttributeError) as error:
-        # AttributeError: http.client's way to say that the watchdog closed the socket under it.
+        # http.client raises AttributeError when the watchdog closes its socket.
         raise _lost(reason_of(error), deadline) from None
     if len(body) > ANSWER_BYTES_MAX:
         raise Lost(f"the answer has more than {ANSWER_BYTES_MAX} bytes")
@@ -265,13 +274,16 @@ def _lost(reason: str, deadline: float) -> Lost:
 
 
 class _Watch:
-    """Ends the exchange on `sock` at its deadline, or when the peer hangs. (A socket's timeout is
-    for one read: a peer that sends a byte now and then would hold us for ever.)"""
+    """A watchdog that ends the exchange on `sock` at the deadline, or when the peer hangs.
+
+    A socket timeout applies to a single read, so a peer that sends an occasional byte could
+    otherwise block the command forever.
+    """
 
     def __init__(
         self, sock: socket.socket, endpoint: Endpoint, tls: Tls, deadline: float, patience_s: float
     ) -> None:
-        self._sock = sock  # http.client forgets it when the peer wants to close
+        self._sock = sock  # http.client drops its reference when the peer wants to close.
         self._endpoint = endpoint
         self._tls = tls
         self._deadline = deadline
@@ -285,7 +297,7 @@ class _Watch:
 
     def __exit__(self, *_: object) -> None:
         self._over.set()
-        # OpenSSL frees its memory at exit: a thread that still works in it would crash the program
+        # OpenSSL frees its memory at exit, which would crash a thread that is still using it.
         self._thread.join(QUIET_S)
 
     def _run(self) -> None:
@@ -317,7 +329,7 @@ class _Watch:
 
 
 def reason_of(error: BaseException) -> str:
-    """In words a person knows."""
+    """Describe a connection error in familiar terms."""
     if isinstance(error, TimeoutError):
         return "no answer in time"
     if isinstance(error, ConnectionRefusedError):

@@ -1,10 +1,11 @@
-"""The words of a command line: `replica 3`, `--replica 3`, `--replica=3`, `force`, `--force`. PURE:
-no click, no I/O.
+"""Parse command arguments such as `replica 3`, `--replica 3`, `--replica=3` and `force`.
 
-A Grammar is a table: names that stand first, words that may follow, and what the rest is. So that
-people who type what they know from `gluster` are understood, and a misspelt word gets a suggestion
-instead of becoming a brick. It must not know what a command does, nor what the server accepts
-beyond words and numbers.
+A Grammar lists the leading positional names, the keywords ("words") that may follow, and the
+meaning of any remaining arguments. This accepts what users know from `gluster`, and a misspelt
+keyword gets a suggestion instead of being taken for a brick.
+
+This module performs no I/O and does not use click. It must not know what a command does, or what
+the server accepts beyond keywords and numbers.
 """
 
 from __future__ import annotations
@@ -15,11 +16,11 @@ from typing import NamedTuple
 
 COUNT_DIGITS_MAX = 6
 ALL = -1
-"""Value of a word with an optional count when no count is given."""
+"""The value of a keyword whose optional count was omitted."""
 
 
 class WordError(Exception):
-    """The line can't be understood: a usage error. `hint`: what would be."""
+    """A usage error in the command line. `hint` suggests a valid form."""
 
     def __init__(self, message: str, hint: str = "") -> None:
         super().__init__(message)
@@ -28,8 +29,10 @@ class WordError(Exception):
 
 
 class Word(NamedTuple):
-    """`takes`: "" (a flag), "count", "count?" (or ALL), "text". `after`: a word that must stand
-    before it. `flag_only`: known as --NAME only.
+    """A keyword of a command.
+
+    `takes` is "" for a flag, "count", "count?" (optional, defaulting to ALL) or "text". `after`
+    names a keyword that must precede this one. With `flag_only`, only --NAME is accepted.
     """
 
     name: str
@@ -41,9 +44,9 @@ class Word(NamedTuple):
 
 
 class Grammar(NamedTuple):
-    """`names`, then `optional` ones, then any of `words`, mixed with the `rest`.
+    """The syntax of a command: `names`, then `optional` names, then `words` mixed with `rest`.
 
-    Names and rest are checked one by one: "" or what is wrong.
+    `name_check` and `rest_check` examine one argument and return an error message or "".
     """
 
     usage: str
@@ -64,11 +67,13 @@ class Parsed(NamedTuple):
         return self.values.get(name) is True
 
     def given(self, name: str) -> dict[str, bool]:
-        """The flag for a body, only when it is given: an older daemon may refuse the field."""
+        """Return the flag as a body field only if it is set, since an older daemon may reject
+        it.
+        """
         return {name: True} if self.flag(name) else {}
 
     def count(self, name: str) -> int:
-        """0: the word was not given."""
+        """Return a keyword's count, or 0 if the keyword was not given."""
         value = self.values.get(name, 0)
         return value if isinstance(value, int) else 0
 
@@ -77,12 +82,12 @@ class Parsed(NamedTuple):
         return value if isinstance(value, str) else ""
 
     def name(self, index: int) -> str:
-        """ "" for an optional name that was not given."""
+        """Return a positional argument, or "" if it is optional and was not given."""
         return self.names[index] if index < len(self.names) else ""
 
 
 def parse(grammar: Grammar, line: Sequence[str]) -> Parsed:
-    """Raises WordError. After `--` nothing is a flag or a word any more.
+    """Parse the arguments, or raise WordError. Nothing after `--` is a flag or a keyword.
 
     >>> parse(Grammar("", names=("VOLUME",), words=(Word("force"),)), ["v1", "force"])
     Parsed(names=('v1',), rest=(), values={'force': True})
@@ -146,7 +151,7 @@ class _Reader:
             raise self._unknown(token, wrong if self.grammar.rest else "", words)
 
     def _name(self, token: str) -> None:
-        # a shell variable that is not set: not the same as no word, which often means all
+        # This is probably an unset shell variable. An omitted name would often mean "all".
         if not token:
             raise WordError(
                 f"{(*self.grammar.names, *self.grammar.optional)[len(self.names)]} is empty"
@@ -200,9 +205,9 @@ class _Reader:
 
 
 def count(name: str, text: str) -> int:
-    """A count from 1; raises WordError.
+    """Parse a count of at least 1, or raise WordError.
 
-    Zero would mean "not given" to the server, so it must not get there.
+    Zero is rejected because the server would treat it as "not given".
     """
     if not (text.isascii() and text.isdigit() and len(text) <= COUNT_DIGITS_MAX and int(text) > 0):
         raise WordError(f"{name} needs a number from 1 to {10**COUNT_DIGITS_MAX - 1}, not {text!r}")
@@ -222,7 +227,7 @@ def check_word(word: str, possible: Collection[str], hint: str) -> str:
 
 
 def parse_tags(text: str) -> dict[str, str]:
-    """Raises WordError.
+    """Parse comma-separated NAME=VALUE pairs, or raise WordError.
 
     >>> parse_tags("tier=gold,arbiter=disabled")
     {'tier': 'gold', 'arbiter': 'disabled'}
@@ -243,7 +248,7 @@ def number(text: str, what: str) -> int:
 
 
 def action(rest: Sequence[str], possible: Sequence[str]) -> tuple[str, list[str]]:
-    """The first word, which has to be one of these, and those after it. Raises WordError."""
+    """Split off the first argument, which must be one of `possible`, or raise WordError."""
     word, *more = rest or ("",)
     if word not in possible:
         what = f"unexpected word {word!r}" if word else "a word is missing"
@@ -252,7 +257,7 @@ def action(rest: Sequence[str], possible: Sequence[str]) -> tuple[str, list[str]
 
 
 def suggestion(text: str, known: Sequence[str]) -> str:
-    """What may have been meant, or all there is; "" when there is nothing."""
+    """Return a hint with the closest known word, or with all of them, or "" if there are none."""
     if not known:
         return ""
     from difflib import get_close_matches
@@ -262,7 +267,7 @@ def suggestion(text: str, known: Sequence[str]) -> str:
 
 
 def words_of(usage: str) -> list[str]:
-    """What is typed as it stands; what the caller chooses is in capitals.
+    """Return the literal keywords of a usage string, in which placeholders are in capitals.
 
     >>> words_of("VOLUME [replica N [arbiter 1]] (on|off) BRICK... [force]")
     ['replica', 'arbiter', 'on', 'off', 'force']

@@ -1,8 +1,7 @@
-"""Man pages and shell completion, made from the command tree of `gd2` and the table of the daemon's
-keys: {path below share/: text}.
+"""Generate man pages and shell completion from `gd2`'s command tree and the daemon's key table.
 
-A page for `gd2`, one for each of its groups with all its commands, one for the daemon. Used when a
-wheel is built; not installed. It must not know a single command or key: what is there is asked.
+There is one page for `gd2`, one for each command group, and one for the daemon. This module runs
+when a wheel is built and is not installed. It must not name any command or configuration key.
 """
 
 from __future__ import annotations
@@ -26,19 +25,19 @@ DAEMON_STATUS = "0 stopped, 1 could not start or its disk failed, 2 usage or con
 
 
 def files() -> dict[str, str]:
-    """Everything, to be written below a prefix's share/."""
+    """Return the text of every generated file, by its path below the prefix's share/."""
     tree = main.command()
     found = {f"man/man1/{name}.1": page for name, page in pages(tree).items()}
     found["man/man8/gd2raft.8"] = daemon_page()
     for path, kind in COMPLETIONS.items():
         made = kind(tree, {}, "gd2", COMPLETE_VARIABLE)
-        # not source(): that asks for the bash of this machine
+        # Avoid source(), which checks the bash version of the build machine.
         found[path] = made.source_template % made.source_vars()
     return found
 
 
 def pages(tree: click.Group) -> dict[str, str]:
-    """{page: text} of `gd2` and of each command right below it."""
+    """Return the man pages of `gd2` and of each top-level command, by page name."""
     context = click.Context(tree, info_name="gd2")
     children = {
         name: child
@@ -78,7 +77,8 @@ def group_page(name: str, group: click.Group) -> str:
         if (child := group.get_command(context, word)) is not None
     ]
     body = "".join(
-        f".SS {text(word)}{synopsis(usage(f'gd2 {name} {word}', child))}{paragraphs(child.help or '')}"
+        ".SS "
+        f"{text(word)}{synopsis(usage(f'gd2 {name} {word}', child))}{paragraphs(child.help or '')}"
         for word, child in commands
     )
     sections = {
@@ -104,7 +104,8 @@ def daemon_page() -> str:
     )
     also = "gd2(1), glusterfsd(8). The manual has all the rest."
     return page(
-        "gd2raft", 8, config.parser().description or "", "gd2raft [--config FILE] [--KEY VALUE ...]",
+        "gd2raft", 8, config.parser().description or "", "gd2raft [--config FILE] [--KEY VALUE "
+        "...]",
         {"DESCRIPTION": paragraphs(description), "KEYS": table(keys), "EXIT STATUS": text(DAEMON_STATUS), "SEE ALSO": text(also)},
     )  # fmt: skip
 
@@ -121,8 +122,11 @@ def usage(words: str, command: click.Command) -> str:
 
 
 def page(name: str, section: int, what: str, words: str, sections: dict[str, str]) -> str:
-    """Neither hyphenated nor adjusted: words are typed as they stand."""
-    head = f'.TH "{text(name.upper())}" "{section}" "" "gd2raft {__version__}" "GlusterFS"\n.nh\n.ad l\n'
+    """Build a man page. Hyphenation and justification are off, so commands appear as typed."""
+    head = (
+        f'.TH "{text(name.upper())}" "{section}" "" "gd2raft {__version__}" "GlusterFS"\n.nh\n.ad '
+        "l\n"
+    )
     head += f".SH NAME\n{text(name)} \\- {text(what.rstrip('.'))}\n.SH SYNOPSIS{synopsis(words)}"
     return head + "".join(f".SH {title}\n{body.strip()}\n" for title, body in sections.items())
 
@@ -142,7 +146,7 @@ def table(rows: list[tuple[str, str]]) -> str:
 
 
 def text(words: str) -> str:
-    r"""As roff takes it literally.
+    r"""Escape text so that roff prints it literally.
 
     >>> text(".a-b \\ 'c'")
     "\\&.a\\-b \\e 'c'"
