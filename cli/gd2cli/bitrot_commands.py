@@ -48,13 +48,13 @@ def scrub(session: Session, name: str, word: str, value: str) -> None:
         session.report("volumes", name, "bitrot", "scrubstatus", text=status_text)
     elif value == "ondemand":
         answer = session.write("POST", "volumes", name, "bitrot", "scrubondemand")
-        advice = f"what it finds: gd2 volume bitrot {name} scrub status"
+        advice = f"see the results with: gd2 volume bitrot {name} scrub status"
         session.show(answer, lambda done: begun_text(f"volume bitrot: {name}: scrub", done, advice))
     elif value in ("pause", "resume"):
         answer = session.write("POST", "volumes", name, "bitrot", "settings", body={"scrub": value})
         session.show(answer, lambda _: f"volume bitrot: {name}: scrub {value}d")
     else:
-        raise WordError(f"unexpected word {value!r}", "pause, resume, status or ondemand")
+        raise WordError(f"unexpected word {value!r}", "use pause, resume, status or ondemand")
 
 
 def status_text(status: dict[str, Any], paint: Paint) -> str:
@@ -107,7 +107,10 @@ ACTIONS: dict[str, Callable[..., None]] = {
 COMMANDS = {
     "bitrot": Spec(
         Grammar(USAGE, names=("VOLUME",), rest="WORD"),
-        "Sign files, and find those that changed on a disk by themselves.",
+        "Detect silent data corruption on the bricks of a volume.\n\n"
+        "Once enabled, files are signed after they are written, and a scrubber periodically "
+        "checks them against their signatures. Use `scrub status` to see the corrupted files "
+        "that it has found.",
         bitrot,
     )
 }

@@ -23,7 +23,10 @@ STYLES = {
     "stopped": "warn",
     "waiting": "warn",
 }
-MOVE_OLD = "\nnew files may go there; move old ones with: gd2 volume rebalance {} start"
+MOVE_OLD = (
+    "\nnew files can now be stored on the new bricks; to move existing files, run: gd2 volume "
+    "rebalance {} start"
+)
 REMOVE_ACTIONS = ("start", "stop", "status", "commit", "force")
 REBALANCE_ACTIONS = ("start", "stop", "status")
 
@@ -35,7 +38,7 @@ def action_of(words: Parsed, actions: tuple[str, ...], usage: str) -> str:
         raise WordError(
             f"one of {', '.join(actions)} is needed"
             if not given
-            else f"{' and '.join(given)} exclude each other",
+            else f"{' and '.join(given)} cannot be combined",
             usage,
         )
     return given[0]
@@ -48,7 +51,8 @@ def add_brick(session: Session, words: Parsed) -> None:
         return
     if not words.rest:
         raise WordError(
-            "no bricks are given", "name at least one: PEER:/path, or say how much more: size 20GiB"
+            "no bricks were specified",
+            "specify at least one PEER:/path, or an amount to add, such as size 20GiB",
         )
     body: dict[str, Any] = {"bricks": list(words.rest), "force": words.flag("force")}
     body |= {word: words.count(word) for word in ("replica", "arbiter") if words.count(word)}
@@ -60,7 +64,9 @@ def add_brick(session: Session, words: Parsed) -> None:
 
 def add_size(session: Session, name: str, words: Parsed) -> None:
     if words.rest or words.count("replica"):
-        raise WordError("a size adds further sets: without bricks and without a replica count")
+        raise WordError(
+            "size adds new sets, so it cannot be combined with bricks or a replica count"
+        )
     body = {"size": parse_size("size", words.text("size"))}
     if words.count("distribute"):
         body["distribute"] = words.count("distribute")
@@ -68,13 +74,13 @@ def add_size(session: Session, name: str, words: Parsed) -> None:
     more = MOVE_OLD.format(name)
     session.show(
         answer,
-        lambda v: f"volume add-brick: {name}: success, it has {size(v['capacity'])} now{more}",
+        lambda v: f"volume add-brick: {name}: success, its size is now {size(v['capacity'])}{more}",
     )
 
 
 def remove_brick(session: Session, words: Parsed) -> None:
     if not words.rest:
-        raise WordError("no bricks are given", "name those that are to go: PEER:/path")
+        raise WordError("no bricks were specified", "specify each brick to remove as PEER:/path")
     action = action_of(words, REMOVE_ACTIONS, REMOVE_USAGE)
     name, bricks = words.name(0), list(words.rest)
     if action == "status":
@@ -85,11 +91,12 @@ def remove_brick(session: Session, words: Parsed) -> None:
         body["replica"] = words.count("replica")
     if action == "force":
         session.confirm(
-            "Files that are only on these bricks will be lost to the volume (they stay in the bricks' folders)."
+            "Files that exist only on these bricks will disappear from the volume (they stay in "
+            "the brick directories)."
         )
         body |= {"force": True, **words.given("accept-loss")}
     elif action == "commit":
-        session.confirm(f"The bricks will leave volume {name}.")
+        session.confirm(f"The bricks will be removed from volume {name}.")
     answer = session.write(
         "POST",
         "volumes",
@@ -117,7 +124,7 @@ def show_remove_status(session: Session, name: str, bricks: list[str]) -> None:
     if wrong:
         raise Problem(
             f"incorrect brick {wrong[0]} for volume {name}: its removal was not started",
-            hint="being removed: " + ", ".join(answer.data["bricks"]),
+            hint="these bricks are being removed: " + ", ".join(answer.data["bricks"]),
         )
     session.show(answer, lambda job: job_text(job, session.paint))
 
@@ -139,10 +146,14 @@ def rebalance(session: Session, words: Parsed) -> None:
     body = {}
     if action == "start":
         if words.flag("fix-layout") and words.flag("force"):
-            raise WordError("fix-layout moves no files, so there is nothing to force")
+            raise WordError("fix-layout cannot be combined with force, because it moves no files")
         body = {"option": next(filter(words.flag, ("fix-layout", "force")), "")}
     answer = session.write("POST", "volumes", name, "rebalance", action, body=body)
-    hint = f"\nlook how far it is: gd2 volume rebalance {name} status" if action == "start" else ""
+    hint = (
+        f"\ncheck the progress with: gd2 volume rebalance {name} status"
+        if action == "start"
+        else ""
+    )
     session.show(
         answer,
         lambda job: (
@@ -184,7 +195,7 @@ def job_text(job: dict[str, Any], paint: Paint) -> str:
     """Format a job's progress with the same columns as gluster."""
     what = job["kind"] + (f" {job['option']}" if job["option"] else "")
     lines = [f"{what} of volume {job['volume']}: {job['status']}", f"ID: {job['id']}"]
-    lines += [f"emptied: {brick}" for brick in job["bricks"]]
+    lines += [f"removing: {brick}" for brick in job["bricks"]]
     heads = [
         "Node",
         "Rebalanced-files",
@@ -240,8 +251,11 @@ COMMANDS = {
             rest="BRICK",
             rest_check=brick_problem,
         ),
-        "Add bricks to a volume: further sets, or with a higher replica count further copies in every set (self-heal fills them). "
-        "With a size, further sets are made on devices (gd2 device).",
+        "Add bricks to a volume.\n\n"
+        "By default the bricks form new sets, which adds capacity. With a higher replica count, "
+        "they become additional copies in every set, and self-heal fills them.\n\n"
+        "With size instead of bricks, new sets are placed automatically on devices (see `gd2 "
+        "device`).",
         add_brick,
     ),
     "remove-brick": Spec(
@@ -256,9 +270,13 @@ COMMANDS = {
             rest="BRICK",
             rest_check=brick_problem,
         ),
-        "Take bricks out of a volume: start moves their files to the others, commit removes them when all have moved. "
-        "force removes them at once: files that are only there are lost to the volume. A lower replica count needs force, and moves nothing. "
-        + ACCEPT_LOSS,
+        "Remove bricks from a volume.\n\n"
+        "Use start to migrate their files to the other bricks, status to follow the migration, "
+        "and commit to remove the bricks once it has finished. Use stop to cancel the "
+        "removal.\n\n"
+        "With force, the bricks are removed immediately, and files that exist only on them "
+        "disappear from the volume. Reducing the replica count requires force and migrates no "
+        "data.\n\n" + ACCEPT_LOSS,
         remove_brick,
     ),
     "rebalance": Spec(
@@ -267,10 +285,15 @@ COMMANDS = {
             names=("VOLUME",),
             words=(Word("fix-layout"), *(Word(a) for a in REBALANCE_ACTIONS), Word("force")),
         ),
-        "Move files to where the layout wants them (after add-brick); fix-layout: only let new files go to new bricks. "
-        "force: move them also to bricks with less free space.",
+        "Redistribute files over the bricks of a volume, typically after add-brick.\n\n"
+        "With fix-layout, no files are moved, but new files can be stored on the new bricks. "
+        "With force, files are moved even to bricks that have less free space.",
         rebalance,
     ),
-    "list": Spec(Grammar(""), "The latest long work of each volume.", list_jobs),
-    "show": Spec(Grammar("JOB", names=("JOB",)), "How far a job is, asked of its peers.", show_job),
+    "list": Spec(
+        Grammar(""), "List the latest rebalance or remove-brick job of each volume.", list_jobs
+    ),
+    "show": Spec(
+        Grammar("JOB", names=("JOB",)), "Show the progress of a job on each of its peers.", show_job
+    ),
 }

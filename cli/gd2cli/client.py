@@ -35,8 +35,8 @@ from gd2cli.wire import (
 
 PREFIX = "/v1"
 NOBODY = "no peer answered"
-IN_CLEAR = "asked without TLS"
-EXPOSED = "not asked: a secret would cross the network in clear"
+IN_CLEAR = "sent without TLS"
+EXPOSED = "request not sent, because a secret would cross the network unencrypted"
 READ_S, WRITE_S = 38.0, 130.0
 """Default timeouts. They exceed the server's own, because its error says more than a timeout."""
 SERVER_LIMIT_S = 600
@@ -235,8 +235,9 @@ class _Attempt:
         warnings, stale = self.warnings(endpoint, raw), bool(raw.headers.get("X-Gluster-Stale"))
         if stale:
             warnings += (
-                f"this is what {endpoint.url} knows, at revision {raw.headers.get('X-Gluster-Revision')}, and may be old: it sees no quorum, "
-                "or has only just started",
+                f"this is the state of {endpoint.url} at revision "
+                f"{raw.headers.get('X-Gluster-Revision')} and may be out of date, because that "
+                "peer has no quorum or has only just started",
             )
         if not raw.body.strip():
             return Answer(raw.status, "", None, warnings, stale)
@@ -244,7 +245,7 @@ class _Attempt:
         if problem:
             raise Problem(
                 f"{endpoint.url} answered, but {problem}",
-                hint="is that a gd2raft daemon?",
+                hint="check that the endpoint is a gd2raft daemon",
                 trail=[("request id", self.client.request_id)],
             )
         return Answer(raw.status, text, data, warnings, stale)
@@ -260,7 +261,7 @@ class _Attempt:
         if 300 <= raw.status < 400:
             return Problem(
                 f"{endpoint.url} answered with a redirect (HTTP {raw.status})",
-                hint="is that a gd2raft daemon?",
+                hint="check that the endpoint is a gd2raft daemon",
             )
         _, data, _ = read_json(raw.body)
         request_id = raw.headers.get("X-Request-Id") or self.client.request_id
@@ -281,15 +282,26 @@ class _Attempt:
         lines, trail = [*dict(self.notes).items()], [("request id", self.client.request_id)]
         if self.maybe_done:
             return OutcomeUnknown(
-                "no answer: it may or may not have been done", lines=lines, trail=trail
+                "no answer was received, so the command may or may not have been executed",
+                lines=lines,
+                trail=trail,
             )
         if unavailable is not None:
             return self._refused(*unavailable)
-        hint = "is gd2raft running there? --endpoints (or GD2_ENDPOINTS) names other peers"
+        hint = (
+            "check that gd2raft is running there, or name other peers with --endpoints (or "
+            "GD2_ENDPOINTS)"
+        )
         if any(text in (RESET, CLOSED) for _, text in lines):
-            hint += "; if glusterd has that port, `gd2 takeover check` there says how to move its volumes"
+            hint += (
+                "; if glusterd is using that port, run `gd2 takeover check` on that machine to "
+                "see how to move its volumes"
+            )
         if any(text == HANGS for _, text in lines):
-            hint = "the daemon there hangs: is it stopped, or its disk stuck? --endpoints (or GD2_ENDPOINTS) names other peers"
+            hint = (
+                "the daemon hangs; check whether its process is suspended or its disk is stuck, "
+                "or name other peers with --endpoints (or GD2_ENDPOINTS)"
+            )
         if lines and all(text.startswith(UNTRUSTED) for _, text in lines):
             hint = "nothing was sent; bricks and clients are not affected"
         if any(text.startswith((NO_CACERT, EXPOSED)) for _, text in lines):

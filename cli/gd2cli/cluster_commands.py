@@ -45,11 +45,15 @@ def status(session: Session, words: Parsed) -> None:
 
 def quorum_cell(cluster: dict[str, Any], paint: Paint) -> str:
     if not cluster["quorum"]:
-        return paint("bad", "NO: writes are refused, reads go on")
+        return paint("bad", "NO: configuration changes are refused. File I/O is not affected.")
     return (
         paint("good", "yes")
         if cluster["leader"]
-        else paint("bad", "yes, but nobody leads: writes wait or are refused, reads go on")
+        else paint(
+            "bad",
+            "yes, but there is no leader: configuration changes wait or are refused. Reads still "
+            "work.",
+        )
     )
 
 
@@ -137,7 +141,8 @@ def unfinished_lines(cluster: dict[str, Any], paint: Paint) -> list[str]:
         lines.append(f"Unfinished: {counted(count, 'command')}: gd2 transaction list")
     if count := len(cluster.get("leftovers", [])):
         lines.append(
-            f"Leftovers: {counted(count, 'undo')} to be done by peers when they are back: gd2 transaction list"
+            f"Leftovers: {counted(count, 'undo')} pending until peers come back online: gd2 "
+            "transaction list"
         )
     return lines
 
@@ -200,7 +205,7 @@ def voters_text(
     found: dict[str, Any], peers: list[dict[str, Any]], paint: Paint, *, stale: bool = False
 ) -> str:
     if not found["wanted"]:
-        return "This pool keeps its state in etcd: no peer votes."
+        return "This pool keeps its state in etcd, so no peer votes."
     by_id = {p["id"]: p for p in peers}
     short = len(found["voters"]) != found["wanted"]
 
@@ -216,7 +221,7 @@ def voters_text(
         f"Set:           {found['set'] or 'auto, by the size of the pool'}",
         f"Wanted:        {found['wanted']}",
         f"Voting:        {paint('warn' if short else 'good', str(len(found['voters'])))}"
-        + (" (changes one by one)" if short else ""),
+        + (" (voters are added or removed one at a time)" if short else ""),
         f"Replaced:      when offline for {found['replace-after-s']} s, by a learner",
         "",
         table(["UUID", "Name", "State"], rows, paint),
@@ -231,7 +236,8 @@ def openapi(session: Session, words: Parsed) -> None:
 COMMANDS = {
     "openapi": Spec(
         Grammar(""),
-        "Print /openapi.json of a daemon, with a token: every route, what it takes and answers.",
+        "Print the daemon's OpenAPI document (/openapi.json), which describes every REST route "
+        "with its request and response.",
         openapi,
     ),
     "voters": Spec(
@@ -240,13 +246,17 @@ COMMANDS = {
             optional=("N",),
             words=(Word("replace-after", "count"),),
         ),
-        "Show who votes, or set how many shall: 1, 3, 5 or 7 (as far as there are peers), auto goes by the size of the pool. "
-        "replace-after: a voter offline for so long is replaced by a learner.",
+        "Show the voters, or set their number.\n\n"
+        "The number can be 1, 3, 5 or 7, and is limited by the number of peers. With auto, it "
+        "depends on the size of the pool. With replace-after, a voter that is offline for that "
+        "many seconds is replaced by a learner.",
         voters,
     ),
     "status": Spec(
         Grammar(""),
-        "Quorum, leader, term, log, and the role of each peer, as the asked peer sees it; answers without a quorum too.",
+        "Show the quorum, leader, term, log position and the role of each peer.\n\n"
+        "The result is the view of the peer that receives the request. The command also works "
+        "without a quorum.",
         status,
     ),
 }

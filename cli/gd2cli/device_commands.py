@@ -49,7 +49,7 @@ def info(session: Session, words: Parsed) -> None:
 
 def remove(session: Session, words: Parsed) -> None:
     place = place_of(session, words.name(0))
-    session.confirm(f"Device {words.name(0)} will leave the pool.")
+    session.confirm(f"Device {words.name(0)} will be removed from the pool.")
     answer = session.write("DELETE", "devices", *place, body={"force": words.flag("force")})
     session.show(answer, lambda _: f"device remove: success: {words.name(0)}")
 
@@ -61,7 +61,7 @@ def set_state(session: Session, words: Parsed) -> None:
         session.confirm(f"All bricks will be moved off device {words.name(0)}.")
     answer = session.write("POST", "devices", *place, body={"state": state})
     moving = (
-        "\nits bricks are being moved: gd2 device info shows those that are left"
+        "\nits bricks are being moved; `gd2 device info` shows the remaining ones"
         if state == "failed"
         else ""
     )
@@ -90,7 +90,7 @@ def tags(session: Session, words: Parsed) -> None:
         dict.fromkeys(words.rest, "") if change == "delete" else parse_tags(",".join(words.rest))
     )
     if not given and change != "set":
-        raise WordError("no tags are given", TAGS_USAGE)
+        raise WordError("no tags were specified", TAGS_USAGE)
     body = {"change-type": change, "tags": given}
     answer = session.write("POST", "devices", *place_of(session, words.name(0)), "tags", body=body)
     session.show(
@@ -120,7 +120,7 @@ def place_of(session: Session, text: str) -> tuple[str, str]:
 
 
 TAGS_USAGE = "DEVICE set|update|delete [NAME=VALUE...]"
-WHICH = "DEVICE: its id, or PEER:/path."
+WHICH = "DEVICE is a device id or PEER:/path."
 COMMANDS = {
     "add": Spec(
         Grammar(
@@ -128,34 +128,45 @@ COMMANDS = {
             names=("PEER", "PATH"),
             words=(Word("provisioner", "text"), Word("size", "text"), Word("tags", "text")),
         ),
-        "Add a disk of a peer (provisioner lvm, the default), or a folder for files with bricks in them (loop; size: how much of it, "
-        "default what is free), for volumes by size.",
+        "Add a disk or directory of a peer as storage for volumes that are created by size.\n\n"
+        "With provisioner lvm (the default), PATH is a disk. With provisioner loop, PATH is a "
+        "directory, and each brick is a file system in a file there. For a directory, size "
+        "limits the space that bricks may use, and defaults to the free space.",
         add,
     ),
     "list": Spec(
-        Grammar("[PEER]", optional=("PEER",)), "All devices, or those of a peer.", list_devices
+        Grammar("[PEER]", optional=("PEER",)),
+        "List all devices, or the devices of one peer.",
+        list_devices,
     ),
     "info": Spec(
-        Grammar("DEVICE", names=("DEVICE",)), f"A device and the bricks on it. {WHICH}", info
+        Grammar("DEVICE", names=("DEVICE",)), f"Show a device and the bricks on it. {WHICH}", info
     ),
     "remove": Spec(
         Grammar("DEVICE [force]", names=("DEVICE",), words=(Word("force"),)),
-        f"Remove a device that has no bricks. {WHICH} force: also while its peer is down.",
+        f"Remove a device that has no bricks. {WHICH} With force, the device is removed even if "
+        "its peer is offline.",
         remove,
     ),
     "set": Spec(
         Grammar("DEVICE online|offline|failed", names=("DEVICE", "STATE")),
-        f"offline: the device gets no new bricks. failed: its bricks are moved to other devices, and healed there. {WHICH}",
+        f"Change the state of a device. {WHICH}\n\n"
+        "An offline device receives no new bricks. The bricks of a failed device are moved to "
+        "other devices and healed there.",
         set_state,
     ),
     "resync": Spec(
         Grammar("DEVICE", names=("DEVICE",)),
-        f"Look again how large a device is, after its disk was enlarged. {WHICH} One that was added with a size keeps it.",
+        f"Measure a device again after its disk was enlarged. {WHICH} A device that was added "
+        "with an explicit size keeps that size.",
         resync,
     ),
     "tags": Spec(
         Grammar(TAGS_USAGE, names=("DEVICE", "CHANGE"), rest="TAG"),
-        f"Change the tags of a device. {WHICH} Volumes can ask for tags; arbiter=required|disabled|supported says whether arbiters go there.",
+        f"Change the tags of a device. {WHICH}\n\n"
+        "A volume can be restricted to devices with certain tags. The tag "
+        "arbiter=required|disabled|supported controls whether arbiter bricks are placed on the "
+        "device.",
         tags,
     ),
 }

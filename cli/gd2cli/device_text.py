@@ -11,7 +11,7 @@ STYLES = {"online": "good", "offline": "warn", "failed": "bad"}
 
 def device_table(found: list[dict[str, Any]], paint: Paint) -> str:
     if not found:
-        return "there are no devices: gd2 device add PEER PATH"
+        return "there are no devices; add one with: gd2 device add PEER PATH"
     heads = ["ID", "Device", "Provisioner", "State", "Size", "Free", "Bricks", "Zone"]
     rows = [
         [
@@ -51,7 +51,8 @@ def device_text(device: dict[str, Any], paint: Paint) -> str:
         [
             "Missing:     "
             + paint(
-                "bad", f"{size(short)} of its size: its file system has less than its record says"
+                "bad",
+                f"{size(short)} of its size, because its file system has less space than recorded",
             )
         ]
         if short
@@ -84,8 +85,9 @@ def placement_text(plan: dict[str, Any], paint: Paint) -> str:
         for number, bricks in enumerate(plan["sets"], 1)
         for b in bricks
     ]
-    return f"volume {plan['name']} would be made so; nothing was done\n" + table(
-        ["Set", "Device", "Size", "Type", "Zone"], rows, paint
+    return (
+        f"dry run: volume {plan['name']} would be created as follows; nothing was changed\n"
+        + table(["Set", "Device", "Size", "Type", "Zone"], rows, paint)
     )
 
 

@@ -94,8 +94,10 @@ COMMANDS = {
             optional=("VOLUME",),
             words=(Word("since", "text"), Word("last", "count"), Word("follow", flag_only=True)),
         ),
-        "What changed in the pool, when, and who did it: the last 100, or all since a time ago as 30m, 2h or 7d. last: only the newest N. "
-        "--follow: go on with what comes, until Ctrl-C.",
+        "Show what changed in the pool, when, and who changed it.\n\n"
+        "By default the last 100 events are shown. Use since with a duration such as 30m, 2h or "
+        "7d to show all events of that period, and last to show only the newest N. With "
+        "--follow, new events are printed until you press Ctrl-C.",
         events,
     )
 }

@@ -40,7 +40,7 @@ def nothing_more(rest: list[str]) -> None:
 def begin(kind: str, session: Session, name: str, rest: list[str]) -> None:
     nothing_more(rest)
     answer = session.write("POST", "volumes", name, "heal", query={"type": kind})
-    advice = f"how far it is: gd2 volume heal {name} info summary"
+    advice = f"check the progress with: gd2 volume heal {name} info summary"
     session.show(answer, lambda done: begun_text(f"volume heal: {name}: {kind} heal", done, advice))
 
 
@@ -116,7 +116,7 @@ def summary_text(bricks: list[dict[str, Any]], paint: Paint) -> str:
     if all(b["connected"] for b in bricks):
         return table(heads, rows, paint)
     return table(
-        [*heads, "Why not"],
+        [*heads, "Reason"],
         [
             [*row, "" if b["connected"] else b["status"]]
             for row, b in zip(rows, bricks, strict=True)
@@ -143,7 +143,7 @@ def counts_text(bricks: list[dict[str, Any]], paint: Paint) -> str:
         [f"Brick {brick_name(b['info'])}", known(b["entries"]), b.get("error", "")] for b in bricks
     ]
     return table(
-        ["Brick", "Entries", "Why not"]
+        ["Brick", "Entries", "Reason"]
         if any(b.get("error") for b in bricks)
         else ["Brick", "Entries", ""],
         rows,
@@ -187,7 +187,12 @@ ACTIONS: dict[str, Callable[[Session, str, list[str]], None]] = {
 COMMANDS = {
     "heal": Spec(
         Grammar(USAGE, names=("VOLUME",), rest="WORD"),
-        "Let self-heal begin (full: look at everything), switch it on and off, show what waits to be healed, settle split-brain.",
+        "Start or inspect self-heal, or resolve split-brain.\n\n"
+        "Without further arguments, the files that are known to need healing are healed now. "
+        "With full, every file is checked. Use enable and disable to switch the self-heal daemon "
+        "on or off.\n\n"
+        "Use info to list the files that need healing. Use split-brain to choose the good copy "
+        "of a file by size, by modification time or by brick.",
         heal,
     ),
 }

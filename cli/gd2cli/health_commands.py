@@ -38,7 +38,8 @@ def health(session: Session, words: Parsed) -> None:
     if not answer.data["healthy"] and words.flag("check"):
         raise Problem(
             "not healthy",
-            hint="without --check the exit code only says whether the pool could be asked",
+            hint="fix the findings listed above; without --check, the exit code only shows "
+            "whether the pool could be queried",
         )
 
 
@@ -61,7 +62,7 @@ def change(session: Session, words: Parsed) -> None:
     what, code, time_given = words.name(0), words.name(1).upper(), words.text("for")
     check_word(what, CHANGES, "possible here: " + ", ".join(CHANGES))
     if not code:
-        raise WordError(f"{what} needs the code of a finding", "gd2 health shows them")
+        raise WordError(f"{what} needs the code of a finding", "`gd2 health` shows the codes")
     if what == "unmute":
         answer = session.write("DELETE", "health", "mutes", code)
         session.show(answer, lambda _: f"health unmute: success: {code}")
@@ -127,8 +128,10 @@ COMMANDS = {
             optional=("CHANGE", "CODE"),
             words=(Word("check"), Word("for", "text", example="mute PEER_OFFLINE for 2h")),
         ),
-        "What is wrong with peers and volumes, since when, and what to do about it. --check: exit code 1 when something is. "
-        "mute: a code isn't counted any more, for a time as 30m, 2h or 7d, or until unmute; a volume that clients can't use always counts.",
+        "Show problems with peers and volumes, when they began, and how to fix them.\n\n"
+        "With --check, the exit code is 1 if the pool is not healthy.\n\n"
+        "Use mute to exclude a code from the health status, either for a duration such as 30m, "
+        "2h or 7d, or until you unmute it. A volume that clients cannot use is never excluded.",
         health,
     )
 }

@@ -165,7 +165,7 @@ def profile_lines(brick: dict[str, Any], paint: Paint) -> list[str]:
         rows = [
             [f["name"], f["hits"], f["avg-us"], f["min-us"], f["max-us"]] for f in stats["fops"]
         ]
-        lines.append(table(["Call", "Number", "Average us", "Least us", "Most us"], rows, paint))
+        lines.append(table(["Call", "Number", "Average us", "Min us", "Max us"], rows, paint))
         if stats["blocks"]:
             lines.append(
                 table(
@@ -174,7 +174,7 @@ def profile_lines(brick: dict[str, Any], paint: Paint) -> list[str]:
                     paint,
                 )
             )
-    return lines or ["nothing was counted"]
+    return lines or ["no calls were recorded"]
 
 
 # top
@@ -211,7 +211,7 @@ def top_lines(brick: dict[str, Any], paint: Paint) -> list[str]:
         lines.append(
             table(["Value", "File"], [[f["value"], f["path"]] for f in details["files"]], paint)
         )
-    return lines or ["nothing was counted"]
+    return lines or ["no calls were recorded"]
 
 
 # statedump, barrier
@@ -235,7 +235,7 @@ def statedump(session: Session, words: Parsed) -> None:
 def dumps_text(peers: list[dict[str, Any]], paint: Paint) -> str:
     rows = [[p["peer-id"], d["key"], d["pid"], p["folder"]] for p in peers for d in p["dumps"]]
     rows += [[p["peer-id"], Cell(p["error"], "bad"), "", ""] for p in peers if p.get("error")]
-    return table(["Peer", "Process", "Pid", "Folder of the dump"], rows, paint)
+    return table(["Peer", "Process", "Pid", "Dump directory"], rows, paint)
 
 
 def barrier(session: Session, words: Parsed) -> None:
@@ -248,7 +248,8 @@ def barrier(session: Session, words: Parsed) -> None:
 COMMANDS = {
     "profile": Spec(
         Grammar(PROFILE_USAGE, names=("VOLUME",), rest="WORD"),
-        "Count calls and their latencies on every brick (start), show them (info), end it (stop).",
+        "Record the number and latency of file operations on every brick.\n\n"
+        "Use start to begin recording, info to show the results, and stop to end recording.",
         profile,
     ),
     "top": Spec(
@@ -263,7 +264,9 @@ COMMANDS = {
                 Word("list-cnt", "count"),
             ),
         ),
-        "The busiest files of each brick; read-perf and write-perf with bs and count measure its disk.",
+        "Show the busiest files on each brick.\n\n"
+        "With bs and count, read-perf and write-perf also measure the throughput of the brick's "
+        "disk.",
         top,
     ),
     "statedump": Spec(
@@ -272,12 +275,15 @@ COMMANDS = {
             names=("VOLUME",),
             rest="WORD",
         ),
-        "Let the bricks (or shd, quotad) of a volume write down their state, wholly or some sections of it.",
+        "Make the bricks of a volume dump their internal state to files.\n\n"
+        "Name shd or quotad to dump that service instead of the bricks. Name one or more "
+        "sections to limit what is dumped.",
         statedump,
     ),
     "barrier": Spec(
         Grammar("VOLUME enable|disable", names=("VOLUME", "WORD")),
-        "Hold back acknowledgements of the bricks, as while a volume snapshot is taken.",
+        "Make the bricks hold back acknowledgements, as they do during a volume snapshot, or "
+        "release them.",
         barrier,
     ),
 }

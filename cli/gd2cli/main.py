@@ -22,12 +22,13 @@ if TYPE_CHECKING:
 
 TIMEOUT_S_MAX = 3600.0
 
-HELP = """Manage a pool of GlusterFS peers: a client of the REST API that every gd2raft daemon serves.
+HELP = """Manage a pool of GlusterFS peers through the REST API that every gd2raft daemon serves.
 
-Words are those of `gluster`, and may be typed as flags too: `replica 3` or `--replica 3`, `force` or `--force`.
-Global options can stand anywhere.
+Commands take the same arguments as `gluster`. Keywords can also be written as flags: `replica 3` or
+`--replica 3`, `force` or `--force`. Global options can appear anywhere on the command line.
 
-Exit codes: 0 done, 1 failed, 2 usage, 4 not found, 5 conflict, 6 no quorum, 7 timed out with the outcome unknown."""
+Exit codes: 0 success, 1 failure, 2 usage error, 4 not found, 5 conflict, 6 no quorum,
+7 timed out with the outcome unknown."""
 
 OPTIONS: list[click.Parameter] = [
     click.Option(
@@ -35,23 +36,26 @@ OPTIONS: list[click.Parameter] = [
         metavar="URL[,URL...]",
         envvar="GD2_ENDPOINTS",
         show_envvar=True,
-        help="Peers to ask, in turn; a bare HOST by https with --cacert, and on a peer. [127.0.0.1:24007]",
+        help="Peers to contact, tried in order. A plain HOST uses HTTPS if --cacert is given or "
+        "when run on a peer. [127.0.0.1:24007]",
     ),
     click.Option(
         ["--user"],
         metavar="NAME",
         default="gd2",
-        help="Who asks: gd2, with the pool's secret, or one of `gd2 user add`. [gd2]",
+        help="User to authenticate as: gd2, which uses the pool's secret, or a user created with "
+        "`gd2 user add`. [gd2]",
     ),
     click.Option(
         ["--secret"],
         metavar="SECRET",
-        help="The user's secret. [env GD2_AUTH_SECRET] Others on this machine see options: prefer a file.",
+        help="The user's secret. Prefer --secret-file, because other users of this machine can "
+        "see command lines. [env GD2_AUTH_SECRET]",
     ),
     click.Option(
         ["--secret-file"],
         metavar="FILE",
-        help="File with the user's secret. [/var/lib/gd2raft/auth]",
+        help="File that contains the user's secret. [/var/lib/gd2raft/auth]",
     ),
     click.Option(
         ["--timeout"],
@@ -63,14 +67,16 @@ OPTIONS: list[click.Parameter] = [
         ["-o", "--output"],
         type=click.Choice(["table", "json", "yaml"]),
         default="table",
-        help="How to show results. JSON is the REST body as it came.",
+        help="Output format. json prints the REST response body unchanged.",
     ),
-    click.Option(["--json", "as_json"], is_flag=True, help="As -o json."),
-    click.Option(["--cacert"], metavar="FILE", help="Certificates to trust for https."),
+    click.Option(["--json", "as_json"], is_flag=True, help="Same as -o json."),
+    click.Option(["--cacert"], metavar="FILE", help="CA certificates to trust for HTTPS."),
     click.Option(["--insecure"], is_flag=True, help="Do not check the server's certificate."),
-    click.Option(["-y", "--yes"], is_flag=True, help="Ask no questions."),
+    click.Option(["-y", "--yes"], is_flag=True, help="Do not ask for confirmation."),
     click.Option(
-        ["--mode"], type=click.Choice(["script", "interactive"]), help="script: ask no questions."
+        ["--mode"],
+        type=click.Choice(["script", "interactive"]),
+        help="In script mode, do not ask for confirmation.",
     ),
     click.Option(
         ["--version"],
@@ -154,7 +160,7 @@ def main(line: list[str] | None = None) -> int:
         complain("gd2: interrupted")
         return INTERRUPTED
     except OSError as error:
-        complain(f"gd2: the result can't be written: {error.strerror or error}")
+        complain(f"gd2: cannot write the result: {error.strerror or error}")
         return silenced(FAILED)
     return code
 

@@ -46,13 +46,13 @@ def set_group(session: Session, name: str, rest: Sequence[str]) -> None:
     if len(rest) != 1 or name == POOL:
         raise WordError("a volume and one group are needed", "gd2 volume set VOLUME group NAME")
     answer = session.write("POST", "volumes", name, "options", body={"group": rest[0]})
-    session.show(answer, lambda _: f"volume set: {name} has the options of group {rest[0]}")
+    session.show(answer, lambda _: f"volume set: group {rest[0]} was applied to {name}")
 
 
 def pairs(words: Sequence[str]) -> dict[str, str]:
     """Turn KEY VALUE arguments into a dictionary, or raise WordError."""
     if not words:
-        raise WordError("KEY VALUE is missing", "gd2 volume set help shows the options")
+        raise WordError("KEY VALUE is missing", "`gd2 volume set help` lists the options")
     if len(words) % 2:
         raise WordError(
             f"option {words[-1]!r} has no value",
@@ -133,7 +133,7 @@ def group(session: Session, words: Parsed) -> None:
         answer = session.write("POST", "volumes", "options-group", body=body)
         session.show(answer, lambda _: f"volume group create: success: {name}")
     else:
-        session.confirm(f"Group {name} will be forgotten; volumes keep their options.")
+        session.confirm(f"Group {name} will be deleted. Volumes keep the options that it set.")
         answer = session.write("DELETE", "volumes", "options-group", name)
         session.show(answer, lambda _: f"volume group delete: success: {name}")
 
@@ -142,9 +142,9 @@ def group_of(session: Session, name: str) -> dict[str, Any]:
     known = groups(session)
     if name not in known:
         raise Problem(
-            f"there is no group of options {name!r}",
+            f"there is no option group {name!r}",
             exit_code=NOT_FOUND,
-            hint=suggestion(name, list(known)) or "gd2 volume group list shows them",
+            hint=suggestion(name, list(known)) or "`gd2 volume group list` shows the groups",
         )
     return known[name]
 
@@ -156,10 +156,14 @@ def group_text(shown: dict[str, Any], paint: Paint) -> str:
 
 def reset_group(session: Session, volume: str, name: str) -> None:
     options = [option["name"] for option in group_of(session, name)["options"]]
-    session.confirm(f"The options of group {name} will be as if never set on volume {volume}.")
+    session.confirm(
+        f"The options of group {name} will be reset to their defaults on volume {volume}."
+    )
     body = {"options": options, "if-set": True}
     answer = session.write("DELETE", "volumes", volume, "options", body=body)
-    session.show(answer, lambda _: f"volume reset: {volume} has no option of group {name} any more")
+    session.show(
+        answer, lambda _: f"volume reset: the options of group {name} were reset on {volume}"
+    )
 
 
 def reset(session: Session, words: Parsed) -> None:
@@ -171,7 +175,8 @@ def reset(session: Session, words: Parsed) -> None:
         raise WordError(f"unexpected word {words.name(2)!r}", "gd2 volume reset VOLUME group NAME")
     where = "the pool" if name == POOL else f"volume {name}"
     session.confirm(
-        f"{f'Option {key}' if key and key != 'all' else 'All options'} of {where} will be as if never set."
+        f"{f'Option {key}' if key and key != 'all' else 'All options'} of {where} will be reset "
+        "to the default."
     )
     body: dict[str, Any] = {"options": [key]} if key and key != "all" else {"all": True}
     if name != POOL:
@@ -187,22 +192,27 @@ COMMANDS = {
         Grammar(
             GROUP_USAGE, names=("list|show|create|delete",), optional=("NAME",), rest="KEY VALUE"
         ),
-        "Groups of options, which a volume gets at once: volume set VOLUME group NAME. Files in /var/lib/glusterd/groups of the peer that is asked are groups too.",
+        "Manage option groups, which are named sets of options.\n\n"
+        "Apply a group with `gd2 volume set VOLUME group NAME`. Each file in "
+        "/var/lib/glusterd/groups on the peer that receives the request is also a group.",
         group,
     ),
     "set": Spec(
         SET_GRAMMAR,
-        "Set options of a volume, all or nothing; `all` instead of a volume: of the whole pool. help: list them.",
+        "Set options of a volume. If one option is invalid, none is set.\n\n"
+        "Use `all` instead of a volume name to set pool-wide options. Use `group NAME` to apply "
+        "an option group, and `help` to list the available options.",
         set_options,
     ),
     "set-pool": Spec(
         Grammar("KEY VALUE [KEY VALUE ...]", rest="KEY VALUE"),
-        "Set options of the whole pool: in gluster's words, `volume set all`.",
+        "Set pool-wide options. This is the same as `volume set all`.",
         set_pool,
     ),
     "get": Spec(
         Grammar("VOLUME|all KEY|all", names=("VOLUME", "KEY")),
-        "Show an option of a volume, or all; `all` instead of a volume: of the whole pool.",
+        "Show one option of a volume, or all of them.\n\n"
+        "Use `all` instead of a volume name to show pool-wide options.",
         get_options,
     ),
     "reset": Spec(
@@ -212,7 +222,9 @@ COMMANDS = {
             optional=("KEY", "NAME"),
             words=(Word("force"),),
         ),
-        "Give an option (without KEY: all) its default again; `all` instead of a volume: of the whole pool; force: protected ones too.",
+        "Reset an option to its default, or all options if no KEY is given.\n\n"
+        "Use `all` instead of a volume name to reset pool-wide options. With force, protected "
+        "options are also reset.",
         reset,
     ),
 }

@@ -33,7 +33,7 @@ def probe(session: Session, words: Parsed) -> None:
 def probed_text(peer: dict[str, Any]) -> str:
     text = f"peer probe: success: {peer['name']} ({peer['id']}) is in the pool"
     return (
-        f"{text}\nIts key, trusted as it was shown: SHA256:{key}"
+        f"{text}\nIts key was trusted on first use: SHA256:{key}"
         if (key := peer.get("fingerprint"))
         else text
     )
@@ -44,9 +44,11 @@ def invite(session: Session, words: Parsed) -> None:
     body: dict[str, object] = {"host": words.name(0)}
     if old := words.text("replace"):
         session.confirm(
-            f"The machine that joins will take the place and the bricks of peer {old}, which can never come back."
+            f"The machine that joins will replace peer {old} and take over its bricks. The old "
+            "peer can never return to the pool."
             + (
-                " Bricks that are not there are made anew: what self-heal had not yet copied from them is lost."
+                " Missing bricks will be recreated empty, and any data that self-heal had not "
+                "yet copied from them is lost."
                 if words.flag("force")
                 else ""
             )
@@ -54,7 +56,9 @@ def invite(session: Session, words: Parsed) -> None:
         body |= {"replace": old, "force": words.flag("force")}
     answer = session.write("POST", "cluster", "invitations", body=body)
     if session.settings.output == "table":
-        print("Type this on the new machine, within an hour; it is good for one:", file=sys.stderr)
+        print(
+            "Run this on the new machine within an hour. It can be used only once:", file=sys.stderr
+        )
     session.show(answer, lambda made: JOIN_WORDS + made["token"])
 
 
@@ -89,8 +93,11 @@ def probe_many(session: Session, hosts: Sequence[str]) -> None:
 
 def detach(session: Session, words: Parsed) -> None:
     peer = words.name(0)
-    session.confirm(f"Peer {peer} will leave the pool and forget its volumes.")
-    # an older daemon knows no keep-secret, and keeps it
+    session.confirm(
+        f"Peer {peer} will be detached from the pool and will drop its copy of the volume "
+        "configuration."
+    )
+    # An older daemon does not support keep-secret, and always keeps the secret.
     body = {"force": words.flag("force"), **words.given("keep-secret")}
     answer = session.write("DELETE", "peers", peer, body=body)
     session.show(answer, lambda _: f"peer detach: success: {peer} is no longer in the pool")
@@ -99,14 +106,15 @@ def detach(session: Session, words: Parsed) -> None:
 def replace(session: Session, words: Parsed) -> None:
     old, address = words.name(0), words.name(1)
     session.confirm(
-        f"The daemon at {address} will take the place and the bricks of peer {old}, which can never come back."
+        f"The daemon at {address} will replace peer {old} and take over its bricks. The old peer "
+        "can never return to the pool."
     )
     answer = session.write(
         "POST", "peers", old, "replace", body={"addresses": [address], "force": words.flag("force")}
     )
     session.show(
         answer,
-        lambda peer: f"peer replace: success: {peer['name']} ({peer['id']}) has the place of {old}",
+        lambda peer: f"peer replace: success: {peer['name']} ({peer['id']}) has replaced {old}",
     )
 
 
@@ -114,7 +122,7 @@ def edit(session: Session, words: Parsed) -> None:
     body = {name: words.text(name) for name in ("address", "zone") if words.text(name)}
     if not body:
         raise WordError(
-            "nothing is to be changed", "gd2 peer edit PEER address HOST[:PORT], or zone ZONE"
+            "no change was specified", "gd2 peer edit PEER address HOST[:PORT], or zone ZONE"
         )
     answer = session.write(
         "POST",
@@ -136,8 +144,8 @@ def status(session: Session, words: Parsed) -> None:
     page = words.count("page")
     if page and session.settings.output != "table":
         raise WordError(
-            "pages are of the table",
-            "without a page, JSON and YAML have all peers that were asked for",
+            "page applies only to table output",
+            "omit page; JSON and YAML output always contains all matching peers",
         )
     ask_for(
         session,
@@ -166,9 +174,7 @@ def ask_for(
     `render` receives the matching peers, all peers, and whether the response is stale.
     """
     if words.flag("online") and words.flag("offline"):
-        raise WordError(
-            "online and offline exclude each other", "without both, all peers are shown"
-        )
+        raise WordError("online and offline cannot be combined", "omit both to show all peers")
     answer, who, zone = session.get("peers"), words.name(0), words.text("zone")
     if not (who or zone or words.flag("online") or words.flag("offline")):
         session.show(answer, lambda peers: render(peers, peers, answer.stale))
@@ -193,7 +199,7 @@ def called(session: Session, peers: list[dict[str, Any]], who: str) -> list[dict
         if problem.exit_code != NOT_FOUND:
             raise
         raise Problem(
-            f"no peer {who} is in the pool",
+            f"peer {who} is not in the pool",
             hint="gd2 peer list shows ids, names and addresses",
             exit_code=NOT_FOUND,
         ) from None
@@ -217,12 +223,12 @@ def status_text(
         f"Number of peers: {len(everybody)}, online: {len(everybody) - offline}, "
         + paint("bad" if offline else "good", f"{'unknown' if stale else 'offline'}: {offline}")
     ]
-    lines[0] += f"; asked for: {len(peers)}" if peers is not everybody else ""
+    lines[0] += f"; matching: {len(peers)}" if peers is not everybody else ""
     found = sorted(peers, key=lambda p: (bool(p["online"]), by_name(p)))
     shown, left = found[SHOWN_MAX * (page - 1) : SHOWN_MAX * page], len(peers) - SHOWN_MAX * page
     lines += ["", peer_table(shown, paint, stale=stale)] if shown else []
     lines += (
-        [f"There is no page {page}: the last one is {max(1, -(-len(peers) // SHOWN_MAX))}."]
+        [f"There is no page {page}: the last page is {max(1, -(-len(peers) // SHOWN_MAX))}."]
         if page > 1 and not shown
         else []
     )
@@ -267,7 +273,9 @@ FILTERS = (Word("online"), Word("offline"), Word("zone", "text"))
 COMMANDS = {
     "probe": Spec(
         Grammar("HOST[:PORT] ...", names=("HOST",), rest="HOST"),
-        "Let the daemon at HOST join the pool. It must have no volumes and no other pool. Of several, a hundred at a time join together, or none of them.",
+        "Add the daemon at HOST to the pool.\n\n"
+        "The daemon must have no volumes and must not be in another pool. Several hosts are "
+        "added in batches of 100, and within a batch either all of them join or none does.",
         probe,
     ),
     "invite": Spec(
@@ -276,13 +284,18 @@ COMMANDS = {
             optional=("HOST",),
             words=(Word("replace", "text"), Word("force")),
         ),
-        "Print the line with which one new machine joins the pool, safely on any network. HOST: the name that clients will be told; without it, the address that the machine comes from. "
-        "replace: it takes the place of a lost peer, as by `peer replace`.",
+        "Print a command with which one new machine can join the pool, even over an untrusted "
+        "network.\n\n"
+        "HOST is the name that clients will use for the new peer. It defaults to the address "
+        "that the machine connects from. With replace, the machine takes the place of the lost "
+        "peer OLD, as in `gd2 peer replace`.",
         invite,
     ),
     "join": Spec(
         Grammar("TOKEN", names=("TOKEN",)),
-        "Typed on the new machine: join the pool whose peer has printed the token. With - for TOKEN it is read from standard input, where other users don't see it.",
+        "Join a pool with the token that `gd2 peer invite` printed. Run this command on the new "
+        "machine.\n\n"
+        "If TOKEN is -, it is read from standard input, which hides it from other users.",
         join,
     ),
     "detach": Spec(
@@ -291,13 +304,18 @@ COMMANDS = {
             names=("PEER",),
             words=(Word("force"), Word("keep-secret")),
         ),
-        "Let a peer leave the pool. PEER: id, name or address. It must have no bricks; force: also when it is down, it learns of it when it returns. "
-        "The pool's secret changes then, because the peer knows it; keep-secret: it stays.",
+        "Remove a peer from the pool. PEER is an id, name or address.\n\n"
+        "The peer must have no bricks. With force, it is detached even if it is offline, and is "
+        "notified when it returns.\n\n"
+        "The pool's secret is rotated afterwards, because the detached peer knows it. Use "
+        "keep-secret to prevent that.",
         detach,
     ),
     "replace": Spec(
         Grammar("OLD HOST[:PORT] [force]", names=("OLD", "HOST"), words=(Word("force"),)),
-        "Let the freshly installed daemon at HOST take the place of a lost peer, bricks included. force: bricks that are gone are made anew and healed.",
+        "Replace the lost peer OLD with the newly installed daemon at HOST, which takes over its "
+        "bricks.\n\n"
+        "With force, missing bricks are recreated and healed from the other copies.",
         replace,
     ),
     "edit": Spec(
@@ -306,7 +324,9 @@ COMMANDS = {
             names=("PEER",),
             words=(Word("address", "text"), Word("zone", "text"), Word("force")),
         ),
-        "Change what the pool knows of a peer. address: where it is now, it must answer there; force: also when it doesn't. zone: what it fails together with.",
+        "Change the address or zone of a peer.\n\n"
+        "The peer must answer at its new address, unless you add force. A zone is a group of "
+        "peers that can fail together, such as a rack.",
         edit,
     ),
     "status": Spec(
@@ -315,12 +335,14 @@ COMMANDS = {
             optional=("PEER",),
             words=(*FILTERS, Word("page", "count")),
         ),
-        f"How many peers are online, and which are not: {SHOWN_MAX} on a page, those that are offline first. PEER: id, name or address.",
+        f"Show how many peers are online, and list them with offline peers first, {SHOWN_MAX} per "
+        "page. PEER is an id, name or address.",
         status,
     ),
     "list": Spec(
         Grammar("[PEER] [online|offline] [zone ZONE]", optional=("PEER",), words=FILTERS),
-        "All peers of the pool, or those that are so. PEER: id, name or address.",
+        "List the peers of the pool, optionally filtered by state or zone. PEER is an id, name "
+        "or address.",
         list_peers,
     ),
 }

@@ -88,8 +88,8 @@ def short(entry: EntryPoint) -> str:
 
 def _broken(entry: EntryPoint, why: str) -> Problem:
     return Problem(
-        f"package {_package(entry)}, which brings {entry.name!r}, is broken: {why}",
-        hint=f"mend {entry.value}, or uninstall it",
+        f"package {_package(entry)}, which provides {entry.name!r}, is broken: {why}",
+        hint=f"fix {entry.value}, or uninstall the package",
     )
 
 
@@ -137,9 +137,10 @@ def _guarded(
             raise  # These are intentional, or concern our own output.
         except Exception as error:
             raise Problem(
-                f"package {_package(entry)} broke: {type(error).__name__}: {error}",
+                f"package {_package(entry)} failed: {type(error).__name__}: {error}",
                 lines=[("where", _where(entry, error))],
-                hint="tell its authors; what it had asked the pool for before that may be done",
+                hint="report this to the package's authors; requests that it sent before the "
+                "failure may have been executed",
             ) from error
 
     return guarded

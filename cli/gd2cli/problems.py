@@ -13,7 +13,10 @@ INTERRUPTED, BROKEN_PIPE = 130, 141
 CODES = {404: NOT_FOUND, 409: CONFLICT, 412: CONFLICT, 503: NO_QUORUM, 504: OUTCOME_UNKNOWN}
 FIELD_CHARS_MAX = 2000
 OTHERS_MAX = 10
-OLDER_DAEMON = "that daemon is older than this gd2, or lacks the package of this command: restart it if it was upgraded, or ask another peer (--endpoints)"
+OLDER_DAEMON = (
+    "that daemon is older than this gd2, or lacks the extension package for this command; "
+    "restart it if it was upgraded, or use another peer with --endpoints"
+)
 
 Lines = Sequence[tuple[str, str]]
 
@@ -57,7 +60,11 @@ class OutcomeUnknown(Problem):
     """The request was sent, and may or may not have been executed."""
 
     def __init__(self, message: str, *, lines: Lines = (), trail: Lines = ()) -> None:
-        hint = "look at the state before you try again (`gd2 transaction list` shows what is still running; gd2 volume info, gd2 peer list, gd2 cluster status)"
+        hint = (
+            "check the pool's state before you try again: `gd2 transaction list` shows the "
+            "commands that are still running; see also gd2 volume info, gd2 peer list and gd2 "
+            "cluster status"
+        )
         super().__init__(message, exit_code=OUTCOME_UNKNOWN, hint=hint, lines=lines, trail=trail)
 
 
@@ -105,8 +112,9 @@ def _unauthorized(
     reason = _text(items[0].get("message")) if items else "unauthorized"
     used = ("secret used", secret_source or "none")
     hint = (
-        "the pool's secret is in the file `auth` of the daemon's state folder (/var/lib/gd2raft/auth, readable for root): "
-        "name it with --secret-file, or give it in GD2_AUTH_SECRET; for --user, the secret that `gd2 user add` showed"
+        "the pool's secret is in the file `auth` in the daemon's state directory "
+        "(/var/lib/gd2raft/auth, readable by root); pass the file with --secret-file, or the "
+        "secret in GD2_AUTH_SECRET; with --user, use the secret that `gd2 user add` printed"
     )
     if "clocks" in (told := _field(items, "hint")):  # A different secret would not help.
         hint = told

@@ -35,7 +35,7 @@ def quota(session: Session, words: Parsed) -> None:
 def switch(session: Session, name: str, word: str, rest: list[str]) -> None:
     exactly(word, rest, 0, 0)
     if word == "disable":
-        session.confirm(f"All limits of volume {name} are forgotten.")
+        session.confirm(f"All quota limits of volume {name} will be deleted.")
     answer = session.write("POST" if word == "enable" else "DELETE", "quota", name)
     session.show(answer, lambda _: f"volume quota: {name}: {word}d")
 
@@ -51,7 +51,7 @@ def limit(session: Session, name: str, word: str, rest: list[str]) -> None:
         body["soft-percent"] = number(rest[2].removesuffix("%"), "a percentage, 0 to 100")
     session.show(
         session.write("POST", "quota", name, "limit", body=body),
-        lambda _: f"volume quota: {name}: {clean(rest[0])} has its limit",
+        lambda _: f"volume quota: {name}: the limit on {clean(rest[0])} was set",
     )
 
 
@@ -62,7 +62,8 @@ def remove(session: Session, name: str, word: str, rest: list[str]) -> None:
     session.show(
         answer,
         lambda _: (
-            f"volume quota: {name}: {clean(rest[0])} has no limit {'of objects ' if body['objects'] else ''}any more"
+            f"volume quota: {name}: the limit {'of objects ' if body['objects'] else ''}on "
+            f"{clean(rest[0])} was removed"
         ),
     )
 
@@ -140,7 +141,9 @@ def exactly(word: str, rest: list[str], least: int, most: int) -> None:
             f"{word} VALUE" if least else word,
         )
         raise WordError(
-            f"unexpected word {rest[most]!r}" if len(rest) > most else f"{word} needs more words",
+            f"unexpected word {rest[most]!r}"
+            if len(rest) > most
+            else f"{word} needs more arguments",
             f"for example: {sample}",
         )
 
@@ -148,13 +151,18 @@ def exactly(word: str, rest: list[str], least: int, most: int) -> None:
 def absolute(path: str) -> str:
     if not path.startswith("/"):
         raise WordError(
-            f"{path!r} is not an absolute path", "the path in the volume: / is its root"
+            f"{path!r} is not an absolute path",
+            "specify the path within the volume, where / is the volume's root",
         )
     return path
 
 
 def inode_quota(session: Session, words: Parsed) -> None:
-    check_word(words.name(1), ["enable"], "enable; quota disable ends both")
+    check_word(
+        words.name(1),
+        ["enable"],
+        "only enable is accepted; `quota disable` also disables inode quota",
+    )
     answer = session.write("POST", "quota", words.name(0), "inodes")
     session.show(answer, lambda _: f"volume inode-quota: {words.name(0)}: enabled")
 
@@ -173,12 +181,14 @@ ACTIONS: dict[str, Callable[[Session, str, str, list[str]], None]] = {
 COMMANDS = {
     "quota": Spec(
         Grammar(USAGE, names=("VOLUME",), rest="WORD"),
-        "Limit what directories may hold, and show what they hold.",
+        "Limit the size or the number of files of directories, and show their usage.\n\n"
+        "Enable quota on the volume first. PATH is a path within the volume, where / is the "
+        "volume's root. SOFT% is the soft limit as a percentage of the hard limit.",
         quota,
     ),
     "inode-quota": Spec(
         Grammar("VOLUME enable", names=("VOLUME", "WORD")),
-        "Count files and directories too (quota does by itself).",
+        "Enable counting of files and directories, which `quota enable` normally includes.",
         inode_quota,
     ),
 }

@@ -39,17 +39,21 @@ def export(session: Session, words: Parsed) -> None:
         raise there_already(path) from None
     except OSError as error:
         raise Problem(
-            f"{path} can't be written: {error.strerror}",
-            hint="nothing is left of it: make room, or name another place, and repeat",
+            f"cannot write {path}: {error.strerror}",
+            hint="free some space or choose another location, then try again; no partial file "
+            "was left",
         ) from error
     session.show_data(
         {"file": path, "bytes": len(data)},
-        lambda done: f"cluster export: {done['bytes']} bytes in {path}: gd2 cluster verify {path}",
+        lambda done: (
+            f"cluster export: wrote {done['bytes']} bytes to {path}; check it with: gd2 cluster "
+            f"verify {path}"
+        ),
     )
 
 
 def there_already(path: str) -> Problem:
-    return Problem(f"{path} is there already: nothing is overwritten", hint="choose another name")
+    return Problem(f"{path} already exists and was not overwritten", hint="choose another name")
 
 
 def write_new(path: str, data: bytes) -> None:
@@ -133,13 +137,14 @@ def become_daemon(session: Session, words: Parsed, work: list[str]) -> NoReturn:
 COMMANDS = {
     "export": Spec(
         Grammar("FILE [local]", names=("FILE",), words=(Word("local"),)),
-        "Write the pool's whole state, at one revision, to a new file. local: as the asked peer knows it, also without a quorum. "
-        "It holds the passwords of volumes: keep it secret.",
+        "Write the pool's complete state, at a single revision, to a new file.\n\n"
+        "The file contains the passwords of the volumes, so keep it secret. With local, the "
+        "state is exported as the contacted peer has it, which also works without a quorum.",
         export,
     ),
     "verify": Spec(
         Grammar("FILE", names=("FILE",), words=(CONFIG,)),
-        "Check an exported file, and show what is in it. Needs no daemon.",
+        "Check an exported file and show its contents. No running daemon is needed.",
         verify,
     ),
     "restore": Spec(
@@ -148,8 +153,11 @@ COMMANDS = {
             names=("FILE",),
             words=(AS, Word("revoke"), CONFIG),
         ),
-        "Make a pool of one of an exported file, as PEER (id, name or address) of the exported pool, in an empty state folder. The daemon is "
-        "stopped. revoke: without the export's users and certificates of client machines. config: the daemon's configuration file.",
+        "Create a single-peer pool from an exported file.\n\n"
+        "This machine becomes PEER (an id, name or address) of the exported pool. Its daemon "
+        "must be stopped, and its state directory must be empty.\n\n"
+        "With revoke, the export's users and client certificates are not restored. Use config to "
+        "name the daemon's configuration file.",
         restore,
     ),
     "recover": Spec(
@@ -159,8 +167,11 @@ COMMANDS = {
             optional=("FILE",),
             words=(AS, CONFIG),
         ),
-        "A majority of the voters is lost FOR GOOD: let one peer go on alone with what it has. On a stopped daemon. show: what its log holds; "
-        "begin: go on with it; follow: take part in the pool that went on, with the file that begin has written.",
+        "Recover a pool after a majority of its voters is PERMANENTLY lost. The daemon must be "
+        "stopped.\n\n"
+        "Use show to see what this peer's log contains. Use begin on one peer to continue the "
+        "pool with that peer's state alone. Use follow on the other peers, with the file that "
+        "begin wrote, to join the recovered pool.",
         recover,
     ),
 }

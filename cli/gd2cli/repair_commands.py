@@ -11,7 +11,10 @@ from gd2cli.words import Grammar, Parsed, Word, WordError
 if TYPE_CHECKING:
     from gd2cli.session import Session
 
-ACCEPT_LOSS = "accept-loss: also when the brick has data that self-heal has yet to copy."
+ACCEPT_LOSS = (
+    "With accept-loss, the command proceeds even if the brick has data that self-heal has not "
+    "copied yet."
+)
 
 
 def brick_of(text: str) -> tuple[str, str]:
@@ -46,7 +49,8 @@ def replace_brick(session: Session, words: Parsed) -> None:
     session.show(
         answer,
         lambda _: (
-            f"volume replace-brick: {name}: success\nself-heal fills the new brick: gd2 volume heal {name} info summary"
+            f"volume replace-brick: {name}: success\nself-heal is filling the new brick; check "
+            f"the progress with: gd2 volume heal {name} info summary"
         ),
     )
 
@@ -62,8 +66,8 @@ def reset_brick(session: Session, words: Parsed) -> None:
     new_peer, new_path = brick_of(words.name(2) or words.name(1))
     if new_path != path:
         raise WordError(
-            "a brick is reset where it is: both bricks have the same path",
-            "replace-brick puts another one in its place",
+            "reset-brick cannot move a brick, so both bricks must have the same path",
+            "use replace-brick to move it",
         )
     if words.flag("start"):
         answer = session.write(
@@ -77,7 +81,8 @@ def reset_brick(session: Session, words: Parsed) -> None:
         session.show(
             answer,
             lambda _: (
-                f"volume reset-brick: {name}: the brick is away; commit brings it back (with the data that it had: commit force)"
+                f"volume reset-brick: {name}: the brick is stopped; bring it back with commit, or "
+                "with commit force to keep its data"
             ),
         )
         return
@@ -95,8 +100,8 @@ COMMANDS = {
             names=("VOLUME", "SOURCE-BRICK", "NEW-BRICK"),
             words=(Word("commit"), Word("force"), Word("accept-loss")),
         ),
-        "Put an empty brick in the place of another, also when that one's peer is dead; self-heal fills it. "
-        + ACCEPT_LOSS,
+        "Replace a brick with an empty one, which self-heal then fills. This works even if the "
+        "peer of the old brick is dead.\n\n" + ACCEPT_LOSS,
         replace_brick,
     ),
     "reset-brick": Spec(
@@ -106,8 +111,9 @@ COMMANDS = {
             optional=("BRICK",),
             words=(Word("start"), Word("commit"), Word("force"), Word("accept-loss")),
         ),
-        "Take a brick's process away so that its disk can be worked on (start), and bring it back (commit; force: with the data that it had). "
-        + ACCEPT_LOSS,
+        "Take a brick out of service to work on its disk, and bring it back.\n\n"
+        "Use start to stop the brick, and commit to bring it back with an empty directory. Use "
+        "commit force if the brick still has its data.\n\n" + ACCEPT_LOSS,
         reset_brick,
     ),
 }

@@ -38,7 +38,7 @@ class Session:
         """Report that a write which was interrupted by Ctrl-C may still be executed."""
         if kind is KeyboardInterrupt and self.client.writing:
             raise Problem(
-                "interrupted after it was sent: it may be done all the same",
+                "interrupted after the request was sent, so it may still be executed",
                 exit_code=INTERRUPTED,
                 trail=[("request id", self.client.request_id)],
             ) from None
@@ -92,7 +92,9 @@ class Session:
         try:
             return render(data)
         except SHAPE_ERRORS as error:
-            hint = "is the daemon of another version? --json shows the answer as it came"
+            hint = (
+                "the daemon may have a different version; use --json to see the response unchanged"
+            )
             raise BadShape(
                 f"the answer has an unexpected shape ({type(error).__name__}: {error})", hint=hint
             ) from error
@@ -104,16 +106,18 @@ class Session:
         """
         if self.settings.script:
             return
-        print(f"{warning}\nGo on? (y/n) ", end="", file=sys.stderr, flush=True)
+        print(f"{warning}\nContinue? (y/n) ", end="", file=sys.stderr, flush=True)
         answer = read_answer()
         if not answer:
             print(file=sys.stderr)
             raise Problem(
                 "nothing was done: the question was not answered",
-                hint="-y (or --mode=script) means that no questions are asked",
+                hint="use -y (or --mode=script) to skip the confirmation",
             )
         if answer.strip().lower() not in ("y", "yes"):
-            raise Problem("nothing was done", hint="-y answers yes")
+            raise Problem(
+                "nothing was done", hint="answer y to proceed, or use -y to skip the confirmation"
+            )
 
 
 def read_answer() -> str:

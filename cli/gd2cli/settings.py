@@ -72,7 +72,7 @@ def read_endpoints(text: str, tried: tuple[str, ...] = ("http",)) -> tuple[Endpo
     if not parts:
         raise BadEndpoint("no endpoint is given")
     if len(parts) > ENDPOINTS_MAX:
-        raise BadEndpoint(f"{len(parts)} endpoints, at most {ENDPOINTS_MAX} are possible")
+        raise BadEndpoint(f"too many endpoints: {len(parts)}, and the limit is {ENDPOINTS_MAX}")
     first = [parse_endpoint(p, tried[0]) for p in parts]
     every = dict.fromkeys(parse_endpoint(p, scheme) for scheme in tried for p in parts)
     return tuple(endpoint._replace(fallback=endpoint not in first) for endpoint in every)
@@ -106,8 +106,8 @@ def _read(path: str) -> bytes:
     except (OSError, ValueError) as error:
         reason = getattr(error, "strerror", None) or str(error)
         raise Problem(
-            f"the secret can't be read from {path}: {reason}",
-            hint="is it the right file, and may you read it?",
+            f"cannot read the secret from {path}: {reason}",
+            hint="check that the path is correct and that you have permission to read the file",
         ) from None
 
 
@@ -116,6 +116,6 @@ def _checked(data: bytes, source: str) -> tuple[bytes, str]:
     if not secret or len(secret) > SECRET_BYTES_MAX:
         raise Problem(
             f"the secret ({source}) is {'empty' if not secret else 'too long'}",
-            hint="it is in the file `auth` of the daemon's state folder",
+            hint="the pool's secret is in the file `auth` in the daemon's state directory",
         )
     return secret, source

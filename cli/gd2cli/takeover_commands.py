@@ -30,7 +30,7 @@ def status(session: Session, words: Parsed) -> None:
 
 
 def finish(session: Session, words: Parsed) -> None:
-    session.confirm("There is no way back to glusterd after this.")
+    session.confirm("After this, the pool cannot return to glusterd.")
     session.client.write("POST", "takeover", "finish", body={})
     become_daemon(session, words, ["takeover", "finish"])
 
@@ -41,7 +41,7 @@ def undo(session: Session, words: Parsed) -> None:
     The last peers to return have no quorum or no running daemon, so the freeze request fails there.
     Their state is already frozen by then, which the gd2raft program verifies.
     """
-    session.confirm("This peer goes back to glusterd.")
+    session.confirm("This peer will be returned to glusterd.")
     try:
         session.client.write("POST", "takeover", "back", body={})
     except Problem as problem:
@@ -53,30 +53,36 @@ def undo(session: Session, words: Parsed) -> None:
 COMMANDS = {
     "check": Spec(
         Grammar("[config FILE]", words=(CONFIG,)),
-        "Say what would be taken over from glusterd on this peer, and everything that stands against it. Changes nothing. Exit status 1: something "
-        "does. config: gd2raft's configuration file.",
+        "Show what would be taken over from glusterd on this peer, and anything that prevents "
+        "it.\n\n"
+        "The command changes nothing. The exit status is 1 if something prevents the takeover. "
+        "Use config to name gd2raft's configuration file.",
         check,
     ),
     "run": Spec(
         Grammar("[CODE] [config FILE]", optional=("CODE",), words=(CONFIG,)),
-        "End glusterd on this peer, not its bricks, and let gd2raft go on with its volumes. On the first peer without CODE: it prints the line for "
-        "the others. After an interruption: the same again.",
+        "Stop glusterd on this peer and let gd2raft manage its volumes. The bricks keep "
+        "running.\n\n"
+        "On the first peer, omit CODE. The command then prints the line to run on the other "
+        "peers. If it is interrupted, run it again.",
         run,
     ),
     "undo": Spec(
         Grammar("[config FILE]", words=(CONFIG,)),
-        "End gd2raft on this peer, not its bricks, and let glusterd go on, with all that was changed since. On each peer in turn. After an "
-        "interruption: the same again.",
+        "Stop gd2raft on this peer and return it to glusterd, including all changes made since "
+        "the takeover. The bricks keep running.\n\n"
+        "Run this command on each peer in turn. If it is interrupted, run it again.",
         undo,
     ),
     "status": Spec(
         Grammar("[config FILE]", words=(CONFIG,)),
-        "Say which peers are gd2raft's, and which glusterd's.",
+        "Show which peers are managed by gd2raft and which by glusterd.",
         status,
     ),
     "finish": Spec(
         Grammar("[config FILE]", words=(CONFIG,)),
-        "Give up the way back to glusterd, on each peer. glusterd's folder is kept as an archive.",
+        "Make the takeover final, so that the pool cannot return to glusterd.\n\n"
+        "Run this command on each peer. glusterd's state directory is kept as an archive.",
         finish,
     ),
 }

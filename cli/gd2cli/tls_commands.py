@@ -75,8 +75,8 @@ def wait_healed(
             return
         time.sleep(LOOK_EVERY_S)
     raise Problem(
-        f"bricks of {volume} are not healed: it stays as far as it is",
-        hint="gd2 health; then type the same command again",
+        f"bricks of {volume} are not healed yet, so the TLS change was paused",
+        hint="check `gd2 health`, then run the same command again to resume",
     )
 
 
@@ -99,10 +99,12 @@ def check_clients(session: Session, volume: str, users: set[str], wanted: str) -
     while missing := users & with_some(clients(session, volume)):
         if time.monotonic() > end:
             raise Problem(
-                f"not all clients talk to the bricks that changed: {', '.join(sorted(missing))}",
-                hint="they have the other bricks only, and their writes may fail. Give them a certificate, or mount anew "
-                "where they have one or need none; then type the same again. Or go back: "
-                f"gd2 volume tls {volume} {'off' if wanted == 'on' else 'on'}",
+                "these clients have not connected to the bricks that were switched: "
+                f"{', '.join(sorted(missing))}",
+                hint="they can reach only the other bricks, so their writes may fail. Give them "
+                "a certificate, or remount if they already have one or need none, then run the "
+                f"same command again. To revert instead, run: gd2 volume tls {volume} "
+                f"{'off' if wanted == 'on' else 'on'}",
             )
         time.sleep(LOOK_EVERY_S)
 
@@ -150,8 +152,9 @@ def certificate(session: Session, words: Parsed) -> None:
     folder = Path(words.text("folder") or name)
     if there := [file for file in FILES.values() if (folder / file).exists()]:
         raise Problem(
-            f"{folder / there[0]} is there already",
-            hint=f"remove the old files, or name another folder: gd2 client certificate {name} folder NEW",
+            f"{folder / there[0]} already exists",
+            hint="remove the old files, or choose another directory: gd2 client certificate "
+            f"{name} folder NEW",
         )
     made = session.write("POST", "clients", "certificate", body={"name": name}).data
     try:
@@ -161,12 +164,13 @@ def certificate(session: Session, words: Parsed) -> None:
             with open(os.open(folder / file, flags, 0o600), "w") as out:
                 out.write(made[part])
     except OSError as error:
-        raise Problem(f"{error.filename} can't be written: {error.strerror}") from None
+        raise Problem(f"cannot write {error.filename}: {error.strerror}") from None
     session.show_data(
         {"name": name, "folder": str(folder)},
         lambda _: (
-            f"{', '.join(FILES.values())} are in {folder}. On {name}, put them where its GlusterFS looks:\n"
-            "/usr/lib/ssl on Debian 12, /etc/ssl on Debian 13, in doubt both; readable for root only"
+            f"{', '.join(FILES.values())} were written to {folder}. Copy them to GlusterFS's "
+            f"certificate directory on {name},\nwhich is /usr/lib/ssl on Debian 12 and /etc/ssl "
+            "on Debian 13 (use both if in doubt).\nMake them readable only by root."
         ),
     )
 
@@ -174,7 +178,9 @@ def certificate(session: Session, words: Parsed) -> None:
 def rekey_volume(session: Session, words: Parsed) -> None:
     volume = words.name(0)
     if body := words.given("force"):
-        session.confirm(f"Mounts of {volume} on peers that auth.allow doesn't name will end.")
+        session.confirm(
+            f"Mounts of {volume} on peers that are not listed in auth.allow will stop working."
+        )
     answer = session.write("POST", "volumes", volume, "rekey", body=body)
     session.show(answer, lambda _: f"volume rekey: success: {volume}")
 
@@ -183,15 +189,23 @@ def rekey_clients(session: Session, words: Parsed) -> None:
     action = one_of(words.name(0), ("start", "commit"), "word")
     said = f"client rekey {action}: success"
     if action == "commit":
-        session.confirm("A machine without its new files in place can't connect to bricks again.")
+        session.confirm(
+            "A machine that has not installed its new certificate files will be unable to "
+            "reconnect to the bricks."
+        )
     else:
-        said += "\nGive each machine new files (gd2 client certificate NAME folder NEW), then: gd2 client rekey commit"
+        said += (
+            "\nGive each machine new certificate files (gd2 client certificate NAME folder NEW), "
+            "then run: gd2 client rekey commit"
+        )
     body = {"action": action, "force": words.flag("force")}
     session.show(session.write("POST", "clients", "rekey", body=body), lambda _: said)
 
 
 def rekey_pool(session: Session, words: Parsed) -> None:
-    session.confirm("Copies of the pool's secret will be worthless.")
+    session.confirm(
+        "The pool's secret will be rotated, and existing copies of it will stop working."
+    )
     answer = session.write("POST", "cluster", "rekey", body={})
     session.show(answer, lambda _: "cluster rekey: success")
 
@@ -199,17 +213,22 @@ def rekey_pool(session: Session, words: Parsed) -> None:
 COMMANDS = {
     "rekey-volume": Spec(
         Grammar("VOLUME [force]", names=("VOLUME",), words=(Word("force"),)),
-        "Give a volume a new password while it runs, as a detach does. force: also when a peer is down, or a mount on a peer needs the old one.",
+        "Rotate the volume's internal password while the volume is running, as a detach does.\n\n"
+        "With force, the password is rotated even if a peer is offline or a mount on a peer "
+        "needs the old password.",
         rekey_volume,
     ),
     "rekey-clients": Spec(
         Grammar("start|commit [force]", names=("start|commit",), words=(Word("force"),)),
-        "Replace the certificates of all client machines while they are mounted: start, new files for each, commit. force shuts out those that got none.",
+        "Replace the certificates of all client machines while they stay mounted.\n\n"
+        "Run start, give each machine new files from `gd2 client certificate`, and then run "
+        "commit. With force, commit locks out the machines that have no new certificate.",
         rekey_clients,
     ),
     "rekey-pool": Spec(
         Grammar(""),
-        "Change the pool's secret, as a detach does: when a copy is in other hands. Peers and users go on.",
+        "Rotate the pool's secret, as a detach does.\n\n"
+        "Use this command if a copy of the secret has leaked. Peers and users keep working.",
         rekey_pool,
     ),
     "tls": Spec(
@@ -218,13 +237,20 @@ COMMANDS = {
             names=("VOLUME", "on|off|status"),
             words=(Word("force"),),
         ),
-        "Let bricks and clients talk TLS, with certificates that the pool makes. Clients go on writing while a volume with copies changes over, "
-        "brick after brick; others are stopped first. Interrupted, the same command goes on. force: without regard for mounts that don't follow.",
+        "Turn TLS between bricks and clients on or off, using certificates that the pool "
+        "issues.\n\n"
+        "A volume with redundancy is switched brick by brick while clients keep writing. Any "
+        "other volume must be stopped first. If the command is interrupted, run it again to "
+        "resume.\n\n"
+        "With force, the switch continues even if some mounts do not follow it.",
         tls,
     ),
     "certificate": Spec(
         Grammar("NAME [folder FOLDER]", names=("NAME",), words=(Word("folder", "text"),)),
-        "Make the three files with which a machine mounts volumes that talk TLS, in ./NAME or FOLDER. auth.ssl-allow can name it.",
+        "Create the three certificate files that a machine needs to mount volumes that use "
+        "TLS.\n\n"
+        "The files are written to ./NAME, or to the directory that you specify. NAME can be "
+        "listed in the option auth.ssl-allow.",
         certificate,
     ),
 }

@@ -8,10 +8,10 @@ import time
 
 UNTRUSTED = "its certificate "
 NO_CACERT = "--cacert "
-CA_FILE = "tls/services/ca.pem from the state folder of a peer"
+CA_FILE = "tls/services/ca.pem from the state directory of a peer"
 OLD_AUTHORITY = (
-    "the pool has a new certificate authority, and a detached machine may have the key of the one "
-    f"that you trust: replace your copy with {CA_FILE}"
+    "the pool has a new certificate authority, and a detached machine may have the key of the "
+    f"old one that you still trust; replace your copy with {CA_FILE}"
 )
 NOT_YET_VALID, EXPIRED, OTHER_HOST, OTHER_ADDRESS = 9, 10, 62, 64  # OpenSSL's X509_V_ERR_*
 _SIGNER = re.compile(rb"\x06\x03\x55\x1d\x23\x04\x18\x30\x16\x80\x14(.{20})", re.DOTALL)
@@ -22,17 +22,21 @@ def untrusted(error: ssl.SSLCertVerificationError, host: str) -> str:
     now = time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime())
     if error.verify_code == NOT_YET_VALID:
         why = (
-            f"is not valid yet: a clock is wrong. This machine's says {now}; set it, or the peer's"
+            f"is not valid yet, so a clock is wrong. This machine's clock shows {now}; correct it "
+            "or the peer's clock"
         )
     elif error.verify_code == EXPIRED:
         why = (
-            f"has expired by this machine's clock ({now}). The daemon renews it by itself: "
-            "compare the peer's clock, and look for `certificate` in its log"
+            f"has expired according to this machine's clock ({now}). The daemon renews it "
+            "automatically, so check the peer's clock and search its log for `certificate`"
         )
     elif error.verify_code in (OTHER_HOST, OTHER_ADDRESS):
         why = f"is not for {host}: use a name or address that `gd2 peer list` shows for the peer"
     else:
-        why = f"is of an authority that is not trusted here ({error.verify_message}): give --cacert a copy of {CA_FILE}"
+        why = (
+            f"was issued by an authority that is not trusted here ({error.verify_message}): give "
+            f"--cacert a copy of {CA_FILE}"
+        )
     return UNTRUSTED + why
 
 

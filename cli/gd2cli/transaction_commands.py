@@ -35,8 +35,8 @@ def resume(session: Session, words: Parsed) -> None:
 
 def abort(session: Session, words: Parsed) -> None:
     session.confirm(
-        f"Transaction {words.name(0)} will not be waited for any more: its locks are freed. "
-        "What can't be undone now is left for its peer, which does it when it returns."
+        f"The pool will stop waiting for transaction {words.name(0)} and release its locks. "
+        "Anything that cannot be undone now is undone by its peer when that peer returns."
     )
     session.write("POST", "transactions", words.name(0), "abort")
     end(session, words.name(0))
@@ -48,7 +48,7 @@ def forget(session: Session, words: Parsed) -> None:
         f"{host(u)}: {clean(u.get('meaning') or u['step'])}" for u in found["left-undone"]
     )
     session.confirm(
-        f"Nobody tries to undo this any more, it stays as it is: {left or 'nothing is left'}."
+        f"The following will no longer be undone and stays as it is: {left or 'nothing is left'}."
     )
     answer = session.write("POST", "transactions", words.name(0), "forget")
     session.show(answer, lambda _: f"transaction forget: {words.name(0)}: success")
@@ -61,7 +61,7 @@ def end(session: Session, identity: str) -> None:
         if time.monotonic() >= deadline:
             raise Problem(
                 f"transaction {identity} is still {answer.data['phase']}",
-                hint=f"look again: gd2 transaction show {identity}",
+                hint=f"check again later with: gd2 transaction show {identity}",
             )
         time.sleep(LOOK_EVERY_S)
     session.show(answer, lambda found: info_text(found, session.paint))
@@ -72,13 +72,14 @@ def end(session: Session, identity: str) -> None:
 def still_stuck(answer: Answer) -> Problem:
     return Problem(
         f"transaction {answer.data['id']} is stuck again",
-        hint=f"it does not end by itself: mend what failed on the peers above and resume again, or gd2 transaction abort {answer.data['id']}",
+        hint="it will not finish automatically; fix the failures listed above and resume it "
+        f"again, or run: gd2 transaction abort {answer.data['id']}",
     )
 
 
 def list_text(found: list[dict[str, Any]], paint: Paint) -> str:
     if not found:
-        return "No transactions: everything that was begun has ended."
+        return "No transactions: all commands have finished."
     rows = [
         [t["id"], t["command"], phase_cell(t), age(t["started"]), ", ".join(t["locks"]), trouble(t)]
         for t in found
@@ -98,18 +99,21 @@ def info_text(found: dict[str, Any], paint: Paint) -> str:
     for problem in found["problems"]:
         lines += [f"  {clean(problem['step'])} on {host(problem)}: {clean(problem['error'])}"]
     if found["left-undone"]:
-        lines += ["Still to be undone, by the peer itself when it is back:"]
+        lines += ["Still to be undone by each peer when it is back online:"]
         lines += [
             f"  {host(u)}: {clean(u.get('meaning') or u['step'])} ({clean(u['error'])})"
             for u in found["left-undone"]
         ]
         lines += [
-            f"If that can never be (its disk is gone): gd2 transaction forget {clean(found['id'])}"
+            "If that will never be possible (the disk is gone), run: gd2 transaction forget "
+            f"{clean(found['id'])}"
         ]
     if found["phase"] == "stuck":
         identity = clean(found["id"])
         lines += [
-            f"What to do: mend that peer, then gd2 transaction resume {identity}; or gd2 transaction abort {identity}, which frees the locks and leaves the undo to the peer"
+            f"What to do: fix that peer and run `gd2 transaction resume {identity}`. "
+            f"Alternatively, `gd2 transaction abort {identity}` releases the locks and leaves the "
+            "undo to the peer."
         ]
     return "\n".join(lines)
 
@@ -154,26 +158,31 @@ ID = ("ID",)
 COMMANDS = {
     "list": Spec(
         Grammar(""),
-        "Commands that haven't ended, and those whose undo a peer still has to do.",
+        "List unfinished commands, and commands that a peer still has to undo.",
         list_all,
     ),
     "show": Spec(
-        Grammar("ID", names=ID), "Where a command is, what it holds, what went wrong.", show
+        Grammar("ID", names=ID),
+        "Show the phase of a command, the locks that it holds and any errors.",
+        show,
     ),
     "resume": Spec(
         Grammar("ID", names=ID),
-        "Try again to undo a command that is stuck, and say how that ended.",
+        "Retry the undo of a stuck command, and show the result.",
         resume,
     ),
     "abort": Spec(
         Grammar("ID", names=ID),
-        "Stop waiting for a command's dead peers: free its locks. What can't be undone now is written down for its peer, "
-        "which does it when it returns. A command that is committed already stays committed.",
+        "Stop waiting for a command's dead peers and release its locks.\n\n"
+        "Anything that cannot be undone now is recorded, and its peer undoes it when it returns. "
+        "A command that is already committed stays committed.",
         abort,
     ),
     "forget": Spec(
         Grammar("ID", names=ID),
-        "Give up what an ended command left for peers to undo, because the disk or the peer never comes back. It stays there as it is.",
+        "Discard the undo work that a finished command left for peers.\n\n"
+        "Use this command if the disk or the peer will never return. Whatever was not undone "
+        "stays as it is.",
         forget,
     ),
 }

@@ -19,7 +19,10 @@ if TYPE_CHECKING:
 
     from gd2cli.spec import Spec
 
-EPILOG = "Global options (gd2 --help) can be given here too. `--` ends options and words."
+EPILOG = (
+    "Global options (see gd2 --help) are also accepted. Arguments after `--` are never treated "
+    "as options or keywords."
+)
 
 
 class Leaf(NamedTuple):
@@ -37,173 +40,187 @@ class Branch(NamedTuple):
 
 TREE = {
     "peer": Branch(
-        "The peers of the pool.",
+        "Add, remove and list the peers of the pool.",
         {
-            "probe": Leaf("peer_commands:probe", "Let a peer join the pool (also: add)."),
-            "invite": Leaf("peer_commands:invite", "Print a token for a new machine."),
-            "join": Leaf("peer_commands:join", "Typed on the new machine: join by its token."),
-            "detach": Leaf("peer_commands:detach", "Let a peer leave the pool (also: remove)."),
-            "replace": Leaf(
-                "peer_commands:replace", "Let a fresh daemon take the place of a lost peer."
+            "probe": Leaf("peer_commands:probe", "Add a peer to the pool (also: add)."),
+            "invite": Leaf("peer_commands:invite", "Print a join token for a new machine."),
+            "join": Leaf(
+                "peer_commands:join", "Join a pool with a token (run on the new machine)."
             ),
-            "edit": Leaf("peer_commands:edit", "Change its address or zone."),
-            "status": Leaf("peer_commands:status", "How many are online, and who is not."),
-            "list": Leaf("peer_commands:list", "All peers."),
+            "detach": Leaf("peer_commands:detach", "Remove a peer from the pool (also: remove)."),
+            "replace": Leaf(
+                "peer_commands:replace", "Replace a lost peer with a newly installed daemon."
+            ),
+            "edit": Leaf("peer_commands:edit", "Change the address or zone of a peer."),
+            "status": Leaf("peer_commands:status", "Show which peers are online and offline."),
+            "list": Leaf("peer_commands:list", "List all peers."),
         },
         {"add": "probe", "remove": "detach"},
     ),
-    "pool": Branch("The pool.", {"list": Leaf("peer_commands:list", "All peers, as peer list.")}),
+    "pool": Branch(
+        "Commands for compatibility with `gluster pool`.",
+        {"list": Leaf("peer_commands:list", "List all peers (same as peer list).")},
+    ),
     "volume": Branch(
-        "Volumes: create, start, look, change.",
+        "Create, start, inspect and change volumes.",
         {
             "create": Leaf("volume_commands:create", "Create a volume from bricks, or by size."),
-            "clone": Leaf(
-                "volume_commands:clone", "Make a volume with what another one has at this moment."
-            ),
+            "clone": Leaf("volume_commands:clone", "Create a point-in-time copy of a volume."),
             "start": Leaf("volume_commands:start", "Start a volume."),
             "stop": Leaf("volume_commands:stop", "Stop a volume."),
             "delete": Leaf("volume_commands:delete", "Delete a stopped volume."),
-            "info": Leaf("volume_commands:info", "What volumes are made of."),
-            "list": Leaf("volume_commands:list", "Names of all volumes."),
-            "status": Leaf("volume_commands:status", "Which bricks are online."),
+            "info": Leaf("volume_commands:info", "Show the bricks and options of volumes."),
+            "list": Leaf("volume_commands:list", "List the names of all volumes."),
+            "status": Leaf("volume_commands:status", "Show which bricks are online."),
             "replace-brick": Leaf(
-                "repair_commands:replace-brick", "Put an empty brick in the place of another."
+                "repair_commands:replace-brick", "Replace a brick with an empty one."
             ),
             "reset-brick": Leaf(
                 "repair_commands:reset-brick",
-                "Take a brick away to work on its disk, and bring it back.",
+                "Take a brick out of service, or bring it back.",
             ),
             "add-brick": Leaf(
-                "brick_commands:add-brick", "Add bricks to a volume, or a size (also: expand)."
+                "brick_commands:add-brick", "Add bricks or capacity to a volume (also: expand)."
             ),
-            "remove-brick": Leaf("brick_commands:remove-brick", "Take bricks out of a volume."),
-            "rebalance": Leaf(
-                "brick_commands:rebalance", "Move files to where the layout wants them."
-            ),
+            "remove-brick": Leaf("brick_commands:remove-brick", "Remove bricks from a volume."),
+            "rebalance": Leaf("brick_commands:rebalance", "Redistribute files over the bricks."),
             "heal": Leaf(
-                "heal_commands:heal", "What waits to be healed; begin to heal; settle split-brain."
+                "heal_commands:heal", "Start or inspect self-heal, or resolve split-brain."
             ),
-            "profile": Leaf("inspect_commands:profile", "Count calls and latencies on the bricks."),
-            "top": Leaf("inspect_commands:top", "The busiest files of each brick."),
+            "profile": Leaf(
+                "inspect_commands:profile", "Record call counts and latencies on the bricks."
+            ),
+            "top": Leaf("inspect_commands:top", "Show the busiest files on each brick."),
             "statedump": Leaf(
-                "inspect_commands:statedump", "Let processes write down their state."
+                "inspect_commands:statedump", "Dump the internal state of a volume's processes."
             ),
-            "clear-locks": Leaf("upkeep_commands:clear-locks", "Give up locks on a path."),
-            "log": Leaf("upkeep_commands:log", "Let bricks begin new logs."),
+            "clear-locks": Leaf("upkeep_commands:clear-locks", "Release the locks on a path."),
+            "log": Leaf("upkeep_commands:log", "Rotate the log files of the bricks."),
             "barrier": Leaf(
-                "inspect_commands:barrier", "Hold back acknowledgements of the bricks."
+                "inspect_commands:barrier", "Make the bricks hold back acknowledgements."
             ),
-            "bitrot": Leaf("bitrot_commands:bitrot", "Sign files, and find those that went bad."),
-            "quota": Leaf("quota_commands:quota", "Limits of directories."),
-            "inode-quota": Leaf("quota_commands:inode-quota", "Count files and directories too."),
-            "tls": Leaf("tls_commands:tls", "Encrypt what clients and bricks say."),
-            "rekey": Leaf("tls_commands:rekey-volume", "A password that no former peer knows."),
+            "bitrot": Leaf("bitrot_commands:bitrot", "Detect silent data corruption."),
+            "quota": Leaf("quota_commands:quota", "Limit the size and file count of directories."),
+            "inode-quota": Leaf(
+                "quota_commands:inode-quota", "Enable counting of files and directories."
+            ),
+            "tls": Leaf("tls_commands:tls", "Encrypt traffic between clients and bricks."),
+            "rekey": Leaf("tls_commands:rekey-volume", "Rotate the volume's internal password."),
             "set": Leaf("option_commands:set", "Set options."),
             "get": Leaf("option_commands:get", "Show options."),
-            "reset": Leaf("option_commands:reset", "Give options their defaults again."),
-            "group": Leaf("option_commands:group", "Groups of options that are set at once."),
+            "reset": Leaf("option_commands:reset", "Reset options to their defaults."),
+            "group": Leaf("option_commands:group", "Manage groups of options."),
         },
         {"expand": "add-brick"},
     ),
     "device": Branch(
-        "Disks and folders for volumes by size.",
+        "Manage storage for volumes that are created by size.",
         {
-            "add": Leaf("device_commands:add", "Add a disk or a folder of a peer."),
-            "list": Leaf("device_commands:list", "All devices, and what is free."),
-            "info": Leaf("device_commands:info", "A device and its bricks."),
+            "add": Leaf("device_commands:add", "Add a disk or directory of a peer."),
+            "list": Leaf("device_commands:list", "List devices and their free space."),
+            "info": Leaf("device_commands:info", "Show a device and its bricks."),
             "remove": Leaf("device_commands:remove", "Remove a device without bricks."),
-            "set": Leaf(
-                "device_commands:set", "online, offline or failed (moves its bricks away)."
-            ),
-            "resync": Leaf("device_commands:resync", "Look again how large it is."),
-            "tags": Leaf("device_commands:tags", "Change its tags."),
+            "set": Leaf("device_commands:set", "Set a device to online, offline or failed."),
+            "resync": Leaf("device_commands:resync", "Measure the size of a device again."),
+            "tags": Leaf("device_commands:tags", "Change the tags of a device."),
         },
     ),
     "job": Branch(
-        "Long work: rebalance, remove-brick.",
+        "Follow rebalance and remove-brick jobs.",
         {
-            "list": Leaf("brick_commands:list", "The latest of each volume."),
-            "show": Leaf("brick_commands:show", "How far one is."),
+            "list": Leaf("brick_commands:list", "List the latest job of each volume."),
+            "show": Leaf("brick_commands:show", "Show the progress of a job."),
         },
     ),
     "transaction": Branch(
-        "Commands that hang, or could not be undone.",
+        "Resolve commands that hang or could not be undone.",
         {
-            "list": Leaf("transaction_commands:list", "Commands that haven't ended."),
-            "show": Leaf("transaction_commands:show", "Where one is, and what went wrong."),
-            "resume": Leaf("transaction_commands:resume", "Try again to undo a stuck one."),
+            "list": Leaf("transaction_commands:list", "List unfinished commands."),
+            "show": Leaf("transaction_commands:show", "Show the phase and errors of a command."),
+            "resume": Leaf("transaction_commands:resume", "Retry the undo of a stuck command."),
             "abort": Leaf(
-                "transaction_commands:abort", "Free its locks without waiting for dead peers."
+                "transaction_commands:abort",
+                "Release a command's locks without waiting for dead peers.",
             ),
             "forget": Leaf(
-                "transaction_commands:forget", "Give up what an ended one left to be undone."
+                "transaction_commands:forget", "Discard the undo work that a finished command left."
             ),
         },
     ),
     "webhook": Branch(
-        "URLs that events are sent to.",
+        "Manage the URLs that events are sent to.",
         {
             "add": Leaf("webhook_commands:add", "Send events to a URL."),
-            "remove": Leaf("webhook_commands:remove", "Send nothing to it any more."),
-            "list": Leaf("webhook_commands:list", "All of them."),
+            "remove": Leaf("webhook_commands:remove", "Stop sending events to a URL."),
+            "list": Leaf("webhook_commands:list", "List all webhooks."),
             "test": Leaf("webhook_commands:test", "Send a test event."),
         },
     ),
     "user": Branch(
-        "Who may do what.",
+        "Manage users and their roles.",
         {
-            "add": Leaf("user_commands:add", "Give somebody a role and a secret."),
-            "list": Leaf("user_commands:list", "All of them."),
-            "renew": Leaf("user_commands:renew", "Give a user another secret."),
-            "remove": Leaf("user_commands:remove", "Take it all away."),
+            "add": Leaf("user_commands:add", "Create a user with a role and a secret."),
+            "list": Leaf("user_commands:list", "List all users."),
+            "renew": Leaf("user_commands:renew", "Issue a new secret for a user."),
+            "remove": Leaf("user_commands:remove", "Remove a user."),
         },
     ),
     "client": Branch(
-        "Machines that mount volumes.",
+        "Manage the certificates of client machines.",
         {
-            "certificate": Leaf("tls_commands:certificate", "Files for volumes that talk TLS."),
-            "rekey": Leaf("tls_commands:rekey-clients", "Replace the files of all machines."),
+            "certificate": Leaf(
+                "tls_commands:certificate", "Create certificate files for a client machine."
+            ),
+            "rekey": Leaf(
+                "tls_commands:rekey-clients", "Replace the certificates of all client machines."
+            ),
         },
     ),
     "cluster": Branch(
-        "The state store below it all.",
+        "Inspect, upgrade, back up and recover the pool's state.",
         {
             "status": Leaf(
-                "cluster_commands:status", "Quorum, leader, roles: when something is wrong."
+                "cluster_commands:status", "Show the quorum, the leader and each peer's role."
             ),
-            "openapi": Leaf("cluster_commands:openapi", "What REST offers, as OpenAPI."),
-            "voters": Leaf("cluster_commands:voters", "How many peers vote, and who."),
+            "openapi": Leaf(
+                "cluster_commands:openapi", "Print the OpenAPI description of the REST API."
+            ),
+            "voters": Leaf("cluster_commands:voters", "Show the voters, or set their number."),
             "upgrade": Leaf(
-                "upgrade_commands:upgrade", "Versions of all peers; hold or finish an upgrade."
+                "upgrade_commands:upgrade", "Show peer versions, or hold or finish an upgrade."
             ),
-            "set": Leaf("option_commands:set-pool", "Set options of the whole pool."),
-            "rekey": Leaf("tls_commands:rekey-pool", "Change the pool's secret."),
-            "export": Leaf("recovery_commands:export", "The pool's state in a file."),
-            "verify": Leaf("recovery_commands:verify", "Check such a file."),
-            "restore": Leaf("recovery_commands:restore", "A new pool of one from such a file."),
+            "set": Leaf("option_commands:set-pool", "Set pool-wide options."),
+            "rekey": Leaf("tls_commands:rekey-pool", "Rotate the pool's secret."),
+            "export": Leaf("recovery_commands:export", "Write the pool's state to a file."),
+            "verify": Leaf("recovery_commands:verify", "Check an exported file."),
+            "restore": Leaf(
+                "recovery_commands:restore", "Create a single-peer pool from an exported file."
+            ),
             "recover": Leaf(
-                "recovery_commands:recover", "Go on after the quorum is lost for good."
+                "recovery_commands:recover", "Recover a pool that has permanently lost its quorum."
             ),
         },
     ),
     "takeover": Branch(
-        "From glusterd to gd2raft, and back.",
+        "Switch from glusterd to gd2raft, or back.",
         {
-            "check": Leaf("takeover_commands:check", "What stands against it, if anything does."),
-            "run": Leaf("takeover_commands:run", "Take this peer over."),
-            "status": Leaf("takeover_commands:status", "Which peers are over."),
-            "finish": Leaf("takeover_commands:finish", "Give up the way back."),
-            "undo": Leaf("takeover_commands:undo", "Give this peer back to glusterd."),
+            "check": Leaf(
+                "takeover_commands:check", "Check whether anything prevents the takeover."
+            ),
+            "run": Leaf("takeover_commands:run", "Switch this peer from glusterd to gd2raft."),
+            "status": Leaf("takeover_commands:status", "Show which peers have been taken over."),
+            "finish": Leaf("takeover_commands:finish", "Make the takeover final."),
+            "undo": Leaf("takeover_commands:undo", "Return this peer to glusterd."),
         },
     ),
 }
 ALONE = {
-    "health": Leaf("health_commands:health", "What is wrong, and what to do, on one screen."),
-    "events": Leaf("event_commands:events", "What changed, when, and who did it."),
+    "health": Leaf("health_commands:health", "Show problems in the pool and how to fix them."),
+    "events": Leaf("event_commands:events", "Show what changed, when, and who changed it."),
 }
 """Top-level commands that have no subcommands."""
 
-FOREIGN = Branch("Commands of another package.", {})
+FOREIGN = Branch("Commands from an extension package.", {})
 
 
 class WordsCommand(click.Command):

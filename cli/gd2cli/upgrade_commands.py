@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from gd2cli.session import Session
 
 MODES = ("auto", "hold", "finish")
-UNKNOWN = "Versions:  not known to the peer that was asked; ask one that is upgraded (--endpoints)"
+UNKNOWN = "Versions:  not known to the peer that answered; query an upgraded peer with --endpoints"
 
 
 def upgrade(session: Session, words: Parsed) -> None:
@@ -51,7 +51,10 @@ def upgrade_lines(cluster: dict[str, Any], paint: Paint, *, always: bool = True)
             f"{upgrade['feature-level']} of {upgrade['newest']}: {clean('; '.join(waiting))}"
         )
     elif upgrade["mode"] == "hold":
-        lines.append("Upgrade:   the next one will be held: gd2 cluster upgrade auto")
+        lines.append(
+            "Upgrade:   the next upgrade will be held; to change that, run: gd2 cluster upgrade "
+            "auto"
+        )
     return lines
 
 
@@ -62,8 +65,11 @@ def few(names: list[str]) -> str:
 COMMANDS = {
     "upgrade": Spec(
         Grammar("[auto|hold|finish]", optional=("auto|hold|finish",)),
-        "Show which version each peer runs and what the pool waits for. What only new versions understand is used a minute after all peers have it; "
-        "until then a peer can go back to the old version. hold: not before finish is said; finish: as soon as all peers have it.",
+        "Show the version of each peer and what an upgrade is waiting for.\n\n"
+        "By default (auto), the pool enables the features of a new version one minute after all "
+        "peers run it. Until then, a peer can be downgraded.\n\n"
+        "With hold, the new features stay disabled until you run finish. With finish, they are "
+        "enabled as soon as all peers run the new version.",
         upgrade,
     )
 }

@@ -60,12 +60,14 @@ COMMANDS = {
             names=("VOLUME", "PATH", "kind", "KIND", "TYPE"),
             optional=("RANGE",),
         ),
-        "Give up locks that clients hold on PATH (of the volume), or wait for: when one hangs whose holder never returns.",
+        "Release the locks that clients hold or are waiting for on PATH, a path within the "
+        "volume.\n\n"
+        "Use this command when a client hangs on a lock whose holder will never return.",
         clear_locks,
     ),
     "log": Spec(
         Grammar("VOLUME rotate [BRICK]", names=("VOLUME", "rotate"), optional=("BRICK",)),
-        "Let the bricks of a volume begin new logs; the old ones stay beside them.",
+        "Rotate the log files of a volume's bricks. The old logs are kept in the same directory.",
         log,
     ),
 }

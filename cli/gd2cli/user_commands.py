@@ -42,14 +42,16 @@ def list_all(session: Session, words: Parsed) -> None:
 def with_secret(user: dict[str, Any]) -> str:
     where = f", for volume {user['volume']}" if user.get("volume") else ""
     return (
-        f"{user['name']} is {user['role']}{where}. The secret is shown this once:\n{user['secret']}\n"
-        f"Put it into a file that only {user['name']} can read: gd2 --user {user['name']} --secret-file FILE ..."
+        f"{user['name']} has the role {user['role']}{where}. The secret is shown only "
+        f"once:\n{user['secret']}\nSave it in a file that only {user['name']} can read, and use "
+        f"it with: gd2 --user {user['name']} --secret-file FILE ..."
     )
 
 
 ROLES_HELP = (
-    "A viewer reads; an operator changes volumes too, but doesn't delete or detach; an admin does everything. "
-    "volume: the user sees and changes only this one."
+    "A viewer can only read. An operator can also change volumes, but cannot delete them or "
+    "detach peers. An admin can do everything. With volume, the user can see and change only "
+    "that volume."
 )
 NAME = Grammar("NAME", names=("NAME",))
 COMMANDS = {
@@ -59,10 +61,12 @@ COMMANDS = {
             names=("NAME",),
             words=(Word("role", "text"), Word("volume", "text")),
         ),
-        f"Give somebody a secret of their own. {ROLES_HELP}",
+        f"Create a user and print the user's secret.\n\n{ROLES_HELP}",
         add,
     ),
-    "list": Spec(Grammar(""), "All users beside the pool's own, gd2.", list_all),
-    "renew": Spec(NAME, "Give a user another secret: the old one ends at once.", renew),
-    "remove": Spec(NAME, "A user may do nothing any more.", remove),
+    "list": Spec(Grammar(""), "List all users except the built-in user gd2.", list_all),
+    "renew": Spec(
+        NAME, "Issue a new secret for a user. The old secret stops working immediately.", renew
+    ),
+    "remove": Spec(NAME, "Remove a user and revoke the user's access.", remove),
 }

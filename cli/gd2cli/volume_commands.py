@@ -55,7 +55,10 @@ def start(session: Session, words: Parsed) -> None:
 
 def stop(session: Session, words: Parsed) -> None:
     name = words.name(0)
-    session.confirm(f"Stopping volume {name} takes its data away from everyone who has it mounted.")
+    session.confirm(
+        f"Stopping volume {name} will make its data inaccessible to all clients that have it "
+        "mounted."
+    )
     answer = session.write("POST", "volumes", name, "stop", body={"force": words.flag("force")})
     session.show(answer, lambda _: f"volume stop: {name}: success")
 
@@ -63,7 +66,8 @@ def stop(session: Session, words: Parsed) -> None:
 def delete(session: Session, words: Parsed) -> None:
     name = words.name(0)
     session.confirm(
-        f"Volume {name} will be forgotten. The files on its bricks stay, but bricks on devices are removed with their files."
+        f"Volume {name} will be deleted. The files on its bricks are kept, but bricks on devices "
+        "are destroyed with their files."
     )
     answer = session.write("DELETE", "volumes", name, body={"force": words.flag("force")})
     session.show(answer, lambda _: f"volume delete: {name}: success")
@@ -149,47 +153,60 @@ def say_if_none(volumes: Any) -> None:
 COMMANDS = {
     "create": Spec(
         CREATE_GRAMMAR,
-        "Create a volume from bricks (PEER:/path, in the order of its sets). Words may be typed as flags too: --replica 3, --force. "
-        "A missing brick folder is made. --reuse-bricks takes bricks of a deleted volume, --allow-root-dir and --allow-mount-as-brick say "
-        "that you know what you do. With a size, bricks are made on devices (gd2 device), and --dry-run only shows where: the create after it "
-        "takes the same places if nothing has changed. zones strict: bricks of a set are in different zones; a peer without one is a zone of "
-        "its own.",
+        "Create a volume from bricks, or with a given size.\n\n"
+        "Specify each brick as PEER:/path. Consecutive bricks form a replica or disperse set. "
+        "Missing brick directories are created. Keywords can also be written as flags, as in "
+        "--replica 3 or --force.\n\n"
+        "Use --reuse-bricks to accept bricks of a deleted volume, --allow-root-dir to accept a "
+        "brick on the root partition, and --allow-mount-as-brick to accept a mount point as a "
+        "brick.\n\n"
+        "With size, the bricks are placed automatically on devices (see `gd2 device`). Add "
+        "--dry-run to see the placement without creating anything. A later create uses the same "
+        "placement if nothing has changed. With zones strict, the bricks of a set must be in "
+        "different zones. A peer without a zone counts as its own zone.",
         create,
     ),
     "clone": Spec(
         Grammar("VOLUME NAME", names=("VOLUME", "NAME")),
-        "Make the volume NAME with what VOLUME has at this moment. Its bricks have to be files on loop devices (gd2 device), and the copies are on the "
-        "same devices. Writes wait meanwhile, for ten seconds at most.",
+        "Create the volume NAME as a point-in-time copy of VOLUME.\n\n"
+        "All bricks of VOLUME must be on loop devices (see `gd2 device`), and each copy is "
+        "placed on the same device as its original. Writes to VOLUME are paused for at most ten "
+        "seconds.",
         clone,
     ),
     "start": Spec(
         Grammar("VOLUME [force]", names=("VOLUME",), words=FORCE),
-        "Start a volume; force: also the bricks of a started one that are down.",
+        "Start a volume. With force, also restart the bricks of a started volume that are down.",
         start,
     ),
     "stop": Spec(
         Grammar("VOLUME [force]", names=("VOLUME",), words=FORCE),
-        "Stop a volume: clients lose it.",
+        "Stop a volume. Clients lose access to it.",
         stop,
     ),
     "delete": Spec(
         Grammar("VOLUME [force]", names=("VOLUME",), words=FORCE),
-        "Forget a stopped volume; the files on its bricks stay (bricks on devices are removed with theirs). force: also while a peer with a brick is down.",
+        "Delete a stopped volume.\n\n"
+        "The files on its bricks are kept, except that bricks on devices are destroyed with "
+        "their files. With force, the volume is deleted even if a peer with one of its bricks is "
+        "offline.",
         delete,
     ),
     "info": Spec(
         Grammar("[VOLUME]", optional=("VOLUME",)),
-        "What a volume is made of (all volumes without a name).",
+        "Show the type, bricks and options of a volume, or of all volumes.",
         info,
     ),
-    "list": Spec(Grammar(""), "The names of all volumes.", list_volumes),
+    "list": Spec(Grammar(""), "List the names of all volumes.", list_volumes),
     "status": Spec(
         Grammar(
             "[VOLUME|all] [detail|clients|mem|inode|fd|callpool|tasks]",
             optional=("VOLUME",),
             words=(Word("detail"), *(Word(word) for word in STATUS_WORDS)),
         ),
-        "Which bricks are online, on which port and pid and what the volume is busy with (all started volumes without a name).",
+        "Show which bricks of a volume are online, their ports and pids, and the volume's "
+        "running tasks.\n\n"
+        "Without a volume name, all started volumes are shown.",
         status,
     ),
 }

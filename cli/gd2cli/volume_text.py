@@ -143,7 +143,7 @@ def disk_cells(brick: dict[str, Any]) -> list[Any]:
 
 
 def begun_text(what: str, begun: dict[str, Any], advice: str) -> str:
-    """Of work that the services of a volume's peers were told to begin."""
-    lines = [f"{what} has begun on {counted(len(begun['begun']), 'peer')}"]
-    lines += [f"not on {peer}: {why}" for peer, why in begun.get("problems", {}).items()]
+    """Report on which peers a background task was started, and why it was not on the others."""
+    lines = [f"{what} started on {counted(len(begun['begun']), 'peer')}"]
+    lines += [f"not started on {peer}: {why}" for peer, why in begun.get("problems", {}).items()]
     return "\n".join([*map(clean, lines), advice])

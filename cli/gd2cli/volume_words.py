@@ -35,18 +35,19 @@ def brick_problem(text: str) -> str:
     if colon and peer:
         return ""
     if text.startswith(("/", ":/")):
-        return f"brick {text!r} does not say on which peer it is: PEER:/path"
+        return f"brick {text!r} does not name a peer: use PEER:/path"
     if ":" in text:
         return f"brick {text!r} has no absolute path: PEER:/path"
-    return f"{text!r} is neither a brick (PEER:/path) nor a known word"
+    return f"{text!r} is neither a brick (PEER:/path) nor a known keyword"
 
 
 def name_problem(text: str) -> str:
-    """
+    """Describe what is wrong with a volume name, or return "".
+
     >>> name_problem("-x")
-    "a volume's name can't begin with '-': '-x'"
+    "a volume name cannot begin with '-': '-x'"
     """
-    return f"a volume's name can't begin with '-': {text!r}" if text.startswith("-") else ""
+    return f"a volume name cannot begin with '-': {text!r}" if text.startswith("-") else ""
 
 
 CREATE = Grammar(
@@ -91,10 +92,13 @@ def create_body(parsed: Parsed) -> dict[str, Any]:
         return _by_size(parsed)
     if not parsed.rest:
         raise WordError(
-            "no bricks are given", "name at least one: PEER:/path, or say a size: size 20GiB"
+            "no bricks were specified",
+            "specify at least one PEER:/path, or a size, such as size 20GiB",
         )
     if alone := [name for name in BY_SIZE if name in parsed.values]:
-        raise WordError(f"{alone[0]} needs a size, and no bricks", "for example size 20GiB")
+        raise WordError(
+            f"{alone[0]} needs a size and cannot be combined with bricks", "for example size 20GiB"
+        )
     body: dict[str, Any] = {"name": parsed.name(0), "bricks": list(parsed.rest), **_counts(parsed)}
     if parsed.text("transport"):
         body["transport"] = parsed.text("transport")
@@ -108,7 +112,7 @@ def brick_flags(parsed: Parsed) -> dict[str, bool]:
 
 def _by_size(parsed: Parsed) -> dict[str, Any]:
     if parsed.rest:
-        raise WordError("both a size and bricks are given", "leave one of them out")
+        raise WordError("both a size and bricks were specified", "leave one of them out")
     body: dict[str, Any] = {"name": parsed.name(0), **_counts(parsed)}
     body |= {name: parse_size(name, parsed.text(name)) for name in SIZES if parsed.text(name)}
     body |= {name: parsed.text(name) for name in ("transport", "provisioner") if parsed.text(name)}
@@ -118,7 +122,8 @@ def _by_size(parsed: Parsed) -> dict[str, Any]:
         if zones != "strict":
             raise WordError(
                 f"zones {zones!r} is not known",
-                "zones strict: bricks of a set are in different zones (a peer without one is a zone of its own)",
+                "the only value is strict, which puts the bricks of a set in different zones; a "
+                "peer without a zone counts as its own zone",
             )
         body["subvolume-zones-overlap"] = False
     if factor := parsed.text("snapshot-factor"):
@@ -140,7 +145,9 @@ def _counts(parsed: Parsed) -> dict[str, int]:
     if counts.get("disperse") == ALL:
         # A bare `disperse` means all bricks, unless data and redundancy say how many make a set.
         if parsed.text("size") and "disperse-data" not in counts:
-            raise WordError("how many bricks a disperse set has is not said", "disperse 3")
+            raise WordError(
+                "the number of bricks in a disperse set was not specified", "for example disperse 3"
+            )
         if "disperse-data" in counts and "disperse-redundancy" in counts:
             del counts["disperse"]
         else:

@@ -28,7 +28,7 @@ def list_all(session: Session, words: Parsed) -> None:
 
 def test(session: Session, words: Parsed) -> None:
     answer = session.write("POST", "events", "webhook", "test", body=body_of(words))
-    session.show(answer, lambda _: f"webhook test: success: {words.name(0)} took an event")
+    session.show(answer, lambda _: f"webhook test: success: {words.name(0)} accepted an event")
 
 
 def body_of(words: Parsed) -> dict[str, str]:
@@ -40,12 +40,14 @@ def body_of(words: Parsed) -> dict[str, str]:
 def read_line(name: str) -> str:
     if line := (sys.stdin.readline() if sys.stdin else "").removeprefix("\ufeff").strip():
         return line
-    raise WordError(f"`{name} -` reads it from standard input, and there is nothing")
+    raise WordError(f"`{name} -` reads the value from standard input, but the input was empty")
 
 
 HOW = (
-    "Each event is a POST with glustereventsd's JSON. secret: it signs a token (HS256) for each, in the header Authorization; "
-    "token: that is sent as it is. - for either reads it from standard input, which keeps it out of the process list."
+    "Each event is sent as a POST request in glustereventsd's JSON format. With secret, the "
+    "Authorization header carries a token that is signed (HS256) with that secret. With token, "
+    "it carries the given token unchanged. Pass - as either value to read it from standard "
+    "input, which keeps it out of the process list."
 )
 USAGE = Grammar(
     "URL [secret SECRET | token TOKEN]",
@@ -55,10 +57,16 @@ USAGE = Grammar(
 COMMANDS = {
     "add": Spec(
         USAGE,
-        f"Send the pool's events to a URL from now on, in order, again until it takes them. {HOW}",
+        "Send the pool's events to a URL from now on. Events are delivered in order and retried "
+        "until the receiver accepts them.\n\n"
+        f"{HOW}",
         add,
     ),
-    "remove": Spec(Grammar("URL", names=("URL",)), "Send nothing to a URL any more.", remove),
-    "list": Spec(Grammar(""), "URLs that events are sent to.", list_all),
-    "test": Spec(USAGE, f"Send a test event to a URL, from the asked peer. {HOW}", test),
+    "remove": Spec(Grammar("URL", names=("URL",)), "Stop sending events to a URL.", remove),
+    "list": Spec(Grammar(""), "List the URLs that events are sent to.", list_all),
+    "test": Spec(
+        USAGE,
+        f"Send a test event to a URL from the peer that receives this command.\n\n{HOW}",
+        test,
+    ),
 }

@@ -134,7 +134,7 @@ def parse_endpoint(text: str, scheme: str = "http") -> Endpoint:
         or not host.isprintable()
         or " " in host
     ):
-        raise BadEndpoint(f"endpoint {text!r} has more than a host and a port")
+        raise BadEndpoint(f"endpoint {text!r} must contain only a host and a port")
     return Endpoint(parts.scheme, host, port or PORT, typed="://" in text)
 
 
@@ -166,7 +166,7 @@ def exchange(
 
 RESET = "the connection was reset"
 CLOSED = "the connection was closed without an answer"
-HANGS = "it takes connections and answers nothing (asked whether it is there)"
+HANGS = "it accepts connections but does not answer, not even a liveness check"
 PING = Request("GET", "/ping", {"User-Agent": "gd2", "Connection": "close"}, None)
 
 
@@ -244,11 +244,9 @@ def _converse(
         answer = connection.getresponse()
         # Our daemons never respond like this, but http.client reports truncated headers this way.
         if answer.length is None and not answer.chunked:
-            raise Lost("the connection broke off in the head of the answer")
+            raise Lost("the connection broke off in the headers of the answer")
         if (answer.length or 0) > ANSWER_BYTES_MAX:
-            raise Lost(
-                f"the answer has {answer.length} bytes, at most {ANSWER_BYTES_MAX} are taken"
-            )
+            raise Lost(f"the answer has {answer.length} bytes, and the limit is {ANSWER_BYTES_MAX}")
         body = answer.read(ANSWER_BYTES_MAX + 1)
         # read(n) does not raise an error if the connection breaks off.
         if answer.length and len(body) <= ANSWER_BYTES_MAX:
@@ -258,7 +256,7 @@ def _converse(
     except http.client.BadStatusLine as error:
         line = str(error.args[0])
         if not line.startswith("HTTP/"[: len(line)]):
-            raise NotSent("what answers there does not speak HTTP") from None
+            raise NotSent("the server at that address does not speak HTTP") from None
         raise _lost("the connection broke off in the answer's first line", deadline) from None
     except (OSError, http.client.HTTPException, ValueError, AttributeError) as error:
         # http.client raises AttributeError when the watchdog closes its socket.
@@ -333,11 +331,11 @@ def reason_of(error: BaseException) -> str:
     if isinstance(error, TimeoutError):
         return "no answer in time"
     if isinstance(error, ConnectionRefusedError):
-        return "connection refused: nothing listens there"
+        return "connection refused: nothing is listening there"
     if isinstance(error, ConnectionResetError | BrokenPipeError):
         return RESET
     if isinstance(error, socket.gaierror):
-        return f"the name can't be resolved: {error.strerror}"
+        return f"the name cannot be resolved: {error.strerror}"
     if isinstance(error, OSError) and error.strerror:
         return error.strerror
     return str(error) or type(error).__name__

@@ -161,7 +161,7 @@ class _Reader:
     def _unknown(self, token: str, wrong: str, words: bool) -> WordError:
         if token in self.known and not words:
             return WordError(
-                f"{token!r} stands after --, where nothing is a word any more",
+                f"{token!r} comes after --, where keywords are not recognised",
                 f"leave out the --, or write --{token} before it",
             )
         hint = suggestion(token, [k for k, word in self.known.items() if not word.flag_only])

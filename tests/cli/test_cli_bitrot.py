@@ -44,8 +44,8 @@ def test_a_scrub_is_begun_and_says_where_it_was_not(gd2, peer):
         {"begun": ["p1"], "problems": {"p2": "the peer is down"}},
     )
     out = gd2("volume", "bitrot", "v1", "scrub", "ondemand", peers=peer).out
-    assert "begun on 1 peer" in out
-    assert "not on p2: the peer is down" in out
+    assert "started on 1 peer" in out
+    assert "not started on p2: the peer is down" in out
 
 
 def test_scrub_status_names_bad_files_and_peers_that_can_not_be_asked(gd2, peer):

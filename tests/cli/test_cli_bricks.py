@@ -61,12 +61,12 @@ def test_words_become_one_request(gd2, peer, line, request_line, body, reply, sh
         ("volume add-brick v1 arbiter 1 n3:/b", "must follow replica"),
         ("volume remove-brick v1 start", "no bricks"),
         ("volume remove-brick v1 n2:/b", "one of start, stop, status, commit, force"),
-        ("volume remove-brick v1 n2:/b start stop", "exclude each other"),
-        ("volume remove-brick v1 n2:/b commit force", "exclude each other"),
+        ("volume remove-brick v1 n2:/b start stop", "cannot be combined"),
+        ("volume remove-brick v1 n2:/b commit force", "cannot be combined"),
         ("volume remove-brick v1 n2:/b comit", "did you mean 'commit'"),
         ("volume rebalance v1", "one of start, stop, status"),
-        ("volume rebalance v1 start status", "exclude each other"),
-        ("volume rebalance v1 fix-layout start force", "nothing to force"),
+        ("volume rebalance v1 start status", "cannot be combined"),
+        ("volume rebalance v1 fix-layout start force", "it moves no files"),
         ("job show", "JOB is missing"),
     ],
 )
@@ -90,7 +90,7 @@ def test_a_job_is_shown_in_glusters_columns(gd2, peer):
     result = gd2("job", "show", "j1", peers=peer)
     assert result.code == 0, result.err
     lines = result.out.splitlines()
-    assert lines[:3] == ["remove-brick of volume v1: in progress", "ID: j1", "emptied: n2:/b/2"]
+    assert lines[:3] == ["remove-brick of volume v1: in progress", "ID: j1", "removing: n2:/b/2"]
     assert lines[3].split()[:3] == ["Node", "Rebalanced-files", "Size"]
     assert "1:02:05" in lines[4] and "2.0 KiB" in lines[4]
     assert lines[5].startswith("p2") and lines[5].endswith("its process is not running")

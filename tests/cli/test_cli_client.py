@@ -66,8 +66,8 @@ def test_a_change_goes_to_the_next_peer_when_the_first_takes_connections_and_ans
     for peers in ([first, second], [first]):
         result = start(gd2, peers)
         assert result.code not in (0, 7), "nothing was sent: the outcome is known"
-        assert "asked whether it is there" in result.err
-        assert "the daemon there hangs" in result.err
+        assert "not even a liveness check" in result.err
+        assert "the daemon hangs" in result.err
 
 
 @pytest.mark.usefixtures("impatient")
@@ -162,7 +162,7 @@ def test_a_refusal_is_final(gd2, make_peer):
 def test_a_port_that_resets_the_connection_may_be_that_of_glusterd(gd2, make_peer):
     peer = make_peer()
     peer.answers["GET /v1/volumes"] = RESET
-    assert "if glusterd has that port" in gd2("volume", "list", peers=[peer]).err
+    assert "if glusterd is using that port" in gd2("volume", "list", peers=[peer]).err
 
 
 def test_a_lost_answer_is_asked_for_elsewhere_as_the_same_command(gd2, make_peer):
@@ -374,7 +374,7 @@ def test_a_daemon_without_https_is_asked_in_clear_but_is_sent_no_secret(gd2, pee
     where = peer.url.removeprefix("http://")
     assert gd2("volume", "list", "--insecure", peers=where) == (0, "v1\n", "")
     result = gd2("user", "add", "al", "role", "viewer", "--insecure", peers=where)
-    assert result.code == 1 and "in clear" in result.err
+    assert result.code == 1 and "unencrypted" in result.err
     assert {seen.method for seen in peer.seen} == {"GET"}
 
 
@@ -383,7 +383,7 @@ def test_a_webhooks_token_goes_in_clear_only_where_http_was_typed(gd2, peer, mon
     peer.answers["POST /v1/events/webhook"] = (200, {})
     monkeypatch.setattr("sys.stdin", io.StringIO("\ufeffhush\r\nhush\n"))
     result = gd2(*words, peers=peer.url.removeprefix("http://"))
-    assert result.code == 1 and "in clear" in result.err and "--cacert" in result.err
+    assert result.code == 1 and "unencrypted" in result.err and "--cacert" in result.err
     assert "POST" not in {seen.method for seen in peer.seen}
     assert gd2(*words, peers=peer).code == 0
     assert peer.seen[-1].body["token"] == "hush"
@@ -406,7 +406,7 @@ def test_who_goes_on_in_clear_after_a_bad_certificate_is_told(gd2, peer, monkeyp
         peer.answers["GET /v1/volumes"] = answer
         result = gd2("volume", "list", "--insecure", peers=where)
         assert result.code == exit_code and why in result.err
-        assert f"asked without TLS: https://{where}: its certificate" in result.err
+        assert f"sent without TLS: https://{where}: its certificate" in result.err
 
 
 def test_no_thread_outlives_its_exchange(peer, monkeypatch):

@@ -72,4 +72,4 @@ def test_cluster_status_without_quorum_or_peers_still_answers(gd2, peer):
     assert "Quorum:    NO" in result.out
     assert "Leader:    none known" in result.out
     peer.answers["GET /v1/cluster/status"] = (200, cluster_status(quorum=True, leader=""))
-    assert "Quorum:    yes, but nobody leads" in gd2("cluster", "status", peers=peer).out
+    assert "Quorum:    yes, but there is no leader" in gd2("cluster", "status", peers=peer).out

@@ -169,7 +169,7 @@ def test_no_daemon_at_all_is_a_failure_that_says_where_it_looked(gd2):
 def test_a_name_that_can_not_be_resolved_is_told_apart(gd2):
     result = gd2("volume", "list", peers="http://no-such-host.invalid")
     assert result.code == 1
-    assert "can't be resolved" in result.err
+    assert "cannot be resolved" in result.err
 
 
 @pytest.mark.parametrize("content", [None, b"", b" \n", b"x" * 5000])
@@ -215,4 +215,4 @@ def test_an_answer_larger_than_the_limit_is_not_taken(gd2, peer, monkeypatch):
     peer.answers["GET /v1/volumes"] = (200, [volume_info()])
     result = gd2("volume", "list", peers=peer)
     assert result.code == 1
-    assert "at most 100" in result.err
+    assert "the limit is 100" in result.err

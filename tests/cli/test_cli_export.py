@@ -42,7 +42,7 @@ def test_an_export_that_finds_no_space_leaves_nothing_and_can_be_repeated(
     for _ in range(2):
         failed = gd2("cluster", "export", str(file), peers=exports)
         assert failed.code == 1
-        assert f"{file} can't be written: No space left on device" in failed.err
+        assert f"cannot write {file}: No space left on device" in failed.err
         assert list(small.iterdir()) == []
     subprocess.run(["mount", "-o", f"remount,size={len(DATA) * 2}", small], check=True)
     assert gd2("cluster", "export", str(file), peers=exports).code == 0
@@ -65,6 +65,6 @@ def test_a_file_that_somebody_makes_meanwhile_is_not_overwritten(
     exports.answers["GET /v1/cluster/export"] = makes_it_first
     failed = gd2("cluster", "export", str(file), peers=exports)
     assert failed.code == 1
-    assert "is there already" in failed.err
+    assert "already exists" in failed.err
     assert file.read_text() == "theirs"
     assert list(tmp_path.iterdir()) == [file]

@@ -88,7 +88,7 @@ def test_a_function_that_raises_is_told_in_a_line_that_names_package_and_command
     result = package.run("volume", "note", "v1")
     head, *rest = result.err.splitlines()
     assert (result.code, result.out) == (1, "")
-    assert head == f"gd2: volume note: package gd2-note broke: {told}"
+    assert head == f"gd2: volume note: package gd2-note failed: {told}"
     assert rest[0] == f"  where: {package.folder / 'gd2_note.py'}, line 7"
     assert "what to do" in rest[1]
     assert len(rest) == 2
@@ -143,7 +143,7 @@ def test_a_full_disk_under_stdout_is_not_the_package_s_fault(package: Package) -
         result = package.run_process("volume", "note", "v1", stdout=full.fileno())
     assert (result.code, result.err) == (
         1,
-        "gd2: the result can't be written: No space left on device\n",
+        "gd2: cannot write the result: No space left on device\n",
     )
 
 
@@ -172,7 +172,7 @@ def test_words_that_can_not_work_are_told_by_their_package_and_stay_in_the_list(
     package.brings(source)
     result = package.run("volume", "note", "v1")
     assert result.code == 1
-    assert result.err.startswith(f"gd2: package gd2-note, which brings 'volume.note', {told}")
+    assert result.err.startswith(f"gd2: package gd2-note, which provides 'volume.note', {told}")
     assert "Traceback" not in result.err
     listed = package.run("volume", "--help")
     assert listed.code == 0, listed.err

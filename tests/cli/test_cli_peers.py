@@ -28,7 +28,7 @@ def test_peer_status_of_a_thousand_peers_fits_a_screen_and_shows_who_is_down_fir
     ]
     assert gd2("peer", "status", "--page=35", peers=peer).out.splitlines() == [
         lines[0],
-        "There is no page 35: the last one is 34.",
+        "There is no page 35: the last page is 34.",
     ]
 
 
@@ -49,22 +49,25 @@ def test_peers_can_be_asked_for_by_state_and_zone(gd2, peer):
         )
     ] == ["id-0", "id-6"]
     assert gd2("peer", "status", "zone", "rack1", peers=peer).out.startswith(
-        "Number of peers: 12, online: 6, offline: 6; asked for: 4\n"
+        "Number of peers: 12, online: 6, offline: 6; matching: 4\n"
     )
     nowhere = gd2("peer", "status", "zone", "nowhere", peers=peer)
     assert (nowhere.code, nowhere.out) == (
         0,
-        "Number of peers: 12, online: 6, offline: 6; asked for: 0\n",
+        "Number of peers: 12, online: 6, offline: 6; matching: 0\n",
     )
     assert gd2("peer", "status", "node3", peers=peer).out.startswith(
-        "Number of peers: 12, online: 6, offline: 6; asked for: 1\n"
+        "Number of peers: 12, online: 6, offline: 6; matching: 1\n"
     )
     for who in ("id-4", "node4"):
         assert [
             p["id"] for p in json.loads(gd2("peer", "list", who, "--json", peers=peer).out)
         ] == ["id-4"]
     unknown = gd2("peer", "list", "node99", peers=peer)
-    assert (unknown.code, unknown.out) == (4, "") and "no peer node99" in unknown.err
+    assert (unknown.code, unknown.out) == (
+        4,
+        "",
+    ) and "peer node99 is not in the pool" in unknown.err
     refused = gd2("peer", "list", "online", "offline", peers=peer)
     assert (refused.code, refused.out) == (2, "") and "exclude each other" in refused.err
 
@@ -96,12 +99,15 @@ def test_without_quorum_nobody_is_called_offline(gd2, peer):
         and "Unknown" in shown.out
     )
     assert "Offline" not in shown.out + gd2("peer", "list", peers=peer).out
-    assert "sees no quorum" in shown.err
+    assert "has no quorum" in shown.err
 
 
 def test_pages_are_of_the_table(gd2, peer):
     refused = gd2("peer", "status", "page", "2", "--json", peers=peer)
-    assert (refused.code, refused.out) == (2, "") and "pages are of the table" in refused.err
+    assert (refused.code, refused.out) == (
+        2,
+        "",
+    ) and "page applies only to table output" in refused.err
 
 
 def test_peers_are_sorted_by_name_as_people_do_and_who_is_down_comes_first(gd2, peer):

@@ -97,7 +97,7 @@ def test_a_full_disk_under_stdout_is_a_failure(peer):
     ):
         assert (
             process.communicate(timeout=DEADLINE_S)[1]
-            == "gd2: the result can't be written: No space left on device\n"
+            == "gd2: cannot write the result: No space left on device\n"
         )
         assert process.returncode == 1
 
@@ -124,7 +124,7 @@ def test_letters_that_the_terminal_can_not_show_break_nothing(peer):
 
 @pytest.mark.parametrize(
     ("line", "told"),
-    [("volume start v1", "it may be done all the same"), ("volume list", "interrupted")],
+    [("volume start v1", "it may still be executed"), ("volume list", "interrupted")],
 )
 def test_ctrl_c_ends_with_130_and_says_whether_something_may_have_been_done(peer, line, told):
     arrived = threading.Event()

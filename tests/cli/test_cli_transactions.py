@@ -38,7 +38,7 @@ def test_the_list_shows_what_hangs_where(gd2, peer):
 
 def test_an_empty_list_says_that_all_is_well(gd2, peer):
     peer.answers["GET /v1/transactions"] = (200, [])
-    assert "everything that was begun has ended" in gd2("transaction", "list", peers=peer).out
+    assert "all commands have finished" in gd2("transaction", "list", peers=peer).out
 
 
 def test_show_says_what_to_do_about_a_stuck_one(gd2, peer):

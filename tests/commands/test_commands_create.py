@@ -254,7 +254,7 @@ def test_a_host_that_two_peers_share_is_not_guessed() -> None:
     pool = Pool(2)
     pool.store(model.peer_key(peer_id(2)), peer_record(2, addresses=("10.0.0.1:24009",)))
     error = refused(pool, bricks=["10.0.0.1:/b/1"])
-    assert "may mean 2 peers" in error.message and error.code == "peer-ambiguous"
+    assert "matches 2 peers" in error.message and error.code == "peer-ambiguous"
     assert created(pool, bricks=["node2:/b/1"])
 
 
@@ -443,4 +443,4 @@ def test_the_largest_volume_can_be_created_and_all_else(command: str) -> None:
 def test_too_many_bricks_with_too_long_paths_are_refused_in_plain_words() -> None:
     pool = Pool(20)
     error = refused(pool, bricks=largest(pool, "/" + "x" * 190), replica=3)
-    assert "record of volume v has" in error.message and "shorter paths" in error.hint
+    assert "record of volume v is too large" in error.message and "shorter paths" in error.hint

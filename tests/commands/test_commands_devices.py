@@ -312,7 +312,7 @@ def test_a_device_with_bricks_is_not_removed() -> None:
     pool = equipped()
     volume = pool_after(pool, sized(replica=3))
     why = refused(pool, "device-remove", peer=host(1), device="/disk", force=True)
-    assert why.code == "has-bricks" and "1 brick, of v" in why.message
+    assert why.code == "has-bricks" and "1 brick, used by v" in why.message
     assert pool.do("volume-delete", None, volume=volume.name).outcome == "done"
     assert (
         "still being removed from"
@@ -377,7 +377,7 @@ def test_a_moved_brick_fills_no_other_one_until_it_is_filled_itself() -> None:
     )
     other = {"volume": "v", "src_peerid": second.peer_id, "src_brickpath": second.path}
     why = refused(pool, "volume-replace-brick", **other)
-    assert why.code == "not-filled" and "0 other bricks whole" in why.message
+    assert why.code == "not-filled" and "0 other bricks online and fully healed" in why.message
     (filling,) = [
         (d, s)
         for d in devices.all_devices(pool.view())

@@ -124,7 +124,7 @@ def test_the_counts_of_an_arbiter_volume_add_further_sets(pool: Pool, replica: i
 
 def test_a_raised_replica_count_needs_a_brick_for_every_set(pool: Pool) -> None:
     started(pool, *bricks(1, 2, 3, 4), replica=2)
-    with pytest.raises(Refused, match="it takes 2 for 2 sets"):
+    with pytest.raises(Refused, match="requires 2 for 2 sets"):
         pool.plan("volume-expand", volume="v", bricks=bricks(5), replica=3)
 
 
@@ -234,7 +234,7 @@ def test_a_distribute_volume_is_arbitrated_as_replica_3_arbiter_1_only(
 
 def test_a_distribute_volume_is_arbitrated_with_two_bricks_for_each_of_its_own(pool: Pool) -> None:
     pool.volume("v", *bricks(1, 2))
-    with pytest.raises(Refused, match="it takes 4 for 2 sets"):
+    with pytest.raises(Refused, match="requires 4 for 2 sets"):
         pool.plan("volume-expand", volume="v", bricks=bricks(3, 4), replica=3, arbiter=1)
 
 

@@ -73,7 +73,7 @@ def test_an_arbiter_is_every_third_brick(replica: int) -> None:
 @pytest.mark.parametrize(("replica", "arbiter"), [(0, 1), (4, 1), (2, 2), (3, 2), (2, -1)])
 def test_an_arbiter_needs_replica_2_and_count_1(replica: int, arbiter: int) -> None:
     error = refused(replica=replica, arbiter=arbiter, bricks=spread(3))
-    assert "arbiter" in error.message and error.hint == "replica 2 arbiter 1"
+    assert "arbiter" in error.message and error.hint == "use replica 2 arbiter 1"
 
 
 @pytest.mark.parametrize("bricks", [2, 4, 5])

@@ -83,7 +83,7 @@ def test_a_daemon_that_is_behind_the_feature_level_does_not_join_and_keeps_it_fr
     joining = {"addresses": ["node9"], "found": found(9)}
     assert "op-version" in pool.plan("peer-add", **joining).locks
     pool.store(model.CLUSTER, model.Cluster(id="c", feature_level=2))
-    with pytest.raises(Refused, match=r"runs gd2raft 0\.1\.0.*level 1; the pool is at 2"):
+    with pytest.raises(Refused, match=r"runs gd2raft 0\.1\.0.*level 1, but the pool is at level 2"):
         pool.plan("peer-add", **joining)
     newer = {"addresses": ["node9"], "found": found(9, steps=newest)}
     assert "op-version" not in pool.plan("peer-add", **newer).locks
@@ -94,7 +94,7 @@ def test_an_old_leader_that_does_not_know_a_command_or_a_field_is_named_with_its
         return told_by_old_leader(leader, "webhook-add", Refused(message, code=code)).message
 
     old, today = peer_record(2, steps=("brick.check",)), peer_record(2, steps=abilities())
-    says = "peer node2 leads the pool and runs gd2raft 0.1.0, which doesn't know "
+    says = "peer node2 leads the pool and runs gd2raft 0.1.0, which does not support "
     unknown = ("unknown-command", "command 'webhook-add' is not known to the leader")
     field = "the request of webhook-add is malformed: Object contains unknown field `new`"
     assert told(old, *unknown) == says + "webhook-add"

@@ -106,7 +106,7 @@ def test_a_volume_by_size_is_used_expanded_moved_off_a_failed_device_and_its_spa
     shown = asked.gd2_done(
         "volume", "create", "v1", "--size", "1GiB", "--replica", "2", "--dry-run"
     ).out
-    assert "nothing was done" in shown and all_given_back(pool)
+    assert "nothing was changed" in shown and all_given_back(pool)
     asked.gd2_done("volume", "create", "v1", "--size", "1GiB", "--replica", "2")
     asked.must("POST", "/v1/volumes/v1/options", {"options": NO_SPINNING})
     asked.must("POST", "/v1/volumes/v1/start")

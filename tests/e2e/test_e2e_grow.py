@@ -188,7 +188,7 @@ def test_gd2_shows_the_whole_way(make_pool: MakePool) -> None:
     assert "completed" in peer.gd2_done("volume", "rebalance", "v", "status").out.splitlines()[0]
     assert peer.gd2("volume", "rebalance", "v", "stop").code == 1
     assert "not decommissioned" in peer.gd2("volume", "remove-brick", "v", more, "commit").err
-    assert f"emptied: {more}" in peer.gd2_done("volume", "remove-brick", "v", more, "start").out
+    assert f"removing: {more}" in peer.gd2_done("volume", "remove-brick", "v", more, "start").out
     assert peer.gd2("volume", "rebalance", "v", "start").code == 5
     assert peer.gd2("volume", "remove-brick", "v", peer.brick("v"), "status").code == 1
     over(peer, "v", "remove-brick")

@@ -56,8 +56,8 @@ def test_a_stopped_daemon_is_passed_over_within_seconds_or_said_to_hang(
         for words in (("volume", "list"), ("volume", "stop", "v1")):
             ran, took = asked([hangs], *words)
             assert ran.code == 1, "nothing was sent that could happen later"
-            assert "answers nothing" in ran.err
-            assert "the daemon there hangs" in ran.err
+            assert "accepts connections but does not answer" in ran.err
+            assert "the daemon hangs" in ran.err
             assert took < SOON_S, words
     assert answers.volumes()["v1"]["state"] == "Started", "the stop was not done late"
     pool.remove("v1", by=pool.peers.index(answers))

@@ -43,7 +43,9 @@ def test_a_token_brings_one_machine_into_its_pool(make_pool: MakePool) -> None:
 
     line = invited(first)
     joined = second.gd2_done(*line)
-    assert f"in the pool as {second.address}" in joined.out and "may be old" not in joined.err
+    assert (
+        f"in the pool as {second.address}" in joined.out and "may be out of date" not in joined.err
+    )
     assert "peer invite, by gd2" in first.gd2_done("events").out
     pool.whole([first, second])
     assert {p["id"] for p in second.peers()} == {first.id, second.id}

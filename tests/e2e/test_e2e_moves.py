@@ -262,7 +262,7 @@ def test_an_address_is_changed_by_hand_only_to_where_the_peer_answers(pool: Pool
     assert place_of(moved.id, first) == before, "a refused change changed something"
 
     ran = first.gd2("peer", "edit", moved.address)
-    assert ran.code == 2 and "nothing is to be changed" in ran.err
+    assert ran.code == 2 and "no change was specified" in ran.err
     ran = first.gd2("peer", "edit", moved.address, "address", free)
     assert ran.code == 1 and "does not answer" in ran.err
     # where it is: nothing changes

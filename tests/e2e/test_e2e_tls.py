@@ -196,7 +196,7 @@ def test_port_24007_answers_https_and_glusterfs_within_tls(make_pool: MakePool) 
     )
     assert "its clock is behind" not in peer.log.read_text()
     days.write_text("61")
-    both_say("not valid yet: a clock is wrong", "its clock is behind", *trusting)
+    both_say("not valid yet, so a clock is wrong", "its clock is behind", *trusting)
     assert "translated address (NAT)" in peer.log.read_text(), "a hello tells no address"
     days.write_text("-100")
     both_say("has expired", "compare the clocks", *trusting)

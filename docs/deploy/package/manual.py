@@ -20,8 +20,11 @@ COMPLETIONS = {
     "fish/vendor_completions.d/gd2.fish": FishComplete,
 }
 COMPLETE_VARIABLE = "_GD2_COMPLETE"
-"""click's own name for it: `gd2` answers the scripts when it is set."""
-DAEMON_STATUS = "0 stopped, 1 could not start or its disk failed, 2 usage or configuration."
+"""The variable that click uses. When it is set, `gd2` answers the completion scripts."""
+DAEMON_STATUS = (
+    "0 after a normal stop, 1 if the daemon could not start or its disk failed, and 2 for a "
+    "usage or configuration error."
+)
 
 
 def files() -> dict[str, str]:
@@ -83,7 +86,7 @@ def group_page(name: str, group: click.Group) -> str:
     )
     sections = {
         "COMMANDS": body,
-        "SEE ALSO": text("gd2(1): options that every command takes, and exit codes. gd2raft(8)"),
+        "SEE ALSO": text("gd2(1) for the global options and exit codes, gd2raft(8)"),
     }
     return page(f"gd2-{name}", 1, group.help or "", f"gd2 {name} COMMAND [WORD...]", sections)
 
@@ -99,10 +102,13 @@ def command_page(name: str, command: click.Command) -> str:
 def daemon_page() -> str:
     keys = [(key, f"{what} [{config.default_of(key)}]") for key, what in config.HELP.items()]
     description = (
-        "Runs on every peer of a pool, in place of glusterd(8), in the foreground. SIGTERM and SIGINT stop it; bricks and self-heal daemons go on, "
-        "and the next start adopts them.\n\nA key of FILE (TOML) is also a flag, and a flag wins."
+        "gd2raft is the management daemon of a GlusterFS pool. It runs in the foreground on "
+        "every peer, in place of glusterd(8). SIGTERM and SIGINT stop it. Bricks and self-heal "
+        "daemons keep running, and the daemon adopts them when it starts again.\n\n"
+        "Each configuration key can be set in FILE, which is in TOML format, or as a "
+        "command-line flag. A flag overrides the file."
     )
-    also = "gd2(1), glusterfsd(8). The manual has all the rest."
+    also = "gd2(1), glusterfsd(8). See the gd2raft manual for full documentation."
     return page(
         "gd2raft", 8, config.parser().description or "", "gd2raft [--config FILE] [--KEY VALUE "
         "...]",
