@@ -33,9 +33,9 @@ def mentioned() -> bool:
 
     This avoids the slow import of importlib.metadata in the common case of no extensions.
     """
-    for folder in sys.path:
+    for directory in sys.path:
         try:
-            with os.scandir(folder or ".") as entries:
+            with os.scandir(directory or ".") as entries:
                 names = [e.path for e in entries if e.name.endswith((".dist-info", ".egg-info"))]
         except OSError:
             continue

@@ -61,8 +61,8 @@ def write_new(path: str, data: bytes) -> None:
 
     Raises OSError or FileExistsError, and leaves no file behind in that case.
     """
-    folder = os.path.dirname(path) or "."
-    draft = os.path.join(folder, f".gd2-export.{os.getpid()}.new")
+    directory = os.path.dirname(path) or "."
+    draft = os.path.join(directory, f".gd2-export.{os.getpid()}.new")
     try:
         descriptor = os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
         with os.fdopen(descriptor, "wb") as file:
@@ -74,14 +74,14 @@ def write_new(path: str, data: bytes) -> None:
         with contextlib.suppress(FileNotFoundError):
             os.unlink(draft)
     try:
-        sync_folder(folder)
+        sync_directory(directory)
     except OSError:
         os.unlink(path)
         raise
 
 
-def sync_folder(folder: str) -> None:
-    descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
+def sync_directory(directory: str) -> None:
+    descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
     try:
         os.fsync(descriptor)
     finally:

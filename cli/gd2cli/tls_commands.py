@@ -149,26 +149,26 @@ FILES = {"certificate": "glusterfs.pem", "key": "glusterfs.key", "authority": "g
 
 def certificate(session: Session, words: Parsed) -> None:
     name = words.name(0)
-    folder = Path(words.text("folder") or name)
-    if there := [file for file in FILES.values() if (folder / file).exists()]:
+    directory = Path(words.text("folder") or name)
+    if there := [file for file in FILES.values() if (directory / file).exists()]:
         raise Problem(
-            f"{folder / there[0]} already exists",
+            f"{directory / there[0]} already exists",
             hint="remove the old files, or choose another directory: gd2 client certificate "
             f"{name} folder NEW",
         )
     made = session.write("POST", "clients", "certificate", body={"name": name}).data
     try:
-        folder.mkdir(parents=True, exist_ok=True)
+        directory.mkdir(parents=True, exist_ok=True)
         for part, file in FILES.items():
             flags = os.O_WRONLY | os.O_CREAT | os.O_EXCL
-            with open(os.open(folder / file, flags, 0o600), "w") as out:
+            with open(os.open(directory / file, flags, 0o600), "w") as out:
                 out.write(made[part])
     except OSError as error:
         raise Problem(f"cannot write {error.filename}: {error.strerror}") from None
     session.show_data(
-        {"name": name, "folder": str(folder)},
+        {"name": name, "folder": str(directory)},
         lambda _: (
-            f"{', '.join(FILES.values())} were written to {folder}. Copy them to GlusterFS's "
+            f"{', '.join(FILES.values())} were written to {directory}. Copy them to GlusterFS's "
             f"certificate directory on {name},\nwhich is /usr/lib/ssl on Debian 12 and /etc/ssl "
             "on Debian 13 (use both if in doubt).\nMake them readable only by root."
         ),
