@@ -10,7 +10,7 @@ from gd2raft.commands.old_daemons import told_by_old_leader
 from gd2raft.core import model
 from gd2raft.core.plan import Refused
 from gd2raft.core.pool import feature_levels
-from gd2raft.steps.registry import abilities
+from gd2raft.daemon.registry import abilities
 
 pytestmark = pytest.mark.fast
 NEWER = model.OP_VERSION + 5
