@@ -574,7 +574,7 @@ def test_no_brick_is_placed_on_space_that_is_not_there_until_a_resync_has_measur
     pool = equipped(1)
     pool.store(devices.device_key(device(1).id), device(1, short=9 * GIB))
     assert (
-        "1 GiB are free, a brick of 2 GiB"
+        "1 GiB are free, but a brick of 2 GiB"
         in refused(pool, "volume-create", **sized(distribute=1)).message
     )
     world = World(pool.state)

@@ -313,7 +313,7 @@ def test_options_that_have_a_command_of_their_own_are_refused_with_its_name(name
     assert (
         "gd2 volume"
         in (error := refused(pool_with_volume(), "volume-set", options={name: "on"})).message
-        or "but by '" in error.message
+        or "cannot be set directly: use '" in error.message
     )
 
 

@@ -51,13 +51,13 @@ def test_a_token_brings_one_machine_into_its_pool(make_pool: MakePool) -> None:
     assert {p["id"] for p in second.peers()} == {first.id, second.id}
 
     refused = third.gd2(*line)
-    assert refused.code and f"used already: {second.address} joined with it" in refused.err
+    assert refused.code and f"already been used: {second.address} joined with it" in refused.err
     refused = second.gd2(*invited(first))
     assert refused.code and "already in the pool that issued the token" in refused.err
     refused = second.gd2(*invited(third))
     assert refused.code and "it is in another pool, which has 2 peers" in refused.err
     refused = third.gd2("peer", "join", line[-1][:-9])
-    assert refused.code and "a part of it is missing" in refused.err
+    assert refused.code and "invalid or incomplete" in refused.err
 
     third.gd2_done(*invited(second, third.address))
     pool.whole()
@@ -159,7 +159,7 @@ def test_what_a_detached_machine_kept_is_worthless_and_no_request_fails_meanwhil
     assert (
         heard(files, first, "a-guest", bytes.fromhex((first.state / "auth").read_text())) == "yes"
     )
-    assert "the token ended when" in gone.gd2(*token).err
+    assert "the token was revoked when" in gone.gd2(*token).err
 
     once = (second.state / ca).read_text()
     first.gd2_done("cluster", "rekey")
@@ -176,7 +176,7 @@ def test_what_a_detached_machine_kept_is_worthless_and_no_request_fails_meanwhil
     pool.whole()
     assert (gone.state / "auth").read_text() == held, "who joins has the secret of now"
     ran = first.gd2_done("peer", "detach", gone.address, "--keep-secret")
-    assert "the pool's secret stays" in ran.err
+    assert "the pool's secret is unchanged" in ran.err
 
 
 def test_a_peer_that_is_killed_right_after_its_join_comes_back(make_pool: MakePool) -> None:
