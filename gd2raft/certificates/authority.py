@@ -1,8 +1,9 @@
-"""A certificate authority of the pool, made of secrets that its peers share.
+"""A certificate authority of the pool, derived from secrets that its peers share.
 
-Its key is derived (HKDF, RFC 5869), not drawn: every peer that holds the secrets has the same
-authority, also those of a pool that is older than TLS, and there is no key to hand round, to lose
-or to renew. It has no date of its own; what it signs has one where others look at it.
+Its key is derived with HKDF (RFC 5869) instead of being generated at random. Every peer that has
+the secrets therefore has the same authority, even in a pool that predates TLS support. There is no
+key to distribute, lose or renew. The authority does not expire. The certificates that it signs
+expire only if they are presented to outside clients.
 """
 
 from __future__ import annotations
@@ -18,19 +19,19 @@ from cryptography.hazmat.primitives.kdf.hkdf import HKDF
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 CURVE = ec.SECP256R1()
-# of P-256 (FIPS 186-4, D.1.2.3)
+# The order of P-256 (FIPS 186-4, D.1.2.3).
 CURVE_ORDER = 0xFFFFFFFF00000000FFFFFFFFFFFFFFFFBCE6FAADA7179E84F3B9CAC2FC632551
-DERIVED_BYTES = 40  # 64 bits more than the order has: no key is likelier than another (B.4.1)
+DERIVED_BYTES = 40  # 64 bits more than the order, so that keys are not biased (B.4.1).
 ALWAYS = (
     datetime.datetime(1970, 1, 1, tzinfo=datetime.UTC),
     datetime.datetime(9999, 12, 31, 23, 59, 59, tzinfo=datetime.UTC),
 )
-"""Dates of a certificate that doesn't end (RFC 5280, 4.1.2.5)."""
-NAME_CHARS_MAX = 64  # of a common name
+"""The validity dates of a certificate that never expires (RFC 5280, 4.1.2.5)."""
+NAME_CHARS_MAX = 64  # The maximum length of a common name.
 
 
 class Authority:
-    """`purpose`: another one gives another authority from the same secrets."""
+    """A certificate authority. Each `purpose` derives a different one from the same secrets."""
 
     def __init__(self, pool_id: str, purpose: str, secrets: Sequence[bytes]) -> None:
         info = f"gd2raft certificate authority {purpose} {pool_id}".encode()
@@ -48,7 +49,7 @@ class Authority:
         hosts: Sequence[str] = (),
         dates: tuple[datetime.datetime, datetime.datetime] = ALWAYS,
     ) -> x509.Certificate:
-        """For both ends of a connection. `hosts`: names and addresses that it stands for."""
+        """Issue a certificate for server and client use, valid for the names and IPs in `hosts`."""
         usages = [ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH]
         builder = (
             self._builder(_name(name), key, dates)
@@ -61,9 +62,9 @@ class Authority:
         return builder.sign(self._key, hashes.SHA256())
 
     def vouch_for(self, other: Authority) -> x509.Certificate:
-        """For itself, or for its successor ("new with old", RFC 4210, 4.4).
+        """Sign this authority's own certificate or its successor's (RFC 4210, 4.4: new with old).
 
-        The same on every peer, byte for byte: its signature draws no random number either.
+        The signature is deterministic, so every peer produces exactly the same bytes.
         """
         usage = x509.KeyUsage(
             digital_signature=False,
@@ -126,7 +127,7 @@ def pem(thing: x509.Certificate | ec.EllipticCurvePrivateKey) -> str:
 
 
 def load_key(text: str) -> ec.EllipticCurvePrivateKey:
-    """Raises ValueError."""
+    """Load a private key from PEM. Raise ValueError unless it is a valid elliptic curve key."""
     key = serialization.load_pem_private_key(text.encode(), None)
     if not isinstance(key, ec.EllipticCurvePrivateKey):
         raise ValueError("the key is not one of an elliptic curve")

@@ -1,9 +1,9 @@
-"""Has orders for certificates filled by a child process: the daemon never loads cryptography, which
-is larger than all that it does with it once a month.
+"""Issues certificates in a child process, so that the daemon does not load cryptography.
 
-Starting the child costs far more than an order, and a first start or a join brings several
-orders within seconds. So the child stays for a moment. Where cryptography is loaded already (in a
-process that many peers are forked from), it is used at once.
+That package is too large to keep in memory for a task that runs about once a month. Starting the
+child costs far more than one order, and a first start or a join places several orders within
+seconds, so the child stays alive briefly. If cryptography is already loaded, as in a process from
+which many peers are forked, it is used directly.
 """
 
 from __future__ import annotations
@@ -23,11 +23,11 @@ STAYS_S = 5.0
 
 
 class CannotIssue(Exception):
-    """No certificate was made: says why."""
+    """A certificate could not be issued. The message gives the reason."""
 
 
 class Issuer:
-    """The child. For threads: no pipe to it goes through the event loop."""
+    """Manages the child process. Use it from threads, because its pipes bypass the event loop."""
 
     def __init__(self, stays_s: float = STAYS_S) -> None:
         self._stays_s = stays_s
@@ -36,7 +36,7 @@ class Issuer:
         self.process: subprocess.Popen[bytes] | None = None
 
     def fill(self, order: Order) -> Issued:
-        """Raises CannotIssue."""
+        """Send an order to the child and return the result. Raises CannotIssue."""
         with self._lock:
             if self._timer is not None:
                 self._timer.cancel()
@@ -50,7 +50,7 @@ class Issuer:
             return Issued(**json.loads(answer))
 
     def end(self) -> str:
-        """Returns the last line of its errors."""
+        """Kill the child and return the last line of its error output."""
         with self._lock:
             if (process := self.process) is None:
                 return ""
@@ -80,7 +80,7 @@ atexit.register(_issuer.end)
 
 
 async def issue(order: Order) -> Issued:
-    """Raises CannotIssue."""
+    """Issue the ordered certificate. Raises CannotIssue."""
     if "cryptography.x509" in sys.modules:
         return fill(order)
     return await asyncio.to_thread(_issuer.fill, order)

@@ -1,7 +1,8 @@
-"""Orders for certificates, and the process that fills them: `python -m gd2raft.certificates.orders`
-reads Orders and writes the Issued, a line of JSON each: no secret is in a command line or a file.
+"""Orders for certificates, and the program that fulfils them.
 
-It starts often enough to import little.
+`python -m gd2raft.certificates.orders` reads one Order per line and writes one Issued per line,
+both as JSON. No secret ever appears on a command line or in a file. The module imports little,
+because it is started often.
 """
 
 from __future__ import annotations
@@ -13,16 +14,20 @@ import time
 from typing import Literal, NamedTuple
 
 EARLIER_S = 24 * 3600.0
-"""A certificate is valid from so long before it is made on: clocks differ."""
+"""Certificates are backdated by this long to allow for clock differences."""
 
 Purpose = Literal["peers", "services"]
 
 
 class Order(NamedTuple):
-    """`secrets`: what the authority's key follows from. `key`: PEM, "" for a new one.
+    """A request for a certificate.
 
-    `valid_s`: 0 for a certificate without an end. `now`: seconds since 1970.
-    `successor`: secrets of the next authority; the certificate is for that one, and has no key.
+    The authority's key is derived from `secrets`. `key` is a private key in PEM format, or "" to
+    generate one. `valid_s` is 0 for a certificate that never expires. `now` is in seconds since the
+    epoch.
+
+    If `successor` holds the secrets of the next authority, the certificate is issued for that
+    authority and no key is returned.
     """
 
     pool_id: str
@@ -37,7 +42,7 @@ class Order(NamedTuple):
 
 
 class Issued(NamedTuple):
-    """PEM, all of them. `authority`: the certificate that signed `certificate`."""
+    """The result, in PEM format. `authority` is the certificate that signed `certificate`."""
 
     key: str
     certificate: str
@@ -45,7 +50,7 @@ class Issued(NamedTuple):
 
 
 def fill(order: Order) -> Issued:
-    """Raises ValueError for a key that can't be used."""
+    """Issue the ordered certificate. Raise ValueError if the order's key is unusable."""
     from gd2raft.certificates import authority as ca
 
     authority = ca.Authority(

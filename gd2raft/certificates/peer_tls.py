@@ -1,11 +1,14 @@
-"""This peer's key and certificate for talking to others of its pool, and the TLS settings made of
-them.
+"""This peer's key, certificate and TLS settings for connections to other peers.
 
-In the folder `tls` of the state folder, mode 0600: PEER-ID.key, and for each pool POOL-ID.pem, the
-certificate with that of the authority behind it. What is missing is made anew, and so is a
-certificate that is damaged or of another key; but a key that the pool knows already has to be
-restored (peers/standing.py says so). These certificates have no date: who is a member stands in the
-pool's state, and a wrong clock must not part a peer from the others.
+The files are in the directory `tls` of the state directory, with mode 0600. PEER-ID.key is the key.
+POOL-ID.pem, one per pool, holds the peer's certificate followed by the authority's.
+
+Missing files are regenerated, and so is a certificate that is damaged or belongs to another key. A
+key that the pool already knows must be restored from a backup instead (peers/standing.py reports
+that).
+
+These certificates never expire. The pool's state decides who is a member, and a wrong clock must
+not cut a peer off from the others.
 """
 
 from __future__ import annotations
@@ -26,12 +29,14 @@ CERTIFICATE_END = "-----END CERTIFICATE-----\n"
 
 
 class PeerTls:
-    """`key`: digest of this peer's public key, by which the pool knows it; `authority`: of the
-    pool's authority.
+    """The TLS settings for connections between peers.
+
+    `key` is the digest of this peer's public key, by which the pool identifies it. `authority` is
+    the digest of the public key of the pool's authority.
     """
 
     def __init__(self, key_file: Path, certificate_file: Path) -> None:
-        """Raises OSError, ValueError."""
+        """Load the key and the certificates. Raises OSError or ValueError."""
         own, authority, _ = certificate_file.read_text().split(CERTIFICATE_END)
         certificate = ssl.PEM_cert_to_DER_cert(own + CERTIFICATE_END)
         self.key = key_digest(certificate)
@@ -40,14 +45,14 @@ class PeerTls:
             _context(protocol, certificate_file, key_file, authority + CERTIFICATE_END)
             for protocol in (ssl.PROTOCOL_TLS_SERVER, ssl.PROTOCOL_TLS_CLIENT)
         )
-        server.verify_mode = ssl.CERT_OPTIONAL  # who invites this peer has none of its pool
-        server.num_tickets = 0  # each connection shows who it is
+        server.verify_mode = ssl.CERT_OPTIONAL  # An inviting peer has no certificate of this pool.
+        server.num_tickets = 0  # Every connection must present its certificate.
         self.listener = ListenerTls(server, certificate)
         self.dialer = DialerTls(pool=client, join=joining())
 
 
 async def open_tls(state: Path, peer_id: str, pool_id: str, pool_key: str) -> PeerTls:
-    """With what is there, or what is made now. Raises CannotIssue."""
+    """Load this peer's TLS settings, creating any missing files. Raises CannotIssue."""
     key_file, certificate_file = _files(state, peer_id, pool_id)
     try:
         with contextlib.suppress(FileNotFoundError, ssl.SSLError, ValueError):
@@ -56,7 +61,7 @@ async def open_tls(state: Path, peer_id: str, pool_id: str, pool_key: str) -> Pe
         order = Order(pool_id=pool_id, purpose="peers", secrets=(pool_key,), name=peer_id, key=key)
         _save(await issue(order), key_file, certificate_file)
         return PeerTls(key_file, certificate_file)
-    except (CannotIssue, OSError, ValueError) as error:  # an SSLError is an OSError
+    except (CannotIssue, OSError, ValueError) as error:  # SSLError is an OSError.
         raise CannotIssue(
             f"this peer's key or certificate can't be used: {error}. "
             f"If {key_file} is damaged, restore it from a backup; or {BEGIN_ANEW}"
@@ -64,7 +69,7 @@ async def open_tls(state: Path, peer_id: str, pool_id: str, pool_key: str) -> Pe
 
 
 def forget_others(state: Path, peer_id: str, pool_id: str) -> None:
-    """Remove the keys and certificates of identities that this peer had."""
+    """Remove the keys and certificates of this peer's former identities."""
     kept = _files(state, peer_id, pool_id)
     for path in (state / FOLDER).glob("*"):
         if path.suffix in (".key", ".pem") and path not in kept:
@@ -74,8 +79,10 @@ def forget_others(state: Path, peer_id: str, pool_id: str) -> None:
 
 @functools.cache
 def joining() -> ssl.SSLContext:
-    """For a daemon of no pool yet: its certificate says nothing, the secret that both know does, or
-    the fingerprint that the administrator is told.
+    """Return the TLS settings for a join, which do not verify the other side's certificate.
+
+    A daemon that is not in the pool yet has no meaningful certificate. It is authenticated by a
+    shared secret, or by the fingerprint that is shown to the administrator.
     """
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.minimum_version = ssl.TLSVersion.TLSv1_3
@@ -100,7 +107,7 @@ def _context(
 ) -> ssl.SSLContext:
     context = ssl.SSLContext(protocol)
     context.minimum_version = ssl.TLSVersion.TLSv1_3
-    context.check_hostname = False  # a peer is known by its key, wherever it is
+    context.check_hostname = False  # A peer is identified by its key, not by its address.
     context.verify_mode = ssl.CERT_REQUIRED
     context.load_cert_chain(certificate_file, key_file)
     context.load_verify_locations(cadata=authority)

@@ -1,9 +1,11 @@
-"""What this peer shows to clients: its certificate for HTTPS on port 24007.
+"""This peer's certificate for HTTPS on port 24007.
 
-In the folder `tls/services` of the state folder: ca.pem, the certificate that clients trust (the
-same on all peers of the pool); own.pem, this peer's key and certificate, mode 0600, renewed by
-itself; and made.json, what that was made for. Without one there is no TLS on that port, and the
-rest goes on. Only root may enter the state folder, so the run folder has a copy of ca.pem.
+The files are in the directory `tls/services` of the state directory. ca.pem is the certificate that
+clients trust, and is the same on all peers. own.pem (mode 0600) holds this peer's key and
+certificate, and is renewed automatically. made.json records what it was issued for.
+
+Without a certificate the port has no TLS, but everything else keeps working. Only root can enter
+the state directory, so a copy of ca.pem is kept in the run directory.
 """
 
 from __future__ import annotations
@@ -34,9 +36,10 @@ log = structlog.get_logger("certificates")
 
 
 class Shown(NamedTuple):
-    """For whom: `secrets` are the pool's, `hosts` the names and addresses of this peer.
+    """What the certificate is issued for.
 
-    `chain`: PEM, by which earlier authorities of the pool vouch for the present one.
+    `secrets` are the pool's secrets, and `hosts` are this peer's names and addresses. `chain` holds
+    the PEM certificates by which the pool's earlier authorities vouch for the current one.
     """
 
     pool_id: str
@@ -50,9 +53,10 @@ class Shown(NamedTuple):
 
 
 class ServiceTls:
-    """`context`: None until there is a certificate. `clock`: seconds since 1970.
+    """Keeps the HTTPS certificate up to date.
 
-    `public`: a folder that every user of this machine may read.
+    `context` is None until there is a certificate. `clock` returns seconds since the epoch.
+    `public` is a directory that every user of this machine can read.
     """
 
     def __init__(
@@ -71,7 +75,7 @@ class ServiceTls:
         self.context: ssl.SSLContext | None = None
 
     def wake(self) -> None:
-        """This peer is in another pool, has another name, or its clock may have been set."""
+        """Check the certificate now, because the pool, the name or the clock may have changed."""
         self._wake.set()
 
     def hosts(self) -> tuple[str, ...]:
@@ -80,7 +84,7 @@ class ServiceTls:
     async def run(self) -> None:
         while True:
             pause_s = LOOK_EVERY_S
-            self._wake.clear()  # first: what changes while a certificate is made needs another
+            self._wake.clear()  # Clear first, so that a change during renewal is not lost.
             try:
                 await self.renew()
             except (CannotIssue, OSError, ValueError) as error:
@@ -91,7 +95,7 @@ class ServiceTls:
             await wait_event(self._wake, pause_s)
 
     async def renew(self) -> None:
-        """If it is time to. Raises CannotIssue, OSError, ValueError."""
+        """Renew the certificate if it is due. Raises CannotIssue, OSError or ValueError."""
         shown = self._shown()
         if not self._is_good(shown):
             order = Order(

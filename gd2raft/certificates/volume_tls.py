@@ -1,7 +1,8 @@
-"""The certificates with which bricks and services of this peer talk TLS, where a volume has them from
-the pool: three files in the folder `tls/volumes/AUTHORITY` of the state folder, under the names
-that GlusterFS has for them. They have no end, and are rewritten in place when the authority changes
-(core/security/volume_authority.py).
+"""The certificates of this peer's bricks and services, for volumes that use the pool's TLS.
+
+There are three files in the directory `tls/volumes/AUTHORITY` of the state directory, with the
+names that GlusterFS expects. The certificates never expire. They are rewritten in place when the
+authority changes (see core/security/volume_authority.py).
 """
 
 from __future__ import annotations
@@ -42,7 +43,10 @@ class VolumeTls:
         self._lock = asyncio.Lock()
 
     async def for_client(self, name: str, authority: Authority) -> tuple[Issued, str]:
-        """Its three files, and its issuer for the pool to record. Raises CannotIssue."""
+        """Return a client's three files, and its issuer for the pool to record.
+
+        Raises CannotIssue.
+        """
         issuer = self._order(authority, secrets.token_hex(32))
         own = await issue(issuer._replace(name=name))
         above = self._order(authority, authority.for_clients[0])
@@ -53,7 +57,7 @@ class VolumeTls:
         return folder(self._state, name).exists()
 
     async def ready(self, name: str) -> None:
-        """Make the files of this authority what the state says. Raises CannotIssue, OSError."""
+        """Update this authority's files to match the state. Raises CannotIssue or OSError."""
         place = folder(self._state, name)
         async with self._lock:
             authority = volume_authority.find(view := self._member.view())
@@ -71,7 +75,7 @@ class VolumeTls:
                 write_durably(place / MADE_FOR, digest.encode())
 
     async def _write(self, place: Path, authority: Authority, issuers: str) -> None:
-        """The key stays, so that it fits the certificate at every moment."""
+        """Write the three files. The key is kept, so that it always matches the certificate."""
         signer = self._order(authority, authority.signer)
         own = await issue(signer._replace(key=_text(place / "glusterfs.key")))
         shown, trusted = own.certificate, own.authority + issuers

@@ -1,4 +1,4 @@
-"""What bricks are made from on this peer: files on loop devices, LVM thin pools.
+"""Provisioning of bricks on this peer, from files on loop devices or from LVM thin pools.
 
-Knows disks and commands, not volumes or the pool.
+This package deals with disks and external commands. It does not depend on volumes or the pool.
 """

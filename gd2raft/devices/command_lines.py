@@ -1,9 +1,8 @@
-"""The commands by which bricks are made, mounted and taken away, as data. PURE: nothing is run
-here.
+"""The command lines that create, mount and remove bricks. This module does not run them.
 
-XFS and LVM as heketi has them (inodes of 512 bytes, directory blocks of 8 KiB, arbiters may fill up
-with inodes; a volume group per device, a thin pool per brick). One difference: pools have no
-metadata spare, so that a brick takes what its record says it takes.
+XFS and LVM are configured as in heketi: 512-byte inodes, 8 KiB directory blocks, no limit on the
+inode space of arbiters, one volume group per device and one thin pool per brick. The only
+difference is that pools have no metadata spare, so a brick uses exactly the space in its record.
 """
 
 from __future__ import annotations
@@ -12,7 +11,7 @@ from gd2raft.commands.step_kinds import CloneStorage, MakeStorage
 from gd2raft.devices.run_command import Words
 
 MOUNT_OPTIONS = "rw,inode64,noatime,nouuid"
-"""nouuid: a clone's file system has the UUID of that which it is a copy of."""
+"""nouuid is needed because a clone's file system has the same UUID as its source."""
 LVM_METADATA, LVM_ALIGNMENT, LVM_EXTENT, THIN_CHUNK = "128M", "256K", "4M", "256K"
 KIB = 1024
 
@@ -38,7 +37,7 @@ def umount(mount: str) -> Words:
     return ("umount", mount)
 
 
-# loop
+# Loop devices
 
 
 def image(part: MakeStorage) -> str:
@@ -46,21 +45,20 @@ def image(part: MakeStorage) -> str:
 
 
 def loop_mount(part: MakeStorage) -> Words:
-    """The loop device is the mount's own: the kernel takes it away at the unmount."""
+    """Return the mount command. The kernel releases the loop device at the unmount."""
     return ("mount", "-t", "xfs", "-o", f"loop,{MOUNT_OPTIONS}", image(part), part.mount)
 
 
 def loop_copy(part: CloneStorage) -> Words:
-    """To a draft.
+    """Return the command that copies the source's image to a temporary file.
 
-    Where the file system of the folder can (XFS, btrfs), both share what neither has changed since,
-    and it takes no time.
+    On file systems with reflinks (XFS, btrfs), the copy is instant and shares unchanged blocks.
     """
     source = f"{part.device_path}/{part.source}.img"
     return ("cp", "--reflink=auto", "--sparse=always", source, f"{image(part)}.new")
 
 
-# lvm
+# LVM
 
 
 def group(device: str) -> str:
@@ -98,12 +96,12 @@ def lvm_drop(device: str, disk: str) -> tuple[Words, ...]:
 
 
 def lvm_grow(disk: str) -> Words:
-    """The group gets what the disk has more than before."""
+    """Return the command that extends the volume group after its disk has grown."""
     return ("lvm", "pvresize", "-qq", disk)
 
 
 def lvm_size(device: str) -> Words:
-    """Prints JSON: see lvm.facts_of."""
+    """Return the command that prints the group's size as JSON, which lvm.facts_of parses."""
     columns = "vg_size,vg_extent_size"
     return (
         "lvm",
@@ -120,12 +118,12 @@ def lvm_size(device: str) -> Words:
 
 
 def lvm_groups(device: str) -> Words:
-    """Prints the group's name when there is one."""
+    """Return the command that prints the volume group's name if the group exists."""
     return ("lvm", "vgs", "--noheadings", "-o", "vg_name", "-S", f"vg_name={group(device)}")
 
 
 def lvm_volumes(part: MakeStorage) -> Words:
-    """Prints the names of the brick's logical volumes that there are."""
+    """Return the command that prints the names of the brick's existing logical volumes."""
     select = (
         f"vg_name={group(part.device)} && (lv_name=brick_{part.brick} || lv_name=tp_{part.brick})"
     )
@@ -157,7 +155,10 @@ def lvm_activate(part: MakeStorage) -> Words:
 
 
 def lvm_unmake(part: MakeStorage, volumes: str) -> tuple[Words, ...]:
-    """`volumes`: what lvm_volumes printed. A pool goes after the brick in it."""
+    """Return the commands that remove the brick's logical volume and then its thin pool.
+
+    `volumes` is the output of the command from `lvm_volumes`.
+    """
     there = volumes.split()
     names = [name for name in (f"brick_{part.brick}", f"tp_{part.brick}") if name in there]
     return tuple(

@@ -1,9 +1,8 @@
-"""File systems that stand still for some seconds, so that several of them can be copied as they
-were at one moment.
+"""Freezes file systems for a few seconds, so that several can be copied at one point in time.
 
-Nothing may be written there meanwhile, and nobody but us would let it go again. So that no death of
-the daemon leaves a file system frozen, a process of its own freezes it, waits for the end of its
-input (ours to close, or the daemon's end) or of its time, and thaws it.
+A frozen file system blocks all writes, and nothing else would thaw it. A separate process therefore
+does the freezing, so that a crash of the daemon cannot leave it frozen. That process thaws the file
+system when its time is up or its input is closed, which also happens when the daemon exits.
 """
 
 from __future__ import annotations
@@ -17,7 +16,7 @@ from gd2raft.devices.run_command import ProvisionFailed, Words, system_environme
 from gd2raft.mount_table import is_mounted
 
 HOLD_S = 10
-"""glusterfsd ends itself when a file of its health check can't be written for 20 s."""
+"""The longest freeze. glusterfsd exits if its health check cannot write a file for 20 s."""
 FLUSH_S = 20.0
 THAW_S = 5.0
 SAID_CHARS_MAX = 400
@@ -29,11 +28,11 @@ echo frozen
 timeout -s KILL "$2" cat > /dev/null
 fsfreeze -u "$1"
 """
-"""$1: the mounted folder, by a descriptor, so that nothing else is ever frozen; $2: seconds."""
+"""$1 is the mount as a descriptor, so that nothing else is ever frozen. $2 is in seconds."""
 
 
 class Hold:
-    """A file system that is frozen until release(), or until its time is over."""
+    """A file system that stays frozen until release() is called or its time is up."""
 
     def __init__(self, mount: str, process: asyncio.subprocess.Process, until: float) -> None:
         self.mount = mount
@@ -41,9 +40,9 @@ class Hold:
         self._until = until
 
     def left_s(self) -> float:
-        """How long it surely stands still yet.
+        """Return how much longer the file system is guaranteed to stay frozen.
 
-        Raises ProvisionFailed when that is not sure any more.
+        Raises ProvisionFailed if it may already have been thawed.
         """
         left = self._until - time.monotonic()
         if left <= 0 or self._process.returncode is not None:
@@ -54,9 +53,9 @@ class Hold:
         return left
 
     async def release(self) -> None:
-        """It is thawed.
+        """Thaw the file system.
 
-        Raises ProvisionFailed when that isn't seen to happen in time (it will happen then).
+        Raises ProvisionFailed if the thaw is not confirmed in time. It still happens later.
         """
         assert self._process.stdin is not None
         self._process.stdin.close()
@@ -70,11 +69,14 @@ class Hold:
 
 
 async def freeze(mount: str) -> Hold:
-    """Raises ProvisionFailed. A process that is late thaws at once what it froze."""
+    """Freeze a mounted file system. Raises ProvisionFailed.
+
+    If the freeze completes only after the timeout, the file system is thawed immediately.
+    """
     descriptor = await asyncio.to_thread(_opened, mount)
     try:
         await _flush(descriptor, mount)
-        until = time.monotonic() + HOLD_S  # the process counts from later on
+        until = time.monotonic() + HOLD_S  # The process starts its own timer later than this.
         process = await _start(descriptor)
     finally:
         os.close(descriptor)
@@ -117,9 +119,9 @@ async def _start(descriptor: int) -> asyncio.subprocess.Process:
 
 
 def _opened(mount: str) -> int:
-    """A descriptor of what is mounted there.
+    """Return a descriptor of the file system mounted at `mount`.
 
-    Raises ProvisionFailed when nothing is: the file system around it is not ours to freeze.
+    Raises ProvisionFailed if nothing is mounted there. The parent file system must not be frozen.
     """
     try:
         descriptor = os.open(mount, os.O_RDONLY | os.O_DIRECTORY)
@@ -139,7 +141,7 @@ def _opened(mount: str) -> int:
 
 
 async def _flush(descriptor: int, mount: str) -> None:
-    """What waits to be written goes to the disk before anything stands still."""
+    """Flush pending writes to the disk before the freeze."""
     try:
         async with asyncio.timeout(FLUSH_S):
             await asyncio.to_thread(os.fsync, descriptor)

@@ -1,8 +1,8 @@
-"""Bricks in sparse files with XFS on loop devices: a device is a folder. For small sites, and for
-machines without LVM.
+"""Bricks in sparse XFS image files on loop devices. A device is a directory that holds them.
 
-A file becomes <brick>.img only when its file system is whole; one that never became it is made
-anew. The folder has a mark (which device of which peer it is), so that two of them never share one.
+This provisioner suits small sites and machines without LVM. An image gets the name <brick>.img only
+when its file system is complete, and an incomplete image is recreated. A marker file in the
+directory names its device and peer, so that two devices never share a directory.
 """
 
 from __future__ import annotations
@@ -36,12 +36,12 @@ from gd2raft.mount_table import is_mounted
 MARK = ".gd2-device.json"
 SIZE_MIN = 1 << 30
 BLOCK = 512
-"""Of st_blocks."""
+"""The unit of st_blocks."""
 LOOP_CTL_GET_FREE, LOOP_MAJOR, NODES_AHEAD = 0x4C82, 7, 8
 
 
 AWAY = (errno.EIO, errno.ESTALE, errno.ENXIO, errno.ENODEV, errno.ENOTCONN, errno.ESHUTDOWN)
-"""What a disk that broke or was pulled out says to everything."""
+"""The errors that a broken or removed disk returns for every operation."""
 NOT_THERE = (errno.ENOENT, errno.ENOTDIR, errno.ENAMETOOLONG, errno.ELOOP)
 
 
@@ -55,9 +55,9 @@ class Mark(msgspec.Struct, frozen=True):
 
 
 class Loop:
-    """Implements storage.Provisioner.
+    """Implements manager.Provisioner with image files.
 
-    `known`: ids of this peer's devices; `forbidden`: the daemon's own folders.
+    `known` holds the ids of this peer's devices, and `forbidden` the daemon's own directories.
     """
 
     def __init__(self, peer_id: str, known: Iterable[str], forbidden: Iterable[Path]) -> None:
@@ -89,15 +89,13 @@ class Loop:
         await self.mount(part)
 
     async def copy(self, part: CloneStorage, timeout_s: float) -> None:
-        """The file of the source, whose file system stands still, is copied to a draft."""
+        """Copy the image of the frozen source brick to a temporary file."""
         await asyncio.to_thread(check_mark, part.device_path, Mark(part.device, self._peer_id))
         await self.unmake(part)
         await run(command_lines.loop_copy(part), timeout_s)
 
     async def adopt(self, part: CloneStorage) -> None:
-        """The copy becomes the brick's file, and is mounted: what XFS still had in its log is
-        replayed then.
-        """
+        """Make the copy the brick's image and mount it, which replays the XFS log."""
         if not os.path.exists(command_lines.image(part)):
             await asyncio.to_thread(
                 settle, f"{command_lines.image(part)}.new", command_lines.image(part)
@@ -122,7 +120,7 @@ class Loop:
     async def undo_make(self, part: MakeStorage) -> None:
         await self.unmake(part)
 
-    # the folder
+    # The device's directory
 
     def _set_up(self, wanted: SetUpDevice) -> dict[str, int]:
         folder = wanted.path
@@ -154,7 +152,7 @@ class Loop:
         return {"size": size, "extent": LOOP_EXTENT}
 
     def _measure(self, wanted: MeasureDevice) -> int:
-        """What is free in the folder's file system, and what our files have of it already."""
+        """Return the file system's free space plus the space that our images already occupy."""
         self._check_folder(wanted.path)
         mark = device_mark(wanted.path, Mark(wanted.device, self._peer_id))
         if mark is None or mark.device != wanted.device:
@@ -197,8 +195,9 @@ class Loop:
                 )
 
     def _undo_set_up(self, wanted: SetUpDevice) -> None:
-        """A mark that can't be read is not one that we have just written, or its disk broke since:
-        this peer takes it for nobody's.
+        """Remove the marker, but ignore one that cannot be read.
+
+        Such a marker is either not the one that we just wrote, or its disk has failed since.
         """
         with contextlib.suppress(UnreadableMark):
             self._unmark(wanted.path, wanted.device)
@@ -210,13 +209,14 @@ class Loop:
 
 
 def make_nodes() -> None:
-    """Where no devtmpfs does it (in containers), the kernel's free loop devices have no nodes in
-    /dev beyond the first eight: mount would fail.
+    """Create the /dev nodes of the next free loop devices.
+
+    Without devtmpfs, as in containers, only the first eight have nodes, and mount would fail.
     """
-    # what is wrong, mount will say
+    # Errors are ignored here, because mount reports them.
     with contextlib.suppress(OSError), open("/dev/loop-control", "rb") as control:
         first = fcntl.ioctl(control, LOOP_CTL_GET_FREE)
-        for number in range(first, first + NODES_AHEAD):  # others may take the first one meanwhile
+        for number in range(first, first + NODES_AHEAD):  # Others may take the first one.
             with contextlib.suppress(FileExistsError):
                 os.mknod(f"/dev/loop{number}", 0o660 | stat.S_IFBLK, os.makedev(LOOP_MAJOR, number))
 
@@ -234,7 +234,7 @@ def read_mark(folder: str) -> Mark | None:
 
 
 def device_mark(folder: str, own: Mark) -> Mark | None:
-    """Of a folder that is a device already. Raises DeviceAway when it can't be read."""
+    """Read the marker of an existing device. Raise DeviceAway if it cannot be read."""
     try:
         return read_mark(folder)
     except UnreadableMark as error:
@@ -244,9 +244,11 @@ def device_mark(folder: str, own: Mark) -> Mark | None:
 
 
 def check_mark(folder: str, own: Mark) -> None:
-    """Raises DeviceAway when the device's disk isn't mounted at its folder, or another one is: what
-    is made there is lost with the next mount, and what should be removed is not there but on the
-    disk that is away."""
+    """Raise DeviceAway unless the device's own disk is mounted at its directory.
+
+    Otherwise new files would be hidden by the next mount, and files to be removed would remain on
+    the missing disk.
+    """
     mark = device_mark(folder, own)
     if mark is None or mark.device != own.device:
         raise DeviceAway(
@@ -279,7 +281,7 @@ def make_sparse(path: str, size: int) -> None:
 
 
 def settle(draft: str, path: str) -> None:
-    """The draft is on disk, whole, under its name."""
+    """Flush a temporary file to disk and durably rename it to `path`."""
     try:
         with open(draft, "rb") as file:
             os.fsync(file.fileno())
@@ -290,8 +292,10 @@ def settle(draft: str, path: str) -> None:
 
 
 def remove(path: str) -> None:
-    """Nothing is done where nothing is: a file system that is read-only refuses to remove even
-    that. Raises ProvisionFailed.
+    """Remove a file and its temporary version if they exist. Raises ProvisionFailed.
+
+    Existence is checked first, because a read-only file system refuses to unlink even a missing
+    file.
     """
     for name in (f"{path}.new", path):
         try:

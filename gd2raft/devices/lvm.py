@@ -1,7 +1,7 @@
-"""Bricks in thin logical volumes: a device is a disk, and becomes a volume group.
+"""Bricks in thin logical volumes. A device is a disk, which becomes a volume group.
 
-What is run is in command_lines.py and tested to the letter there; CI has no device-mapper
-to run it on (docs/design/placement.md).
+The commands are defined in command_lines.py, where tests check their exact text. CI has no
+device-mapper to run them on (see docs/design/placement.md).
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ class _Reports(msgspec.Struct, frozen=True):
 
 
 class Lvm:
-    """Implements storage.Provisioner."""
+    """Implements manager.Provisioner with LVM."""
 
     async def set_up(self, wanted: SetUpDevice) -> dict[str, int]:
         check_disk(wanted.path)
@@ -46,7 +46,7 @@ class Lvm:
         return facts_of(await run(command_lines.lvm_size(wanted.device)))
 
     async def undo_set_up(self, wanted: SetUpDevice) -> None:
-        with contextlib.suppress(NotInstalled):  # then nothing was made
+        with contextlib.suppress(NotInstalled):  # Without LVM, nothing was created.
             await self.drop(
                 DropDevice(provisioner=wanted.provisioner, device=wanted.device, path=wanted.path)
             )
@@ -77,7 +77,7 @@ class Lvm:
         await run_all(command_lines.lvm_unmake(part, await run(command_lines.lvm_volumes(part))))
 
     async def undo_make(self, part: MakeStorage) -> None:
-        with contextlib.suppress(NotInstalled):  # then nothing was made
+        with contextlib.suppress(NotInstalled):  # Without LVM, nothing was created.
             await self.unmake(part)
 
 
@@ -102,7 +102,7 @@ def check_disk(path: str) -> None:
 
 
 def facts_of(report: str) -> dict[str, int]:
-    """Size and extent from what lines.lvm_size prints.
+    """Parse the size and the extent size from the output of command_lines.lvm_size.
 
     >>> facts_of('{"report": [{"vg": [{"vg_size": "8388608", "vg_extent_size": "4194304"}]}]}')
     {'size': 8388608, 'extent': 4194304}

@@ -1,10 +1,9 @@
-"""The bricks on this peer's devices: mounted when the daemon starts, taken apart when their volume
-is without them.
+"""Mounts the bricks on this peer's devices, and deletes those that have left their volumes.
 
-Level-triggered, like everything that follows the state: what is to be mounted and what is to go
-stands in the records (core.devices.Space). A space that is leaving is deleted by this peer once its
-file or logical volume is gone, so a daemon that dies in between goes on at its next start. Nothing
-is taken apart on the word of a state that may be old.
+The manager is level-triggered. The records (devices.Space) say what to mount and what to delete.
+This peer deletes the record of a leaving space only after its file or logical volume is gone, so a
+daemon that dies in between continues at its next start. Nothing is deleted while this peer's state
+may be out of date.
 """
 
 from __future__ import annotations
@@ -44,32 +43,32 @@ from gd2raft.tasks import cancel_tasks, start_supervised, supervised, wait_event
 
 MOUNTS = "mounts"
 START_S = 60.0
-"""The start waits so long for mounts; bricks whose file system comes later are started later."""
+"""How long startup waits for mounts. Bricks that are mounted later are started later."""
 GATHER_S = 3.0
-"""So long a command has to free what it has taken out of the state, before the supervisor does it."""
+"""How long a command gets to free the space that it released, before the manager does it."""
 MOUNT_TASK = "mounting of device bricks"
 RETRY_S = 10.0
 COMMIT_S = 10.0
 AT_ONCE_MAX = 4
 LOOK_S = 60.0
-"""So often a peer looks whether the folders of its devices still have what their records say."""
+"""Interval between checks that loop devices still have the space that their records say."""
 SHORT_BYTES_MIN, SHORT_SHARE = 64 << 20, 50
-"""What may be missing without a word: a fiftieth of the device, at least so much."""
+"""The shortfall that is not reported: a fiftieth of the device, but at least 64 MiB."""
 
 log = structlog.get_logger("storage")
 
 
 class Provisioner(Protocol):
-    """Each can be repeated. Raise ProvisionFailed."""
+    """Creates bricks on one kind of device. Methods are idempotent and raise ProvisionFailed."""
 
     async def set_up(self, wanted: SetUpDevice) -> dict[str, int]: ...
 
     async def undo_set_up(self, wanted: SetUpDevice) -> None:
-        """Where nothing was set up it has nothing to do, and needs nothing."""
+        """Undo `set_up`. If nothing was set up, succeed even without the disk or the tools."""
         ...
 
     async def measure(self, wanted: MeasureDevice) -> int:
-        """Bytes that bricks may have of the device, those that they have included."""
+        """Return the bytes available to bricks on the device, including those already in use."""
         ...
 
     async def drop(self, gone: DropDevice) -> None: ...
@@ -81,22 +80,25 @@ class Provisioner(Protocol):
     async def unmake(self, part: MakeStorage) -> None: ...
 
     async def undo_make(self, part: MakeStorage) -> None:
-        """As unmake, of what may never have been made: then it has nothing to do, and needs
-        nothing. DeviceAway where that can't be known.
+        """Like `unmake`, but succeed even without the tools if the brick was never created.
+
+        Raises DeviceAway if it is impossible to know whether it was created.
         """
         ...
 
 
 class Still(msgspec.Struct):
-    """A brick's file system that stands still, and the brick that it was copied for meanwhile."""
+    """A brick's frozen file system. `copy` is the brick that was copied from it, if any."""
 
     hold: Hold
     copy: str = ""
 
 
 class Storage:
-    """`folder`: where bricks are mounted; `forbidden`: the daemon's own folders; `on_mounted`:
-    bricks may be startable now.
+    """Manages the bricks on this peer's devices.
+
+    `folder` is the directory in which bricks are mounted. `forbidden` lists the daemon's own
+    directories. `on_mounted` is called after new mounts, because bricks may now be able to start.
     """
 
     def __init__(
@@ -112,18 +114,18 @@ class Storage:
         self._forbidden = tuple(forbidden)
         self._on_mounted = on_mounted
         self._mine: dict[str, Device] = {}
-        self._mounted: set[str] = set()  # keys of spaces
-        self._busy: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()  # of a brick
+        self._mounted: set[str] = set()  # The keys of the mounted spaces.
+        self._busy: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()  # By brick id.
         self._few = asyncio.Semaphore(AT_ONCE_MAX)
-        self._still: dict[str, Still] = {}  # by brick
+        self._still: dict[str, Still] = {}  # By brick id.
         self._wake = asyncio.Event()
         self._task: asyncio.Task[None] | None = None
         self._watcher: asyncio.Task[None] | None = None
 
-    # life
+    # Starting and stopping
 
     async def start(self) -> None:
-        """Mount what the state has for this peer, then go on following it."""
+        """Mount this peer's bricks, then keep following the state in the background."""
         self._learn()
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(START_S):
@@ -136,9 +138,9 @@ class Storage:
         await cancel_tasks(self._task, self._watcher)
 
     def on_events(self, events: Sequence[Event] | None) -> None:
-        """The state changed (None: anything may have).
+        """Handle changes of the state. None means that anything may have changed.
 
-        A pool of a thousand has many devices: only our own are looked at.
+        Only this peer's devices are considered, because a large pool has many.
         """
         if events is None:
             self._learn()
@@ -179,24 +181,21 @@ class Storage:
             log.warning("cannot free the space of a brick yet", cause=problem)
         return RETRY_S if missing or problems or self._leaving() else None
 
-    # what steps do
+    # Operations for steps. They raise ProvisionFailed.
 
     async def set_up(self, wanted: SetUpDevice) -> dict[str, Any]:
-        """Facts of the device: see SetUpDevice.
-
-        Again does nothing. Raises ProvisionFailed, as all of the next do.
-        """
+        """Set up a device and return its facts (see SetUpDevice). Repeating it has no effect."""
         return {
             **await self._provisioner(wanted.provisioner).set_up(wanted),
             "mounts": str(self._folder),
         }
 
     async def undo_set_up(self, wanted: SetUpDevice) -> None:
-        """The disk or folder is what it was. Where nothing was set up, nothing is done."""
+        """Restore the disk or directory to its state before `set_up`, if it was set up."""
         await self._provisioner(wanted.provisioner).undo_set_up(wanted)
 
     async def measure(self, wanted: MeasureDevice) -> dict[str, Any]:
-        """Facts of the device: see MeasureDevice."""
+        """Measure a device and return its facts (see MeasureDevice)."""
         size = await self._provisioner(wanted.provisioner).measure(wanted)
         if size < wanted.held:
             raise ProvisionFailed(
@@ -209,14 +208,14 @@ class Storage:
         await self._provisioner(gone.provisioner).drop(gone)
 
     async def make(self, part: MakeStorage) -> None:
-        """Its file system is mounted. Again does nothing."""
+        """Create and mount a brick's file system. Repeating it has no effect."""
         async with self._locked(part):
             await self._provisioner(part.provisioner).make(part)
 
     async def freeze(self, wanted: FreezeStorage) -> None:
-        """It stands still until thaw or undo_freeze, or for a few seconds.
+        """Freeze a brick until `thaw` or `undo_freeze` is called, for a few seconds at most.
 
-        Then a copy of it is of the same moment as those of others that do.
+        Copies of bricks that are frozen together show the same point in time.
         """
         if wanted.brick in self._still:
             with contextlib.suppress(ProvisionFailed):
@@ -230,22 +229,23 @@ class Storage:
             await still.hold.release()
 
     async def copy(self, part: CloneStorage) -> None:
-        """The brick's file system is copied as it stands still."""
+        """Copy the frozen file system of the source brick."""
         if (still := self._still.get(part.source)) is None:
             raise not_still(part)
         async with self._locked(part):
             try:
                 await self._loop(part).copy(part, still.hold.left_s())
             except ProvisionFailed:
-                still.hold.left_s()  # if the time is over, that is the cause, not the disk
+                still.hold.left_s()  # If the freeze has expired, report that instead.
                 raise
         still.hold.left_s()
         still.copy = part.brick
 
     async def thaw(self, part: CloneStorage) -> None:
-        """All of them have been copied.
+        """Thaw the source brick after all bricks have been copied, and mount its copy.
 
-        Each that has stood still from before its copy until now shows the moment at which all did.
+        The copy is consistent with the others only if its source has stayed frozen from before the
+        copy until now.
         """
         if (still := self._still.pop(part.source, None)) is not None:
             try:
@@ -258,7 +258,7 @@ class Storage:
                 await still.hold.release()
         async with self._locked(part):
             if is_mounted(part.mount):
-                return  # it was done before
+                return  # An earlier attempt completed it.
             if still is None:
                 raise not_still(part)
             await self._loop(part).adopt(part)
@@ -268,7 +268,7 @@ class Storage:
             await self._provisioner(part.provisioner).unmake(part)
 
     async def undo_make(self, part: MakeStorage) -> None:
-        """What was made of it is gone. Raises DeviceAway too."""
+        """Remove whatever was created of a brick. May also raise DeviceAway."""
         async with self._locked(part):
             try:
                 await self._provisioner(part.provisioner).undo_make(part)
@@ -281,7 +281,7 @@ class Storage:
                 )
 
     async def free(self, spaces: Sequence[str]) -> None:
-        """Raises ProvisionFailed, with what is not free yet."""
+        """Free these spaces. Raise ProvisionFailed, listing those that could not be freed yet."""
         leaving = self._leaving()
         if problems := await self._free({key: leaving[key] for key in spaces if key in leaving}):
             raise ProvisionFailed(
@@ -289,10 +289,10 @@ class Storage:
                 hint="the daemon tries again by itself; gd2 device info shows what is left",
             )
 
-    # following the state
+    # Following the state
 
     def _spaces(self) -> dict[str, tuple[Device, Space]]:
-        """key -> what this peer's devices hold, as the state is now."""
+        """Return the current spaces on this peer's devices by key."""
         store = self._membership.store
         return {
             key: (device, model.load(key, item.value, Space))
@@ -301,7 +301,7 @@ class Storage:
         }
 
     def _leaving(self) -> dict[str, tuple[Device, Space]]:
-        """Those whose brick has no claim on its path any more: until then its process may run."""
+        """Return the leaving spaces whose path is no longer claimed, so no brick process uses it."""
         claims = (
             self._membership.view().brick_claims(self._membership.peer_id) if self._mine else {}
         )
@@ -312,14 +312,14 @@ class Storage:
         }
 
     async def _mount_missing(self) -> int:
-        """How many are still not mounted."""
+        """Mount the bricks that are not mounted yet, and return how many failed."""
         claims = (
             self._membership.view().brick_claims(self._membership.peer_id) if self._mine else {}
         )
         wanted = {
             key: storage_of_space(device, space)
             for key, (device, space) in self._spaces().items()
-            # else its transaction still makes it
+            # Without an fsid, its transaction is still creating it.
             if not space.leaving and space.path in claims and claims[space.path].fsid
         }
         self._mounted &= wanted.keys()
@@ -345,7 +345,7 @@ class Storage:
         return True
 
     async def _free(self, leaving: dict[str, tuple[Device, Space]]) -> list[str]:
-        """Take apart, then tell the pool; what could not be done."""
+        """Delete the bricks and then their records. Return the problems that occurred."""
         found = await asyncio.gather(
             *(self._unmake(storage_of_space(device, space)) for device, space in leaving.values())
         )
@@ -360,10 +360,10 @@ class Storage:
             return f"brick {part.mount}: {error}" + (f" ({error.hint})" if error.hint else "")
         return ""
 
-    # what there really is
+    # Checking the devices' real capacity
 
     async def _watch(self) -> None:
-        """One device after the other: a disk that hangs holds up nothing but this."""
+        """Check the loop devices one at a time, so that a hung disk blocks only this task."""
         while True:
             await asyncio.sleep(LOOK_S)
             for device in [
@@ -381,9 +381,7 @@ class Storage:
                     )
 
     async def _look(self, device: Device) -> None:
-        """Tell the pool how much of the device's size isn't there, when that has changed by more
-        than a little.
-        """
+        """Record how much of the device's size is missing, if that has changed significantly."""
         wanted = MeasureDevice(provisioner=device.provisioner, device=device.id, path=device.path)
         missing = device.size - await self._provisioner(device.provisioner).measure(wanted)
         little = max(SHORT_BYTES_MIN, device.size // SHORT_SHARE)
@@ -395,7 +393,7 @@ class Storage:
         store, key = self._membership.store, devices.device_key(device.id)
         item = store.get(key)
         if item is None or model.load(key, item.value, Device) != device:
-            return  # it has just been changed: next time
+            return  # The record has just changed. Try again at the next check.
         changed = Change(key, {**msgspec.json.decode(item.value), "short": short})
         await store.commit(
             make_commit(store, (Expect(key, item.modified),), (changed,)), timeout_s=COMMIT_S
@@ -442,7 +440,7 @@ class Storage:
 
     @contextlib.asynccontextmanager
     async def _locked(self, part: MakeStorage) -> AsyncIterator[None]:
-        """One at a time for a brick, a few for a peer."""
+        """Allow one operation at a time per brick, and AT_ONCE_MAX per peer."""
         lock = self._busy.setdefault(part.brick, asyncio.Lock())
         async with lock, self._few:
             yield

@@ -1,4 +1,4 @@
-"""Mounting and unmounting the file system of a brick, with its folder."""
+"""Mounts and unmounts a brick's file system, and creates and removes its mount point."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ UMOUNT_S = 20.0
 
 
 async def mount(words: Words, folder: str) -> None:
-    """Raises ProvisionFailed."""
+    """Create the mount point and run the mount command. Raises ProvisionFailed."""
     try:
         os.makedirs(folder, mode=0o755, exist_ok=True)
     except OSError as error:
@@ -21,11 +21,11 @@ async def mount(words: Words, folder: str) -> None:
 
 
 async def unmount(folder: str) -> None:
-    """Raises ProvisionFailed, while somebody uses it."""
+    """Unmount a brick and remove its mount point. Raises ProvisionFailed if it is in use."""
     if is_mounted(folder):
         await run(command_lines.umount(folder), UMOUNT_S)
     try:
-        # a file system that is read-only refuses to remove even what isn't there
+        # A read-only file system refuses to remove even a missing directory.
         if os.path.lexists(folder):
             os.rmdir(folder)
     except FileNotFoundError:

@@ -1,6 +1,6 @@
-"""External commands, each with a deadline: what was run, and what it said when it failed.
+"""Runs external commands with a deadline, and reports the command and its output on failure.
 
-It must not know what for.
+This module must not depend on the purpose of any command.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from collections.abc import Iterable, Sequence
 
 SYSTEM_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 PACKAGES = {"mkfs.xfs": "xfsprogs", "mount": "mount", "umount": "mount", "lvm": "lvm2"}
-"""Debian's."""
+"""The Debian package that provides each program."""
 COMMAND_S = 25.0
 OUTPUT_CHARS_MAX = 64 * 1024
 SHOWN_CHARS_MAX = 400
@@ -24,7 +24,7 @@ Words = tuple[str, ...]
 
 
 class ProvisionFailed(Exception):
-    """What happened to which command or file; `hint`: what to do."""
+    """A command or file operation failed. `hint` says what to do."""
 
     def __init__(self, message: str, *, hint: str = "") -> None:
         super().__init__(message)
@@ -32,15 +32,15 @@ class ProvisionFailed(Exception):
 
 
 class NotInstalled(ProvisionFailed):
-    """The program isn't there: whatever it was to do was surely not done by it."""
+    """The program is not installed, so it cannot have changed anything."""
 
 
 class DeviceAway(ProvisionFailed):
-    """The device's disk isn't there, or answers nothing but errors."""
+    """The device's disk is missing or returns only errors."""
 
 
 async def run_all(commands: Iterable[Words]) -> None:
-    """One after the other, until one fails."""
+    """Run the commands in order, stopping at the first failure."""
     for words in commands:
         await run(words)
 
@@ -50,9 +50,10 @@ def system_environment() -> dict[str, str]:
 
 
 async def run(words: Sequence[str], timeout_s: float = COMMAND_S) -> str:
-    """What it printed.
+    """Run a command and return its standard output.
 
-    Raises ProvisionFailed: it is not there, it failed, it did not end (then it is killed).
+    Raises ProvisionFailed if the program is missing, fails or times out. It is killed at the
+    timeout.
     """
     pipe = asyncio.subprocess.PIPE
     try:
@@ -93,7 +94,7 @@ async def run(words: Sequence[str], timeout_s: float = COMMAND_S) -> str:
 async def _kill(process: asyncio.subprocess.Process) -> None:
     with contextlib.suppress(ProcessLookupError):
         os.killpg(process.pid, signal.SIGKILL)
-    # one that hangs in a dead disk ends when the disk lets it
+    # A process that is blocked on a dead disk exits only when the disk releases it.
     with contextlib.suppress(TimeoutError):
         async with asyncio.timeout(END_S):
             await process.wait()

@@ -1,6 +1,6 @@
-"""The engine: runs commands. leader.py drives transactions where the leader is, initiator.py brings
-a request there and its answer back.
+"""The transaction engine, which runs commands.
 
-It knows the Store interface and the pure core; how steps travel to peers is handed in as a
-function.
+leader.py drives transactions on the leader. initiator.py forwards a request to the leader and
+returns its result. The package depends only on the Store interface and the pure core. The function
+that sends steps to peers is passed in.
 """

@@ -1,6 +1,6 @@
-"""Does what a transaction that has been planned asks for, on the leader: commits, and runs steps.
+"""Executes a planned transaction on the leader by committing its changes and running its steps.
 
-It decides nothing: each instruction comes from core.transaction.
+The driver makes no decisions. Every instruction comes from the TransactionMachine.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ from gd2raft.transaction.results import unavailable
 
 LOOK_EVERY_S = 0.5
 UNSEEN_S = 1.0
-"""A step on a peer that is offline for so long is not waited for."""
+"""The driver stops waiting for a step when its peer has been offline for this long."""
 COMMIT_TIMEOUT_S = 10.0
 UNKNOWN_STEP_TIMEOUT_S = 60.0
 
@@ -48,7 +48,7 @@ log = structlog.get_logger("engine")
 
 
 class Driver:
-    """`driven`: the transactions that are moved on here, not those that a task only waits for."""
+    """Executes transactions. `driven` holds the ids of those being advanced, not just awaited."""
 
     def __init__(
         self, membership: Membership, run_step: RunStep, step_kinds: Mapping[str, StepKind[Any]]
@@ -57,7 +57,7 @@ class Driver:
         self._store = membership.store
         self._run_step = run_step
         self._step_kinds = step_kinds
-        self._results = -1  # number of remembered results, -1: not counted yet
+        self._results = -1  # The number of stored results, or -1 if not counted yet.
         self.driven: set[str] = set()
 
     def check_leading(self) -> None:
@@ -65,8 +65,10 @@ class Driver:
             raise NotLeader(f"peer {self._membership.peer_id} doesn't lead")
 
     async def drive(self, machine: TransactionMachine, instruction: Instruction) -> Finish:
-        """Raises CommandError when it can't go on here; the record is then taken up again by
-        `resume_all`, here or elsewhere.
+        """Execute the machine's instructions until the transaction finishes.
+
+        Raises CommandError if this peer cannot continue. `resume_all` then picks up the
+        transaction, here or on the next leader.
         """
         identity = machine.record.id
         self.driven.add(identity)
@@ -114,20 +116,21 @@ class Driver:
         )
 
     def _with_event(self, machine: TransactionMachine, commit: Commit) -> Commit:
-        """The commit that ends a command brings its event."""
+        """Add the command's event to the commit if that commit finishes the command."""
         if machine.remembered is None:
             return commit
         event = command_events.event_of(
             machine.record, machine.remembered, undone=machine.undone, now=time.time()
         )
-        # an Idempotency-Key may be used again while its first event is still kept
+        # The revision keeps the key unique if an Idempotency-Key is reused while its first event is
+        # still stored.
         put = Put(
             f"{model.EVENTS}{machine.record.id}.{self._store.revision}", events.encoded(event)
         )
         return Commit(commit.expect, (*commit.put, put), commit.delete)
 
     def _with_pruned(self, commit: Commit) -> Commit:
-        """Forget the oldest results when there are too many, in the same commit that adds one."""
+        """If the commit adds a result and too many are stored, make it delete the oldest ones."""
         added = sum(p.key.startswith(model.RESULTS) for p in commit.put)
         if not added:
             return commit
@@ -140,7 +143,7 @@ class Driver:
         return commit
 
     async def _run(self, machine: TransactionMachine, run: Run) -> tuple[StepOutcome, ...] | None:
-        """None: the record has moved meanwhile, so nobody waits for these steps any more."""
+        """Run the steps in parallel. Return None if the transaction's record changes meanwhile."""
         tasks = [asyncio.create_task(self._run_one(machine, step, run)) for step in run.steps]
         key = model.TRANSACTIONS + machine.record.id
         watch = self._store.watch(key)
@@ -156,7 +159,8 @@ class Driver:
                 if item is None or item.modified != run.revision:
                     return None
                 if moving.done():
-                    # too many changes to remember is no reason to stop: the record was looked at
+                    # An overflowing watch is no reason to stop, because the record was just
+                    # checked.
                     moving.exception()
                     moving = asyncio.ensure_future(asyncio.sleep(LOOK_EVERY_S))
             return tuple([await task for task in tasks])
@@ -165,25 +169,28 @@ class Driver:
             await cancel_tasks(moving, *tasks)
 
     async def _run_one(self, machine: TransactionMachine, step: Step, run: Run) -> StepOutcome:
-        kind = self._step_kinds.get(step.kind)  # None: a daemon of another version has planned it
+        kind = self._step_kinds.get(step.kind)  # None if another daemon version planned it.
         call = StepCall(
             transaction=machine.record.id,
             revision=run.revision,
             kind=step.kind,
-            # the next leader must name the same step
+            # Deterministic, so that the next leader identifies the same step.
             arguments=msgspec.json.encode(step.arguments, order="deterministic"),
             undo=run.undo,
             request_id=machine.record.request_id,
             timeout_s=kind.timeout_s if kind else UNKNOWN_STEP_TIMEOUT_S,
         )
         if run.undo and self._store.get(model.peer_key(step.peer_id)) is None:
-            return StepOutcome()  # it isn't in the pool any more: what it has is its own affair
+            return StepOutcome()  # The peer has left the pool, so there is nothing to undo.
         return await self._run_while_online(step, call)
 
     async def _run_while_online(self, step: Step, call: StepCall) -> StepOutcome:
-        """A peer that dies or hangs holds locks for no longer than it takes to notice. One that
-        need not be there isn't even asked when it is down; one that must be is, because a new
-        leader may not have seen it yet."""
+        """Run a step, and give up as soon as its peer is found to be offline.
+
+        A dead or hung peer therefore holds locks only until it is noticed. An optional step is not
+        sent to an offline peer. A required step is sent anyway, because a new leader may not have
+        seen the peer yet.
+        """
         down = StepProblem(
             peer_id=step.peer_id, step=step.kind, error="the peer is down", unreachable=True
         )

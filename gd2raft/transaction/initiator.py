@@ -1,6 +1,4 @@
-"""Brings a command to the leader, whoever that is, and answers when this peer's own state holds the
-result.
-"""
+"""Forwards a command to the current leader and waits until this peer's state has the result."""
 
 from __future__ import annotations
 
@@ -42,15 +40,14 @@ IDEMPOTENCY_KEY_MAX = 256
 log = structlog.get_logger("initiator")
 
 Forward = Callable[[str, CommandCall, float], Awaitable[Done]]
-"""(leader's peer id, call, timeout in s) -> Done; raises CommandError as the leader did,
-ConnectionError or TimeoutError.
+"""Sends a call to the leader: (leader's peer id, call, timeout in seconds) -> Done.
+
+Raises the leader's CommandError, ConnectionError or TimeoutError.
 """
 
 
 class Leading(Protocol):
-    """Runs commands while this peer leads: the LeaderEngine, or what the daemon puts in front of
-    it.
-    """
+    """Runs commands while this peer is the leader: the LeaderEngine or the daemon's wrapper."""
 
     async def run(self, call: CommandCall) -> Done: ...
 
@@ -86,7 +83,8 @@ class Initiator:
     ) -> Done:
         """Run a command exactly once.
 
-        Raises CommandError (Unavailable: nothing was done; OutcomeUnknown: ask again).
+        Raises CommandError. Unavailable means that nothing was done. After OutcomeUnknown, repeat
+        the call with the same idempotency key to learn the result.
         """
         call = CommandCall(
             id=transaction_id(user, idempotency_key),
@@ -102,13 +100,12 @@ class Initiator:
         )
         deadline = time.monotonic() + timeout_s
         if self._store.status().disk_full:
-            # this peer could not hold the result: it would wait for its own state until the
-            # deadline
+            # This peer could not store the result and would wait for it until the deadline.
             raise disk_full()
         try:
             done = await self._bring(call, deadline)
         except Failed as error:
-            # or who asks this peer next would find the command still being undone
+            # Otherwise the next request to this peer could still see the command being undone.
             await self._hold(error.revision, deadline)
             raise
         except Unavailable as error:
@@ -118,23 +115,23 @@ class Initiator:
         return done
 
     async def _bring(self, call: CommandCall, deadline: float) -> Done:
-        """Try leader after leader.
+        """Send the call to the leader, retrying when the leader changes.
 
-        A call that may have begun is only ever repeated with the same id.
+        A call that may have started is always repeated with the same id.
         """
         began, waiting_since = False, time.monotonic()
         while True:
             try:
                 return await self._once(call, deadline)
             except NotLeader as error:
-                if not began:  # else the error of the try that may have done it says more
+                if not began:  # Otherwise keep the error of the attempt that may have succeeded.
                     last: Exception = error
             except OutcomeUnknown as error:
                 began, last = True, error
             except Unavailable:
                 if not began:
-                    # else "nothing was changed" is true of this try only: an earlier one may have
-                    # done it
+                    # Otherwise an earlier attempt may have succeeded, and "nothing was changed"
+                    # would be false.
                     raise
             except (ConnectionError, TimeoutError) as error:
                 began, last = True, error
@@ -152,8 +149,9 @@ class Initiator:
             await asyncio.sleep(RETRY_EVERY_S)
 
     def _quorum(self) -> bool:
-        """Whether a quorum is online, or was until a moment ago: an election on a busy machine
-        looks like a lost quorum at first.
+        """Return whether a quorum is online or was until a moment ago.
+
+        On a busy machine, an election looks like a lost quorum at first.
         """
         now = time.monotonic()
         if self._store.status().quorum:
@@ -166,8 +164,7 @@ class Initiator:
     async def _once(self, call: CommandCall, deadline: float) -> Done:
         status = self._store.status()
         if not self._quorum():
-            # also when a leader is known: it is one of those that can't be reached, and would never
-            # answer
+            # Refuse even if a leader is known. It is unreachable and would never reply.
             raise no_leader(status)
         if not status.leader:
             raise NotLeader("no leader is known at the moment")
@@ -181,8 +178,9 @@ class Initiator:
             raise told_by_old_leader(leader, call.command, error) from error
 
     async def _forward_while_leading(self, leader: str, call: CommandCall, deadline: float) -> Done:
-        """Wait for the leader's answer, but not longer than it leads: a leader that is cut off
-        never answers.
+        """Forward the call and wait until the leader replies or is replaced.
+
+        A leader that is cut off from the pool never replies.
         """
         answer = asyncio.ensure_future(
             self._forward(leader, call, max(0.05, deadline - time.monotonic()))
@@ -198,8 +196,9 @@ class Initiator:
             answer.cancel()
 
     async def _hold(self, revision: int, deadline: float) -> None:
-        """Wait until this peer's state holds what was done; the answer is true without it, so a
-        peer that can't is no reason to withhold it.
+        """Wait until this peer's state reaches the revision, at most until the deadline.
+
+        The command's result is valid either way, so a peer that lags behind only logs a warning.
         """
         await expected(self._store, revision, self._expedite)
         deadline = max(deadline, time.monotonic() + DISK_CHECK_S)
@@ -219,7 +218,7 @@ class Initiator:
 
 
 def disk_full() -> CommandError:
-    """Why a peer takes no command while its own log can't be written."""
+    """Return the error for a command that is refused because this peer cannot write its log."""
     return Unavailable(
         "the disk that holds the pool's configuration is full on this peer: nothing was changed",
         hint="free some space there (or mount it writable, if it is read-only), it goes on by itself, or ask another peer; reads and mounted volumes go on meanwhile",
@@ -228,7 +227,7 @@ def disk_full() -> CommandError:
 
 
 def no_leader(status: StoreStatus) -> CommandError:
-    """Why nobody takes the command, as far as this peer knows."""
+    """Return the error that best explains why no leader accepts the command."""
     if status.disk_full:
         return disk_full()
     if status.quorum:
@@ -245,7 +244,7 @@ def no_leader(status: StoreStatus) -> CommandError:
 
 
 def transaction_id(user: str, idempotency_key: str) -> str:
-    """A new id, or the one that belongs to the key: the same key is the same transaction.
+    """Return an id derived from the user and key, or a random id if there is no key.
 
     >>> transaction_id("gd2", "k") == transaction_id("gd2", "k")
     True

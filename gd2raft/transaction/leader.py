@@ -1,8 +1,8 @@
-"""Runs commands on the leader: each once, in turn with those that need the same locks. Resumes what
-an earlier leader left.
+"""Runs commands on the leader and resumes the transactions that an earlier leader left.
 
-Plans are made by planner.py and carried out by driver.py. Every command runs in a task of its own,
-so that a caller who goes away doesn't leave it half done.
+Each command runs once, and commands that need the same locks run in turn. planner.py creates the
+plans and driver.py executes them. Every command has its own task, so that it is not left half done
+if its caller disconnects.
 """
 
 from __future__ import annotations
@@ -41,28 +41,27 @@ from gd2raft.transaction.planner import Asked, Planner
 from gd2raft.transaction.results import answer_of, check_key, locked, remembered, stuck, unavailable
 
 PLAN_SHARE = 0.9
-"""Of its time that a command may spend before it begins, so that its caller is told why it didn't.
+"""The share of its timeout that a command may spend before it starts.
+
+The rest leaves time to report to the caller why it did not start.
 """
 RETRY_S = 1.0
 RETRY_BROKEN_S = 10.0
-"""So long after a transaction broke here (a bug) it is taken up again."""
+"""Delay before resuming a transaction that failed here with an internal error."""
 RUNNING_MAX = 1024
 
 log = structlog.get_logger("engine")
 
 
 class _Planned(NamedTuple):
-    """A transaction that hasn't begun, planned on the state of `revision`."""
+    """A transaction that has not started, planned on the state at `revision`."""
 
     machine: TransactionMachine
     revision: int
 
 
 class LeaderEngine:
-    """See the module's docstring.
-
-    `step_kinds`: every step that a plan may name.
-    """
+    """Runs commands while this peer leads. `step_kinds` holds every step that a plan may use."""
 
     def __init__(
         self,
@@ -78,15 +77,15 @@ class LeaderEngine:
         self._planner = Planner(membership, commands, step_kinds, options)
         self._driver = Driver(membership, run_step, step_kinds)
         self._running: dict[str, asyncio.Task[Done]] = {}
-        self._digests: dict[str, str] = {}  # of the requests that run
+        self._digests: dict[str, str] = {}  # The digests of the running requests.
         self._queue = LockQueue()
-        # transaction -> (revision of its record, when to try that one again)
+        # transaction id -> (revision of its record, earliest time of the next attempt)
         self._not_before: dict[str, tuple[int, float]] = {}
 
-    # commands
+    # Commands
 
     async def run(self, call: CommandCall) -> Done:
-        """Run a command to its end, or find out how it ended when it was run before.
+        """Run a command to completion, or return its stored result if it has already run.
 
         Raises CommandError.
         """
@@ -133,7 +132,7 @@ class LeaderEngine:
         return task
 
     async def _logged(self, call: CommandCall) -> Done:
-        """One line a command, so that a bad night can be read back by its request id."""
+        """Run the command and log one line, so that it can be traced by its request id."""
         began = time.monotonic()
         outcome = "interrupted"
         try:
@@ -156,7 +155,7 @@ class LeaderEngine:
             )
 
     async def close(self) -> None:
-        """Stop driving; what is under way is left in the state for the next leader."""
+        """Stop driving. Unfinished transactions stay in the state for the next leader."""
         await cancel_tasks(*self._running.values())
 
     async def _attempts(self, call: CommandCall) -> Done:
@@ -178,9 +177,9 @@ class LeaderEngine:
     async def _with_locks(
         self, asked: Asked, planned: _Planned, deadline: float
     ) -> Done | _Planned:
-        """Run it while it holds the queue of all that it needs; plan again when the state has moved.
+        """Run the command while holding its queues, and plan it again if the state has changed.
 
-        When that plan needs others: that plan.
+        If the new plan needs additional locks, return that plan instead of a result.
         """
         call, names, stale = asked.call, set(queued_for(planned.machine.plan)), False
         while True:
@@ -209,7 +208,7 @@ class LeaderEngine:
                 )
 
     async def _plan(self, asked: Asked) -> _Planned | Done:
-        """A plan on the state as it is now, or how the same call ended when it came before.
+        """Plan the command on the current state, or return the result of an earlier attempt.
 
         Raises Refused.
         """
@@ -221,14 +220,14 @@ class LeaderEngine:
                     return _Planned(self._planner.machine(asked, ids), seen)
             except Refused:
                 current = await self._is_current(seen)
-                # what is there already, and refused, may be its own effect
+                # The refusal may be caused by the effect of an earlier attempt of this call.
                 if (ended := await self._before(asked.call)) is not None:
                     return ended
                 if current:
                     raise
 
     async def _before(self, call: CommandCall) -> Done | None:
-        """How the same call ended when it came before; None when it is new."""
+        """Return the result of an earlier attempt of this call, or None if the call is new."""
         if (ended := remembered(self._store, call)) is not None:
             return ended
         return (
@@ -238,17 +237,17 @@ class LeaderEngine:
         )
 
     async def _is_current(self, revision: int) -> bool:
-        """Whether a refusal was decided on the newest state: one that just began to lead, or is
-        deposed, may have an older one.
+        """Return whether a refusal was based on the newest state.
 
-        (A plan that isn't refused needs no such care: its commit fails when the state has moved.)
+        A new or deposed leader may have an older state. An accepted plan needs no such check,
+        because its commit fails if the state has changed.
         """
         try:
             return await self._store.linearizable(timeout_s=COMMIT_TIMEOUT_S) == revision
         except StoreError as error:
             raise unavailable(error) from error
 
-    # what ended before, or elsewhere
+    # Waiting for other transactions
 
     async def _wait_for_other(self, call: CommandCall) -> Done:
         deadline = time.monotonic() + call.timeout_s
@@ -265,9 +264,7 @@ class LeaderEngine:
         raise OutcomeUnknown(f"transaction {call.id} has not ended yet")
 
     async def _wait_for_locks(self, plan: Plan, deadline: float) -> None:
-        """Those that something outside of the queue holds: what an earlier leader left, or a stuck
-        command.
-        """
+        """Wait for locks held outside the queue, by an inherited transaction or a stuck one."""
         for name in plan.locks:
             key, holder, since = model.lock_key(name), "", 0.0
             while (item := self._store.get(key)) is not None:
@@ -279,9 +276,7 @@ class LeaderEngine:
                 await self._changed(key, min(since + LOCK_WAIT_S, deadline))
 
     async def _changed(self, key: str, deadline: float) -> None:
-        """Wait until something under `key` changes, at most half a second (the caller looks again)
-        and not past the deadline.
-        """
+        """Wait for a change under `key`, for at most half a second and not past the deadline."""
         watch = self._store.watch(key)
         try:
             async with asyncio.timeout(max(0.01, min(0.5, deadline - time.monotonic()))):
@@ -291,12 +286,14 @@ class LeaderEngine:
         finally:
             watch.close()
 
-    # what an earlier leader left
+    # Resuming interrupted transactions
 
     async def resume_all(self) -> None:
-        """Finish or undo every transaction in the state that nobody moves on here. Called when this
-        peer starts to lead, and again and again while it does: a commit that ran into its deadline,
-        or an administrator, may have left one."""
+        """Finish or undo every transaction in the state that this peer is not already driving.
+
+        This is called when the peer becomes leader and periodically afterwards, because a commit
+        that timed out or an administrator's command may also leave such a transaction.
+        """
         found = self._store.list(model.TRANSACTIONS)
         now = time.monotonic()
         self._not_before = {
@@ -310,7 +307,7 @@ class LeaderEngine:
             if record.id in self._driver.driven or (revision == item.modified and now < at):
                 continue
             if record.phase is Phase.STUCK:
-                # a peer that answers could not undo it: somebody has to look at that peer first
+                # A reachable peer failed to undo it, so an administrator must act first.
                 continue
             log.info(
                 "resuming an interrupted transaction",
@@ -322,7 +319,7 @@ class LeaderEngine:
             self._spawn(f"resumed {record.id}", self._resume(record, item.modified))
 
     def _try_again(self, identity: str, seconds: float) -> None:
-        """Not before so many seconds, unless its record is changed."""
+        """Delay the next attempt to resume a transaction, unless its record changes."""
         if (item := self._store.get(model.TRANSACTIONS + identity)) is not None:
             self._not_before[identity] = (item.modified, time.monotonic() + seconds)
 
@@ -355,5 +352,5 @@ class LeaderEngine:
 
 
 def queued_for(plan: Plan) -> tuple[str, ...]:
-    """What commands wait for each other for: their locks; one that takes none, the keys that it changes."""
+    """Return the names that the command queues for: its locks, or else the keys it changes."""
     return plan.locks or tuple(change.key for change in plan.changes)

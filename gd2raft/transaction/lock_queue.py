@@ -1,10 +1,8 @@
-"""Commands that the leader runs and that need the same locks wait for each other, in the order in which
-they came.
+"""The leader's queue in which commands that need the same locks wait in order of arrival.
 
-The locks themselves are in the state (core.transaction) and hold against everybody, other leaders
-too. This queue is the leader's own memory: it knows who else is about to ask for them, so that
-commands don't race each other with plans that can't be committed. It must not know what a lock is
-about.
+The locks themselves are in the state, where they also exclude other leaders. This queue exists only
+in the leader's memory. It keeps commands from racing each other with plans that cannot be
+committed. This module must not depend on what a lock protects.
 """
 
 from __future__ import annotations
@@ -17,13 +15,13 @@ from collections.abc import AsyncIterator, Iterable
 
 class _Queue:
     def __init__(self) -> None:
-        self.lock = asyncio.Lock()  # first come, first served
+        self.lock = asyncio.Lock()  # asyncio.Lock wakes its waiters in order.
         self.users = 0
-        self.since = 0.0  # when its holder got it
+        self.since = 0.0  # When the current holder acquired it.
 
 
 class Busy(Exception):
-    """Its holder kept `name` for longer than the others wait."""
+    """One command held `name` for longer than the others are willing to wait."""
 
     def __init__(self, name: str) -> None:
         super().__init__(name)
@@ -38,11 +36,13 @@ class LockQueue:
     async def take(
         self, names: Iterable[str], patience_s: float, deadline: float
     ) -> AsyncIterator[None]:
-        """Hold the lock of each of the names. Raises Busy when one command keeps one of them for
-        `patience_s` while this one waits (a queue that moves is waited in until `deadline`, on
-        time.monotonic)."""
+        """Hold the lock of each of the names.
+
+        Raises Busy if a single command holds one of them for `patience_s` while this one waits. If
+        the queue keeps moving, waits until `deadline` (on time.monotonic).
+        """
         async with contextlib.AsyncExitStack() as held:
-            for name in sorted(set(names)):  # in one order, so that nobody waits in a circle
+            for name in sorted(set(names)):  # A fixed order prevents deadlocks.
                 await held.enter_async_context(self._take_one(name, patience_s, deadline))
             yield
 
@@ -65,7 +65,7 @@ class LockQueue:
     @staticmethod
     async def _wait(name: str, queue: _Queue, patience_s: float, deadline: float) -> None:
         if not queue.lock.locked():
-            # at once, without letting others run: a plan that was just made stays good
+            # Acquire it without yielding to other tasks, so that a fresh plan stays valid.
             await queue.lock.acquire()
             return
         came = time.monotonic()
@@ -78,5 +78,5 @@ class LockQueue:
                 await asyncio.wait([getting], timeout=left_s)
         except BaseException:
             if not getting.cancel() and not getting.cancelled():
-                queue.lock.release()  # it was got while we gave up
+                queue.lock.release()  # It was acquired just as we gave up.
             raise

@@ -1,7 +1,4 @@
-"""What travels between initiator and leader, and between leader and the peers that run steps.
-
-Plain data.
-"""
+"""The messages between the initiator and the leader, and between the leader and step runners."""
 
 from __future__ import annotations
 
@@ -15,9 +12,9 @@ from gd2raft.core.transactions.phases import StepOutcome
 
 
 class CommandCall(msgspec.Struct, frozen=True, array_like=True):
-    """A command on its way to the leader.
+    """A command that is sent to the leader.
 
-    `id` makes it exactly-once: a repeated call gets the same answer.
+    `id` makes it run exactly once. A repeated call gets the same result.
     """
 
     id: str
@@ -29,11 +26,11 @@ class CommandCall(msgspec.Struct, frozen=True, array_like=True):
     timeout_s: float
     digest: str = ""
     expect: tuple[Expect, ...] = ()  # If-Match: keys that must still be at these revisions
-    resolved: dict[str, tuple[str, ...]] = {}  # addresses of names in the request (model.View)
+    resolved: dict[str, tuple[str, ...]] = {}  # Addresses of the request's names (model.View)
 
 
 class Done(msgspec.Struct, frozen=True, array_like=True):
-    """A command did what it should. `revision`: the state has it from there on."""
+    """The result of a successful command. `revision` is the first one that has the change."""
 
     revision: int
     result: dict[str, Any]
@@ -43,7 +40,7 @@ class Done(msgspec.Struct, frozen=True, array_like=True):
 class StepCall(msgspec.Struct, frozen=True, array_like=True):
     """A step for a peer to run.
 
-    The peer runs it only when its own state has reached `revision` and has the transaction in the
+    The peer runs it only if its own state has reached `revision` and shows the transaction in the
     right phase.
     """
 
@@ -57,13 +54,13 @@ class StepCall(msgspec.Struct, frozen=True, array_like=True):
 
 
 class RunStep(Protocol):
-    """Runs a step on a peer, by RPC or here. Never raises: what goes wrong is a StepProblem."""
+    """Runs a step locally or by RPC. It never raises, and reports failures as a StepProblem."""
 
     async def __call__(self, peer_id: str, call: StepCall) -> StepOutcome: ...
 
 
 class NotLeader(CommandError):
-    """The peer that was asked doesn't lead (any more); nothing was begun there."""
+    """The peer is not the leader, or no longer is. It did not start the command."""
 
     http = 503
     code = "not-leader"

@@ -1,5 +1,6 @@
-"""What a plan that somebody else wrote may do wrong: told as an error of that command, on every
-peer, with nothing done.
+"""Checks for bugs in a command's plan, which may come from an extension.
+
+A bug is reported as an error of that command on whichever peer was asked, and nothing is changed.
 """
 
 from __future__ import annotations
@@ -17,16 +18,18 @@ from gd2raft.store.interface import StoreError
 
 TEXT_CHARS_MAX = 1000
 NAMED_REPLIES = ("volume", "peer", "peers", "device", "job", "transaction")
-"""Of routes: looked up by what the plan's result names."""
+"""The reply types of routes whose object is looked up by a name in the plan's result."""
 
 log = structlog.get_logger("leader")
 
 
 @contextlib.contextmanager
 def broken_plans(command: Command[Any], request_id: str) -> Iterator[None]:
-    """Around planning, which touches nothing: whatever it raises that is no refusal becomes Failed.
-    An initiator that hears of another exception than a CommandError must think that the command may
-    have begun."""
+    """Convert any unexpected exception during planning into Failed.
+
+    Planning changes nothing. But an initiator that receives any exception other than a CommandError
+    has to assume that the command may have started.
+    """
     try:
         yield
     except (CommandError, StoreError):
@@ -54,7 +57,7 @@ def check_result(command: Command[Any], plan: Plan) -> None:
 
 
 def check_steps(plan: Plan, view: View, kinds: Mapping[str, StepKind[Any]]) -> None:
-    """Every step must exist here and, as far as is known, on its peer. Raises Refused."""
+    """Raise Refused if a step's peer is known not to support it. Every step must exist here."""
     for step in steps_of(plan.before + plan.after):
         assert step.kind in kinds, f"plan names an unknown step {step.kind!r}"
         if (peer := view.peer(step.peer_id)) is not None:
@@ -62,7 +65,7 @@ def check_steps(plan: Plan, view: View, kinds: Mapping[str, StepKind[Any]]) -> N
 
 
 def check_undoable(plan: Plan, kinds: Mapping[str, StepKind[Any]]) -> None:
-    """Else it would be found out by the first command that fails, which would be stuck for it."""
+    """Assert that the steps before the commit can be undone, or a failure would leave it stuck."""
     for step in steps_of(plan.before):
         assert kinds[step.kind].undoable, (
             f"step {step.kind} stands before the changes: it needs undoable=True and an undo"

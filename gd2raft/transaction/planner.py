@@ -1,5 +1,7 @@
-"""From a call to a transaction that is ready to begin: the command's plan on the leader's state,
-and what every plan has to pass. It waits for nothing, and changes nothing.
+"""Turns a call into a transaction that is ready to start.
+
+It runs the command's plan function on the leader's state and applies the checks that every plan
+must pass. It never waits and changes nothing.
 """
 
 from __future__ import annotations
@@ -29,7 +31,7 @@ from gd2raft.transaction.plan_checks import check_result, check_steps, check_und
 
 
 class Asked(NamedTuple):
-    """A call with its command found and its request read."""
+    """A call with its command looked up and its request decoded."""
 
     call: CommandCall
     command: Command[Any]
@@ -37,7 +39,7 @@ class Asked(NamedTuple):
 
 
 class Planner:
-    """`step_kinds`: every step that a plan may name."""
+    """Plans commands. `step_kinds` holds every step that a plan may use."""
 
     def __init__(
         self,
@@ -54,7 +56,7 @@ class Planner:
         self._cache: model.Cache = {}
 
     def decoded(self, call: CommandCall) -> Asked:
-        """Raises Refused."""
+        """Look up the call's command and decode its request. Raises Refused."""
         command = self._commands.get(call.command)
         if command is None:
             raise Refused(
@@ -70,7 +72,7 @@ class Planner:
             ) from error
 
     def machine(self, asked: Asked, ids: Ids) -> TransactionMachine:
-        """Raises Refused, and whatever a broken plan does."""
+        """Plan the command. Raises Refused, or any exception of a faulty plan function."""
         call, command, request = asked
         view = View(
             self._store,

@@ -1,6 +1,4 @@
-"""How a command ended, from the results that the state remembers: the same answer for a repeated
-call, wherever it is asked.
-"""
+"""Builds a command's result or error from the state, so a repeated call gets it on any peer."""
 
 from __future__ import annotations
 
@@ -12,9 +10,9 @@ from gd2raft.transaction.messages import CommandCall, Done
 
 
 def remembered(store: Store, call: CommandCall) -> Done | None:
-    """None: it hasn't ended, or that is forgotten.
+    """Return the call's stored result, or None if it is unfinished or the result has expired.
 
-    Raises Failed as it ended, Refused when the key belongs to another request.
+    Raises Failed if the command failed, and Refused if the key belongs to another request.
     """
     key = model.RESULTS + call.id
     item = store.get(key)
@@ -26,7 +24,7 @@ def remembered(store: Store, call: CommandCall) -> Done | None:
 
 
 def check_key(used_for: str, asked_for: str) -> None:
-    """Both are digests of requests, "" without a key. Raises Refused."""
+    """Raise Refused if two request digests differ. A digest is "" if the request had no key."""
     if used_for and asked_for and used_for != asked_for:
         raise Refused(
             "this Idempotency-Key was used for another request",
@@ -37,7 +35,7 @@ def check_key(used_for: str, asked_for: str) -> None:
 
 
 def answer_of(ended: Remembered, revision: int, identity: str) -> Done:
-    """Raises Failed when it wasn't done, or its effect isn't complete."""
+    """Return a stored result. Raise Failed if the command failed or took effect only in part."""
     if (error := ended.error) is None:
         return Done(revision, ended.result, ended.warnings)
     fields = {name: error.get(name, "") for name in ("peer-id", "step", "error")}
@@ -53,7 +51,7 @@ def answer_of(ended: Remembered, revision: int, identity: str) -> Done:
 
 
 def unavailable(error: StoreError) -> Unavailable:
-    """The answer when the store took no change: for want of voters, or of space or a sound disk."""
+    """Return the error for a commit that failed for lack of voters, space or a working disk."""
     if isinstance(error, NoQuorum | NoLeader):
         return Unavailable(str(error), hint=REGAIN_QUORUM)
     hint = "try again, at another peer if this one's daemon stops; a fault of etcd has to be mended first"
@@ -61,7 +59,7 @@ def unavailable(error: StoreError) -> Unavailable:
 
 
 def stuck(record: Transaction, revision: int) -> Failed:
-    """The answer to the caller of a transaction that is stuck since that revision."""
+    """Return the error for the caller of a transaction that has been stuck since `revision`."""
     first = record.problems[0] if record.problems else {}
     how = f" ({first['hint']})" if first.get("hint") else ""
     return Failed(
@@ -80,7 +78,7 @@ def stuck(record: Transaction, revision: int) -> Failed:
 
 
 def locked(store: Store, name: str, now: float) -> Conflict:
-    """The answer when another command holds this lock for too long."""
+    """Return the error for a lock that another command has held for too long."""
     message = f"could not obtain lock {name}: another conflicting transaction may be in progress"
     if (held := model.View(store).lock(name)) is None:
         return Conflict(message, hint="try again later", code="locked", fields={"lock": name})

@@ -1,6 +1,4 @@
-"""A peer that begins to lead takes the pool over: it moves on what was left unfinished, and looks
-again while it leads.
-"""
+"""Resumes unfinished transactions when this peer becomes leader, and periodically afterwards."""
 
 from __future__ import annotations
 
@@ -14,16 +12,16 @@ from gd2raft.core import model
 from gd2raft.store.interface import Store, StoreError
 
 CHECK_S = 1.0
-"""While this peer leads and a transaction is in the state, it looks so often whether somebody moves
-that on.
-"""
+"""Interval at which the leader checks that every transaction in the state is being driven."""
 
 log = structlog.get_logger("resume")
 
 
 class Resumer:
-    """`resume` moves transactions on that nobody does; `taken` is told when this peer leads and has
-    all that was committed before.
+    """The leader's loop that resumes transactions.
+
+    `resume` advances the transactions that nothing is driving. `taken` is called when this peer has
+    become leader and has everything that was committed before.
     """
 
     def __init__(
@@ -35,7 +33,11 @@ class Resumer:
         self._led = self._role_changed = False
         self._wake = asyncio.Event()
         self.rests = False
-        """This peer leads and no transaction is in the state: one that comes now has to `wake` it, and only now: they must not put off its look."""
+        """True while this peer leads and the state has no transaction.
+
+        A new transaction must call `wake` only then. Waking at other times would postpone the
+        check.
+        """
 
     def wake(self) -> None:
         self._wake.set()
@@ -60,9 +62,7 @@ class Resumer:
             self._led = leads
 
     async def _until_look(self) -> None:
-        """Until the role has changed; while it leads and there is something to take over or to look
-        at, CHECK_S at most.
-        """
+        """Wait until the role changes, or for CHECK_S if this peer leads and has work to check."""
         with contextlib.suppress(TimeoutError):
             while not self._role_changed:
                 leads = self._leads()

@@ -1,7 +1,6 @@
-"""One step of one transaction is done or undone by one at a time on a peer: an undo waits for a
-"do" that still runs.
+"""Serializes the runs of each step on a peer, so that an undo waits for a running "do".
 
-It knows neither the state nor what steps do.
+This module depends on neither the state nor what the steps do.
 """
 
 from __future__ import annotations
@@ -17,9 +16,7 @@ from gd2raft.core.plan import Arguments
 
 
 class StepLocks:
-    """Shared by all who run steps on this peer: those of a leader's transactions and those that
-    were left to the peer itself.
-    """
+    """The locks shared by the step runner and the undo worker of this peer."""
 
     def __init__(self) -> None:
         self._locks = WeakValueDictionary[tuple[str, str, bytes], asyncio.Lock]()

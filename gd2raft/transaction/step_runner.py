@@ -1,6 +1,4 @@
-"""Runs steps on the peer that they concern, fenced by the transaction's record in this peer's own
-state.
-"""
+"""Runs steps on this peer, fenced by the transaction's record in this peer's own state."""
 
 from __future__ import annotations
 
@@ -27,11 +25,11 @@ RUNNING_MAX = 512
 log = structlog.get_logger("steps")
 
 Do = Callable[[str, str, Any, bool], Any]
-"""(step, transaction, arguments, undo) -> awaitable facts; raises StepError."""
+"""Runs a step: (step, transaction, arguments, undo) -> awaitable facts. Raises StepError."""
 
 
 class StepError(Exception):
-    """A step failed: message and hint. `away`: an undo on a disk that isn't there."""
+    """A step failed. `away` is True if an undo needs a disk that is unavailable."""
 
     def __init__(self, message: str, hint: str = "", *, away: bool = False) -> None:
         super().__init__(message)
@@ -40,8 +38,12 @@ class StepError(Exception):
 
 
 class StepRunner:
-    """`do` runs the code of a step; `kinds` are the steps that this peer has; `make_way` undoes
-    what earlier ones left here, or raises StepError; `expedite` asks for the newest state at once."""
+    """Runs the steps that the leader sends.
+
+    `do` runs the code of a step, and `kinds` holds the steps that this peer supports. `make_way`
+    undoes what earlier transactions left on this peer, or raises StepError. `expedite` requests the
+    newest state immediately.
+    """
 
     def __init__(
         self,
@@ -61,9 +63,9 @@ class StepRunner:
         self._tasks: set[asyncio.Task[StepOutcome]] = set()
 
     async def run(self, call: StepCall) -> StepOutcome:
-        """Run it to its end even when the caller goes away.
+        """Run a step to completion, even if the caller disconnects.
 
-        Never raises for what the world does.
+        Failures are returned in the outcome and are not raised.
         """
         if len(self._tasks) >= RUNNING_MAX:
             return self._not_now(call, f"{RUNNING_MAX} steps are running on this peer already")
@@ -118,7 +120,7 @@ class StepRunner:
                 if self._make_way is not None and not call.undo:
                     await self._make_way(call.transaction)
                 async with self._locks.take(call.transaction, call.kind, arguments):
-                    # the record may have moved while it waited
+                    # The record may have changed during the wait for the lock.
                     if (refusal := self._fenced_off(call)) is not None:
                         return self._problem(call, refusal)
                     facts = await self._do(call.kind, call.transaction, arguments, call.undo)
@@ -145,7 +147,7 @@ class StepRunner:
         return StepOutcome(facts=facts)
 
     def _fenced_off(self, call: StepCall) -> str | None:
-        """Why it must not run: this peer's state must have the transaction as the leader says."""
+        """Return why the step must not run, or None if the local state agrees with the leader."""
         return fence(
             self._membership.store.get(model.TRANSACTIONS + call.transaction),
             call.transaction,
@@ -154,10 +156,10 @@ class StepRunner:
         )
 
     def _not_now(self, call: StepCall, error: str) -> StepOutcome:
-        """An undo that wasn't tried hasn't failed: it is left to this peer, as if it were down."""
+        """Decline a step. A declined undo is left to this peer, as if the peer were offline."""
         return self._problem(call, error, unreachable=call.undo)
 
     def _problem(self, call: StepCall, error: str, **more: Any) -> StepOutcome:
-        """`more`: further fields of the StepProblem."""
+        """Return a failed outcome. `more` holds additional fields of the StepProblem."""
         me = self._membership.peer_id
         return StepOutcome(problem=StepProblem(peer_id=me, step=call.kind, error=error, **more))

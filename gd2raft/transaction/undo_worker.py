@@ -1,10 +1,11 @@
-"""Undoes by itself what a transaction left on this peer, and throws away the notes of those that
-need no undo any more.
+"""Undoes the steps that transactions left on this peer, and deletes obsolete undo notes.
 
-A transaction that was undone while this peer couldn't be reached has a Leftover in the state: this
-peer runs the undos, then deletes it. The notes that steps write before they touch anything
-(steps/notes.py) are kept until the transaction is gone from the state; without a Leftover it was
-committed or undone, and the note is of no use. A state that may be old says nothing.
+If a transaction was undone while this peer was unreachable, the state has a Leftover for it. This
+peer runs the undos and then deletes the Leftover.
+
+Steps write a note before they change anything (see steps/notes.py). A note is deleted when the
+state has neither its transaction nor a Leftover, because the transaction was then committed or
+undone. Nothing is done while this peer's state may be out of date.
 """
 
 from __future__ import annotations
@@ -29,24 +30,25 @@ from gd2raft.transaction.step_runner import Do, StepError
 RETRY_S = 10.0
 COMMIT_TIMEOUT_S = 5.0
 SWEEP_AFTER_S = 0.2
-"""So long after a transaction has ended its notes are thrown away: to remove a file that was
-fsynced takes longer than all else at the end of a transaction, and the client waits for that."""
+"""Delay between the end of a transaction and the deletion of its notes.
+
+Removing an fsynced file is slower than everything else at the end of a transaction, and it would
+delay the reply to the client.
+"""
 ID_CHARS = 36
 
 log = structlog.get_logger("undo-worker")
 
 
 class Notes(Protocol):
-    """What steps have noted for their undo, by names that begin with the transaction's id
-    (steps/notes.py).
-    """
+    """The undo notes of steps (steps/notes.py). Each name begins with the transaction's id."""
 
     def list(self) -> Sequence[str]: ...
     async def remove(self, names: Sequence[str]) -> None: ...
 
 
 class UndoWorker(Worker):
-    """See the module's docstring."""
+    """The background task that undoes leftovers and deletes obsolete notes."""
 
     task_name = "undo of interrupted commands"
 
@@ -63,13 +65,13 @@ class UndoWorker(Worker):
         self._membership = membership
         self._notes = notes
         self._locks = locks
-        # transaction -> why it couldn't be undone at the last try
+        # transaction id -> (step, reason) of its last failed undo
         self._told: dict[str, tuple[str, str]] = {}
         self._wake = asyncio.Event()
         self._busy = asyncio.Lock()
 
     def on_events(self, events: Sequence[Event] | None) -> None:
-        """The state changed (None: anything may have)."""
+        """Handle changes of the state. None means that anything may have changed."""
         mine = model.leftovers_prefix(self._membership.peer_id)
         if events is None or any(
             e.key.startswith(mine) or (e.value is None and e.key.startswith(model.TRANSACTIONS))
@@ -83,8 +85,8 @@ class UndoWorker(Worker):
                 self._wake, RETRY_S if self._membership.current and self._leftovers() else None
             )
             self._wake.clear()
-            # an old state has leftovers that were seen to long ago; it is told when the state is
-            # current
+            # An outdated state may contain leftovers that were undone long ago. The worker is woken
+            # when the state is current.
             if not self._membership.current:
                 continue
             await supervised(self.task_name, self._tidy_and_sweep)
@@ -100,15 +102,15 @@ class UndoWorker(Worker):
             await asyncio.sleep(RETRY_S)
             self._wake.set()
 
-    # leftovers
+    # Leftovers
 
     def _leftovers(self) -> list[tuple[str, Versioned]]:
         return self._membership.store.list(model.leftovers_prefix(self._membership.peer_id))
 
     async def make_way(self, transaction: str) -> None:
-        """Before a step of a transaction: what was left here is undone.
+        """Undo this peer's leftovers before a step of `transaction` runs.
 
-        StepError when it can't be and concerns the same things.
+        Raises StepError if a leftover that cannot be undone affects the same resources.
         """
         await self.tidy()
         left = [model.load(key, item.value, Leftover) for key, item in self._leftovers()]
@@ -127,7 +129,7 @@ class UndoWorker(Worker):
                 )
 
     async def tidy(self) -> None:
-        """One try to undo everything that was left here."""
+        """Make one attempt to undo all leftovers on this peer."""
         if not self._leftovers():
             return
         async with self._busy:
@@ -137,7 +139,7 @@ class UndoWorker(Worker):
                     await self._forget(key, item)
 
     async def _undo_all(self, leftover: Leftover) -> bool:
-        """In their order; the first that fails ends this try."""
+        """Run the undos in order, stopping at the first failure. Return whether all succeeded."""
         for undo in leftover.undo:
             try:
                 await self._undo(leftover.transaction, undo)
@@ -153,7 +155,7 @@ class UndoWorker(Worker):
         return True
 
     def _tell(self, transaction: str, kind: str, why: str) -> None:
-        """Once: a disk may be away for weeks."""
+        """Log a failed undo only once, because a disk may be unavailable for weeks."""
         if self._told.get(transaction) != (kind, why):
             self._told[transaction] = (kind, why)
             log.warning(
@@ -191,17 +193,15 @@ class UndoWorker(Worker):
                 why=str(error),
             )
 
-    # notes
+    # Notes
 
     async def _sweep_notes(self) -> None:
-        """Remove the notes of transactions that are gone: this peer had what they needed it to
-        know.
-        """
+        """Delete the notes of transactions that have neither a record nor a leftover here."""
         if not self._membership.current:
             return
         names = self._notes.list()
         store, mine = self._membership.store, model.leftovers_prefix(self._membership.peer_id)
-        # a note's transaction was in the state before it was written
+        # A transaction is always in the state before its note is written.
         over = [
             n
             for n in names

@@ -1,4 +1,4 @@
-"""A message often comes a moment before the state that it speaks of."""
+"""Waits briefly for a revision, because a message often arrives just before its state does."""
 
 from __future__ import annotations
 
@@ -11,10 +11,10 @@ ON_ITS_WAY_S = 0.01
 
 
 async def expected(store: Store, revision: int, expedite: Callable[[], None]) -> None:
-    """Give the revision that moment. If it isn't here then, it is gathered somewhere, or waits for
-    its turn on a busy machine: `expedite`.
+    """Wait briefly for the revision, and call `expedite` if it does not arrive.
 
-    The caller waits for it, for as long as that makes sense.
+    A late revision is being batched upstream or is waiting on a busy machine. The caller continues
+    to wait for it with its own timeout.
     """
     with contextlib.suppress(TimeoutError):
         await store.wait_revision(revision, timeout_s=ON_ITS_WAY_S)
