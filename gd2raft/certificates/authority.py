@@ -130,7 +130,7 @@ def load_key(text: str) -> ec.EllipticCurvePrivateKey:
     """Load a private key from PEM. Raise ValueError unless it is a valid elliptic curve key."""
     key = serialization.load_pem_private_key(text.encode(), None)
     if not isinstance(key, ec.EllipticCurvePrivateKey):
-        raise ValueError("the key is not one of an elliptic curve")
+        raise ValueError("the key is not an elliptic curve key")
     return key
 
 

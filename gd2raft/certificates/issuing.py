@@ -43,7 +43,9 @@ class Issuer:
             try:
                 answer = self._exchange(json.dumps(order._asdict()).encode())
             except OSError as error:
-                raise CannotIssue(f"no certificate could be made: {self.end() or error}") from error
+                raise CannotIssue(
+                    f"no certificate could be issued: {self.end() or error}"
+                ) from error
             self._timer = threading.Timer(self._stays_s, self.end)
             self._timer.daemon = True
             self._timer.start()
@@ -69,9 +71,9 @@ class Issuer:
         poll = select.poll()
         poll.register(self.process.stdout, select.POLLIN)
         if not poll.poll(TIMEOUT_S * 1000):
-            raise TimeoutError(f"its process did not answer within {TIMEOUT_S:.0f} s")
+            raise TimeoutError(f"the issuing process did not respond within {TIMEOUT_S:.0f} s")
         if not (answer := self.process.stdout.readline()).endswith(b"\n"):
-            raise ChildProcessError("its process ended without an answer")
+            raise ChildProcessError("the issuing process exited without a response")
         return answer
 
 

@@ -115,7 +115,7 @@ class ServiceTls:
             )
             made = {"for": shown.digest(), "until": order.now + VALID_S}
             write_durably(self._folder / "made.json", json.dumps(made).encode())
-            log.info("a new certificate for clients", hosts=list(shown.hosts))
+            log.info("issued a new certificate for clients", hosts=list(shown.hosts))
             self.context = None
         if self.context is None:
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
@@ -131,7 +131,11 @@ class ServiceTls:
             if not (copy.exists() and copy.read_bytes() == authority):
                 write_durably(copy, authority, 0o644)
         except OSError as error:
-            log.warning("users other than root need --cacert", file=str(copy), why=str(error))
+            log.warning(
+                "cannot publish ca.pem, so users other than root need --cacert",
+                file=str(copy),
+                why=str(error),
+            )
 
     def _is_good(self, shown: Shown) -> bool:
         try:

@@ -100,8 +100,8 @@ class VolumeTls:
 def _check_same_root(place: Path, root: str) -> None:
     if (trusted := _text(place / "glusterfs.ca")) and root not in trusted:
         raise CannotIssue(
-            f"the files in {place} are of before the pool was recovered, and stay until `gd2 client rekey commit`: "
-            "only then do the new files of clients work"
+            f"the files in {place} date from before the pool was recovered and are kept until you "
+            "run `gd2 client rekey commit`; the clients' new files work only after that"
         )
 
 

@@ -47,8 +47,10 @@ class Hold:
         left = self._until - time.monotonic()
         if left <= 0 or self._process.returncode is not None:
             raise ProvisionFailed(
-                f"{self.mount} could be kept still for {HOLD_S} s only, and that was not enough",
-                hint="where cp --reflink doesn't work (ext4), all that is in the brick has to be copied in that time; try when less is going on",
+                f"{self.mount} can stay frozen for only {HOLD_S} s, which was not enough to copy "
+                "it",
+                hint="without reflinks (for example on ext4), the brick's entire content must be "
+                "copied in that time; try again when the load is lower",
             )
         return left
 
@@ -64,7 +66,7 @@ class Hold:
                 await self._process.wait()
         except TimeoutError:
             raise ProvisionFailed(
-                f"{self.mount} is not thawed yet", hint="is its disk well? dmesg may say more"
+                f"{self.mount} is not thawed yet", hint="check dmesg for errors of its disk"
             ) from None
 
 
@@ -91,13 +93,13 @@ async def freeze(mount: str) -> Hold:
         process.stdin.close()
         if isinstance(error, TimeoutError):
             raise ProvisionFailed(
-                f"{mount} did not come to a standstill within {HOLD_S / 2:g} s",
-                hint="try when less is going on",
+                f"{mount} could not be frozen within {HOLD_S / 2:g} s",
+                hint="try again when the load is lower",
             ) from None
         raise
     raise ProvisionFailed(
-        f"{mount} can't be frozen: {said or 'fsfreeze said nothing'}",
-        hint=f"was it frozen by somebody? `fsfreeze -u {mount}` thaws it",
+        f"{mount} can't be frozen: {said or 'fsfreeze printed no error'}",
+        hint=f"if it is already frozen, thaw it with `fsfreeze -u {mount}`",
     )
 
 
@@ -136,7 +138,9 @@ def _opened(mount: str) -> int:
     os.close(descriptor)
     raise ProvisionFailed(
         f"nothing is mounted at {mount}",
-        hint="is the device's disk there? The daemon's log says why a brick can't be mounted; one that was unmounted by hand is mounted when the daemon is restarted",
+        hint="check that the device's disk is present. The daemon's log says why a brick can't "
+        "be mounted. If the brick was unmounted manually, restart the daemon to mount it "
+        "again",
     )
 
 
@@ -149,11 +153,13 @@ async def _flush(descriptor: int, mount: str) -> None:
                 "sync", "-f", f"/proc/self/fd/{descriptor}", pass_fds=(descriptor,)
             )
             if await process.wait():
-                raise ProvisionFailed(f"sync -f of {mount} failed with {process.returncode}")
+                raise ProvisionFailed(
+                    f"sync -f of {mount} failed with exit status {process.returncode}"
+                )
     except TimeoutError:
         raise ProvisionFailed(
-            f"what waits to be written to {mount} was not on its disk within {FLUSH_S:g} s",
-            hint="try later",
+            f"pending writes to {mount} could not be flushed to disk within {FLUSH_S:g} s",
+            hint="try again later",
         ) from None
     except OSError as error:
-        raise ProvisionFailed(f"{mount} can't be written to its disk: {error.strerror}") from error
+        raise ProvisionFailed(f"{mount} can't be flushed to its disk: {error.strerror}") from error

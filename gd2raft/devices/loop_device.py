@@ -106,8 +106,8 @@ class Loop:
         if not is_mounted(part.mount):
             if not os.path.exists(command_lines.image(part)):
                 raise ProvisionFailed(
-                    f"{command_lines.image(part)} is not there",
-                    hint="is the disk with the device's folder mounted?",
+                    f"{command_lines.image(part)} does not exist",
+                    hint="check that the disk with the device's directory is mounted",
                 )
             await asyncio.to_thread(make_nodes)
             await mounts.mount(command_lines.loop_mount(part), part.mount)
@@ -132,8 +132,8 @@ class Loop:
             and not (mark.peer == self._peer_id and mark.device not in self._known)
         ):
             raise ProvisionFailed(
-                f"folder {folder} belongs to device {mark.device} of peer {mark.peer}",
-                hint=f"if that is long gone, remove {folder}/{MARK}",
+                f"directory {folder} belongs to device {mark.device} of peer {mark.peer}",
+                hint=f"if that device no longer exists, remove {folder}/{MARK}",
             )
         found = os.statvfs(folder)
         free = found.f_bavail * found.f_frsize // LOOP_EXTENT * LOOP_EXTENT
@@ -141,12 +141,12 @@ class Loop:
         if free < SIZE_MIN:
             raise ProvisionFailed(
                 f"{folder} can't be a device: {shown(free)} are free there, at least {shown(SIZE_MIN)} are needed",
-                hint="use a folder on a disk with more room",
+                hint="use a directory on a disk with more free space",
             )
         if wanted.size and not SIZE_MIN <= size <= free:
             raise ProvisionFailed(
                 f"a device of {shown(wanted.size)} is not possible in {folder}: {shown(free)} are free there, at least {shown(SIZE_MIN)} are needed",
-                hint="leave the size out to use what is free",
+                hint="omit the size to use all free space",
             )
         write_mark(folder, Mark(wanted.device, self._peer_id))
         return {"size": size, "extent": LOOP_EXTENT}
@@ -157,8 +157,8 @@ class Loop:
         mark = device_mark(wanted.path, Mark(wanted.device, self._peer_id))
         if mark is None or mark.device != wanted.device:
             raise ProvisionFailed(
-                f"folder {wanted.path} is not that of device {wanted.device}",
-                hint="is its disk mounted?",
+                f"directory {wanted.path} does not belong to device {wanted.device}",
+                hint="check that its disk is mounted",
             )
         found = os.statvfs(wanted.path)
         ours = sum(
@@ -174,24 +174,25 @@ class Loop:
             found = os.lstat(folder)
         except OSError as error:
             raise ProvisionFailed(
-                f"folder {folder} can't be used: {error.strerror}",
-                hint=f"is its disk mounted? For a new device: mkdir -p {folder}"
+                f"directory {folder} can't be used: {error.strerror}",
+                hint=f"check that its disk is mounted; for a new device, run: mkdir -p {folder}"
                 if error.errno == errno.ENOENT
-                else "name a folder that the daemon can use",
+                else "use a directory that the daemon can access",
             ) from error
         if not stat.S_ISDIR(found.st_mode):
             raise ProvisionFailed(
-                f"{folder} is not a folder",
-                hint=f"it is a symbolic link: name {os.path.realpath(folder)}"
+                f"{folder} is not a directory",
+                hint=f"it is a symbolic link: use {os.path.realpath(folder)}"
                 if stat.S_ISLNK(found.st_mode)
-                else "provisioner loop needs a folder for its files, lvm a disk",
+                else "provisioner loop needs a directory for its files, and provisioner lvm needs a "
+                "disk",
             )
         real = os.path.realpath(folder)
         for own in map(os.path.realpath, self._forbidden):
             if overlap(real, own):
                 raise ProvisionFailed(
-                    f"{folder} is in the daemon's own folder {own} (or contains it)",
-                    hint="use a folder elsewhere",
+                    f"{folder} is inside the daemon's own directory {own} or contains it",
+                    hint="use a directory elsewhere",
                 )
 
     def _undo_set_up(self, wanted: SetUpDevice) -> None:
@@ -229,7 +230,7 @@ def read_mark(folder: str) -> Mark | None:
     except (OSError, msgspec.MsgspecError) as error:
         raise UnreadableMark(
             f"{folder}/{MARK} can't be read: {error}",
-            hint="remove it if no device uses this folder",
+            hint="remove it if no device uses this directory",
         ) from error
 
 
@@ -239,7 +240,10 @@ def device_mark(folder: str, own: Mark) -> Mark | None:
         return read_mark(folder)
     except UnreadableMark as error:
         text = msgspec.json.encode(own).decode()
-        hint = f"is the device's disk mounted there, and well? If only this file is damaged, write into it: {text}"
+        hint = (
+            "check that the device's disk is mounted there and healthy. If only this file is "
+            f"damaged, write into it: {text}"
+        )
         raise DeviceAway(str(error), hint=hint) from error
 
 
@@ -252,8 +256,11 @@ def check_mark(folder: str, own: Mark) -> None:
     mark = device_mark(folder, own)
     if mark is None or mark.device != own.device:
         raise DeviceAway(
-            f"folder {folder} is not that of device {own.device}: {f'it is that of {mark.device}' if mark else 'it has no mark'}",
-            hint="is the device's disk mounted there? When it is lost: `gd2 device set DEVICE failed` moves its bricks; then gd2 device remove DEVICE force",
+            f"directory {folder} does not belong to device {own.device}: "
+            f"{f'it belongs to {mark.device}' if mark else 'it has no marker file'}",
+            hint="check that the device's disk is mounted there. If the disk is lost, move its "
+            "bricks with `gd2 device set DEVICE failed`, then run: gd2 device remove DEVICE "
+            "force",
         )
 
 
@@ -266,7 +273,8 @@ def write_mark(folder: str, mark: Mark) -> None:
         with contextlib.suppress(OSError):
             os.unlink(f"{path}.new")
         raise ProvisionFailed(
-            f"{path} can't be written: {error.strerror}", hint="is the disk full, or read-only?"
+            f"{path} can't be written: {error.strerror}",
+            hint="check that the disk is not full or read-only",
         ) from error
 
 
@@ -276,7 +284,8 @@ def make_sparse(path: str, size: int) -> None:
             file.truncate(size)
     except OSError as error:
         raise ProvisionFailed(
-            f"{path} can't be made: {error.strerror}", hint="is the disk full, or read-only?"
+            f"{path} can't be created: {error.strerror}",
+            hint="check that the disk is not full or read-only",
         ) from error
 
 
@@ -288,7 +297,7 @@ def settle(draft: str, path: str) -> None:
         os.replace(draft, path)
         sync_folder(Path(path).parent)
     except OSError as error:
-        raise ProvisionFailed(f"{path} can't be made: {error.strerror}") from error
+        raise ProvisionFailed(f"{path} can't be created: {error.strerror}") from error
 
 
 def remove(path: str) -> None:

@@ -41,7 +41,10 @@ class Lvm:
                 await run_all(command_lines.lvm_set_up(wanted.device, wanted.path))
             except ProvisionFailed as error:
                 if "signature detected" in str(error):
-                    error.hint = f"the disk is not empty; if nothing on it is needed: wipefs -a {wanted.path}"
+                    error.hint = (
+                        "the disk is not empty; if nothing on it is needed, run: wipefs -a "
+                        f"{wanted.path}"
+                    )
                 raise
         return facts_of(await run(command_lines.lvm_size(wanted.device)))
 
@@ -87,16 +90,17 @@ def check_disk(path: str) -> None:
     except OSError as error:
         raise ProvisionFailed(
             f"disk {path} can't be used: {error.strerror}",
-            hint="lsblk shows the disks; for a folder say provisioner loop",
+            hint="run lsblk to list the disks; to use a directory, add `provisioner loop`",
         ) from error
     if not stat.S_ISBLK(found.st_mode):
         hint = (
-            f"for a folder say: {path} provisioner loop"
+            f"to use a directory, specify: {path} provisioner loop"
             if stat.S_ISDIR(found.st_mode)
-            else "lsblk shows the disks"
+            else "run lsblk to list the disks"
         )
         raise ProvisionFailed(
-            f"{path} is {'a folder' if stat.S_ISDIR(found.st_mode) else 'no disk'}, not a block device: lvm needs a disk",
+            f"{path} is {'a directory' if stat.S_ISDIR(found.st_mode) else 'a file'}, not a block "
+            "device: lvm needs a disk",
             hint=hint,
         )
 
@@ -111,4 +115,4 @@ def facts_of(report: str) -> dict[str, int]:
         group = msgspec.json.decode(report, type=_Reports).report[0].vg[0]
         return {"size": int(group.vg_size), "extent": int(group.vg_extent_size)}
     except (msgspec.MsgspecError, IndexError, ValueError) as error:
-        raise ProvisionFailed(f"vgs said what can't be understood: {report[:200]}") from error
+        raise ProvisionFailed(f"the output of vgs can't be parsed: {report[:200]}") from error

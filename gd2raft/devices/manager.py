@@ -199,8 +199,9 @@ class Storage:
         size = await self._provisioner(wanted.provisioner).measure(wanted)
         if size < wanted.held:
             raise ProvisionFailed(
-                f"device {wanted.path} has {size} bytes now, and bricks have {wanted.held} of it",
-                hint="enlarge it, or set it failed, so that its bricks are moved away",
+                f"device {wanted.path} now has {size} bytes, but {wanted.held} are allocated to "
+                "bricks",
+                hint="enlarge it, or set it failed to move its bricks to other devices",
             )
         return {"size": size}
 
@@ -252,7 +253,8 @@ class Storage:
                 still.hold.left_s()
                 if still.copy != part.brick:
                     raise ProvisionFailed(
-                        f"brick {part.source} was let go in between", hint="try again"
+                        f"brick {part.source} was thawed before the clone was complete",
+                        hint="try again",
                     )
             finally:
                 await still.hold.release()
@@ -276,7 +278,7 @@ class Storage:
                 if devices.find(self._membership.view(), part.device) is not None:
                     raise
                 log.warning(
-                    "what was made on a lost device stays there: the device has left the pool",
+                    "a partly created brick remains on a lost device that has left the pool",
                     device=part.device_path,
                 )
 
@@ -286,7 +288,7 @@ class Storage:
         if problems := await self._free({key: leaving[key] for key in spaces if key in leaving}):
             raise ProvisionFailed(
                 "; ".join(problems[:5]),
-                hint="the daemon tries again by itself; gd2 device info shows what is left",
+                hint="the daemon retries automatically; gd2 device info shows what is left",
             )
 
     # Following the state
@@ -372,9 +374,7 @@ class Storage:
                 try:
                     await self._look(device)
                 except (ProvisionFailed, StoreError) as error:
-                    log.info(
-                        "a device can't be looked at now", device=device.path, cause=str(error)
-                    )
+                    log.info("a device can't be checked now", device=device.path, cause=str(error))
                 except Exception:
                     log.exception(
                         "checking a device raised an error, trying again", device=device.path
@@ -399,7 +399,7 @@ class Storage:
             make_commit(store, (Expect(key, item.modified),), (changed,)), timeout_s=COMMIT_S
         )
         log.warning(
-            "a device has other space than its record says",
+            "the available space of a device differs from its record",
             device=device.path,
             short=short,
             size=device.size,
@@ -419,13 +419,13 @@ class Storage:
             await store.commit(commit, timeout_s=COMMIT_S)
         except StoreError as error:
             raise ProvisionFailed(
-                f"what was freed can't be told to the pool yet: {error}"
+                f"the freed space can't be recorded in the pool's state yet: {error}"
             ) from error
 
     def _loop(self, part: CloneStorage) -> Loop:
         if part.provisioner != "loop":
             raise ProvisionFailed(
-                f"this peer's daemon clones no bricks of provisioner {part.provisioner}"
+                f"this peer's daemon can't clone bricks of provisioner {part.provisioner}"
             )
         return Loop(self._membership.peer_id, self._mine, self._forbidden)
 
@@ -435,7 +435,7 @@ class Storage:
         if name == "lvm":
             return Lvm()
         raise ProvisionFailed(
-            f"this peer's daemon knows no provisioner {name!r}", hint="upgrade it"
+            f"this peer's daemon does not support the provisioner {name!r}", hint="upgrade it"
         )
 
     @contextlib.asynccontextmanager
@@ -448,6 +448,6 @@ class Storage:
 
 def not_still(part: CloneStorage) -> ProvisionFailed:
     return ProvisionFailed(
-        f"brick {part.source} does not stand still any more",
-        hint="was the daemon started anew? Try again",
+        f"brick {part.source} is no longer frozen",
+        hint="the daemon may have been restarted; try again",
     )

@@ -16,7 +16,7 @@ async def mount(words: Words, folder: str) -> None:
     try:
         os.makedirs(folder, mode=0o755, exist_ok=True)
     except OSError as error:
-        raise ProvisionFailed(f"{folder} can't be made: {error.strerror}") from error
+        raise ProvisionFailed(f"{folder} can't be created: {error.strerror}") from error
     await run(words)
 
 
@@ -33,5 +33,5 @@ async def unmount(folder: str) -> None:
     except OSError as error:
         raise ProvisionFailed(
             f"{folder} can't be removed: {error.strerror}",
-            hint="something was written there while nothing was mounted: move it away",
+            hint="files were written there while nothing was mounted: move them away",
         ) from error

@@ -77,8 +77,8 @@ async def run(words: Sequence[str], timeout_s: float = COMMAND_S) -> str:
             out, err = await process.communicate()
     except TimeoutError:
         raise ProvisionFailed(
-            f"{shown(words)} did not end within {timeout_s:g} s",
-            hint="is the disk well? dmesg may say more",
+            f"{shown(words)} did not finish within {timeout_s:g} s",
+            hint="check dmesg for errors of the disk",
         ) from None
     finally:
         if process.returncode is None:
@@ -86,7 +86,8 @@ async def run(words: Sequence[str], timeout_s: float = COMMAND_S) -> str:
     if process.returncode:
         said = (err or out).decode(errors="replace").strip()[-SHOWN_CHARS_MAX:]
         raise ProvisionFailed(
-            f"{shown(words)} failed with {process.returncode}: {said or 'it said nothing'}"
+            f"{shown(words)} failed with exit status {process.returncode}: "
+            f"{said or 'it printed no error'}"
         )
     return out[:OUTPUT_CHARS_MAX].decode(errors="replace")
 

@@ -62,7 +62,7 @@ class Driver:
 
     def check_leading(self) -> None:
         if self._store.status().role != "leader":
-            raise NotLeader(f"peer {self._membership.peer_id} doesn't lead")
+            raise NotLeader(f"peer {self._membership.peer_id} is not the leader")
 
     async def drive(self, machine: TransactionMachine, instruction: Instruction) -> Finish:
         """Execute the machine's instructions until the transaction finishes.
@@ -105,7 +105,9 @@ class Driver:
             raise OutcomeUnknown(str(error)) from error
         except (TooLarge, StoreError) as error:
             if begun:
-                raise OutcomeUnknown(f"the command was begun, then: {error}") from error
+                raise OutcomeUnknown(
+                    f"the command was interrupted after it had started: {error}"
+                ) from error
             if isinstance(error, TooLarge):
                 raise Refused(str(error), code="too-large") from error
             raise unavailable(error) from error

@@ -144,7 +144,9 @@ class Initiator:
             if now >= deadline or (began and now - waiting_since > max(ELECTION_WAIT_S, 10.0)):
                 raise OutcomeUnknown(
                     f"the outcome of {call.command} is unknown: {str(last) or 'no answer in time'}",
-                    hint="it is finished or undone by itself: look at the result once `gd2 transaction list` doesn't show it. Over REST, ask again with the same Idempotency-Key",
+                    hint="the pool finishes or undoes it automatically: check the result once "
+                    "`gd2 transaction list` no longer shows it. A REST client can repeat "
+                    "the request with the same Idempotency-Key",
                 )
             await asyncio.sleep(RETRY_EVERY_S)
 
@@ -190,7 +192,7 @@ class Initiator:
                 await asyncio.wait([answer], timeout=LEADER_CHECK_S)
                 other = self._store.status().leader
                 if other and other != leader and not answer.done():
-                    raise ConnectionError(f"{leader} does not lead any more, {other} does")
+                    raise ConnectionError(f"{leader} is no longer the leader, {other} is")
             return answer.result()
         finally:
             answer.cancel()
@@ -211,7 +213,7 @@ class Initiator:
                 await self._store.wait_revision(revision, timeout_s=min(left, DISK_CHECK_S))
         if self._store.revision < revision:
             log.warning(
-                "this peer lags behind an answered command",
+                "this peer's state does not have the result of a finished command yet",
                 revision=revision,
                 have=self._store.revision,
             )
@@ -221,7 +223,9 @@ def disk_full() -> CommandError:
     """Return the error for a command that is refused because this peer cannot write its log."""
     return Unavailable(
         "the disk that holds the pool's configuration is full on this peer: nothing was changed",
-        hint="free some space there (or mount it writable, if it is read-only), it goes on by itself, or ask another peer; reads and mounted volumes go on meanwhile",
+        hint="free some space on that disk (or remount it writable if it is read-only) and the "
+        "peer resumes automatically, or ask another peer; reads and file I/O are not "
+        "affected",
         code="disk-full",
     )
 
@@ -233,12 +237,13 @@ def no_leader(status: StoreStatus) -> CommandError:
     if status.quorum:
         return Unavailable(
             "no leader was elected in time, nothing was changed",
-            hint="try again in a few seconds; if it stays, the daemons' logs say why none of them leads",
+            hint="try again in a few seconds; if the problem persists, check the daemons' logs "
+            "to see why no leader is elected",
             code="no-leader",
         )
     return Unavailable(
         "no quorum: this peer doesn't see a majority of the voters, nothing was changed",
-        hint=f"{REGAIN_QUORUM}; reads and mounted volumes go on",
+        hint=f"{REGAIN_QUORUM}; reads and file I/O are not affected",
         code="no-quorum",
     )
 
@@ -253,7 +258,8 @@ def transaction_id(user: str, idempotency_key: str) -> str:
         return str(uuid.uuid4())
     if len(idempotency_key) > IDEMPOTENCY_KEY_MAX or not idempotency_key.isprintable():
         raise Refused(
-            f"the Idempotency-Key has {len(idempotency_key)} characters or unprintable ones, at most {IDEMPOTENCY_KEY_MAX} are possible",
+            f"the Idempotency-Key must consist of at most {IDEMPOTENCY_KEY_MAX} printable "
+            f"characters (it has {len(idempotency_key)} characters)",
             code="bad-key",
         )
     return str(uuid.uuid5(uuid.NAMESPACE_URL, f"gd2raft:{user}:{idempotency_key}"))

@@ -261,7 +261,7 @@ class LeaderEngine:
             ):
                 raise stuck(record, item.modified)
             await self._changed(model.RESULTS + call.id, deadline)
-        raise OutcomeUnknown(f"transaction {call.id} has not ended yet")
+        raise OutcomeUnknown(f"transaction {call.id} has not finished yet")
 
     async def _wait_for_locks(self, plan: Plan, deadline: float) -> None:
         """Wait for locks held outside the queue, by an inherited transaction or a stuck one."""

@@ -39,12 +39,13 @@ def broken_plans(command: Command[Any], request_id: str) -> Iterator[None]:
             "internal error while planning a command", command=command.name, request_id=request_id
         )
         what = (
-            f"the plan of {command.name} broke, nothing was done: {type(error).__name__}: {error}"
+            f"internal error while planning {command.name}, nothing was done: "
+            f"{type(error).__name__}: {error}"
         )
         short = what[:TEXT_CHARS_MAX].encode("utf-8", "backslashreplace").decode()
         raise Failed(
             short,
-            hint="the leader's log has more under this request id; please report it",
+            hint="the leader's log has the details under this request id; please report this bug",
             code="internal",
         ) from error
 
@@ -68,5 +69,6 @@ def check_undoable(plan: Plan, kinds: Mapping[str, StepKind[Any]]) -> None:
     """Assert that the steps before the commit can be undone, or a failure would leave it stuck."""
     for step in steps_of(plan.before):
         assert kinds[step.kind].undoable, (
-            f"step {step.kind} stands before the changes: it needs undoable=True and an undo"
+            f"step {step.kind} runs before the changes are committed: it needs undoable=True and "
+            "an undo"
         )

@@ -61,7 +61,8 @@ class Planner:
         if command is None:
             raise Refused(
                 f"command {call.command!r} is not known to the leader",
-                hint="are all peers of one version, and have all the package that brings it? A daemon finds a new package when it is restarted",
+                hint="check that all peers run the same version and have the package that "
+                "provides this command; restart a daemon after installing a package",
                 code="unknown-command",
             )
         try:
@@ -86,8 +87,10 @@ class Planner:
             item = view.reader.get(expect.key)
             if (revision := item.modified if item else 0) != expect.modified:
                 raise Moved(
-                    f"it was changed at revision {revision}, not at the one in If-Match",
-                    hint="get it again and decide anew",
+                    f"the object was last changed at revision {revision}, which does not match "
+                    "If-Match",
+                    hint="read it again, and repeat the request with the new ETag if it still "
+                    "applies",
                     fields={"etag": f'"{revision}"'},
                 )
         takeover.check(view, command.name)

@@ -54,7 +54,10 @@ def unavailable(error: StoreError) -> Unavailable:
     """Return the error for a commit that failed for lack of voters, space or a working disk."""
     if isinstance(error, NoQuorum | NoLeader):
         return Unavailable(str(error), hint=REGAIN_QUORUM)
-    hint = "try again, at another peer if this one's daemon stops; a fault of etcd has to be mended first"
+    hint = (
+        "try again, on another peer if this peer's daemon stops; if the store is etcd, fix its "
+        "fault first"
+    )
     return Unavailable(str(error), hint=hint)
 
 
@@ -65,7 +68,9 @@ def stuck(record: Transaction, revision: int) -> Failed:
     return Failed(
         f"{record.command} failed ({record.cause.get('error', 'interrupted')}) and could not be undone"
         f" (transaction {record.id}): {first.get('error', '')}",
-        hint=f"mend that peer{how}, then: gd2 transaction resume {record.id}; `gd2 transaction abort {record.id}` leaves it to the peer and frees its locks",
+        hint=f"fix the problem on that peer{how}, then run: gd2 transaction resume {record.id}; "
+        f"or run `gd2 transaction abort {record.id}` to release its locks and leave the undo "
+        "to that peer",
         code="stuck",
         fields={
             "peer-id": first.get("peer", ""),
@@ -87,9 +92,9 @@ def locked(store: Store, name: str, now: float) -> Conflict:
     look = f"gd2 transaction show {held.transaction}"
     return Conflict(
         f"{message} ({held.owner}, {'stuck for' if stays else 'for'} {max(0.0, now - held.since):.0f} s)",
-        hint=f"it does not end by itself: {look}, then resume or abort it"
+        hint=f"that transaction is stuck and needs your action: run `{look}`, then resume or abort it"
         if stays
-        else f"try again later, or look at it: {look}",
+        else f"try again later, or inspect that transaction: {look}",
         code="locked",
         fields={"lock": name, "owner": held.owner, "transaction": held.transaction},
     )

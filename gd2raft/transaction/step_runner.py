@@ -97,7 +97,7 @@ class StepRunner:
             return self._problem(
                 call,
                 f"this peer's daemon has no step {call.kind!r}",
-                hint="upgrade it, or install there what brings the step",
+                hint="upgrade that peer, or install the package that provides the step there",
             )
         try:
             arguments = msgspec.convert(msgspec.json.decode(call.arguments), kind.arguments)
@@ -129,8 +129,8 @@ class StepRunner:
         except TimeoutError:
             return self._problem(
                 call,
-                f"{call.kind} did not end within {call.timeout_s:.0f} s",
-                hint="does a disk of that peer hang? See its log and dmesg, then try again",
+                f"{call.kind} did not finish within {call.timeout_s:.0f} s",
+                hint="a disk of that peer may be hung: check its log and dmesg, then try again",
             )
         except Exception as error:
             log.exception(
@@ -141,8 +141,8 @@ class StepRunner:
             )
             return self._problem(
                 call,
-                f"{call.kind} broke: {type(error).__name__}: {error}",
-                hint="the daemon's log has more; please report it",
+                f"internal error in {call.kind}: {type(error).__name__}: {error}",
+                hint="the daemon's log has the details; please report this bug",
             )
         return StepOutcome(facts=facts)
 

@@ -123,9 +123,10 @@ class UndoWorker(Worker):
             if held.intersection(leftover.held):
                 _, why = self._told.get(leftover.transaction, ("", ""))
                 raise StepError(
-                    f"what {leftover.command} {leftover.transaction} left here is not undone yet"
-                    + (f": {why}" if why else ""),
-                    "mend that, it is tried again and again; `gd2 transaction list` shows it, `forget` gives it up",
+                    f"an earlier command ({leftover.command} {leftover.transaction}) is not "
+                    "undone yet on this peer" + (f": {why}" if why else ""),
+                    "fix the cause, and the undo is retried automatically; `gd2 transaction "
+                    "list` shows that command, and `forget` abandons its undo",
                 )
 
     async def tidy(self) -> None:
@@ -170,7 +171,7 @@ class UndoWorker(Worker):
         if kind is None:
             raise StepError(
                 f"this peer's daemon has no step {undo.kind!r}",
-                "upgrade it, or install there what brings the step",
+                "upgrade that peer, or install the package that provides the step there",
             )
         arguments = msgspec.convert(undo.arguments, kind.arguments)
         async with (
