@@ -339,7 +339,7 @@ def test_a_random_life_with_kills_ends_in_one_state_on_all_peers(
                 continue
             if answer.status >= 500 and answer.status not in (500, 503, 504):
                 broken.append(f"{method} {target}: {answer.status} {answer.message}")
-            if "broke" in answer.message or "report it" in answer.message:
+            if "internal error" in answer.message or "report it" in answer.message:
                 broken.append(f"{method} {target}: {answer.status} {answer.message}")
 
     people = [

@@ -165,9 +165,9 @@ def test_a_copy_that_takes_longer_than_writes_may_wait_is_no_clone(
         await asyncio.to_thread(
             until, lambda: not is_frozen(part(folder, SOURCE).mount), "it is let go by itself"
         )
-        with pytest.raises(ProvisionFailed, match="could be kept still for 1 s only"):
+        with pytest.raises(ProvisionFailed, match="can stay frozen for only 1 s"):
             await storage.thaw(clone_of(folder))
-        with pytest.raises(ProvisionFailed, match="does not stand still any more"):
+        with pytest.raises(ProvisionFailed, match="is no longer frozen"):
             await storage.copy(clone_of(folder, "c" * 32))
 
     asyncio.run(late())
@@ -183,7 +183,7 @@ def test_what_was_let_go_between_two_freezes_is_no_clone(folder: Path, storage: 
         await storage.copy(clone_of(folder))
         await storage.undo_freeze(still(folder))
         await storage.freeze(still(folder))
-        with pytest.raises(ProvisionFailed, match="was let go in between"):
+        with pytest.raises(ProvisionFailed, match="was thawed before"):
             await storage.thaw(clone_of(folder))
 
     asyncio.run(twice())

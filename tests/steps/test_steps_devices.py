@@ -103,7 +103,7 @@ def test_only_what_is_there_of_a_brick_is_removed_the_pool_last() -> None:
     ],
 )
 def test_what_lvm_says_and_nobody_understands_is_a_failure(report: str) -> None:
-    with pytest.raises(ProvisionFailed, match="can't be understood"):
+    with pytest.raises(ProvisionFailed, match="can't be parsed"):
         facts_of(report)
 
 
@@ -111,7 +111,7 @@ def test_what_lvm_says_and_nobody_understands_is_a_failure(report: str) -> None:
 def test_a_disk_must_be_one(tmp_path: Path) -> None:
     with pytest.raises(ProvisionFailed, match="is a folder, not a block device") as caught:
         check_disk(str(tmp_path))
-    assert caught.value.hint == f"for a folder say: {tmp_path} provisioner loop"
+    assert caught.value.hint == f"to use a directory, specify: {tmp_path} provisioner loop"
     with pytest.raises(ProvisionFailed, match="can't be used"):
         check_disk("/dev/nothing")
 
@@ -123,7 +123,7 @@ def test_a_command_that_is_missing_fails_or_hangs_is_told() -> None:
     with pytest.raises(ProvisionFailed, match="is not installed"):
         asyncio.run(run(("gd2-no-such-program",)))
     began = time.monotonic()
-    with pytest.raises(ProvisionFailed, match=r"did not end within 0\.1 s"):
+    with pytest.raises(ProvisionFailed, match=r"did not finish within 0\.1 s"):
         asyncio.run(run(("sh", "-c", "sleep 60 & sleep 60"), 0.1))
     assert time.monotonic() - began < 30, "what hangs is killed, and what it started"
 
@@ -321,7 +321,7 @@ def test_a_brick_that_could_not_be_made_on_a_read_only_or_broken_disk_is_undone_
     try:
         write_mark(str(folder), Mark(DEVICE, "p1"))
         subprocess.run(["mount", "-o", "remount,ro", folder], check=True)
-        with pytest.raises(ProvisionFailed, match=r"can't be made: Read-only"):
+        with pytest.raises(ProvisionFailed, match=r"can't be created: Read-only"):
             asyncio.run(loop(folder).make(brick))
         asyncio.run(loop(folder).undo_make(brick))
         subprocess.run(["mount", "-o", "remount,rw", folder], check=True)

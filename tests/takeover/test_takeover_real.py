@@ -84,7 +84,7 @@ def test_half_way_only_a_peer_with_the_token_and_the_same_volumes_gets_in(tmp_pa
         assert "gd2 takeover run" in health and "glusterd (peer2)" in health
         client = cluster.mount("spread")
 
-        assert "went over before" in cluster.takeover(second, "run", check=False)
+        assert "has already started" in cluster.takeover(second, "run", check=False)
         cluster.gluster("volume", "set", "spread", "user.owner", "bob", at=1)
         assert "user.owner bob (only here)" in cluster.takeover(second, "run", code, check=False)
         cluster.gluster("volume", "set", "spread", "user.owner", "ann", at=1)
@@ -118,7 +118,7 @@ def test_half_way_only_a_peer_with_the_token_and_the_same_volumes_gets_in(tmp_pa
             "glusterd/vols/spread/info"
             in first.run(["tar", "tf", state / "glusterd.tar.gz"]).stdout
         )
-        assert "given up" in cluster.takeover(second, "undo", check=False)
+        assert "made the takeover final" in cluster.takeover(second, "undo", check=False)
         assert client.goes_on() and client.end() == []
 
 

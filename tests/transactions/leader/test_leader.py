@@ -65,7 +65,7 @@ async def test_a_leader_whose_store_has_just_stopped_says_so_when_it_would_refus
     pool.stores[0].linearizable = stopped  # type: ignore[method-assign]
     with pytest.raises(Unavailable, match="Input/output error") as caught:
         await pool.run("volume-start", 1, volume="none")
-    assert "at another peer" in caught.value.hint
+    assert "on another peer" in caught.value.hint
 
 
 @scenario
@@ -110,7 +110,7 @@ async def test_the_advice_of_a_step_that_is_stuck_says_how_to_mend_its_peer(
     pool.fails = lambda step, undo: msgspec.structs.replace(broken(step), hint="upgrade it")
     with pytest.raises(Failed, match="could not be undone") as caught:
         await pool.run("volume-create", **CREATE)
-    assert "mend that peer (upgrade it), then" in caught.value.hint
+    assert "fix the problem on that peer (upgrade it), then" in caught.value.hint
 
 
 @scenario
@@ -179,7 +179,8 @@ async def test_a_plan_that_breaks_is_told_at_once_with_nothing_done_whoever_was_
 
     pool.plan_of, before = broken, pool.records.state.revision
     with pytest.raises(
-        Failed, match=f"the plan of test broke, nothing was done: {type(error).__name__}"
+        Failed,
+        match=f"internal error while planning test, nothing was done: {type(error).__name__}",
     ) as caught:
         await pool.run("test", asked)
     assert caught.value.code == "internal" and len(caught.value.message.encode()) < 10_000
@@ -212,7 +213,7 @@ async def test_a_plan_that_does_before_its_changes_what_can_not_be_undone_is_bro
     pool.plan_of = lambda view, request, ids: Plan(before=((FOLLOW.at(peer_id(1), Nothing()),),))
     with pytest.raises(
         Failed,
-        match=r"nothing was done: .*step test\.follow stands before the changes: it needs undoable=True and an undo",
+        match=r"nothing was done: .*step test\.follow runs before the changes are committed: it needs undoable=True and an undo",
     ):
         await pool.run("test")
     assert pool.quiet() and not pool.world.ran
