@@ -109,7 +109,7 @@ def test_what_lvm_says_and_nobody_understands_is_a_failure(report: str) -> None:
 
 @pytest.mark.fast
 def test_a_disk_must_be_one(tmp_path: Path) -> None:
-    with pytest.raises(ProvisionFailed, match="is a folder, not a block device") as caught:
+    with pytest.raises(ProvisionFailed, match="is a directory, not a block device") as caught:
         check_disk(str(tmp_path))
     assert caught.value.hint == f"to use a directory, specify: {tmp_path} provisioner loop"
     with pytest.raises(ProvisionFailed, match="can't be used"):
@@ -118,7 +118,7 @@ def test_a_disk_must_be_one(tmp_path: Path) -> None:
 
 @pytest.mark.fast
 def test_a_command_that_is_missing_fails_or_hangs_is_told() -> None:
-    with pytest.raises(ProvisionFailed, match="failed with 3: ouch"):
+    with pytest.raises(ProvisionFailed, match="failed with exit status 3: ouch"):
         asyncio.run(run(("sh", "-c", "echo ouch >&2; exit 3")))
     with pytest.raises(ProvisionFailed, match="is not installed"):
         asyncio.run(run(("gd2-no-such-program",)))
@@ -199,7 +199,7 @@ def test_a_folder_is_measured_with_what_its_own_files_have_and_never_as_another_
             )
         )
 
-    with pytest.raises(ProvisionFailed, match=f"is not that of device {DEVICE}"):
+    with pytest.raises(ProvisionFailed, match=f"does not belong to device {DEVICE}"):
         measured()
     set_up(folder)
     (folder / f"{BRICK}.img").write_bytes(b"x" * (8 * MIB))
@@ -221,17 +221,17 @@ def test_a_folder_that_can_not_be_a_device_is_refused(folder: Path) -> None:
             match=f"a device of {said} is not possible .* are free there, at least 1 GiB are needed",
         ) as caught:
             set_up(folder, size=size)
-        assert "leave the size out" in caught.value.hint
+        assert "omit the size" in caught.value.hint
     with pytest.raises(
         ProvisionFailed, match="/proc can't be a device: 0 bytes are free there"
     ) as caught:
         set_up(Path("/proc"))
     assert "size" not in caught.value.hint, "none was given"
     for own in (folder.parent, folder, folder / "state"):
-        with pytest.raises(ProvisionFailed, match="daemon's own folder"):
+        with pytest.raises(ProvisionFailed, match="daemon's own directory"):
             set_up(folder, own=own)
     (folder / "file").write_text("")
-    for wrong, why in ((folder / "file", "not a folder"), (folder / "none", "can't be used")):
+    for wrong, why in ((folder / "file", "not a directory"), (folder / "none", "can't be used")):
         with pytest.raises(ProvisionFailed, match=why):
             set_up(wrong)
 
@@ -351,10 +351,10 @@ def test_where_the_devices_disk_is_away_or_another_one_is_mounted_nothing_is_mad
         loop(folder).undo_make(brick),
     ):
         with pytest.raises(
-            DeviceAway, match=f"folder {folder} is not that of device {DEVICE}"
+            DeviceAway, match=f"directory {folder} does not belong to device {DEVICE}"
         ) as caught:
             asyncio.run(work)
-        assert "disk mounted" in caught.value.hint
+        assert "disk is mounted" in caught.value.hint
     assert (
         others.read_text() == "of another device"
         and not list(folder.glob("*.new"))
@@ -388,7 +388,7 @@ def test_a_brick_in_a_file_is_made_mounted_again_and_taken_away(folder: Path) ->
         assert [path.name for path in folder.iterdir()] == [MARK] and not os.path.exists(
             brick.mount
         )
-        with pytest.raises(ProvisionFailed, match="is not there"):
+        with pytest.raises(ProvisionFailed, match="does not exist"):
             await work.mount(brick)
 
     asyncio.run(life())
