@@ -83,7 +83,7 @@ def test_a_leaver_is_shut_out_while_clients_write(make_pool: MakePool) -> None:
         open_mounts_lose_their_rights(peer, *left_open)
         until(lambda: not writes(by_password), "its address is rejected", every=0.3)
         assert "VOLUME_KEYS_KNOWN" in health(peer), "the mount on the peer needs the password"
-        assert "password of volume plain in clear" in health(peer)
+        assert "password of volume plain unencrypted" in health(peer)
         assert peer.address in peer.gd2("volume", "rekey", "plain").err
         allowed = {"auth.allow": f"{client.address},{peer.address}"}
         peer.must("POST", "/v1/volumes/plain/options", {"options": allowed})
