@@ -24,7 +24,7 @@ from gd2raft.core.pool.lost_state import BEGIN_ANEW
 from gd2raft.durable_files import write_durably
 from gd2raft.rpc.link import DialerTls, ListenerTls, key_digest
 
-FOLDER = "tls"
+DIRECTORY = "tls"
 CERTIFICATE_END = "-----END CERTIFICATE-----\n"
 
 
@@ -71,7 +71,7 @@ async def open_tls(state: Path, peer_id: str, pool_id: str, pool_key: str) -> Pe
 def forget_others(state: Path, peer_id: str, pool_id: str) -> None:
     """Remove the keys and certificates of this peer's former identities."""
     kept = _files(state, peer_id, pool_id)
-    for path in (state / FOLDER).glob("*"):
+    for path in (state / DIRECTORY).glob("*"):
         if path.suffix in (".key", ".pem") and path not in kept:
             with contextlib.suppress(OSError):
                 path.unlink()
@@ -92,7 +92,7 @@ def joining() -> ssl.SSLContext:
 
 
 def _files(state: Path, peer_id: str, pool_id: str) -> tuple[Path, Path]:
-    return state / FOLDER / f"{peer_id}.key", state / FOLDER / f"{pool_id}.pem"
+    return state / DIRECTORY / f"{peer_id}.key", state / DIRECTORY / f"{pool_id}.pem"
 
 
 def _save(issued: Issued, key_file: Path, certificate_file: Path) -> None:

@@ -123,37 +123,37 @@ class Loop:
     # The device's directory
 
     def _set_up(self, wanted: SetUpDevice) -> dict[str, int]:
-        folder = wanted.path
-        self._check_folder(folder)
-        mark = read_mark(folder)
+        directory = wanted.path
+        self._check_directory(directory)
+        mark = read_mark(directory)
         if (
             mark is not None
             and mark.device != wanted.device
             and not (mark.peer == self._peer_id and mark.device not in self._known)
         ):
             raise ProvisionFailed(
-                f"directory {folder} belongs to device {mark.device} of peer {mark.peer}",
-                hint=f"if that device no longer exists, remove {folder}/{MARK}",
+                f"directory {directory} belongs to device {mark.device} of peer {mark.peer}",
+                hint=f"if that device no longer exists, remove {directory}/{MARK}",
             )
-        found = os.statvfs(folder)
+        found = os.statvfs(directory)
         free = found.f_bavail * found.f_frsize // LOOP_EXTENT * LOOP_EXTENT
         size = wanted.size // LOOP_EXTENT * LOOP_EXTENT if wanted.size else free
         if free < SIZE_MIN:
             raise ProvisionFailed(
-                f"{folder} can't be a device: {shown(free)} are free there, at least {shown(SIZE_MIN)} are needed",
+                f"{directory} can't be a device: {shown(free)} are free there, at least {shown(SIZE_MIN)} are needed",
                 hint="use a directory on a disk with more free space",
             )
         if wanted.size and not SIZE_MIN <= size <= free:
             raise ProvisionFailed(
-                f"a device of {shown(wanted.size)} is not possible in {folder}: {shown(free)} are free there, at least {shown(SIZE_MIN)} are needed",
+                f"a device of {shown(wanted.size)} is not possible in {directory}: {shown(free)} are free there, at least {shown(SIZE_MIN)} are needed",
                 hint="omit the size to use all free space",
             )
-        write_mark(folder, Mark(wanted.device, self._peer_id))
+        write_mark(directory, Mark(wanted.device, self._peer_id))
         return {"size": size, "extent": LOOP_EXTENT}
 
     def _measure(self, wanted: MeasureDevice) -> int:
         """Return the file system's free space plus the space that our images already occupy."""
-        self._check_folder(wanted.path)
+        self._check_directory(wanted.path)
         mark = device_mark(wanted.path, Mark(wanted.device, self._peer_id))
         if mark is None or mark.device != wanted.device:
             raise ProvisionFailed(
@@ -169,29 +169,29 @@ class Loop:
         size = (found.f_bavail * found.f_frsize + ours) // LOOP_EXTENT * LOOP_EXTENT
         return min(size, wanted.asked) if wanted.asked else size
 
-    def _check_folder(self, folder: str) -> None:
+    def _check_directory(self, directory: str) -> None:
         try:
-            found = os.lstat(folder)
+            found = os.lstat(directory)
         except OSError as error:
             raise ProvisionFailed(
-                f"directory {folder} can't be used: {error.strerror}",
-                hint=f"check that its disk is mounted; for a new device, run: mkdir -p {folder}"
+                f"directory {directory} can't be used: {error.strerror}",
+                hint=f"check that its disk is mounted; for a new device, run: mkdir -p {directory}"
                 if error.errno == errno.ENOENT
                 else "use a directory that the daemon can access",
             ) from error
         if not stat.S_ISDIR(found.st_mode):
             raise ProvisionFailed(
-                f"{folder} is not a directory",
-                hint=f"it is a symbolic link: use {os.path.realpath(folder)}"
+                f"{directory} is not a directory",
+                hint=f"it is a symbolic link: use {os.path.realpath(directory)}"
                 if stat.S_ISLNK(found.st_mode)
                 else "provisioner loop needs a directory for its files, and provisioner lvm needs a "
                 "disk",
             )
-        real = os.path.realpath(folder)
+        real = os.path.realpath(directory)
         for own in map(os.path.realpath, self._forbidden):
             if overlap(real, own):
                 raise ProvisionFailed(
-                    f"{folder} is inside the daemon's own directory {own} or contains it",
+                    f"{directory} is inside the daemon's own directory {own} or contains it",
                     hint="use a directory elsewhere",
                 )
 
@@ -203,10 +203,10 @@ class Loop:
         with contextlib.suppress(UnreadableMark):
             self._unmark(wanted.path, wanted.device)
 
-    def _unmark(self, folder: str, device: str) -> None:
-        mark = read_mark(folder)
+    def _unmark(self, directory: str, device: str) -> None:
+        mark = read_mark(directory)
         if mark is not None and mark.device == device:
-            remove(os.path.join(folder, MARK))
+            remove(os.path.join(directory, MARK))
 
 
 def make_nodes() -> None:
@@ -222,22 +222,22 @@ def make_nodes() -> None:
                 os.mknod(f"/dev/loop{number}", 0o660 | stat.S_IFBLK, os.makedev(LOOP_MAJOR, number))
 
 
-def read_mark(folder: str) -> Mark | None:
+def read_mark(directory: str) -> Mark | None:
     try:
-        return msgspec.json.decode(Path(folder, MARK).read_bytes(), type=Mark)
+        return msgspec.json.decode(Path(directory, MARK).read_bytes(), type=Mark)
     except (FileNotFoundError, NotADirectoryError):
         return None
     except (OSError, msgspec.MsgspecError) as error:
         raise UnreadableMark(
-            f"{folder}/{MARK} can't be read: {error}",
+            f"{directory}/{MARK} can't be read: {error}",
             hint="remove it if no device uses this directory",
         ) from error
 
 
-def device_mark(folder: str, own: Mark) -> Mark | None:
+def device_mark(directory: str, own: Mark) -> Mark | None:
     """Read the marker of an existing device. Raise DeviceAway if it cannot be read."""
     try:
-        return read_mark(folder)
+        return read_mark(directory)
     except UnreadableMark as error:
         text = msgspec.json.encode(own).decode()
         hint = (
@@ -247,16 +247,16 @@ def device_mark(folder: str, own: Mark) -> Mark | None:
         raise DeviceAway(str(error), hint=hint) from error
 
 
-def check_mark(folder: str, own: Mark) -> None:
+def check_mark(directory: str, own: Mark) -> None:
     """Raise DeviceAway unless the device's own disk is mounted at its directory.
 
     Otherwise new files would be hidden by the next mount, and files to be removed would remain on
     the missing disk.
     """
-    mark = device_mark(folder, own)
+    mark = device_mark(directory, own)
     if mark is None or mark.device != own.device:
         raise DeviceAway(
-            f"directory {folder} does not belong to device {own.device}: "
+            f"directory {directory} does not belong to device {own.device}: "
             f"{f'it belongs to {mark.device}' if mark else 'it has no marker file'}",
             hint="check that the device's disk is mounted there. If the disk is lost, move its "
             "bricks with `gd2 device set DEVICE failed`, then run: gd2 device remove DEVICE "
@@ -264,8 +264,8 @@ def check_mark(folder: str, own: Mark) -> None:
         )
 
 
-def write_mark(folder: str, mark: Mark) -> None:
-    path = os.path.join(folder, MARK)
+def write_mark(directory: str, mark: Mark) -> None:
+    path = os.path.join(directory, MARK)
     try:
         Path(f"{path}.new").write_bytes(msgspec.json.encode(mark))
         settle(f"{path}.new", path)

@@ -87,7 +87,7 @@ class Provisioner(Protocol):
         ...
 
 
-class Still(msgspec.Struct):
+class FrozenMount(msgspec.Struct):
     """A brick's frozen file system. `copy` is the brick that was copied from it, if any."""
 
     hold: Hold
@@ -117,7 +117,7 @@ class Storage:
         self._mounted: set[str] = set()  # The keys of the mounted spaces.
         self._busy: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()  # By brick id.
         self._few = asyncio.Semaphore(AT_ONCE_MAX)
-        self._still: dict[str, Still] = {}  # By brick id.
+        self._frozen: dict[str, FrozenMount] = {}  # By brick id.
         self._wake = asyncio.Event()
         self._task: asyncio.Task[None] | None = None
         self._watcher: asyncio.Task[None] | None = None
@@ -218,29 +218,29 @@ class Storage:
 
         Copies of bricks that are frozen together show the same point in time.
         """
-        if wanted.brick in self._still:
+        if wanted.brick in self._frozen:
             with contextlib.suppress(ProvisionFailed):
-                self._still[wanted.brick].hold.left_s()
+                self._frozen[wanted.brick].hold.left_s()
                 return
             await self.undo_freeze(wanted)
-        self._still[wanted.brick] = Still(await freeze(wanted.mount))
+        self._frozen[wanted.brick] = FrozenMount(await freeze(wanted.mount))
 
     async def undo_freeze(self, wanted: FreezeStorage) -> None:
-        if (still := self._still.pop(wanted.brick, None)) is not None:
-            await still.hold.release()
+        if (frozen := self._frozen.pop(wanted.brick, None)) is not None:
+            await frozen.hold.release()
 
     async def copy(self, part: CloneStorage) -> None:
         """Copy the frozen file system of the source brick."""
-        if (still := self._still.get(part.source)) is None:
-            raise not_still(part)
+        if (frozen := self._frozen.get(part.source)) is None:
+            raise not_frozen(part)
         async with self._locked(part):
             try:
-                await self._loop(part).copy(part, still.hold.left_s())
+                await self._loop(part).copy(part, frozen.hold.left_s())
             except ProvisionFailed:
-                still.hold.left_s()  # If the freeze has expired, report that instead.
+                frozen.hold.left_s()  # If the freeze has expired, report that instead.
                 raise
-        still.hold.left_s()
-        still.copy = part.brick
+        frozen.hold.left_s()
+        frozen.copy = part.brick
 
     async def thaw(self, part: CloneStorage) -> None:
         """Thaw the source brick after all bricks have been copied, and mount its copy.
@@ -248,21 +248,21 @@ class Storage:
         The copy is consistent with the others only if its source has stayed frozen from before the
         copy until now.
         """
-        if (still := self._still.pop(part.source, None)) is not None:
+        if (frozen := self._frozen.pop(part.source, None)) is not None:
             try:
-                still.hold.left_s()
-                if still.copy != part.brick:
+                frozen.hold.left_s()
+                if frozen.copy != part.brick:
                     raise ProvisionFailed(
                         f"brick {part.source} was thawed before the clone was complete",
                         hint="try again",
                     )
             finally:
-                await still.hold.release()
+                await frozen.hold.release()
         async with self._locked(part):
             if is_mounted(part.mount):
                 return  # An earlier attempt completed it.
-            if still is None:
-                raise not_still(part)
+            if frozen is None:
+                raise not_frozen(part)
             await self._loop(part).adopt(part)
 
     async def unmake(self, part: MakeStorage) -> None:
@@ -446,7 +446,7 @@ class Storage:
             yield
 
 
-def not_still(part: CloneStorage) -> ProvisionFailed:
+def not_frozen(part: CloneStorage) -> ProvisionFailed:
     return ProvisionFailed(
         f"brick {part.source} is no longer frozen",
         hint="the daemon may have been restarted; try again",

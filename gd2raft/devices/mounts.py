@@ -11,27 +11,27 @@ from gd2raft.mount_table import is_mounted
 UMOUNT_S = 20.0
 
 
-async def mount(words: Words, folder: str) -> None:
+async def mount(words: Words, directory: str) -> None:
     """Create the mount point and run the mount command. Raises ProvisionFailed."""
     try:
-        os.makedirs(folder, mode=0o755, exist_ok=True)
+        os.makedirs(directory, mode=0o755, exist_ok=True)
     except OSError as error:
-        raise ProvisionFailed(f"{folder} can't be created: {error.strerror}") from error
+        raise ProvisionFailed(f"{directory} can't be created: {error.strerror}") from error
     await run(words)
 
 
-async def unmount(folder: str) -> None:
+async def unmount(directory: str) -> None:
     """Unmount a brick and remove its mount point. Raises ProvisionFailed if it is in use."""
-    if is_mounted(folder):
-        await run(command_lines.umount(folder), UMOUNT_S)
+    if is_mounted(directory):
+        await run(command_lines.umount(directory), UMOUNT_S)
     try:
         # A read-only file system refuses to remove even a missing directory.
-        if os.path.lexists(folder):
-            os.rmdir(folder)
+        if os.path.lexists(directory):
+            os.rmdir(directory)
     except FileNotFoundError:
         pass
     except OSError as error:
         raise ProvisionFailed(
-            f"{folder} can't be removed: {error.strerror}",
+            f"{directory} can't be removed: {error.strerror}",
             hint="files were written there while nothing was mounted: move them away",
         ) from error
