@@ -1,4 +1,4 @@
-"""The steps: one file = what one step does, and undoes, on the peer that it runs on.
+"""The steps that peers run for a transaction. Each file holds the code and the undo of a step.
 
-Idempotent; they may touch disks and processes.
+Steps must be idempotent. They may modify disks and processes.
 """

@@ -1,6 +1,4 @@
-"""brick.check: the folder is there and is the brick of this volume, and clients will be able to talk
-to it.
-"""
+"""brick.check: verify that a directory is this volume's brick and that clients can use it."""
 
 from __future__ import annotations
 
@@ -28,7 +26,7 @@ LOST_WITH_PEER = (
 
 
 def exchanged(volume: str) -> str:
-    """What leads out when the disk is a new one."""
+    """Return the advice for a brick whose disk was replaced with an empty one."""
     return (
         f"One that was exchanged for an empty one: gd2 volume start {volume} force (it starts the others, and fails for this one), "
         f"then gd2 volume reset-brick {volume} PEER:/path start, and commit. "
@@ -46,23 +44,25 @@ async def do(context: StepContext, arguments: CheckBrick) -> Facts:
         ):
             advice = f"{ON_DEVICE} {advice}"
         await in_thread(_check, arguments, advice)
-        if volume is not None and not volume.tls:  # else the daemon has the files made
+        # With pool certificates, the daemon creates the files.
+        if volume is not None and not volume.tls:
             await in_thread(_check_tls, volume.options)
         if volume is not None and (xlators := options.user_xlators(volume.options)):
             await in_thread(_check_xlators, volume.name, xlators)
         return {}
-    with contextlib.suppress(TimeoutError):  # a disk that hangs must not keep the other bricks down
+    with contextlib.suppress(TimeoutError):  # A hung disk must not keep the other bricks down.
         await asyncio.wait_for(asyncio.to_thread(_check_mark, arguments), FORCED_S)
     return {}
 
 
 def _check_mark(arguments: CheckBrick) -> bytes | None:
-    """The mark that is there; refuse that of another volume."""
+    """Return the brick's volume-id mark, or raise StepFailed if it belongs to another volume."""
     path = arguments.path
     found = brick_paths.volume_id_of(path)
     if found is not None and found != uuid.UUID(arguments.volume_id).bytes:
         raise StepFailed(
-            f"brick {path} belongs to another volume ({uuid.UUID(bytes=found) if len(found) == 16 else found.hex()}), "
+            f"brick {path} belongs to another volume "
+            f"({uuid.UUID(bytes=found) if len(found) == 16 else found.hex()}), "
             f"not to {arguments.volume}",
             hint="not even force starts it; is the right disk mounted?",
         )

@@ -1,8 +1,8 @@
-"""brick.emptied: no file of the volume would go with a brick that is removed.
+"""brick.emptied: verify that removing a brick would not remove any file from the volume.
 
-A rebalance process that dies while it moves a file leaves something behind that no later run takes
-away: a link file that still has its old size, or the whole file on both bricks. Neither is lost
-with the brick, and neither may stand in the way of the commit for ever.
+A rebalance process that dies while it migrates a file leaves debris that no later run cleans up.
+This is either a link file that still has its old size, or the complete file on both bricks. Neither
+is lost with the brick, so neither may block the commit forever.
 """
 
 from __future__ import annotations
@@ -22,15 +22,13 @@ from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, nothing
 from gd2raft.steps.threads import in_thread
 
 LOOK_S = 40.0
-"""So long a brick is searched for files that are left; a larger one is believed to be empty when
-nothing was found until then.
-"""
+"""Time limit for searching a brick. If no file is found by then, the brick is assumed empty."""
 MOUNT_S = 10.0
 CLIENT_PID = -4
-"""GlusterFS's client that root-squash leaves alone."""
+"""The special client pid that GlusterFS exempts from root-squash."""
 NOT_DATA = (".glusterfs", ".trashcan")
 LINK_TO = "trusted.glusterfs.dht.linkto"
-"""DHT has it on link files, and on both ends of a file that is being moved."""
+"""DHT sets this attribute on link files and on both copies of a file that is being migrated."""
 LINK_MODE, BEING_MOVED = stat.S_ISVTX, stat.S_ISVTX | stat.S_ISGID
 
 
@@ -48,8 +46,10 @@ async def do(context: StepContext, arguments: BrickEmptied) -> Facts:
 
 
 def search(brick: str, deadline: float) -> tuple[str | None, list[str]]:
-    """The first ordinary file on the brick, if one is found in time; and those met until then whose
-    move was interrupted. Link files are neither.
+    """Search a brick for remaining files until the deadline, ignoring link files.
+
+    Returns the first ordinary file found, or None, and the files seen before it whose migration was
+    interrupted.
     """
     half_moved: list[str] = []
     for entry in _files(brick):
@@ -85,9 +85,10 @@ async def _first_only_here(
 
 
 def _served_by(volume: model.Volume, in_mount: Path, left: Path) -> set[str]:
-    """Ids of the bricks from which a new client reads the file; none if `left` may be newer.
+    """Return the ids of the bricks from which a new client reads the file.
 
-    The source of a move never is: what is written to it is written to the destination too.
+    The result is empty if the copy `left` may be newer. The source of a migration is never newer,
+    because every write to it also goes to the destination.
     """
     try:
         places = os.fsdecode(os.getxattr(in_mount, "trusted.glusterfs.pathinfo"))
@@ -101,7 +102,7 @@ def _served_by(volume: model.Volume, in_mount: Path, left: Path) -> set[str]:
 
 
 def _files(brick: str) -> Iterator[os.DirEntry[str]]:
-    """Everything below that isn't a folder."""
+    """Yield every entry below the brick that is not a directory."""
     folders = [brick]
     while folders:
         folder = folders.pop()

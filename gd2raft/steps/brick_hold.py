@@ -1,7 +1,7 @@
-"""brick.hold: the process of a brick ends, and isn't started again until the transaction is over.
+"""brick.hold: stop a brick's process and keep it stopped until the transaction ends.
 
-So that clients which still have the old graph see the brick as down, and note what it misses,
-before another one takes its place.
+Clients that still use the old graph then see the brick as down, and record the writes that it
+misses until another brick replaces it.
 """
 
 from __future__ import annotations

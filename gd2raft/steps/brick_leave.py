@@ -1,5 +1,6 @@
-"""brick.online, brick.leave, job.stop: what must hold of bricks before a set of them
-changes, and how those go that leave.
+"""The steps brick.online, brick.leave and job.stop.
+
+They check the bricks of a set before it changes, and stop the processes that are no longer needed.
 """
 
 from __future__ import annotations
@@ -48,13 +49,14 @@ def _how_to_start(context: StepContext, arguments: BrickOnline) -> str:
 
 
 async def _unhealed(context: StepContext, arguments: BrickOnline) -> int:
-    """How many entries the brick has on its list of self-heal, which is given HEALED_S to strike
-    off what is healed already.
+    """Return the number of entries in the brick's self-heal index.
+
+    Self-heal first gets HEALED_S seconds to remove entries that are already healed.
     """
     deadline = asyncio.get_running_loop().time() + HEALED_S
     while waiting := await asyncio.to_thread(listed, Path(arguments.path)):
         volume = context.view().volume(arguments.volume)
-        if volume is not None and volume.kind == "disperse":  # lists what is being written, too
+        if volume is not None and volume.kind == "disperse":  # Its index also lists files in use.
             return await context.pending_heals(volume)
         if asyncio.get_running_loop().time() > deadline:
             break

@@ -1,7 +1,7 @@
-"""brick.password: no mount on a peer depends on the password that the volume has now.
+"""brick.password: verify that no mount on a peer depends on the volume's current password.
 
-A mount keeps the password that it began with, and exits when a brick refuses it. Mounts of machines
-that are no peers any more are meant to be refused.
+A mount keeps the password that it started with, and exits if a brick rejects it. Mounts on former
+peers are meant to be rejected.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
-"""What can be said of a path before it becomes a brick: glusterd's checks, with reasons.
+"""Checks on a path before it becomes a brick. They follow glusterd's, with more specific errors.
 
-Blocking calls; run it in a thread.
+The functions block, so call them in a thread.
 """
 
 from __future__ import annotations
@@ -22,11 +22,13 @@ VOLUME_ID = "trusted.glusterfs.volume-id"
 GFID = "trusted.gfid"
 PROBE = "trusted.glusterfs.test"
 STATE_FOLDERS = ((("peer.json", "auth"), "gd2raft"), (("glusterd.info", "peers"), "glusterd"))
-"""What is in the folder of a daemon's state from its first start on, and whose that is."""
+"""The files that identify a daemon's state directory from its first start, and that daemon's
+name.
+"""
 
 
 def explain(path: str, error: OSError) -> StepFailed:
-    """An OSError in the words of an administrator."""
+    """Convert an OSError on a brick path into a message for an administrator."""
     what = {
         errno.EROFS: "is on a read-only file system",
         errno.ENOSPC: "is on a full file system",
@@ -43,7 +45,7 @@ def explain(path: str, error: OSError) -> StepFailed:
 
 @contextlib.contextmanager
 def explained(path: str) -> Iterator[None]:
-    """An OSError in here is raised as `explain` tells it."""
+    """Convert any OSError within the block to StepFailed, using `explain`."""
     try:
         yield
     except OSError as error:
@@ -51,8 +53,9 @@ def explained(path: str) -> Iterator[None]:
 
 
 def check_place(path: str, forbidden: Iterable[Path], claimed: Iterable[str]) -> None:
-    """Checks that hold even with force: not in the daemon's own folders, not overlapping another
-    brick by any other name.
+    """Reject a path that overlaps the daemon's directories or another brick under any name.
+
+    This check applies even with force.
     """
     real = os.path.realpath(path)
     for folder in forbidden:
@@ -70,8 +73,9 @@ def check_place(path: str, forbidden: Iterable[Path], claimed: Iterable[str]) ->
 
 
 def check_no_device(path: str, devices: Iterable[str]) -> None:
-    """Not in the folder of a device (or around it), also with force: what its record says is free
-    there is for bricks by size.
+    """Reject a path that overlaps the directory of a device, even with force.
+
+    A device's recorded free space is reserved for bricks that are placed by size.
     """
     if (device := overlapped(path, devices)) is not None:
         raise StepFailed(
@@ -81,11 +85,10 @@ def check_no_device(path: str, devices: Iterable[str]) -> None:
 
 
 def overlapped(path: str, others: Iterable[str]) -> str | None:
-    """The first of the others that is the same folder, or above or below it, by whatever names
-    (symlinks, bind mounts).
+    """Return the first of `others` that is the same directory as `path`, or above or below it.
 
-    A peer may have thousands of bricks in one folder: what holds for all that are in it is found
-    out once.
+    Symbolic links and bind mounts are taken into account. A peer may have thousands of bricks in
+    one parent directory, so each parent is examined only once.
     """
     real, mine = os.path.realpath(path), names(path)
     known, folders = mine[0] | mine[1], dict[str, _Folder]()
@@ -99,9 +102,10 @@ def overlapped(path: str, others: Iterable[str]) -> str | None:
 
 
 class _Folder(NamedTuple):
-    """A folder with bricks.
+    """A parent directory of bricks.
 
-    `real`: where it is, without symlinks; `is_in_it`: in the folder in question, or is that one.
+    `real` is its path with symbolic links resolved. `is_in_it` means that it is the directory being
+    checked, or lies below it.
     """
 
     real: str
@@ -126,8 +130,10 @@ def _is_near(
     mine: tuple[set[Name], set[Name]],
     known: set[Name],
 ) -> bool:
-    """`mine`: names() of the folder in question, `known`: both of them as one set, made once for
-    thousands of others.
+    """Return whether the brick `other` overlaps the directory being checked.
+
+    `mine` is the result of names() for that directory. `known` is the union of its two sets,
+    computed once for thousands of calls.
     """
     found = None
     with contextlib.suppress(OSError):
@@ -142,9 +148,7 @@ def _is_near(
 
 
 def check_no_state(path: str) -> None:
-    """Not in what another daemon on this machine keeps its state in, also with force: what is in
-    there looks like files of a volume to nobody.
-    """
+    """Reject a path inside the state directory of any daemon on this machine, even with force."""
     for folder in _upwards(path):
         for files, daemon in STATE_FOLDERS:
             if all(os.path.exists(folder / name) for name in files):
@@ -155,13 +159,14 @@ def check_no_state(path: str) -> None:
 
 
 Name = tuple[int, int] | tuple[int, int, str]
-"""(device, inode) of a folder that is there, (device, inode of its parent, name) too: bind mounts
-give a folder several paths.
+"""An identity of a directory that is independent of its path, which bind mounts can vary.
+
+It is either (device, inode) of an existing directory, or (device, parent's inode, name).
 """
 
 
 def names(path: str) -> tuple[set[Name], set[Name]]:
-    """What the folder is known by, and what the folders above it are known by."""
+    """Return the identities of a directory, and those of all its ancestors."""
     own, above = _identities(path), set[Name]()
     for folder in Path(path).parents:
         if folder != Path("/"):
@@ -180,12 +185,12 @@ def _identities(path: str) -> set[Name]:
 
 
 def meet(one: tuple[set[Name], set[Name]], other: tuple[set[Name], set[Name]]) -> bool:
-    """Whether they are the same folder, or one is above the other."""
+    """Return whether two directories are the same, or one contains the other."""
     return bool(one[0] & other[0] or one[0] & other[1] or one[1] & other[0])
 
 
 def check_folder(path: str, *, create: bool, allow_root: bool, allow_mount: bool) -> bool:
-    """Check the folder and its parent; True when it doesn't exist and is to be made."""
+    """Check the brick directory and its parent, and return whether it has to be created."""
     parent = os.path.dirname(path)
     try:
         above = os.stat(parent)
@@ -235,7 +240,7 @@ def _check_root(path: str, device: int) -> None:
 
 
 def check_free(path: str) -> None:
-    """Neither the path nor a folder above it is a brick already."""
+    """Raise StepFailed if the path or one of its ancestors is already a brick."""
     for folder in _upwards(path):
         if (mark := mark_of(str(folder))) is not None:
             where = f"brick path {path}" if str(folder) == path else f"parent directory {folder}"
@@ -247,8 +252,9 @@ def check_free(path: str) -> None:
 
 
 def untouched(path: str) -> bool:
-    """Whether the folder is empty or not there, and bears no mark, nor any above it: no brick is
-    here, since none is served without a mark.
+    """Return whether the directory is empty or missing, and it and its ancestors are unmarked.
+
+    No brick can then be running there, because a brick is never served without a mark.
     """
     try:
         if os.listdir(path):
@@ -261,12 +267,12 @@ def untouched(path: str) -> bool:
 
 
 def _upwards(path: str) -> Iterable[Path]:
-    """The folder and all above it, also where a symlink leads."""
+    """Return the directory and its ancestors, both as written and with symbolic links resolved."""
     return dict.fromkeys((Path(path), *Path(path).parents, *Path(os.path.realpath(path)).parents))
 
 
 def mark_of(path: str) -> str | None:
-    """Which mark of a brick a folder has: volume-id, gfid, or None."""
+    """Return the name of the brick mark (volume-id or gfid) on a directory, or None."""
     for name in (VOLUME_ID, GFID):
         try:
             os.getxattr(path, name)
@@ -277,11 +283,11 @@ def mark_of(path: str) -> str | None:
 
 
 def check_empty(path: str) -> None:
-    """Nothing is in the folder, if it is there at all."""
+    """Raise StepFailed if the directory exists and is not empty."""
     try:
         found = [name for name in os.listdir(path) if name != "lost+found"]
     except (FileNotFoundError, NotADirectoryError):
-        return  # check_folder says what is wrong
+        return  # check_folder reports the problem.
     except OSError as error:
         raise explain(path, error) from error
     if found:
@@ -293,7 +299,7 @@ def check_empty(path: str) -> None:
 
 
 def check_xattrs(path: str) -> None:
-    """The file system must take trusted extended attributes."""
+    """Raise StepFailed unless the file system supports trusted extended attributes."""
     try:
         os.setxattr(path, PROBE, b"1")
         os.removexattr(path, PROBE)
@@ -307,7 +313,7 @@ def check_xattrs(path: str) -> None:
 
 
 def mount_of(path: str) -> str:
-    """Where the file system that has this path is mounted, as the kernel's table says."""
+    """Return the mount point of the path's file system, according to the kernel's mount table."""
     real = os.path.realpath(path)
     return max(
         (m for m in mount_points() if m == "/" or real == m or within(m, real)),
@@ -317,9 +323,9 @@ def mount_of(path: str) -> str:
 
 
 def check_there(path: str, mount: str) -> None:
-    """What was at this path, on what was mounted at `mount`, can be seen or is surely gone.
+    """Raise DiskAway unless the path is still on the file system at `mount` and can be examined.
 
-    Raises DiskAway.
+    If the check passes, a missing path is known to be really gone.
     """
     if (now := mount_of(path)) != mount:
         raise DiskAway(

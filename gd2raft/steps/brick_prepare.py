@@ -1,7 +1,7 @@
-"""brick.prepare: make a folder a brick, and make it what it was again.
+"""brick.prepare: turn a directory into a brick. The undo restores its previous state.
 
-Before anything is touched, a note of what was there is written (undo/ in the daemon's folder), so
-that an undo after a crash, by another leader, knows what to restore.
+Before anything is changed, the previous state is saved as a note in undo/ in the daemon's state
+directory. An undo can then restore it, even after a crash or under another leader.
 """
 
 from __future__ import annotations
@@ -21,19 +21,20 @@ from gd2raft.steps.threads import in_thread
 
 INDICES = ".glusterfs/indices"
 GROUP_MODE = 0o2775
-"""Of a folder for a group: it may write there, and what it makes is the group's too.
+"""The mode of a brick directory that belongs to a group, as in heketi.
 
-As heketi has it.
+The group may write to the directory, and new files inherit the group.
 """
 FOLDERS = (INDICES, ".glusterfs")
-"""What a brick has in it from the first moment, the inner one first."""
+"""The directories that a new brick starts with, innermost first."""
 
 
 class Note(msgspec.Struct, frozen=True):
-    """What was there before: `made` the folder is ours, `mark` the volume-id it had (hex), "" for
-    none, `missing` the folders in it.
+    """The state of a brick directory before the step.
 
-    `mount`: where its file system is mounted; "" when that doesn't matter.
+    `made` means that the step creates the directory. `mark` is its previous volume-id in hex, or
+    "". `missing` lists the subdirectories that did not exist. `mount` is the mount point of its
+    file system, or "" if that is irrelevant.
     """
 
     path: str
@@ -44,8 +45,10 @@ class Note(msgspec.Struct, frozen=True):
 
 
 class Known(msgspec.Struct, frozen=True):
-    """What the state says: paths of this peer's bricks and devices, bricks of others near by, and
-    whether the volume is only being made.
+    """Facts from the pool's state that the checks need.
+
+    `claims` and `devices` hold the paths of this peer's bricks and devices. `elsewhere` lists other
+    peers' bricks with overlapping paths. `fresh` means that the volume is still being created.
     """
 
     claims: list[str]
@@ -92,7 +95,8 @@ def _check_and_mark(context: StepContext, arguments: PrepareBrick, known: Known)
         brick_paths.check_no_device(path, known.devices)
     if empty or brick_paths.volume_id_of(path) != ours:
         if not (arguments.reuse or arguments.force):
-            # first: force answers the next checks too, and whoever says it must have seen this
+            # Check this first. Force also overrides the checks below, so the user must see this
+            # error before being advised to use force.
             brick_paths.check_free(path)
         made = brick_paths.check_folder(
             path,
@@ -100,12 +104,12 @@ def _check_and_mark(context: StepContext, arguments: PrepareBrick, known: Known)
             allow_root=arguments.allow_root,
             allow_mount=arguments.allow_mount,
         )
-        # else the processes of a large machine are looked through for nothing
+        # Avoid a needless scan of all processes, which is slow on a large machine.
         if not brick_paths.untouched(path):
             brick_use.check_unserved(path, context.running_bricks())
         brick_use.check_not_elsewhere(path, known.elsewhere)
         mark = brick_paths.volume_id_of(path)
-        # storage of our own goes with its own undo
+        # Provisioned storage is removed by the undo of its own step.
         mount = "" if arguments.provisioned else brick_paths.mount_of(path)
         notes.write(
             context,
@@ -130,7 +134,7 @@ def _mark(path: str, volume_id: bytes, gid: int) -> Facts:
         os.chown(path, -1, gid)
         os.chmod(path, GROUP_MODE)
     os.setxattr(path, VOLUME_ID, volume_id)
-    # features/index starts before posix makes it
+    # The index xlator needs this directory, and starts before the posix xlator would create it.
     os.makedirs(os.path.join(path, INDICES), mode=0o700, exist_ok=True)
     return {"fsid": os.statvfs(path).f_fsid, "inode": os.stat(path).st_ino}
 
@@ -148,13 +152,15 @@ def _restore(context: StepContext, arguments: PrepareBrick) -> None:
 
 
 def _not_ours(note: Note) -> None:
-    """It is gone, or was never marked, or bears another's mark by now; or its disk is away, with
-    our mark on it for all we know.
+    """Undo the step for a directory that does not have this volume's mark.
+
+    The directory may be gone, may never have been marked, or may have another volume's mark by now.
+    Its disk may also be unmounted, in which case it could still have our mark.
     """
     if note.mount:
         brick_paths.check_there(note.path, note.mount)
     if note.made:
-        # made, but the crash came before the mark; never a folder with something in it
+        # A crash occurred between mkdir and the mark. rmdir never removes a non-empty directory.
         with contextlib.suppress(OSError):
             os.rmdir(note.path)
 
@@ -165,7 +171,7 @@ def _unmark(note: Note) -> None:
     else:
         os.removexattr(note.path, VOLUME_ID)
     for folder in (*note.missing, *(("",) if note.made else ())):
-        with contextlib.suppress(OSError):  # not empty: somebody's data is in it, leave it
+        with contextlib.suppress(OSError):  # Keep a directory that contains data.
             os.rmdir(os.path.join(note.path, folder).rstrip("/"))
 
 

@@ -1,5 +1,6 @@
-"""brick.redundant, brick.recoverable: the bricks that stay in a set have everything that those have
-which leave it.
+"""The steps brick.redundant and brick.recoverable.
+
+They verify that the bricks that stay in a set have all the data of the bricks that leave it.
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ from gd2raft.core.volumes.heal_sources import Found, Marks, is_lost
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, nothing_to_undo
 
 HEAL_S, POLL_S = 10.0, 0.5
-"""Self-heal gets so long: a script that resets one brick after the other leaves it little to do."""
+"""Time allowed for self-heal. A script that resets bricks in turn leaves it little to do."""
 IN_FLIGHT_S = 0.2
 
 
@@ -54,9 +55,10 @@ async def do(context: StepContext, arguments: BrickRedundant) -> Facts:
 async def marks_on(
     context: StepContext, peers: list[str], volume: model.Volume, number: int, **more: list[str]
 ) -> Found:
-    """What these peers find on their disks of set `number`.
+    """Return the heal marks that the peers find on their bricks of set `number`.
 
-    `bricks`: of these (ids), which are not their own yet. `gfids`: of these files.
+    The keyword argument `bricks` selects bricks (by id) that the peers do not own yet, and `gfids`
+    selects files.
     """
     answer = await context.ask(volume, "heal-marks", {"set": number, **more}, peers)
     return msgspec.convert(answer, dict[str, Marks])
@@ -65,10 +67,11 @@ async def marks_on(
 async def _behind(
     context: StepContext, volume: model.Volume, number: int, leaving: list[str], *, confirm: bool
 ) -> tuple[list[model.Brick], Found]:
-    """The bricks of set `number` that still need the `leaving` ones, and the marks that say so.
+    """Return the bricks of set `number` that still need the `leaving` ones, and the marks found.
 
-    `confirm`: let changes of fragments that are in flight arrive, and compare again. Not at each
-    look: self-heal may finish the sampled files meanwhile, and have others left.
+    With `confirm`, wait for in-flight writes to fragments and compare again. This is not done on
+    every poll, because self-heal could finish the sampled files meanwhile and still have others
+    left.
     """
     subvol = volume.subvols[number]
     marks = partial(marks_on, context, list({b.peer_id for b in subvol.bricks}), volume, number)
@@ -124,7 +127,7 @@ def _refusal(
 
 
 def _without_it(volume: str, subvol: model.Subvolume, *, with_peer: bool) -> str:
-    if subvol.arbiter_count:  # its marks keep clients from the copy that is left, for ever
+    if subvol.arbiter_count:  # The arbiter's marks would block the remaining copy forever.
         return (
             f"`gd2 volume remove-brick {volume} replica 1 BRICK... force accept-loss` with that "
             "brick and its arbiter (of other sets: the arbiter and one copy), then add bricks again"

@@ -1,11 +1,14 @@
-"""Whether a folder that is to become a brick is one that somebody uses: what no word of force may
-take.
+"""Detect whether a directory that is to become a brick is in use. Force cannot override this.
 
-Three ways to see it: a running glusterfsd serves the folder (of any daemon on this machine,
-glusterd too); another peer of the pool has it as its brick, because both see one file system;
-another peer of this very command has just marked it. A folder that is left of a deleted or foreign
-volume, with nobody serving it, is none of these. Blocking calls but for `elsewhere`, which reads
-the state; it knows no processes.
+A directory is in use in three cases:
+
+* A running glusterfsd serves it, whichever daemon (including glusterd) started that process.
+* Another peer has it as a brick, because both peers see the same file system.
+* Another peer has just marked it as part of the same command.
+
+A directory left over from a deleted or foreign volume is not in use if nothing serves it. All
+functions block except `elsewhere`, which only reads the state. The caller supplies the list of
+running processes.
 """
 
 from __future__ import annotations
@@ -27,17 +30,18 @@ from gd2raft.steps.step import RunningBrick, StepFailed
 
 ALONE_S = 8.0
 LOCK_WAIT_S = 20.0
-"""Steps of this daemon wait longer for each other: a slow disk, not a quarrel.
+"""How long steps of this daemon wait for each other.
 
-Together less than such a step may take.
+This is longer than ALONE_S, because the cause is a slow disk and not a conflict. The sum of both
+must stay below the step's timeout.
 """
 POLL_S = 0.02
 
 
 class Elsewhere(msgspec.Struct, frozen=True):
-    """A brick of another peer whose path is the one asked about, above it or below it.
+    """A brick of another peer whose path equals, contains or lies below the path being checked.
 
-    `fsid`, `inode`: of its folder, as that peer saw it.
+    `fsid` and `inode` identify its directory as that peer saw it.
     """
 
     host: str
@@ -49,11 +53,11 @@ class Elsewhere(msgspec.Struct, frozen=True):
 
 
 def elsewhere(view: model.View, me: str, path: str) -> list[Elsewhere]:
-    """Bricks of the other peers that may be this folder, going by their path."""
+    """Return the bricks of other peers whose paths overlap this one."""
     found = []
     for key, _ in view.reader.list(model.PEERS):
         peer_id = key.removeprefix(model.PEERS)
-        # without that guard it never had a brick
+        # A peer without this guard key has never had a brick.
         if peer_id == me or view.reader.get(model.brick_prefix(peer_id)[:-1]) is None:
             continue
         for other, claim in view.bricks_near(peer_id, path):
@@ -73,10 +77,10 @@ def elsewhere(view: model.View, me: str, path: str) -> list[Elsewhere]:
 
 
 def check_unserved(path: str, running: Iterable[RunningBrick]) -> None:
-    """No running glusterfsd has the folder, or one above or below it, as its brick."""
+    """Raise StepFailed if a running glusterfsd serves the directory, or one above or below it."""
     mine = brick_paths.names(path)
     for process in running:
-        # through its own root: it may have other mounts than we have
+        # Resolve the path through the process's root, because it may have a different mount table.
         if brick_paths.meet(mine, brick_paths.names(f"/proc/{process.pid}/root{process.brick}")):
             raise StepFailed(
                 f"brick path {path} is in use: glusterfsd with pid {process.pid} serves {process.brick} ({process.volfile_id})",
@@ -85,8 +89,9 @@ def check_unserved(path: str, running: Iterable[RunningBrick]) -> None:
 
 
 def check_not_elsewhere(path: str, others: Iterable[Elsewhere]) -> None:
-    """No other peer has this very folder, or one above or below it: it shows here with the same
-    inode and the mark of that volume.
+    """Raise StepFailed if another peer's brick is this directory, or one above or below it.
+
+    Such a brick is visible here with the same inode and with its volume's mark.
     """
     for other in others:
         if brick_paths.volume_id_of(other.path) != other.volume_id:
@@ -97,14 +102,15 @@ def check_not_elsewhere(path: str, others: Iterable[Elsewhere]) -> None:
                 other.inode,
             ):
                 raise StepFailed(
-                    f"brick path {path} is in use: {other.path} is a brick of volume {other.volume} on peer {other.host}, "
+                    f"brick path {path} is in use: {other.path} is a brick of volume "
+                    f"{other.volume} on peer {other.host}, "
                     "which sees the same file system",
                     hint="use another folder; each peer needs its own",
                 )
 
 
 def same_folder(path: str) -> StepFailed:
-    """The mark of a volume that is only being made is there, and it isn't ours."""
+    """Return the error for a new volume's mark that another peer has just put on the directory."""
     return StepFailed(
         f"brick path {path} has just become a brick of the same volume by way of another peer: both see the same file system",
         hint="name a folder of its own for each peer",
@@ -113,9 +119,9 @@ def same_folder(path: str) -> StepFailed:
 
 @contextlib.contextmanager
 def alone_in(folder: str) -> Iterator[None]:
-    """No other daemon that sees this folder checks and marks a brick in it meanwhile.
+    """Lock a directory, so that no other daemon checks or marks a brick in it at the same time.
 
-    A folder that isn't there keeps nobody out.
+    If the directory does not exist, no lock is taken.
     """
     try:
         handle = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
@@ -140,10 +146,9 @@ def alone_in(folder: str) -> Iterator[None]:
 
 @functools.lru_cache(maxsize=256)
 def _folder_lock(folder: str) -> threading.Lock:
-    """Among the steps of this daemon.
+    """Return the lock that serialises this daemon's own steps in a directory.
 
-    The file's lock can only be polled, and who polls may lose to the others for long; and each
-    loses time.
+    The file lock can only be polled, which wastes time and can starve a waiter.
     """
     return threading.Lock()
 
@@ -161,4 +166,4 @@ def _lock(handle: int, folder: str) -> None:
                 ) from None
             time.sleep(POLL_S)
         except OSError:
-            return None  # a file system without locks: what is left is the check of the mark
+            return None  # The file system has no locks, so only the check of the mark protects us.

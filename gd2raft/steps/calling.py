@@ -1,5 +1,6 @@
-"""Calling the code of a step, whoever wrote it: what it raises and returns becomes facts or a
-StepFailed, and nothing of it ends the daemon.
+"""Call the code of a step, built-in or from an extension, and contain its failures.
+
+Every result becomes either facts or a StepFailed. Nothing that a step raises stops the daemon.
 """
 
 from __future__ import annotations
@@ -16,9 +17,7 @@ from gd2raft.devices.run_command import DeviceAway, ProvisionFailed
 from gd2raft.steps.step import DiskAway, Facts, StepCode, StepContext, StepFailed
 
 TEXT_CHARS_MAX = 1000
-"""Of a message and of a hint: they are stored with the transaction, several times, beside those of
-other peers.
-"""
+"""Length limit for a message or hint. The transaction stores several copies, for every peer."""
 FACTS_BYTES_MAX = 64 << 10
 OURS = "the daemon's log has more; please report it to who made this step"
 
@@ -28,14 +27,17 @@ log = structlog.get_logger("steps")
 async def call(
     code: StepCode[Any], context: StepContext, arguments: Arguments, *, undo: bool
 ) -> Facts:
-    """Raises StepFailed, or CancelledError when this very task was cancelled."""
+    """Run a step or its undo and return its facts.
+
+    Raises StepFailed, or CancelledError if the calling task was cancelled.
+    """
     name, function = code.kind.name, code.undo if undo else code.do
     if function is None:
         raise StepFailed(f"step {name} can't be undone")
     try:
         facts = await function(context, arguments)
     except (StepFailed, ProvisionFailed) as error:
-        # not the step's own class: it may want other arguments
+        # Do not reuse the exception's class, whose constructor may take other arguments.
         failed = DiskAway if isinstance(error, DiskAway | DeviceAway) else StepFailed
         raise failed(told(str(error)), hint=told(error.hint)) from error
     except asyncio.CancelledError as error:
@@ -45,7 +47,7 @@ async def call(
     except GeneratorExit:
         raise
     except BaseException as error:
-        # a SystemExit, too: somebody's sys.exit() is no reason for this peer to go
+        # This includes SystemExit, because a step's sys.exit() must not stop the daemon.
         if isinstance(error, OSError) and error.strerror:
             raise StepFailed(
                 told(f"{error.filename or 'the disk'}: {error.strerror}"),
@@ -76,7 +78,7 @@ def _broke(name: str, context: StepContext, error: BaseException) -> StepFailed:
 
 
 def _checked(name: str, facts: Any) -> Facts:
-    """As they come out of JSON: the same on the leader's own peer as on another."""
+    """Pass the facts through JSON, so that local and remote steps return identical values."""
     try:
         encoded = msgspec.json.encode(facts)
         if len(encoded) > FACTS_BYTES_MAX:
@@ -93,7 +95,7 @@ def _checked(name: str, facts: Any) -> Facts:
 
 
 def told(text: str) -> str:
-    """Of a length that can be stored, and without halves of characters: a file's name may be any bytes.
+    """Truncate text for storage, and escape the lone surrogates that file names can contain.
 
     >>> len(told("a" * 2000)), told("caf" + chr(0xDCE9)).isascii()
     (1000, True)

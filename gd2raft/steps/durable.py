@@ -1,5 +1,6 @@
-"""For steps of other packages (docs/porting-guide.md): small files that are there, whole, after a
-crash. Our own code uses gd2raft/durable_files.py.
+"""Crash-safe writing of small files, exported for extension steps (see docs/porting-guide.md).
+
+Built-in code imports gd2raft/durable_files.py directly.
 """
 
 from gd2raft.durable_files import create_durably, sync_folder, write_durably

@@ -1,6 +1,6 @@
-"""hooks.run: the scripts that run before a command's changes, on this peer.
+"""hooks.run: run this peer's "pre" hook scripts before a command's changes are committed.
 
-What they do is theirs: nothing of it is undone.
+The effects of the scripts are never undone.
 """
 
 from __future__ import annotations

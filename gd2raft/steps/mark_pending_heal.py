@@ -1,13 +1,14 @@
-"""Mark a pending heal: before an empty brick takes the place of another, the good copies are made
-to remember that it lacks everything.
+"""Mark the good copies as heal sources before an empty brick replaces another.
 
-AFR offers a way for this: an extended attribute set on the root of a mount whose client says that it
-replaces bricks. AFR then marks the root of every good copy, under its own locks, with "entries,
-metadata and data pending for <volume>-client-<index>"; the self-heal daemon finds that mark and
-fills the brick, folder by folder. The mark belongs to the client index, which the new brick
-inherits, so it is there before any client knows of the new brick. Erasure-coded sets need no mark:
-their versions tell. An undone step may leave the mark behind: the old brick is then compared with
-the others once, and the mark goes by itself.
+AFR supports this through an extended attribute, set on the root of a mount that has the special
+replace-brick client pid. Under its own locks, AFR then marks the root of every good copy with
+"entries, metadata and data pending for <volume>-client-<index>". The self-heal daemon finds that
+mark and fills the brick directory by directory.
+
+The mark refers to the client index, which the new brick inherits, so it is in place before any
+client learns of the new brick. Disperse sets need no mark, because their version counters reveal
+what is missing. An undone step may leave the mark behind. Self-heal then compares the old brick
+with the others once and clears the mark.
 """
 
 from __future__ import annotations
@@ -25,9 +26,9 @@ from gd2raft.steps.threads import in_thread
 DIRTY = "trusted.afr.dirty"
 REPLACED = "trusted.replace-brick"
 CLIENT_PID = -12
-"""What glusterfs calls a client that adds or replaces bricks.
+"""The special client pid for adding or replacing bricks.
 
-AFR refuses REPLACED from any other (seen with 10.3).
+AFR rejects REPLACED from any other client (observed with GlusterFS 10.3).
 """
 ENTRIES_DIRTY = struct.pack(">III", 0, 0, 1)
 CONNECT_S = 20.0
@@ -49,8 +50,9 @@ async def undo(context: StepContext, arguments: MarkPendingHeal) -> Facts:
 
 
 async def _others_serve(root: Path, arguments: MarkPendingHeal) -> None:
-    """Wait until enough other bricks of the set are connected: what only the old brick has would be
-    lost.
+    """Wait until enough other bricks of the set are connected to heal the new one.
+
+    Otherwise data that only the old brick has would be lost.
     """
     found = 0
     try:

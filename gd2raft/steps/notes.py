@@ -1,10 +1,9 @@
-"""Notes that make an undo durable: what was there before a step touched it, on disk before it is
-touched.
+"""Undo notes, which save the previous state to disk before a step changes anything.
 
-One note for each step of a transaction, in undo/ of the daemon's folder, named after the
-transaction. An undo, whoever asks for it and however late, restores what the note says and removes
-it; without a note nothing was touched, and there is nothing to do. The daemon removes the notes of
-transactions that are over (transaction/undo_worker.py).
+Each step of a transaction has one note, named after the transaction, in undo/ in the daemon's state
+directory. An undo restores what the note records and then removes it, regardless of who requests
+the undo or when. If there is no note, nothing was changed and the undo does nothing. The daemon
+removes the notes of finished transactions (see transaction/undo_worker.py).
 """
 
 from __future__ import annotations
@@ -23,16 +22,18 @@ from gd2raft.durable_files import create_durably
 from gd2raft.steps.step import StepContext, StepFailed
 
 FOLDER = "undo"
-_DECODING = threading.Lock()  # steps read notes in threads: see core.model.prepare_decoding
+_DECODING = threading.Lock()  # Steps read notes in threads (see core.model.prepare_decoding).
 
 N = TypeVar("N", bound=msgspec.Struct)
 
 
 def write(context: StepContext, what: str, note: msgspec.Struct) -> None:
-    """Remember `note` for the undo. `what` tells this step from the others of its transaction. A
-    note that is there already stays: the step runs for the second time, and what it finds now is
-    its own work. Raises StepFailed."""
-    # a torn one is no note: nothing was touched after it
+    """Save `note` for the undo, or raise StepFailed.
+
+    `what` distinguishes this step from the others in its transaction. An existing note is kept,
+    because the step is then running a second time and would record its own changes.
+    """
+    # A partly written note is ignored, because nothing was changed after it.
     try:
         if read(context, what, type(note)) is None:
             create_durably(path_of(context, what), msgspec.json.encode(note))
@@ -44,7 +45,7 @@ def write(context: StepContext, what: str, note: msgspec.Struct) -> None:
 
 
 def read(context: StepContext, what: str, type_: type[N]) -> N | None:
-    """None when nothing was touched: there is no note, or it never became whole."""
+    """Return the step's note, or None if it is missing or incomplete and so nothing was changed."""
     try:
         data = path_of(context, what).read_bytes()
         with _DECODING:
@@ -63,8 +64,9 @@ def path_of(context: StepContext, what: str) -> Path:
 
 
 class NotesOnDisk:
-    """All notes of this peer, for who throws old ones away: in a thread, since to remove a file
-    that was fsynced may wait for the disk.
+    """Access to all of this peer's notes, for cleaning up old ones.
+
+    Notes are removed in a thread, because unlinking a file that was fsynced may block on the disk.
     """
 
     def __init__(self, localstatedir: Path) -> None:

@@ -1,5 +1,6 @@
-"""peer.invite, peer.admit, peer.welcome, peer.dismiss: what the initiator does to a peer that joins
-or leaves.
+"""The steps peer.invite, peer.admit, peer.welcome and peer.dismiss.
+
+The initiator runs them to contact a peer that joins or leaves the pool.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ async def uninvite(context: StepContext, arguments: InvitePeer) -> Facts:
 
 
 async def admit(context: StepContext, arguments: InvitePeer) -> Facts:
-    """Invite it and wait until it follows, so that it can do steps itself."""
+    """Invite a peer and wait until it has the pool's state, so that it can run steps itself."""
     await context.invite(arguments.address, arguments.peer_id)
     await context.welcome(arguments.address, arguments.peer_id, ADMIT_PEER.timeout_s - 20)
     return {}

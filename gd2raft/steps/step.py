@@ -1,4 +1,4 @@
-"""What a step file offers, and what it is handed."""
+"""The interface between the daemon and the code of a step."""
 
 from __future__ import annotations
 
@@ -18,8 +18,9 @@ Facts = dict[str, Any]
 
 
 class RunningBrick(msgspec.Struct, frozen=True):
-    """A glusterfsd of this machine, whosever it is: the folder that it serves, by its own name for
-    it.
+    """A glusterfsd on this machine, whichever daemon started it.
+
+    `brick` is the directory that it serves, as seen by that process.
     """
 
     pid: int
@@ -28,7 +29,7 @@ class RunningBrick(msgspec.Struct, frozen=True):
 
 
 class StepFailed(Exception):
-    """The world did it: what happened, where, and what to do about it."""
+    """A step failed for an external reason. It says what happened, where, and what to do."""
 
     def __init__(self, message: str, *, hint: str = "") -> None:
         super().__init__(message)
@@ -36,14 +37,16 @@ class StepFailed(Exception):
 
 
 class DiskAway(StepFailed):
-    """An undo can't be done, since the disk that it is to be done on isn't there. The command ends
-    without it, and this peer does it when the disk is back."""
+    """An undo cannot run, because the disk that it applies to is unavailable.
+
+    The command ends without the undo, and this peer runs it when the disk is back.
+    """
 
 
 class StepContext(Protocol):
-    """What the daemon hands to a step.
+    """The services that the daemon provides to a step.
 
-    `transaction`: id of the transaction that the step is part of.
+    `transaction` is the id of the transaction that the step belongs to.
     """
 
     peer_id: str
@@ -57,72 +60,72 @@ class StepContext(Protocol):
     async def follow_volume(
         self, volume: str, timeout_s: float, bricks: list[str] | None = None
     ) -> list[str]:
-        """Make the processes of this peer as the state says; what doesn't run after `timeout_s`,
-        and why.
+        """Bring this peer's processes for the volume in line with the state.
 
-        `bricks`: paths of those that are waited for; None: all.
+        Returns a description of each process that is not running after `timeout_s`, with the
+        reason. `bricks` holds the paths of the bricks to wait for, and None means all bricks.
         """
         ...
 
     async def hold_brick(self, path: str, timeout_s: float) -> list[str]:
-        """End the brick's process and keep it ended while the transaction lives; why it still runs,
-        [] when it doesn't.
+        """Stop the brick's process and keep it stopped for the duration of the transaction.
+
+        Returns the reasons why it is still running, or [] if it has stopped.
         """
         ...
 
     async def unhold_brick(self, path: str) -> None:
-        """What runs is again what the state says."""
+        """Release the hold, so that the state again determines whether the brick runs."""
         ...
 
     def keep_healing(self, volume: str) -> None:
-        """Let this peer's self-heal daemon go on until what its bricks have noted is healed;
-        returns at once.
+        """Keep this peer's self-heal daemon working until its bricks have no pending heals.
+
+        The method returns immediately.
         """
         ...
 
     def mounted(
         self, volume: str, client_pid: int, timeout_s: float, *, shared: bool = False
     ) -> AbstractAsyncContextManager[Path]:
-        """The volume, mounted on this peer as a client with that pid; StepFailed when it can't be.
+        """Mount the volume on this peer with the given client pid, or raise StepFailed.
 
-        `shared`: a mount that was made a moment ago will do.
+        With `shared`, a recently created mount may be reused.
         """
         ...
 
     def running_bricks(self) -> list[RunningBrick]:
-        """Blocks shortly: call it in a thread."""
+        """Return the brick processes on this machine. This blocks, so call it in a thread."""
         ...
 
     async def mounted_from(self, volume: str, path: str) -> set[str]:
-        """Addresses of a brick's clients, without the pool's services. Raises StepFailed."""
+        """Return the addresses of a brick's clients, except services. Raises StepFailed."""
         ...
 
     async def brick_online(self, path: str, timeout_s: float) -> bool:
-        """Whether the brick serves, or does so within `timeout_s`."""
+        """Return whether the brick is online or comes online within `timeout_s`."""
         ...
 
     async def release_brick(self, volume: str, path: str, timeout_s: float) -> None:
-        """End a brick that has left its volume, once its clients are gone or enough time has
-        passed.
-        """
+        """Stop a removed brick once its clients have disconnected or the wait has timed out."""
         ...
 
     async def heal(self, volume: str) -> None:
-        """Let self-heal of this peer look at the volume now. Raises StepFailed."""
+        """Make this peer's self-heal daemon scan the volume now. Raises StepFailed."""
         ...
 
     async def pending_heals(self, volume: model.Volume) -> int:
-        """Entries to heal, as `heal info` finds them. Raises StepFailed."""
+        """Return the number of entries that `heal info` lists. Raises StepFailed."""
         ...
 
     async def ask(
         self, volume: model.Volume, ask: str, arguments: dict[str, Any], peers: list[str]
     ) -> dict[str, Any]:
-        """The answers of those of the peers that give one (gluster/diagnostics), merged."""
+        """Query the peers (see gluster/diagnostics) and merge the replies of those that respond."""
         ...
 
     async def run_hooks(self, hook: Hook) -> None:
-        """Run the scripts before it; returns when they have ended, or have had their time."""
+        """Run the hook's "pre" scripts, and return when they have finished or timed out."""
         ...
 
     async def job_ended(self, volume: str, job: str, timeout_s: float) -> bool: ...
@@ -141,7 +144,7 @@ Code = Callable[[StepContext, Any], Awaitable[Facts]]
 
 
 class StepCode(msgspec.Struct, Generic[A], frozen=True):
-    """A step kind with its code. `undo` is None for steps that stand after the changes only."""
+    """A step kind and its code. Only steps that run after the commit may omit `undo`."""
 
     kind: StepKind[A]
     do: Code
@@ -149,5 +152,5 @@ class StepCode(msgspec.Struct, Generic[A], frozen=True):
 
 
 async def nothing_to_undo(context: StepContext, arguments: Arguments) -> Facts:
-    """The undo of a step that leaves nothing which could or should be taken back."""
+    """Do nothing. This is the undo of a step whose effects cannot or should not be reverted."""
     return {}

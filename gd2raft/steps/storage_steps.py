@@ -1,5 +1,7 @@
-"""device.setup, device.measure, device.drop, storage.make, .freeze, .copy, .thaw, .free: devices of
-this peer and the bricks on them (devices/).
+"""The steps that manage this peer's devices and the brick storage on them (see devices/).
+
+They are device.setup, device.measure, device.drop, storage.make, storage.freeze, storage.copy,
+storage.thaw and storage.free.
 """
 
 from __future__ import annotations
@@ -38,10 +40,7 @@ async def set_up(context: StepContext, arguments: SetUpDevice) -> Facts:
 
 
 def check_place(path: str, others: list[str], bricks: list[str]) -> None:
-    """The device shares its bytes with no other device and no brick of this peer, by whatever name.
-
-    Raises StepFailed.
-    """
+    """Raise StepFailed if the path overlaps another device or a brick here, under any name."""
     if (other := brick_paths.overlapped(path, others)) is not None:
         raise StepFailed(
             f"{path} is in device {other} of this peer, contains it or is the same: its space would be counted twice",
@@ -60,7 +59,7 @@ async def free(context: StepContext, arguments: FreeStorage) -> Facts:
 
 
 def by_storage(method: Callable[[Storage, Any], Awaitable[Facts | None]]) -> Code:
-    """The code of a step that is one call of this peer's Storage."""
+    """Return step code that calls one method of this peer's Storage."""
 
     async def run(context: StepContext, arguments: Any) -> Facts:
         return await method(context.storage, arguments) or {}

@@ -1,7 +1,7 @@
-"""Blocking work of a step in a thread that is waited for, even when the step is given up.
+"""Run a step's blocking work in a thread that is awaited even if the step is cancelled.
 
-A thread can't be stopped. A step that timed out on a slow disk would otherwise go on touching it
-while its undo runs, and leave behind what the undo was to take away.
+A thread cannot be stopped. Without the wait, a step that timed out on a slow disk would keep
+writing while its undo runs, and could recreate what the undo has removed.
 """
 
 from __future__ import annotations
@@ -17,9 +17,9 @@ R = TypeVar("R")
 
 
 async def in_thread(function: Callable[P, R], *arguments: P.args, **named: P.kwargs) -> R:
-    """asyncio.to_thread, but a cancellation comes out only when the thread has ended."""
+    """Run a function like asyncio.to_thread, but delay cancellation until the thread ends."""
     call = partial(contextvars.copy_context().run, function, *arguments, **named)
-    # no task, out of which a SystemExit would end the daemon
+    # Do not use a task, because a SystemExit raised in a task would stop the daemon.
     work = asyncio.get_running_loop().run_in_executor(None, call)
     try:
         return await asyncio.shield(work)

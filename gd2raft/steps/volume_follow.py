@@ -1,4 +1,4 @@
-"""volume.follow: the processes of this peer become what the state says of the volume."""
+"""volume.follow: bring this peer's processes in line with the volume's committed state."""
 
 from __future__ import annotations
 

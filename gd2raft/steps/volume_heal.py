@@ -1,5 +1,6 @@
-"""volume.heal: self-heal goes on until what the bricks of this peer have noted is healed; nobody
-waits for it.
+"""volume.heal: keep self-heal running until this peer's bricks have no pending heals.
+
+The step does not wait for the heal to finish.
 """
 
 from __future__ import annotations
