@@ -17,20 +17,26 @@ from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, nothing
 from gd2raft.steps.threads import in_thread
 
 FORCED_S = 2.0
-MOUNTED = "is its disk mounted?"
-ON_DEVICE = "It is on a device: with the device's disk there, a restart of that daemon mounts it."
+MOUNTED = "check that its disk is mounted."
+ON_DEVICE = (
+    "The brick is on a device. If the device's disk is present, restarting that peer's daemon "
+    "mounts it."
+)
 LOST_WITH_PEER = (
-    "If it is lost too, add force: bricks with copies are made anew and healed. A brick of a distribute "
-    "volume has none: first gd2 volume remove-brick VOLUME PEER:/path force, or stop and delete that volume with force"
+    "If the disk is lost too, add force to recreate and heal the bricks that have other copies. "
+    "A brick of a distribute volume has no copy, so first run `gd2 volume remove-brick VOLUME "
+    "PEER:/path force`, or stop that volume and delete it with force."
 )
 
 
 def exchanged(volume: str) -> str:
     """Return the advice for a brick whose disk was replaced with an empty one."""
     return (
-        f"One that was exchanged for an empty one: gd2 volume start {volume} force (it starts the others, and fails for this one), "
-        f"then gd2 volume reset-brick {volume} PEER:/path start, and commit. "
-        "In a volume without copies its files are lost: add-brick another folder, and remove-brick this one with force"
+        f"If the disk was replaced with an empty one, run `gd2 volume start {volume} force`, "
+        "which starts the other bricks and fails for this one. Then run `gd2 volume reset-brick "
+        f"{volume} PEER:/path start` and commit the reset. In a volume without copies the brick's "
+        "files are lost, so add another directory with add-brick and remove this brick with "
+        "force."
     )
 
 
@@ -64,7 +70,7 @@ def _check_mark(arguments: CheckBrick) -> bytes | None:
             f"brick {path} belongs to another volume "
             f"({uuid.UUID(bytes=found) if len(found) == 16 else found.hex()}), "
             f"not to {arguments.volume}",
-            hint="not even force starts it; is the right disk mounted?",
+            hint="check that the right disk is mounted; even force does not start this brick",
         )
     return found
 
@@ -90,14 +96,18 @@ def _check(arguments: CheckBrick, advice: str) -> None:
 def _check_tls(options: Mapping[str, str]) -> None:
     if trouble := tls_files.trouble(options):
         raise StepFailed(
-            f"this peer can't talk TLS, and so no client could use the volume: {trouble}",
-            hint="every peer and client needs the files, with certificates that have not expired; or switch client.ssl and server.ssl off. force starts the bricks all the same",
+            f"this peer cannot use TLS, so no client could use the volume: {trouble}",
+            hint="install the TLS files, with unexpired certificates, on every peer and client, "
+            "or turn client.ssl and server.ssl off; use force to start the bricks anyway",
         )
 
 
 def _check_xlators(volume: str, names: Iterable[str]) -> None:
     if trouble := user_xlators.trouble(names):
-        raise StepFailed(trouble, hint=f"install it, or: gd2 volume reset {volume} OPTION")
+        raise StepFailed(
+            trouble,
+            hint=f"install the xlator, or remove its option with: gd2 volume reset {volume} OPTION",
+        )
 
 
 STEP = StepCode(CHECK_BRICK, do, nothing_to_undo)

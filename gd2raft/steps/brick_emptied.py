@@ -39,8 +39,10 @@ async def do(context: StepContext, arguments: BrickEmptied) -> Facts:
     if found is not None:
         raise StepFailed(
             f"brick {arguments.path} still holds files, for example {found}",
-            hint=f"if the volume has copies, one may wait to learn that they have moved: gd2 volume heal {arguments.volume}, and ask again; "
-            "else stop the remove-brick and start it again to move them; force would lose them to the volume, unless a mount shows their data",
+            hint="if the volume is replicated, this copy may not have caught up with the "
+            f"migration, so run `gd2 volume heal {arguments.volume}` and try again; otherwise "
+            "stop the remove-brick and start it again to migrate the files. Using force would "
+            "drop them from the volume, unless a mount already shows their data.",
         )
     return {}
 

@@ -15,7 +15,8 @@ async def do(context: StepContext, arguments: HoldBrick) -> Facts:
     if problems:
         raise StepFailed(
             "; ".join(problems[:5]),
-            hint="no signal ends a process that waits for its disk: bring the disk back, or shut that machine down; then try again",
+            hint="a process that is blocked on its disk cannot be killed; restore the disk or "
+            "shut that machine down, then try again",
         )
     return {}
 

@@ -32,9 +32,12 @@ async def online(context: StepContext, arguments: BrickOnline) -> Facts:
         )
     if arguments.healed and (waiting := await _unhealed(context, arguments)):
         raise StepFailed(
-            f"entries of brick {arguments.path} ({waiting}) wait to be healed on other copies of volume {arguments.volume}",
-            hint=f"with all bricks online, run `gd2 volume heal {arguments.volume}`, and wait until all copies are filled: gd2 volume heal {arguments.volume} info; force does not pass over this: "
-            "of what is whole on one copy of three nothing can be read",
+            f"entries of brick {arguments.path} ({waiting}) are waiting to be healed on other "
+            f"copies of volume {arguments.volume}",
+            hint=f"with all bricks online, run `gd2 volume heal {arguments.volume}` and wait "
+            f"until `gd2 volume heal {arguments.volume} info` lists nothing; force does not skip "
+            "this check, because a file that is complete on only one of three copies cannot be "
+            "read",
         )
     return {}
 
@@ -44,8 +47,14 @@ def _how_to_start(context: StepContext, arguments: BrickOnline) -> str:
     if (volume := view.volume(name)) is not None:
         for brick in volume.bricks():
             if brick.reset and (brick.peer_id, brick.path) == (context.peer_id, arguments.path):
-                return f"it is reset: {reset_commit(view, volume, brick)}"
-    return f"gd2 volume start {name} force starts it; gd2 volume status {name} shows the bricks"
+                return (
+                    "the brick is being reset; finish that first: "
+                    f"{reset_commit(view, volume, brick)}"
+                )
+    return (
+        f"start the brick with `gd2 volume start {name} force`; `gd2 volume status {name}` shows "
+        "the bricks"
+    )
 
 
 async def _unhealed(context: StepContext, arguments: BrickOnline) -> int:
@@ -73,7 +82,7 @@ async def leave(context: StepContext, arguments: LeaveBrick) -> Facts:
 
 async def stop(context: StepContext, arguments: StopJob) -> Facts:
     if not await context.job_ended(arguments.volume, arguments.job, STOP_JOB.timeout_s - 5):
-        return {"note": "its process still finishes a file"}
+        return {"note": "the job's process is still finishing a file"}
     return {}
 
 

@@ -25,10 +25,12 @@ async def do(context: StepContext, arguments: BrickPassword) -> Facts:
     peers = {canonical(host) for peer in view.peers() for host in hosts_of(peer)}
     if held := [host for host in needing if host in peers or is_loopback(host)]:
         raise StepFailed(
-            f"mounts of {volume.name} on peers depend on its present password: {some(held)}",
-            hint=f"unless they are mounted with no-root-squash, or auth.allow lacks them: gd2 volume rekey {volume.name} force"
+            f"mounts of {volume.name} on these peers depend on its current password: {some(held)}",
+            hint="if they are not mounted with no-root-squash and auth.allow admits them, run: "
+            f"gd2 volume rekey {volume.name} force"
             if is_squashed(volume)
-            else "add these addresses to auth.allow, and they go on; or unmount them",
+            else "add these addresses to auth.allow so that the mounts keep working, or unmount "
+            "them",
         )
     return {}
 

@@ -33,13 +33,13 @@ def explain(path: str, error: OSError) -> StepFailed:
         errno.EROFS: "is on a read-only file system",
         errno.ENOSPC: "is on a full file system",
         errno.EDQUOT: "is over its quota",
-        errno.EACCES: "can't be accessed by the daemon",
-        errno.EPERM: "can't be changed by the daemon",
+        errno.EACCES: "cannot be accessed by the daemon",
+        errno.EPERM: "cannot be changed by the daemon",
         errno.ENAMETOOLONG: "is too long for this file system",
         errno.ENOTDIR: "has a parent that is not a directory",
-        errno.EIO: "has an input/output error: look at the disk",
+        errno.EIO: "has an input/output error; check the disk",
         errno.ESTALE: "is on a stale mount",
-    }.get(error.errno or 0, f"can't be used: {error.strerror}")
+    }.get(error.errno or 0, f"cannot be used: {error.strerror}")
     return StepFailed(f"brick path {path} {what}")
 
 
@@ -62,13 +62,13 @@ def check_place(path: str, forbidden: Iterable[Path], claimed: Iterable[str]) ->
         own = os.path.realpath(folder)
         if overlap(real, own):
             raise StepFailed(
-                f"brick path {path} is in the daemon's own folder {folder} (or contains it)",
-                hint="use a folder elsewhere",
+                f"brick path {path} is inside or contains the daemon's own directory {folder}",
+                hint="use a directory elsewhere",
             )
     if (other := overlapped(path, (c for c in claimed if c != path))) is not None:
         raise StepFailed(
             f"brick path {path} may be containing or be contained by an existing brick, {other}",
-            hint="use a folder outside of it",
+            hint="use a directory outside that brick",
         )
 
 
@@ -79,8 +79,9 @@ def check_no_device(path: str, devices: Iterable[str]) -> None:
     """
     if (device := overlapped(path, devices)) is not None:
         raise StepFailed(
-            f"brick path {path} may be containing or be contained by device {device} of this peer",
-            hint="use a folder outside of it, or let the brick be placed there: volume create NAME --size SIZE",
+            f"brick path {path} is inside or contains device {device} of this peer",
+            hint="use a directory outside that device, or have the brick placed on the device: "
+            "gd2 volume create NAME size 20GiB",
         )
 
 
@@ -153,8 +154,9 @@ def check_no_state(path: str) -> None:
         for files, daemon in STATE_FOLDERS:
             if all(os.path.exists(folder / name) for name in files):
                 raise StepFailed(
-                    f"brick path {path} is in {folder}, where a {daemon} keeps its state",
-                    hint="use a folder elsewhere",
+                    f"brick path {path} is inside {folder}, where a {daemon} daemon keeps its "
+                    "state",
+                    hint="use a directory elsewhere",
                 )
 
 
@@ -197,7 +199,7 @@ def check_folder(path: str, *, create: bool, allow_root: bool, allow_mount: bool
     except FileNotFoundError:
         raise StepFailed(
             f"brick path {path}: its parent folder {parent} does not exist",
-            hint=f"mkdir -p {shlex.quote(parent)}",
+            hint=f"create it with: mkdir -p {shlex.quote(parent)}",
         ) from None
     except OSError as error:
         raise explain(path, error) from error
@@ -207,7 +209,8 @@ def check_folder(path: str, *, create: bool, allow_root: bool, allow_mount: bool
         if not create:
             raise StepFailed(
                 f"brick path {path} does not exist",
-                hint="create the folder, or say force (over REST also: the flag create-brick-dir)",
+                hint="create the directory, or add force (over REST: the flag create-brick-dir "
+                "also works)",
             ) from None
         if not allow_root:
             _check_root(path, above.st_dev)
@@ -217,16 +220,16 @@ def check_folder(path: str, *, create: bool, allow_root: bool, allow_mount: bool
     if stat.S_ISLNK(found.st_mode):
         raise StepFailed(
             f"brick path {path} is a symbolic link (to {os.path.realpath(path)})",
-            hint="name the folder itself",
+            hint="specify the directory that the link points to",
         )
     if not stat.S_ISDIR(found.st_mode):
-        raise StepFailed(f"brick path {path} is not a directory", hint="name a folder")
+        raise StepFailed(f"brick path {path} is not a directory", hint="specify a directory")
     if not allow_root:
         _check_root(path, found.st_dev)
     if not allow_mount and found.st_dev != above.st_dev:
         raise StepFailed(
             f"brick path {path} is a mount point. Please create a sub-directory under it",
-            hint="or say force to use it all the same",
+            hint="use a subdirectory, or add force to use the mount point anyway",
         )
     return False
 
@@ -234,8 +237,9 @@ def check_folder(path: str, *, create: bool, allow_root: bool, allow_mount: bool
 def _check_root(path: str, device: int) -> None:
     if device == os.stat("/").st_dev:
         raise StepFailed(
-            f"brick path {path} is on the root partition: a full brick would stop the machine",
-            hint="use a file system of its own, or say force; create and add-brick also take --allow-root-dir (over REST: the flag allow-root-dir)",
+            f"brick path {path} is on the root partition, so a full brick would stop the machine",
+            hint="use a separate file system, or add force; create and add-brick also accept "
+            "--allow-root-dir (over REST: the flag allow-root-dir)",
         )
 
 
@@ -246,8 +250,9 @@ def check_free(path: str) -> None:
             where = f"brick path {path}" if str(folder) == path else f"parent directory {folder}"
             raise StepFailed(
                 f"{where} is already part of a volume ({mark})",
-                hint="use a new folder; or take it over: force, or --reuse-bricks of create and add-brick (over REST: the flag reuse-bricks). "
-                "For reset-brick: empty it, and commit without force",
+                hint="use a new directory, or to reuse this one add force, or --reuse-bricks "
+                "with create and add-brick (over REST: the flag reuse-bricks). For reset-brick, "
+                "empty the directory and commit without force.",
             )
 
 
@@ -292,9 +297,10 @@ def check_empty(path: str) -> None:
         raise explain(path, error) from error
     if found:
         raise StepFailed(
-            f"brick path {path} is not empty (it has {found[0]!r}): self-heal would take what is in it for good",
-            hint="empty it, hidden files too, or name another folder; "
-            "a reset brick that still has its own data comes back with commit force",
+            f"brick path {path} is not empty (it contains {found[0]!r}), and self-heal would "
+            "trust its contents",
+            hint="empty it, including hidden files, or specify another directory; to bring back "
+            "a reset brick that still has its own data, use commit force",
         )
 
 
@@ -306,7 +312,8 @@ def check_xattrs(path: str) -> None:
     except OSError as error:
         if error.errno in (errno.EOPNOTSUPP, errno.EPERM):
             raise StepFailed(
-                f"brick path {path}: its file system has no trusted extended attributes ({error.strerror})",
+                f"brick path {path}: its file system does not support trusted extended attributes "
+                f"({error.strerror})",
                 hint="use XFS or ext4, and run the daemon as root",
             ) from error
         raise explain(path, error) from error
@@ -329,7 +336,8 @@ def check_there(path: str, mount: str) -> None:
     """
     if (now := mount_of(path)) != mount:
         raise DiskAway(
-            f"brick path {path} was on the file system mounted at {mount}, which isn't there: it would be on {now}"
+            f"brick path {path} was on the file system mounted at {mount}, which is no longer "
+            f"mounted; the path is now on {now}"
         )
     try:
         os.stat(path)

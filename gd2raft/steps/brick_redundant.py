@@ -105,7 +105,7 @@ def _refusal(
         if with_peer and brick in leaving:
             first.append(f"mount the disk of {where} on the new machine")
         elif brick.id not in found:
-            first.append(f"bring back the peer or disk of {where}, which does not answer")
+            first.append(f"bring back the peer or disk of {where}, which does not respond")
         elif is_lost(brick, found) and brick in leaving:
             first.append(f"mount the disk of {where}")
         elif brick.reset:
@@ -113,30 +113,34 @@ def _refusal(
         elif is_lost(brick, found):
             first.append(f"mount the disk of {where}, or replace that brick first")
     first.append(
-        "repeat this"
+        "then repeat this command"
         if with_peer
-        else f"with all bricks online, run `gd2 volume heal {name}` and repeat this when "
+        else f"with all bricks online, run `gd2 volume heal {name}` and repeat this command when "
         f"`gd2 volume heal {name} info` lists nothing"
     )
     return StepFailed(
-        f"volume {name} still needs {', '.join(map(named, leaving))}: "
-        f"not all of that data is known to be on {', '.join(map(named, behind))}",
-        hint=f"{'; '.join(first)}. If the disk is dead for good, what only it had is lost: "
-        + _without_it(name, subvol, with_peer=with_peer),
+        f"volume {name} still needs {', '.join(map(named, leaving))}, because some of that data "
+        f"may be missing on {', '.join(map(named, behind))}",
+        hint=f"{'; '.join(first)}. If the disk has failed permanently, the data that only it had "
+        "is lost. To accept that, " + _without_it(name, subvol, with_peer=with_peer),
     )
 
 
 def _without_it(volume: str, subvol: model.Subvolume, *, with_peer: bool) -> str:
     if subvol.arbiter_count:  # The arbiter's marks would block the remaining copy forever.
         return (
-            f"`gd2 volume remove-brick {volume} replica 1 BRICK... force accept-loss` with that "
-            "brick and its arbiter (of other sets: the arbiter and one copy), then add bricks again"
+            f"run `gd2 volume remove-brick {volume} replica 1 BRICK... force accept-loss` with "
+            "that brick and its arbiter (and, for each other set, the arbiter and one copy), "
+            "then add bricks again"
         )
-    accept = "repeat the command with `gd2` and the word accept-loss"
+    accept = "repeat the command using `gd2` and add accept-loss"
     if with_peer:
-        accept = f"first `gd2 volume reset-brick {volume} PEER:/path start accept-loss`, and its commit once the peer is replaced"
+        accept = (
+            f"first run `gd2 volume reset-brick {volume} PEER:/path start accept-loss`, and "
+            "commit the reset once the peer is replaced"
+        )
     if subvol.type is model.SubvolumeType.DISPERSE:
-        return f"{accept}; if the volume can't be mounted any more, create it anew from a backup"
+        return f"{accept}; if the volume can no longer be mounted, recreate it from a backup"
     return accept
 
 

@@ -83,8 +83,11 @@ def check_unserved(path: str, running: Iterable[RunningBrick]) -> None:
         # Resolve the path through the process's root, because it may have a different mount table.
         if brick_paths.meet(mine, brick_paths.names(f"/proc/{process.pid}/root{process.brick}")):
             raise StepFailed(
-                f"brick path {path} is in use: glusterfsd with pid {process.pid} serves {process.brick} ({process.volfile_id})",
-                hint=f"use another folder; or stop that volume first, also when it is another daemon's or glusterd's. If no daemon knows it any more, as after a purge: kill {process.pid}",
+                f"brick path {path} is in use: glusterfsd with pid {process.pid} serves "
+                f"{process.brick} ({process.volfile_id})",
+                hint="use another directory, or stop that volume first, even if it belongs to "
+                "another daemon or to glusterd. If no daemon manages the process any more, for "
+                f"example after a purge, run: kill {process.pid}",
             )
 
 
@@ -105,15 +108,16 @@ def check_not_elsewhere(path: str, others: Iterable[Elsewhere]) -> None:
                     f"brick path {path} is in use: {other.path} is a brick of volume "
                     f"{other.volume} on peer {other.host}, "
                     "which sees the same file system",
-                    hint="use another folder; each peer needs its own",
+                    hint="use another directory; peers cannot share one",
                 )
 
 
 def same_folder(path: str) -> StepFailed:
     """Return the error for a new volume's mark that another peer has just put on the directory."""
     return StepFailed(
-        f"brick path {path} has just become a brick of the same volume by way of another peer: both see the same file system",
-        hint="name a folder of its own for each peer",
+        f"brick path {path} has just become a brick of the same volume on another peer, because "
+        "both peers see the same file system",
+        hint="specify a separate directory for each peer",
     )
 
 
@@ -132,8 +136,10 @@ def alone_in(folder: str) -> Iterator[None]:
     try:
         if not folder_lock.acquire(timeout=LOCK_WAIT_S):
             raise StepFailed(
-                f"other bricks are being made in folder {folder}, and this one had to wait for more than {LOCK_WAIT_S:g} s",
-                hint="is its disk slow or busy? Try again, with fewer at once",
+                f"timed out after {LOCK_WAIT_S:g} s while waiting for other bricks to be created "
+                f"in directory {folder}",
+                hint="check whether the disk is slow or busy, and try again with fewer bricks at "
+                "a time",
             )
         try:
             _lock(handle, folder)
@@ -161,8 +167,8 @@ def _lock(handle: int, folder: str) -> None:
         except BlockingIOError:
             if time.monotonic() > deadline:
                 raise StepFailed(
-                    f"folder {folder} is locked by another process",
-                    hint=f"who has it: lsof {folder}",
+                    f"directory {folder} is locked by another process",
+                    hint=f"find the process with: lsof {folder}",
                 ) from None
             time.sleep(POLL_S)
         except OSError:

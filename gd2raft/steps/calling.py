@@ -19,7 +19,7 @@ from gd2raft.steps.step import DiskAway, Facts, StepCode, StepContext, StepFaile
 TEXT_CHARS_MAX = 1000
 """Length limit for a message or hint. The transaction stores several copies, for every peer."""
 FACTS_BYTES_MAX = 64 << 10
-OURS = "the daemon's log has more; please report it to who made this step"
+OURS = "see the daemon's log for details of the error, and report it to the step's authors"
 
 log = structlog.get_logger("steps")
 
@@ -33,7 +33,7 @@ async def call(
     """
     name, function = code.kind.name, code.undo if undo else code.do
     if function is None:
-        raise StepFailed(f"step {name} can't be undone")
+        raise StepFailed(f"step {name} cannot be undone")
     try:
         facts = await function(context, arguments)
     except (StepFailed, ProvisionFailed) as error:
@@ -51,14 +51,14 @@ async def call(
         if isinstance(error, OSError) and error.strerror:
             raise StepFailed(
                 told(f"{error.filename or 'the disk'}: {error.strerror}"),
-                hint="is a disk of this peer full or read-only?",
+                hint="check whether a disk of this peer is full or read-only",
             ) from error
         raise _broke(name, context, error) from error
     try:
         return _checked(name, facts)
     except StepFailed as error:
         log.error(
-            "the result of a transaction's step can't be stored",
+            "cannot store the result of a transaction's step",
             step=name,
             transaction=context.transaction,
             why=str(error),
@@ -74,7 +74,7 @@ def _broke(name: str, context: StepContext, error: BaseException) -> StepFailed:
         transaction=context.transaction,
         exc_info=error,
     )
-    return StepFailed(told(f"{name} broke: {type(error).__name__}: {error}"), hint=OURS)
+    return StepFailed(told(f"{name} failed: {type(error).__name__}: {error}"), hint=OURS)
 
 
 def _checked(name: str, facts: Any) -> Facts:
@@ -83,13 +83,17 @@ def _checked(name: str, facts: Any) -> Facts:
         encoded = msgspec.json.encode(facts)
         if len(encoded) > FACTS_BYTES_MAX:
             raise StepFailed(
-                f"{name} returned {len(encoded)} bytes of facts, at most {FACTS_BYTES_MAX} are possible",
+                f"{name} returned {len(encoded)} bytes of facts, and the limit is "
+                f"{FACTS_BYTES_MAX}",
                 hint=OURS,
             )
         return msgspec.json.decode(encoded, type=dict[str, Any])
     except (msgspec.MsgspecError, TypeError, ValueError, RecursionError) as error:
         raise StepFailed(
-            told(f"{name} returned {type(facts).__name__} that is no map for JSON: {error}"),
+            told(
+                f"{name} returned {type(facts).__name__}, which cannot be stored as a JSON "
+                f"object: {error}"
+            ),
             hint=OURS,
         ) from error
 

@@ -64,8 +64,9 @@ async def _others_serve(root: Path, arguments: MarkPendingHeal) -> None:
                 await asyncio.sleep(POLL_S)
     except TimeoutError:
         raise StepFailed(
-            f"{found} of the other bricks of {arguments.subvolume} serve, it takes {arguments.others_min} to fill the new one",
-            hint=f"bring them back first: gd2 volume status {arguments.volume}",
+            f"{found} of the other bricks of {arguments.subvolume} are online, and healing the "
+            f"new brick requires {arguments.others_min}",
+            hint=f"bring the other bricks online first; see: gd2 volume status {arguments.volume}",
         ) from None
 
 
@@ -89,8 +90,9 @@ def _mark(root: Path, arguments: MarkPendingHeal) -> None:
         os.setxattr(root, REPLACED, f"{arguments.volume}-client-{arguments.index}\0".encode())
     except OSError as error:
         raise StepFailed(
-            f"the other bricks of {arguments.subvolume} could not note that {arguments.path} is to be filled: {error.strerror}",
-            hint=f"are they online? gd2 volume status {arguments.volume}",
+            f"could not mark the other bricks of {arguments.subvolume} as heal sources for "
+            f"{arguments.path}: {error.strerror}",
+            hint=f"check that they are online: gd2 volume status {arguments.volume}",
         ) from error
 
 

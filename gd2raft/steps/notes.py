@@ -39,7 +39,7 @@ def write(context: StepContext, what: str, note: msgspec.Struct) -> None:
             create_durably(path_of(context, what), msgspec.json.encode(note))
     except OSError as error:
         raise StepFailed(
-            f"how to undo this can't be noted in {context.localstatedir / FOLDER}: {error.strerror}",
+            f"cannot write the undo note to {context.localstatedir / FOLDER}: {error.strerror}",
             hint="free space on that disk, or mount it writable",
         ) from error
 

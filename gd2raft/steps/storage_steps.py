@@ -43,13 +43,13 @@ def check_place(path: str, others: list[str], bricks: list[str]) -> None:
     """Raise StepFailed if the path overlaps another device or a brick here, under any name."""
     if (other := brick_paths.overlapped(path, others)) is not None:
         raise StepFailed(
-            f"{path} is in device {other} of this peer, contains it or is the same: its space would be counted twice",
-            hint="use a folder outside of it, on another disk",
+            f"{path} overlaps device {other} of this peer, so its space would be counted twice",
+            hint="use a directory outside that device, on another disk",
         )
     if (brick := brick_paths.overlapped(path, bricks)) is not None:
         raise StepFailed(
-            f"{path} is in brick {brick} of this peer, contains it or is the same",
-            hint="use a folder outside of it",
+            f"{path} overlaps brick {brick} of this peer",
+            hint="use a directory outside that brick",
         )
 
 

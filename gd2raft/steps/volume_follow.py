@@ -13,7 +13,9 @@ async def do(context: StepContext, arguments: FollowVolume) -> Facts:
     if problems:
         raise StepFailed(
             "; ".join(problems[:5]),
-            hint=f"mend that cause, and it is tried again by itself; `gd2 volume start {arguments.volume} force` tries at once, `gd2 volume status` shows what runs",
+            hint="fix the cause, and the daemon retries automatically; `gd2 volume start "
+            f"{arguments.volume} force` retries immediately, and `gd2 volume status` shows what "
+            "is running",
         )
     return {}
 

@@ -178,9 +178,9 @@ def test_a_path_that_can_not_be_a_brick_is_refused_even_with_force(
     refused(pool, place(pool, link), 500, str(link), "symbolic link")
     refused(pool, place(pool, file / "below"), 500, str(file))
     refused(pool, place(pool, peer.bricks / "no" / "parent"), 500, "parent folder", "mkdir -p")
-    refused(pool, place(pool, peer.state), 500, "daemon's own folder")
-    refused(pool, place(pool, peer.state / "raft" / "brick"), 500, "daemon's own folder")
-    refused(pool, place(pool, peer.run_folder / "brick"), 500, "daemon's own folder")
+    refused(pool, place(pool, peer.state), 500, "daemon's own directory")
+    refused(pool, place(pool, peer.state / "raft" / "brick"), 500, "daemon's own directory")
+    refused(pool, place(pool, peer.run_folder / "brick"), 500, "daemon's own directory")
     refused(pool, place(pool, "relative/path"), 400, "PEER:/path")
     assert file.read_text() == "data"
     assert not folder.exists() or not list(folder.iterdir())
@@ -258,7 +258,7 @@ def test_one_folder_that_two_peers_see_is_never_two_bricks_even_with_force(pool:
     folder = pool[0].brick_folder("shared")
     both = [f"{peer.address}:{folder}" for peer in (pool[0], pool[1])]
     answer = pool[0].call("POST", "/v1/volumes", {"name": "v", "force": True, "bricks": both})
-    refused(pool, answer, 500, "both see the same file system")
+    refused(pool, answer, 500, "both peers see the same file system")
     assert not folder.exists()
     pool[0].must("POST", "/v1/volumes", {"name": "holder", "force": True, "bricks": both[:1]})
     before = mark_of(folder)

@@ -42,7 +42,9 @@ def test_an_undo_waits_for_the_disk_and_is_done_when_it_is_back(
     place.do(brick)
     its_disk.take_away()
     for _ in range(2):
-        with pytest.raises(DiskAway, match=f"mounted at {its_disk.place}, which isn't there"):
+        with pytest.raises(
+            DiskAway, match=f"mounted at {its_disk.place}, which is no longer mounted"
+        ):
             place.undo(brick)
     assert place.notes(), "it has to be known later what there was"
     its_disk.attach()

@@ -77,7 +77,7 @@ def test_a_path_that_leads_into_a_device_is_refused_even_with_force(
         Device(id="d" * 32, peer_id=ME, path=str(device), provisioner="loop")
     ]
     error = place.refused(place.bricks / "link" / "b1", force=True)
-    assert f"may be containing or be contained by device {device} of this peer" in str(error)
+    assert f"is inside or contains device {device} of this peer" in str(error)
     with mounted(place.bricks / "bound", "--bind", str(device)) as bound:
         assert "device" in str(place.refused(bound, force=True))
     place.do(place.bricks / "beside", force=True)
@@ -145,7 +145,10 @@ def test_the_daemons_own_folders_are_refused_even_with_force(place: Place, where
     own = place.context.localstatedir.parent / where
     (own.parent if where else own).mkdir(parents=True, exist_ok=True)
     error = place.refused(own, force=True, reuse=True)
-    assert "is in the daemon's own folder" in str(error) and brick_paths.mark_of(str(own)) is None
+    assert (
+        "is inside or contains the daemon's own directory" in str(error)
+        and brick_paths.mark_of(str(own)) is None
+    )
 
 
 @pytest.mark.parametrize(
@@ -160,14 +163,14 @@ def test_the_state_of_another_daemon_is_refused_even_with_force(
     for name in names:
         (other / name).touch()
     for path in (other, other / "b"):
-        assert f"is in {other}, where a {whose} keeps its state" in str(
+        assert f"is inside {other}, where a {whose} daemon keeps its state" in str(
             place.refused(path, force=True, reuse=True, create_folder=True)
         )
 
 
 def test_the_daemons_own_folder_is_refused_by_way_of_a_link_too(place: Place) -> None:
     (place.bricks / "link").symlink_to(place.context.localstatedir)
-    assert "daemon's own folder" in str(place.refused(place.bricks / "link/b", force=True))
+    assert "daemon's own directory" in str(place.refused(place.bricks / "link/b", force=True))
 
 
 Alias = Callable[[Place], contextlib.AbstractContextManager[Path]]
@@ -248,7 +251,7 @@ def test_a_file_system_without_trusted_attributes_is_refused(
     monkeypatch.setattr(os, "setxattr", setxattr)
     error = place.refused()
     assert (
-        "has no trusted extended attributes" in str(error)
+        "does not support trusted extended attributes" in str(error)
         and "XFS" in error.hint
         and not place.brick.exists()
     )

@@ -63,7 +63,7 @@ def test_a_folder_that_a_running_glusterfsd_serves_is_refused_even_with_force(
         f"is in use: glusterfsd with pid {os.getpid()} serves {place.bricks / used} (w.host.bricks-b1)"
         in str(error)
     )
-    assert "another folder" in error.hint and f"kill {os.getpid()}" in error.hint
+    assert "another directory" in error.hint and f"kill {os.getpid()}" in error.hint
 
 
 def test_a_folder_that_is_served_under_another_name_is_refused_too(place: Place) -> None:
@@ -146,8 +146,8 @@ def test_one_folder_by_way_of_two_peers_in_one_create_is_refused_at_the_second_a
     place.do(**FORCE)
     error = second.refused(**FORCE)
     assert (
-        "by way of another peer: both see the same file system" in str(error)
-        and "of its own for each peer" in error.hint
+        "on another peer, because both peers see the same file system" in str(error)
+        and "separate directory for each peer" in error.hint
     )
     before = picture(place.bricks)
     place.do(**FORCE)

@@ -57,7 +57,7 @@ def test_whatever_a_step_raises_is_a_failure_of_that_step_and_not_the_end_of_the
     error: BaseException, undo: bool
 ) -> None:
     failed = failure_of(error, undo=undo)
-    assert str(failed).startswith(f"theirs.do broke: {type(error).__name__}")
+    assert str(failed).startswith(f"theirs.do failed: {type(error).__name__}")
     assert "log" in failed.hint
 
 
@@ -68,7 +68,7 @@ def test_a_thread_of_a_step_that_exits_ends_neither_the_daemon_nor_its_loop() ->
     def exit_() -> None:
         raise SystemExit(3)
 
-    with pytest.raises(StepFailed, match=r"theirs\.do broke: SystemExit: 3"):
+    with pytest.raises(StepFailed, match=r"theirs\.do failed: SystemExit: 3"):
         asyncio.run(call(StepCode(KIND, code), CONTEXT, Arguments(), undo=False))
 
 
