@@ -105,16 +105,16 @@ def _served_by(volume: model.Volume, in_mount: Path, left: Path) -> set[str]:
 
 def _files(brick: str) -> Iterator[os.DirEntry[str]]:
     """Yield every entry below the brick that is not a directory."""
-    folders = [brick]
-    while folders:
-        folder = folders.pop()
+    directories = [brick]
+    while directories:
+        directory = directories.pop()
         try:
-            with os.scandir(folder) as entries:
+            with os.scandir(directory) as entries:
                 for entry in entries:
-                    if folder == brick and entry.name in NOT_DATA:
+                    if directory == brick and entry.name in NOT_DATA:
                         continue
                     if entry.is_dir(follow_symlinks=False):
-                        folders.append(entry.path)
+                        directories.append(entry.path)
                     else:
                         yield entry
         except FileNotFoundError:

@@ -58,11 +58,11 @@ def check_place(path: str, forbidden: Iterable[Path], claimed: Iterable[str]) ->
     This check applies even with force.
     """
     real = os.path.realpath(path)
-    for folder in forbidden:
-        own = os.path.realpath(folder)
+    for directory in forbidden:
+        own = os.path.realpath(directory)
         if overlap(real, own):
             raise StepFailed(
-                f"brick path {path} is inside or contains the daemon's own directory {folder}",
+                f"brick path {path} is inside or contains the daemon's own directory {directory}",
                 hint="use a directory elsewhere",
             )
     if (other := overlapped(path, (c for c in claimed if c != path))) is not None:
@@ -92,17 +92,17 @@ def overlapped(path: str, others: Iterable[str]) -> str | None:
     one parent directory, so each parent is examined only once.
     """
     real, mine = os.path.realpath(path), names(path)
-    known, folders = mine[0] | mine[1], dict[str, _Folder]()
+    known, directories = mine[0] | mine[1], dict[str, _ParentDirectory]()
     for other in others:
         above, _, name = other.rpartition("/")
-        if (folder := folders.get(above)) is None:
-            folder = folders[above] = _Folder.of(above or "/", mine[0])
-        if folder.is_in_it or _is_near(other, name, folder, real, mine, known):
+        if (directory := directories.get(above)) is None:
+            directory = directories[above] = _ParentDirectory.of(above or "/", mine[0])
+        if directory.is_in_it or _is_near(other, name, directory, real, mine, known):
             return other
     return None
 
 
-class _Folder(NamedTuple):
+class _ParentDirectory(NamedTuple):
     """A parent directory of bricks.
 
     `real` is its path with symbolic links resolved. `is_in_it` means that it is the directory being
@@ -114,7 +114,7 @@ class _Folder(NamedTuple):
     is_in_it: bool
 
     @classmethod
-    def of(cls, path: str, ours: set[Name]) -> _Folder:
+    def of(cls, path: str, ours: set[Name]) -> _ParentDirectory:
         own, above = names(path)
         identity = None
         with contextlib.suppress(OSError):
@@ -126,7 +126,7 @@ class _Folder(NamedTuple):
 def _is_near(
     other: str,
     name: str,
-    folder: _Folder,
+    directory: _ParentDirectory,
     real: str,
     mine: tuple[set[Name], set[Name]],
     known: set[Name],
@@ -142,19 +142,19 @@ def _is_near(
     if found is not None and stat.S_ISLNK(found.st_mode):
         return overlap(real, os.path.realpath(other)) or meet(mine, names(other))
     return (
-        overlap(real, f"{folder.real}/{name}")
-        or (folder.identity is not None and (*folder.identity, name) in known)
+        overlap(real, f"{directory.real}/{name}")
+        or (directory.identity is not None and (*directory.identity, name) in known)
         or (found is not None and (found.st_dev, found.st_ino) in known)
     )
 
 
 def check_no_state(path: str) -> None:
     """Reject a path inside the state directory of any daemon on this machine, even with force."""
-    for folder in _upwards(path):
+    for directory in _upwards(path):
         for files, daemon in STATE_FOLDERS:
-            if all(os.path.exists(folder / name) for name in files):
+            if all(os.path.exists(directory / name) for name in files):
                 raise StepFailed(
-                    f"brick path {path} is inside {folder}, where a {daemon} daemon keeps its "
+                    f"brick path {path} is inside {directory}, where a {daemon} daemon keeps its "
                     "state",
                     hint="use a directory elsewhere",
                 )
@@ -170,9 +170,9 @@ It is either (device, inode) of an existing directory, or (device, parent's inod
 def names(path: str) -> tuple[set[Name], set[Name]]:
     """Return the identities of a directory, and those of all its ancestors."""
     own, above = _identities(path), set[Name]()
-    for folder in Path(path).parents:
-        if folder != Path("/"):
-            above |= _identities(str(folder))
+    for directory in Path(path).parents:
+        if directory != Path("/"):
+            above |= _identities(str(directory))
     return own, above
 
 
@@ -245,9 +245,11 @@ def _check_root(path: str, device: int) -> None:
 
 def check_free(path: str) -> None:
     """Raise StepFailed if the path or one of its ancestors is already a brick."""
-    for folder in _upwards(path):
-        if (mark := mark_of(str(folder))) is not None:
-            where = f"brick path {path}" if str(folder) == path else f"parent directory {folder}"
+    for directory in _upwards(path):
+        if (mark := mark_of(str(directory))) is not None:
+            where = (
+                f"brick path {path}" if str(directory) == path else f"parent directory {directory}"
+            )
             raise StepFailed(
                 f"{where} is already part of a volume ({mark})",
                 hint="use a new directory, or to reuse this one add force, or --reuse-bricks "
@@ -268,7 +270,7 @@ def untouched(path: str) -> bool:
         pass
     except OSError:
         return False
-    return all(mark_of(str(folder)) is None for folder in _upwards(path))
+    return all(mark_of(str(directory)) is None for directory in _upwards(path))
 
 
 def _upwards(path: str) -> Iterable[Path]:

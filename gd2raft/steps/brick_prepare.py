@@ -123,7 +123,9 @@ def _check_and_mark(context: StepContext, arguments: PrepareBrick, known: Known)
 
 
 def _missing(path: str) -> tuple[str, ...]:
-    return tuple(folder for folder in FOLDERS if not os.path.lexists(os.path.join(path, folder)))
+    return tuple(
+        directory for directory in FOLDERS if not os.path.lexists(os.path.join(path, directory))
+    )
 
 
 def _mark(path: str, volume_id: bytes, gid: int) -> Facts:
@@ -170,9 +172,9 @@ def _unmark(note: Note) -> None:
         os.setxattr(note.path, VOLUME_ID, bytes.fromhex(note.mark))
     else:
         os.removexattr(note.path, VOLUME_ID)
-    for folder in (*note.missing, *(("",) if note.made else ())):
+    for directory in (*note.missing, *(("",) if note.made else ())):
         with contextlib.suppress(OSError):  # Keep a directory that contains data.
-            os.rmdir(os.path.join(note.path, folder).rstrip("/"))
+            os.rmdir(os.path.join(note.path, directory).rstrip("/"))
 
 
 def _name_of(arguments: PrepareBrick) -> str:

@@ -122,36 +122,36 @@ def same_folder(path: str) -> StepFailed:
 
 
 @contextlib.contextmanager
-def alone_in(folder: str) -> Iterator[None]:
+def alone_in(directory: str) -> Iterator[None]:
     """Lock a directory, so that no other daemon checks or marks a brick in it at the same time.
 
     If the directory does not exist, no lock is taken.
     """
     try:
-        handle = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
+        handle = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
     except OSError:
         yield
         return
-    folder_lock = _folder_lock(folder)
+    directory_lock = _directory_lock(directory)
     try:
-        if not folder_lock.acquire(timeout=LOCK_WAIT_S):
+        if not directory_lock.acquire(timeout=LOCK_WAIT_S):
             raise StepFailed(
                 f"timed out after {LOCK_WAIT_S:g} s while waiting for other bricks to be created "
-                f"in directory {folder}",
+                f"in directory {directory}",
                 hint="check whether the disk is slow or busy, and try again with fewer bricks at "
                 "a time",
             )
         try:
-            _lock(handle, folder)
+            _lock(handle, directory)
             yield
         finally:
-            folder_lock.release()
+            directory_lock.release()
     finally:
         os.close(handle)
 
 
 @functools.lru_cache(maxsize=256)
-def _folder_lock(folder: str) -> threading.Lock:
+def _directory_lock(directory: str) -> threading.Lock:
     """Return the lock that serialises this daemon's own steps in a directory.
 
     The file lock can only be polled, which wastes time and can starve a waiter.
@@ -159,7 +159,7 @@ def _folder_lock(folder: str) -> threading.Lock:
     return threading.Lock()
 
 
-def _lock(handle: int, folder: str) -> None:
+def _lock(handle: int, directory: str) -> None:
     deadline = time.monotonic() + ALONE_S
     while True:
         try:
@@ -167,8 +167,8 @@ def _lock(handle: int, folder: str) -> None:
         except BlockingIOError:
             if time.monotonic() > deadline:
                 raise StepFailed(
-                    f"directory {folder} is locked by another process",
-                    hint=f"find the process with: lsof {folder}",
+                    f"directory {directory} is locked by another process",
+                    hint=f"find the process with: lsof {directory}",
                 ) from None
             time.sleep(POLL_S)
         except OSError:
