@@ -1,17 +1,23 @@
-"""What the daemon offers to admission checks and controllers."""
+"""What the daemon offers to admission checks, queries, services and controllers."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from pathlib import Path
-from typing import Any, Protocol
+from typing import Any, Protocol, TypeVar
 
 from gd2raft.core import model
 from gd2raft.core.plan import Request
+from gd2raft.core.volumes.volume_services import VolumeService
 from gd2raft.membership import Membership
 from gd2raft.process import ProcessManager
 from gd2raft.process.mount import MountPlace
 from gd2raft.rest.backend import Answered
+from gd2raft.sunrpc.brickop import BrickOpClient
+from gd2raft.sunrpc.messages import BrickOpReply
+
+T = TypeVar("T")
+Operation = Callable[[BrickOpClient], Awaitable[BrickOpReply]]
 
 
 class FeatureContext(Membership, Protocol):
@@ -23,6 +29,41 @@ class FeatureContext(Membership, Protocol):
     """Mounts volumes for the daemon's own use."""
     state_dir: Path
     """The state directory of this peer (`localstatedir`)."""
+    services: Sequence[VolumeService]
+    """The table of services, including those of features."""
+    has_glusterd_socket: bool
+    """Whether this daemon listens on glusterd's own socket. Only that daemon may use the paths that
+    are compiled into the `gluster` command.
+    """
+
+    def instance(self, factory: Callable[[FeatureContext], T]) -> T:
+        """Return this daemon's one instance of a class, in which a feature keeps state in memory."""
+        ...
+
+    def started_volumes(self) -> list[model.Volume]:
+        """Return the started volumes that have a brick on this peer."""
+        ...
+
+    def bricks(self, volume: model.Volume) -> list[model.Brick]:
+        """Return the volume's bricks on this peer."""
+        ...
+
+    def volfile(self, volume: model.Volume, *, trusted: bool = True) -> str:
+        """Return the volume's client volfile. The trusted one contains the volume's password."""
+        ...
+
+    async def update_processes(self) -> None:
+        """Recompute the wanted processes now, for a reason that is not in the state."""
+        ...
+
+    async def operate(
+        self, key: str, operation: Operation, timeout_s: float, *, down: str
+    ) -> BrickOpReply:
+        """Send a brick operation to a brick or service on this peer.
+
+        Raises QueryFailed, with the text `down` if the process is not running.
+        """
+        ...
 
     async def run_command(self, command: str, request: Request, timeout_s: float) -> None:
         """Run a command on the daemon's own behalf, without admission. Raises CommandError."""

@@ -13,6 +13,19 @@ from importlib.machinery import ModuleSpec
 from types import ModuleType
 
 MOVED = {
+    "gd2raft.commands.bitrot": "gd2raft.features.bitrot.commands.common",
+    "gd2raft.commands.bitrot_disable": "gd2raft.features.bitrot.commands.disable",
+    "gd2raft.commands.bitrot_edit": "gd2raft.features.bitrot.commands.edit",
+    "gd2raft.commands.bitrot_enable": "gd2raft.features.bitrot.commands.enable",
+    "gd2raft.commands.quota": "gd2raft.features.quota.commands.common",
+    "gd2raft.commands.quota_disable": "gd2raft.features.quota.commands.disable",
+    "gd2raft.commands.quota_edit": "gd2raft.features.quota.commands.edit",
+    "gd2raft.commands.quota_enable": "gd2raft.features.quota.commands.enable",
+    "gd2raft.commands.quota_inodes_enable": "gd2raft.features.quota.commands.inodes_enable",
+    "gd2raft.commands.quota_limit": "gd2raft.features.quota.commands.limit",
+    "gd2raft.commands.quota_remove": "gd2raft.features.quota.commands.remove",
+    "gd2raft.core.quota_conf": "gd2raft.features.quota.conf_file",
+    "gd2raft.core.quotas": "gd2raft.features.quota.records",
     "gd2raft.commands.registry": "gd2raft.daemon.registry",
     "gd2raft.core.availability": "gd2raft.core.volumes.availability",
     "gd2raft.core.brick_layout": "gd2raft.core.volumes.brick_layout",

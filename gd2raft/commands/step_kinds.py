@@ -5,6 +5,9 @@ The code that runs on a peer for each step is in gd2raft/steps.
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
+from gd2raft.core.extensions import moved_names
 from gd2raft.core.plan import Arguments, StepKind
 
 
@@ -171,32 +174,6 @@ class StopJob(Arguments, frozen=True, kw_only=True):
 
     volume: str
     job: str
-
-
-class SetLimit(Arguments, frozen=True, kw_only=True):
-    """Set a quota limit on a directory through a mount, or remove the limit if `value` is empty.
-
-    `name` is limit-set (bytes) or limit-objects. `value` is in the quota xlator's format, in hex.
-    `gone` means that the directory has been deleted and is expected not to exist.
-    """
-
-    volume: str
-    gfid: str
-    path: str
-    name: str
-    value: str = ""
-    gone: bool = False
-
-
-class LimitRoot(Arguments, frozen=True, kw_only=True):
-    """Apply the quota limits of the volume's root to the root of a new brick.
-
-    `attributes` maps the names of extended attributes to their values in hex.
-    """
-
-    volume: str
-    path: str
-    attributes: dict[str, str]
 
 
 class SetUpDevice(Arguments, frozen=True, kw_only=True):
@@ -405,19 +382,6 @@ STOP_JOB = StepKind(
     missed="the process of the job on volume {volume} may still be running; its daemon stops it "
     "as soon as it can",
 )
-SET_LIMIT = StepKind(
-    "quota.limit",
-    SetLimit,
-    undoable=True,
-    timeout_s=50,
-    left="directory {path} of volume {volume} may have the new limit",
-)
-LIMIT_ROOT = StepKind(
-    "quota.root",
-    LimitRoot,
-    timeout_s=30,
-    missed="the quota limits of the volume's root were not applied to brick {path}",
-)
 RUN_HOOKS = StepKind(
     "hooks.run",
     RunHooks,
@@ -477,3 +441,13 @@ FREE_STORAGE = StepKind(
     missed="the space of the removed bricks has not been freed yet; its daemon frees it as soon "
     "as it can",
 )
+
+if not TYPE_CHECKING:
+    __getattr__ = moved_names(
+        __name__,
+        "gd2raft.features.quota.commands.step_kinds",
+        "SetLimit",
+        "LimitRoot",
+        "SET_LIMIT",
+        "LIMIT_ROOT",
+    )

@@ -32,7 +32,6 @@ from gd2raft.core.storage import devices, placement
 from gd2raft.core.storage.placement import NoSpace, Spot
 
 OPTIONS_LEFT_OUT = ("features.barrier",)
-QUOTA = ("features.quota", "features.inode-quota")
 PROVISIONER = "loop"
 
 
@@ -65,7 +64,6 @@ def plan_clone(view: View, request: VolumeClone, ids: Ids) -> Plan:
     new_bricks.check_bricks(view, request.name, places)
     # Check these last, so that nobody stops a job or drops limits for a clone that fails anyway.
     shrink.check_nothing_pending(view, source)
-    check_no_quota(source)
     volume = clone_of(source, request, copies, ids)
     fresh = tuple(volume.bricks())
     copied = tuple(storage_of(copy) for copy in copies)
@@ -86,15 +84,6 @@ def plan_clone(view: View, request: VolumeClone, ids: Ids) -> Plan:
         changes=(plan.put(view, model.volume_key(volume.name), volume), *facts),
         result={"volume": volume.name},
     )
-
-
-def check_no_quota(source: model.Volume) -> None:
-    if any(source.options.get(name, "off") not in ("off", "disable") for name in QUOTA):
-        raise Refused(
-            f"volume {source.name} has quota enabled, and quota limits and usage cannot be cloned",
-            hint=f"if quota is not needed, run `gd2 volume quota {source.name} disable`",
-            code="quota",
-        )
 
 
 def check_source(view: View, source: model.Volume) -> None:

@@ -10,7 +10,7 @@ from gd2raft.commands import lookup, shrink, sizing
 from gd2raft.commands.hooked import around
 from gd2raft.commands.job_start import forgotten
 from gd2raft.commands.volume_change import follow_on_peers
-from gd2raft.core import model, plan, quotas
+from gd2raft.core import model, plan
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.storage import devices
 
@@ -46,7 +46,6 @@ def plan_delete(view: View, request: VolumeDelete, ids: Ids) -> Plan:
             plan.delete(model.volume_key(volume.name)),
             *claims,
             *forgotten(view, volume),
-            *quotas.forgotten(view, volume.name),
             *devices.given_back(view, volume.bricks()),
         ),
         after=(follow_on_peers(volume), *sizing.free(volume.bricks())),

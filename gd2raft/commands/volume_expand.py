@@ -17,7 +17,6 @@ from gd2raft.commands import (
     lookup,
     new_bricks,
     option_checks,
-    quota,
     shrink,
     sizing,
 )
@@ -333,7 +332,7 @@ def steps_and_changes(
             if barrier
         ),
         changes=(first, *facts),
-        after=(*quota.limit_roots(view, volume, fresh), *after),
+        after=after,
         last=last,
         result={"volume": volume.name},
         hook=around("add-brick", grown),

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from gd2raft.commands import bitrot, lookup, op_versions, option_checks, refusals
+from gd2raft.commands import lookup, op_versions, option_checks, refusals
 from gd2raft.commands.hooked import around
 from gd2raft.commands.volume_change import change_volume
-from gd2raft.core import model, quotas
+from gd2raft.core import model
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.security import removed_acls, volume_tls
 from gd2raft.core.volumes import options
@@ -64,14 +64,10 @@ def without(volume: model.Volume, chosen: set[str]) -> dict[str, str]:
     """
     if not chosen & volume.options.keys():
         return volume.options
-    if bitrot.ON in chosen:
-        chosen = chosen | {bitrot.SCRUB}  # glusterd also resets the scrubber's state.
     kept = {k: v for k, v in volume.options.items() if k not in chosen}
     restored = options.restored_on_reset(volume.kind, volume.state is not model.VolumeState.CREATED)
     if len(chosen) > 1 and volume.options.get(options.ADDRESS_FAMILY) == "inet6":
         restored[options.ADDRESS_FAMILY] = "inet6"  # Its peers have no IPv4 addresses.
-    if quotas.is_on(volume) and quotas.DEEM_STATFS in chosen:
-        restored[quotas.DEEM_STATFS] = "on"
     again = (options.FIPS, options.GRANULAR_HEAL)
     return kept | {k: v for k, v in restored.items() if k not in kept or k in again}
 

@@ -6,6 +6,7 @@ import functools
 from collections.abc import Callable, Mapping
 from typing import Any
 
+import msgspec
 from msgspec.structs import replace
 
 from gd2raft.core import model
@@ -34,11 +35,10 @@ def amended(command: Command[Any], amend: Amend) -> Command[Any]:
     return replace(command, plan=plan)
 
 
-def planned_options(plan: Plan, volume: str) -> dict[str, str]:
-    """Return the options that the plan's changes give to a volume. The plan must store it."""
-    key = model.volume_key(volume)
-    (record,) = (change.record for change in plan.changes if change.key == key)
-    return dict((record or {}).get("options", {}))
+def planned_volume(plan: Plan, name: str) -> model.Volume:
+    """Return a volume as the plan's changes store it. The plan must change that volume."""
+    (record,) = (change.record for change in plan.changes if change.key == model.volume_key(name))
+    return msgspec.convert(record, model.Volume)
 
 
 def with_planned_options(plan: Plan, volume: str, options: Mapping[str, str]) -> Plan:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from importlib import import_module
 from importlib.metadata import entry_points
 from typing import TypeVar
 
@@ -30,3 +32,17 @@ def load_all(group: str, type_: type[T]) -> list[T]:
             )
         found.append(thing)
     return found
+
+
+def moved_names(module: str, new_module: str, *names: str) -> Callable[[str], object]:
+    """Return a module's `__getattr__`, through which extensions still find names that have moved.
+
+    When a whole module moves, add it to gd2raft/moved_modules.py instead.
+    """
+
+    def find(name: str) -> object:
+        if name in names:
+            return getattr(import_module(new_module), name)
+        raise AttributeError(f"module {module!r} has no attribute {name!r}")
+
+    return find

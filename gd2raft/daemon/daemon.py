@@ -116,9 +116,9 @@ class Daemon:
         self._spawn(
             glusterd_socket.serve(
                 self.config,
+                parts.context,
                 http=parts.rest.adopt,
                 sunrpc=parts.sunrpc.adopt,
-                quota=parts.quota_list,
                 info=parts.glusterd_info,
             )
         )

@@ -2,34 +2,49 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar, cast
 
 from gd2raft.core import model
 from gd2raft.core.plan import Request
+from gd2raft.core.volumes.volume_services import VolumeService
 from gd2raft.daemon.volume_queries import VolumeQueries
+from gd2raft.feature_context import FeatureContext, Operation
+from gd2raft.gluster.diagnostics.query import QueryFailed
+from gd2raft.gluster.reconciler import Reconciler
 from gd2raft.peers.pool_membership import PoolMembership
 from gd2raft.process import ProcessManager
 from gd2raft.process.mount import MountPlace
 from gd2raft.rest.backend import Answered
 from gd2raft.store.interface import Store
+from gd2raft.sunrpc.brickop import BrickOpClient, BrickOpFailed
+from gd2raft.sunrpc.messages import BrickOpReply
+
+T = TypeVar("T")
 
 
 class DaemonFeatureContext:
     def __init__(
         self,
         pool: PoolMembership,
-        queries: VolumeQueries,
         *,
         processes: ProcessManager,
         mounts: MountPlace,
         state_dir: Path,
+        services: Sequence[VolumeService],
     ) -> None:
         self.processes = processes
         self.mounts = mounts
         self.state_dir = state_dir
+        self.services = services
+        self.has_glusterd_socket = False
         self._pool = pool
+        self._instances: dict[object, object] = {}
+
+    def connect(self, gluster: Reconciler, queries: VolumeQueries) -> None:
+        """Supply the parts that were themselves built with this context."""
+        self._gluster = gluster
         self._queries = queries
 
     @property
@@ -55,6 +70,35 @@ class DaemonFeatureContext:
 
     def address_of(self, peer_id: str) -> str:
         return self._pool.address_of(peer_id)
+
+    def instance(self, factory: Callable[[FeatureContext], T]) -> T:
+        if factory not in self._instances:
+            self._instances[factory] = factory(self)
+        return cast(T, self._instances[factory])
+
+    def started_volumes(self) -> list[model.Volume]:
+        return self._gluster.started_volumes()
+
+    def bricks(self, volume: model.Volume) -> list[model.Brick]:
+        return [brick for brick in volume.bricks() if brick.peer_id == self.peer_id]
+
+    def volfile(self, volume: model.Volume, *, trusted: bool = True) -> str:
+        return self._gluster.volfiles.client_volfile(volume, trusted=trusted)
+
+    async def update_processes(self) -> None:
+        await self._gluster.follow()
+
+    async def operate(
+        self, key: str, operation: Operation, timeout_s: float, *, down: str
+    ) -> BrickOpReply:
+        if not self.processes.status(key).online:
+            raise QueryFailed(down)
+        try:
+            return await operation(
+                BrickOpClient(self.processes.socket_of(key), timeout_s=timeout_s)
+            )
+        except BrickOpFailed as error:
+            raise QueryFailed(str(error)) from error
 
     async def run_command(self, command: str, request: Request, timeout_s: float) -> None:
         await self._pool.run(command, request, timeout_s)

@@ -12,10 +12,10 @@ import structlog
 
 from gd2raft.config import Config
 from gd2raft.core.addresses import is_loopback
+from gd2raft.core.glusterd.workdir import WORKDIR
+from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster_cli.glusterd_info import GlusterdInfo
-from gd2raft.gluster_cli.quota_list import WORKDIR, QuotaList, Serve
 from gd2raft.port_mux import Handoff, PortMux
-from gd2raft.process.mount import MountPlace
 
 QUIET_S = 86_400.0
 """Idle timeout. An interactive `gluster` connects first and then waits for input."""
@@ -24,29 +24,16 @@ CREDENTIALS = struct.Struct("3i")  # The client's pid, uid and gid.
 log = structlog.get_logger("glusterd-socket")
 
 
-def quota_list(path: str, mounts: MountPlace, serve_quota: Serve) -> QuotaList | None:
-    """Return the helper for `gluster volume quota list` if this daemon owns glusterd's socket.
-
-    The helper's paths are compiled into `gluster`, so only one daemon per machine can use them.
-    """
-    if path != Config().glusterdsocket:
-        return None
-    return QuotaList(
-        mounts, mounts.rundir / "gluster" / "quotad" / "quotad-gluster.pid", serve_quota
-    )
-
-
 async def serve(
-    config: Config, *, http: Handoff, sunrpc: Handoff, quota: QuotaList | None, info: GlusterdInfo
+    config: Config, context: FeatureContext, *, http: Handoff, sunrpc: Handoff, info: GlusterdInfo
 ) -> None:
     """Serve the socket until cancelled. If another process owns it, continue without it."""
     path = config.glusterdsocket
     if not path or (listener := listen(Path(path))) is None:
         return
-    if quota is not None:
-        quota.link()
+    context.has_glusterd_socket = path == Config().glusterdsocket
     # A daemon on a loopback address shares its machine with other daemons.
-    if path == Config().glusterdsocket and not is_loopback(config.peer_host):
+    if context.has_glusterd_socket and not is_loopback(config.peer_host):
         info.keep_in(Path(WORKDIR))
 
     def for_root(handoff: Handoff) -> Handoff:

@@ -25,7 +25,7 @@ from gd2raft.core.kv import Event
 from gd2raft.core.monitoring import throughput
 from gd2raft.core.security import secret_rotation
 from gd2raft.core.storage import heketi
-from gd2raft.daemon import glusterd_socket, heap
+from gd2raft.daemon import heap
 from gd2raft.daemon.admission import built_in
 from gd2raft.daemon.admission.peer_lookup import PeerLookup
 from gd2raft.daemon.admission.replica_reachability import NewCopies
@@ -45,10 +45,12 @@ from gd2raft.daemon.step_context import StepDependencies
 from gd2raft.daemon.volume_queries import VolumeQueries
 from gd2raft.devices.manager import MOUNTS, Storage
 from gd2raft.gluster import tls_files
+from gd2raft.gluster.diagnostics.query import Query
 from gd2raft.gluster.heal_trigger import HealTrigger
 from gd2raft.gluster.hooks import Hooks
 from gd2raft.gluster.reconciler import Reconciler
 from gd2raft.gluster.server_quorum import ServerQuorum
+from gd2raft.gluster.services import FeatureServices
 from gd2raft.gluster.volfile_watch import VolfileWatch
 from gd2raft.gluster.volume_clients import volume_clients
 from gd2raft.gluster_cli.glusterd_info import GlusterdInfo
@@ -210,6 +212,15 @@ class Parts:
             running=lambda path: self.processes.status(path).online,
             on_change=lambda: self.gluster.changed(None),
         )
+        registry = self.registry
+        self.context = DaemonFeatureContext(
+            pool,
+            processes=self.processes,
+            mounts=self.mounts,
+            state_dir=config.state,
+            services=registry.services,
+        )
+        self.features = FeatureServices(self.context, registry.feature_services, registry.volfiles)
         self.gluster = Reconciler(
             membership=pool,
             host=client_host,
@@ -217,7 +228,7 @@ class Parts:
             bind_address=config.client_host,
             workdir=config.state,
             processes=self.processes,
-            mounts=self.mounts,
+            features=self.features,
             misplaced=self.mover.misplaced,
             quorum=self.quorum,
             certificates=VolumeTls(config.state, pool),
@@ -226,10 +237,9 @@ class Parts:
             pool, lambda v: self.gluster.volfiles.client_volfile(v, trusted=False)
         )
         self.healing = HealTrigger(pool, self.processes)
-        self.queries = VolumeQueries(pool, self.peers, self.gluster, self.processes, self.mounts)
-        self.context = DaemonFeatureContext(
-            pool, self.queries, processes=self.processes, mounts=self.mounts, state_dir=config.state
-        )
+        self.queries = VolumeQueries(pool, self.peers, self.gluster, self.context)
+        self.queries.add(*registry.queries.values())
+        self.context.connect(self.gluster, self.queries)
 
     def _make_steps(self, config: Config, pool: PoolMembership) -> None:
         """What runs the steps of transactions, and the devices that they work on."""
@@ -304,6 +314,7 @@ class Parts:
             self.machine,
             self.tokens,
             self.network,
+            self.registry,
         )
         self.rest = RestServer(
             self.api,
@@ -313,16 +324,13 @@ class Parts:
             metrics=DaemonMetrics(pool, self.processes, self.traffic),
             quorum_lost_at=lambda: self.observer.quorum_lost_at(),
         )
-        self.quota_list = glusterd_socket.quota_list(
-            config.glusterdsocket, self.mounts, self.gluster.serve_quota
-        )
         self.glusterd_info = GlusterdInfo(pool)
         cli = GlusterCli(
             self.registry.procedures,
             self.api,
             self.rest.ask,
             lambda: secrets.token_hex(16),
-            self.quota_list,
+            self.context,
         )
         self.sunrpc = SunRpcServer(
             self.gluster.volfiles, log=structlog.get_logger("sunrpc"), programs=[cli]
@@ -332,7 +340,7 @@ class Parts:
             pool, self.peers, self.sunrpc, lambda: self.controllers.wake(stale_volfiles.NAME)
         )
         self.sunrpc.withhold(self.stale.withholds)
-        self.queries.asks[stale_volfiles.ASK] = self.stale.answer
+        self.queries.add(Query(stale_volfiles.ASK, self.stale.answer))
         self.observer = Observer(
             pool,
             self.processes,
@@ -343,7 +351,7 @@ class Parts:
             ask=self.queries.answer,
             ask_clients=self.network.reports,
         )
-        self.queries.asks[throughput.ASK] = self.observer.history.answer
+        self.queries.add(Query(throughput.ASK, self.observer.history.answer))
 
     def _make_admission(
         self, config: Config, pool: PoolMembership, reach: Reach
@@ -392,6 +400,8 @@ class Parts:
             Listener.of(heap.Trim().later, model.PEERS),
             Listener.of(self.observer.on_events, *Observer.about),
         ]
+        if watches := self.features.watches:
+            self._listeners.append(Listener.of(self.gluster.features_changed, *watches))
         self.workers: list[Worker] = [
             self.gluster,
             self.hooks,

@@ -20,8 +20,10 @@ from gd2raft.core.amend import amended
 from gd2raft.core.extensions import load_all
 from gd2raft.core.plan import BadExtension, Command
 from gd2raft.core.pool import feature_levels
+from gd2raft.core.volumes.volume_services import VOLUME_SERVICES
 from gd2raft.extension.checks import check_feature
 from gd2raft.extension.feature import Feature
+from gd2raft.gluster.diagnostics.registry import QUERIES
 from gd2raft.gluster_cli.table import PLACEHOLDERS, PROCEDURES
 from gd2raft.rest.command_routes import REPLIES, endpoint_of
 from gd2raft.steps.step import StepCode
@@ -40,13 +42,19 @@ class Registry:
         self.features = index("feature", lambda f: [(f.name, f)])
         self.commands = index("command", lambda f: ((c.name, c) for c in f.commands))
         self.steps = index("step", lambda f: ((s.kind.name, s) for s in f.steps))
+        self.queries = index("query", lambda f: ((q.name, q) for q in f.queries))
         self.procedures = PLACEHOLDERS | index("procedure", lambda f: f.gluster_cli.items())
+        services = index("service", lambda f: ((s.key, s) for s in f.services))
+        volfiles = index("volfile prefix", lambda f: ((v.prefix, v) for v in f.volfiles))
         records = index("key prefix", lambda f: ((r.prefix, r) for r in f.records))
         replies = index("reply kind", lambda f: f.replies.items())
 
         self.step_kinds = {name: step.kind for name, step in self.steps.items()}
         self.abilities = tuple(sorted((*self.steps, *feature_levels.marks(__version__))))
         """What this daemon reports to the pool: its steps, its version and its feature level."""
+        self.feature_services = tuple(services.values())
+        self.services = (*VOLUME_SERVICES, *self.feature_services)
+        self.volfiles = tuple(volfiles.values())
         self.records = tuple(records.values())
         self.admission = tuple(entry for f in features for entry in f.admission)
         self.controllers = tuple(entry for f in features for entry in f.controllers)
@@ -100,6 +108,7 @@ def _built_in() -> Feature:
         ],
         replies=REPLIES,
         gluster_cli=PROCEDURES,
+        queries=QUERIES,
     )
 
 

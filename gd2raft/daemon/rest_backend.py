@@ -32,6 +32,7 @@ from gd2raft.core.volumes.options import OptionTable
 from gd2raft.daemon.admission.runner import AdmissionRunner, Resolved
 from gd2raft.daemon.machine import Machine
 from gd2raft.daemon.network_checks import NetworkChecks
+from gd2raft.daemon.registry import Registry
 from gd2raft.daemon.volume_queries import VolumeQueries
 from gd2raft.gluster import option_groups
 from gd2raft.gluster.brick_status import volume_size
@@ -74,6 +75,7 @@ class DaemonApi:
         machine: Machine,
         tokens: TokenJoin,
         network: NetworkChecks,
+        registry: Registry,
     ) -> None:
         self._config = config
         self._pool = pool
@@ -82,6 +84,8 @@ class DaemonApi:
         self._admission = admission
         self._machine = machine
         self._tokens = tokens
+        self._registry = registry
+        self.services = registry.services
         self.version = __version__
         self.log_level = config.loglevel.upper()
         # Methods that are delegated unchanged to other components.
@@ -203,7 +207,7 @@ class DaemonApi:
                 code="in-etcd",
             )
         try:
-            return log.export() if with_secrets else _without_secrets(log.export())
+            return log.export() if with_secrets else _without_secrets(log.export(), self._registry)
         except StoreError as error:
             raise Unavailable(str(error), hint="try another peer") from error
 
@@ -289,9 +293,11 @@ class DaemonApi:
             raise Compacted(str(error)) from error
 
 
-def _without_secrets(pieces: Iterator[bytes]) -> Iterator[bytes]:
+def _without_secrets(pieces: Iterator[bytes], registry: Registry) -> Iterator[bytes]:
     meta, frozen = snapshot.decode("export", b"".join(pieces))
-    frozen = export_secrets.without_secrets(frozen, os.urandom(32))
+    frozen = export_secrets.without_secrets(
+        frozen, os.urandom(32), registry.records, registry.step_kinds.values()
+    )
     yield from snapshot.encode(msgspec.structs.replace(meta, items=len(frozen.items)), frozen)
 
 

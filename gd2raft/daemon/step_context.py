@@ -16,7 +16,7 @@ from gd2raft.core.pool.membership import first_upstreams
 from gd2raft.daemon.volume_queries import HEAL_S, VolumeQueries
 from gd2raft.devices.manager import Storage
 from gd2raft.gluster.diagnostics import glfsheal
-from gd2raft.gluster.diagnostics.query import AskFailed
+from gd2raft.gluster.diagnostics.query import QueryFailed
 from gd2raft.gluster.heal_trigger import HealTrigger
 from gd2raft.gluster.hooks import Hooks
 from gd2raft.gluster.reconciler import Reconciler
@@ -132,7 +132,7 @@ class DaemonStepContext:
             return await glfsheal.pending(
                 self._daemon.gluster.volfiles.client_volfile(volume), volume
             )
-        except AskFailed as error:
+        except QueryFailed as error:
             hint = error.hint or f"gd2 volume heal {volume.name} info"
             raise StepFailed(str(error), hint=hint) from error
 

@@ -14,15 +14,14 @@ import msgspec
 
 from gd2raft.certificates.issuing import CannotIssue
 from gd2raft.core import model
+from gd2raft.core.plan import BadExtension
 from gd2raft.core.volumes import jobs
+from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.brick_status import brick_facts
-from gd2raft.gluster.diagnostics.query import AskFailed, QueryContext
-from gd2raft.gluster.diagnostics.registry import ACTS, ASKS
+from gd2raft.gluster.diagnostics.query import Query, QueryFailed
 from gd2raft.gluster.reconciler import Reconciler
 from gd2raft.peers.peer_client import PeerClient
 from gd2raft.peers.pool_membership import PoolMembership
-from gd2raft.process import ProcessManager
-from gd2raft.process.mount import MountPlace
 from gd2raft.rest.backend import Answered, BrickFacts
 from gd2raft.rpc import errors, methods
 from gd2raft.rpc.connection import Connection
@@ -39,15 +38,20 @@ class VolumeQueries:
         pool: PoolMembership,
         peers: PeerClient,
         gluster: Reconciler,
-        processes: ProcessManager,
-        mounts: MountPlace,
+        context: FeatureContext,
     ) -> None:
         self._pool = pool
         self._peers = peers
         self._gluster = gluster
-        self._processes = processes
-        self._mounts = mounts
-        self.asks = dict(ASKS)
+        self._context = context
+        self._processes = context.processes
+        self._queries: dict[str, Query] = {}
+
+    def add(self, *queries: Query) -> None:
+        """Answer these queries from now on. Raises BadExtension if a name is taken."""
+        for query in queries:
+            if self._queries.setdefault(query.name, query) is not query:
+                raise BadExtension(f"two queries are named {query.name!r}; rename one")
 
     async def ask(
         self,
@@ -126,7 +130,7 @@ class VolumeQueries:
         volume = self._pool.view().volume(name)
         if volume is None:
             return Answered(error=f"this peer does not know volume {name}")
-        if (answer := self.asks.get(ask)) is None:
+        if (query := self._queries.get(ask)) is None:
             return Answered(
                 error=f"this peer's daemon does not support the query {ask!r}; upgrade it"
             )
@@ -136,16 +140,14 @@ class VolumeQueries:
                 await self._gluster.certificates.ready(volume.tls)
             except (CannotIssue, OSError) as error:
                 return Answered(error=f"this peer has no certificate for volume {name}: {error}")
-        here = QueryContext(
-            self._pool.peer_id,
-            self._processes,
-            self._gluster.volfiles.client_volfile,
-            self._mounts,
-            self._gluster.crawls.counted,
-        )
         try:
-            return Answered(value=await answer(here, volume, arguments))
-        except AskFailed as error:
+            decoded = msgspec.convert(arguments, query.arguments)
+        except msgspec.ValidationError as error:
+            return Answered(error=f"the arguments of the query {ask!r} are malformed: {error}")
+        try:
+            reply = await query.answer(self._context, volume, decoded)
+            return Answered(value=reply if isinstance(reply, dict) else msgspec.to_builtins(reply))
+        except QueryFailed as error:
             hint = {"hint": error.hint} if error.hint else {}
             return Answered(value=hint, error=str(error))
 
@@ -161,7 +163,8 @@ class VolumeQueries:
     async def on_ask(
         self, connection: Connection, request: methods.VolumeAsk
     ) -> methods.VolumeAnswer:
-        if request.ask in ACTS and not self._pool.is_member(connection):
+        query = self._queries.get(request.ask)
+        if query is not None and query.members_only and not self._pool.is_member(connection):
             raise RpcRefusal(errors.NO_MEMBER, f"only members of the pool may run {request.ask}")
         arguments = msgspec.json.decode(request.arguments, type=dict[str, Any])
         answered = await self.answer(request.volume, request.ask, arguments)

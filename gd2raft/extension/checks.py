@@ -12,6 +12,8 @@ from gd2raft.core import model
 from gd2raft.core.plan import BadExtension
 from gd2raft.extension.feature import Feature
 
+BUILT_IN_VOLFILES = ("shd/", "rebalance/")
+
 
 def check_feature(feature: Feature) -> None:
     """Raise BadExtension if a part of the feature cannot work."""
@@ -29,6 +31,13 @@ def check_feature(feature: Feature) -> None:
     for records in feature.records:
         if not records.prefix.startswith(own):
             raise BadExtension(f"{what}: the key prefix {records.prefix!r} must start with {own}")
+    for volfiles in feature.volfiles:
+        first, slash, _ = volfiles.prefix.partition("/")
+        if not (first and slash) or volfiles.prefix.startswith(BUILT_IN_VOLFILES):
+            raise BadExtension(
+                f"{what}: the volfile prefix {volfiles.prefix!r} would hide other volfiles; "
+                f"use one such as {feature.name}/"
+            )
 
 
 def _check_types(what: str, feature: Feature) -> None:

@@ -35,5 +35,5 @@ class Controller(msgspec.Struct, frozen=True, kw_only=True):
     """The controller is active only while this peer is the leader."""
     needs_current_state: bool = True
     """The controller is active only after this peer has caught up with the leader once."""
-    stop: Callable[[], Awaitable[None]] | None = None
+    stop: Callable[[FeatureContext], Awaitable[None]] | None = None
     """Stops work that outlives a call. It runs each time the controller becomes inactive."""

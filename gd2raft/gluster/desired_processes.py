@@ -1,6 +1,7 @@
 """Computes from the replicated state which processes should run on this peer.
 
-These are bricks, self-heal daemons, rebalance processes and the services that all volumes share. A
+These are bricks, self-heal daemons and rebalance processes (services.py adds those of features).
+A
 peer may have bricks of thousands of volumes, while nearly every change concerns at most one of
 them. The result for each volume is therefore cached until one of its inputs changes. This module
 does not start or stop anything.
@@ -16,10 +17,9 @@ from typing import NamedTuple
 import structlog
 
 import gd2volgen
-from gd2raft.core import model, quotas
+from gd2raft.core import model
 from gd2raft.core.kv import Versioned
 from gd2raft.core.volumes.option_values import truth
-from gd2raft.gluster import node_services
 from gd2raft.gluster.rebalance import Rebalances
 from gd2raft.gluster.server_quorum import ServerQuorum
 from gd2raft.gluster.volgen_input import Describer
@@ -87,8 +87,6 @@ class DesiredProcesses:
         self._parts: dict[str, _Part] = {}  # Volumes with bricks here, by name.
         self._busy: dict[str, _Part] = {}  # The subset that is started or has a job.
         self._seen = UNSEEN
-        self._services: tuple[Basis, list[model.Volume], list[ServiceSpec]] = (0, 0), [], []
-        self._listed: dict[str, model.Volume] = {}
         self.held: dict[str, str] = {}
         """Maps the path of each brick that a transaction keeps stopped to that transaction."""
         self.released: set[str] = set()
@@ -99,41 +97,10 @@ class DesiredProcesses:
         self._update(self._membership.view())
         return [part.volume for part in self._busy.values() if part.started]
 
-    def add_listed(self, volume: model.Volume) -> None:
-        """Make quotad serve a volume without a local brick, so that `gluster` can list limits."""
-        self._listed[volume.name] = volume
-
-    def listed(self) -> list[model.Volume]:
-        """Return the volumes that quotad serves although they have no local brick.
-
-        A volume from `add_listed` stays until it is stopped, loses quota, gains a local brick or
-        changes its certificates. Volumes that glusterd's quotad served here are included too.
-        """
-        view = self._membership.view()
-        self._listed = {
-            name: now
-            for name, before in self._listed.items()
-            if (now := view.volume(name)) is not None
-            and (now.id, now.tls, now.state) == (before.id, before.tls, model.VolumeState.STARTED)
-            and truth(now.options.get(quotas.ON, "off"))
-            and name not in view.bricks_of(self._membership.peer_id).volumes
-        }
-        left = {v.name: v for v in self._elsewhere(view) if truth(v.options.get(quotas.ON, "off"))}
-        return list((left | self._listed).values())
-
-    def _elsewhere(self, view: model.View) -> list[model.Volume]:
-        """Return started volumes without a local brick whose services glusterd left running."""
-        return [
-            volume
-            for volume in filter(None, map(view.volume, self._processes.inherited.elsewhere))
-            if volume.state is model.VolumeState.STARTED
-            and not volume.tls
-            and volume.name not in view.bricks_of(self._membership.peer_id).volumes
-        ]
-
     def _inherited_heals(self, view: model.View) -> list[ServiceSpec]:
-        """Return glusterd's idle self-heal daemons for those volumes, kept until they exit."""
-        left = (v for v in self._elsewhere(view) if self._processes.is_inherited(f"shd/{v.name}"))
+        """Return glusterd's idle self-heal daemons, which are kept until they exit."""
+        elsewhere = left_by_glusterd(view, self._membership.peer_id, self._processes)
+        left = (v for v in elsewhere if self._processes.is_inherited(f"shd/{v.name}"))
         return [heal for volume in left if (heal := self._part(view, volume).heal)]
 
     def look(self) -> tuple[list[BrickSpec], list[ServiceSpec]]:
@@ -165,7 +132,7 @@ class DesiredProcesses:
                 bricks=len(bricks),
             )
             bricks = []
-        return bricks, services + self._inherited_heals(view) + self._of_all(view, started)
+        return bricks, services + self._inherited_heals(view)
 
     def _update(self, view: model.View) -> None:
         """Recompute the parts of the volumes that have changed.
@@ -175,7 +142,7 @@ class DesiredProcesses:
         held, guard, basis = (
             view.bricks_of(self._membership.peer_id),
             view.reader.get(model.VOLUMES.rstrip("/")),
-            _basis(view),
+            basis_of(view),
         )
         seen = self._seen
         if held is seen[0] and guard is seen[1] and basis == seen[2]:
@@ -226,19 +193,6 @@ class DesiredProcesses:
             tuple((b, self._brick_spec(view, volume.name, b.path)) for b in mine),
             heal,
         )
-
-    def _of_all(self, view: model.View, started: list[model.Volume]) -> list[ServiceSpec]:
-        basis = _basis(view)
-        concerned = [volume for volume in started if node_services.names_for(volume)]
-        listed = self.listed()
-        if (basis, concerned + listed) != self._services[:2]:
-            describe = Describer(view, self._membership.peer_id, self._workdir).describe
-            self._services = (
-                basis,
-                concerned + listed,
-                node_services.wanted(concerned, describe, self._host, self._port, listed),
-            )
-        return self._services[2]
 
     def _may_run(self, view: model.View, volume: model.Volume, brick: model.Brick) -> bool:
         """Return False if the brick is being reset, is held by a transaction or lacks quorum."""
@@ -304,7 +258,20 @@ class DesiredProcesses:
         )
 
 
-def _basis(view: model.View) -> Basis:
+def left_by_glusterd(
+    view: model.View, peer_id: str, processes: ProcessManager
+) -> list[model.Volume]:
+    """Return started volumes without a local brick whose services glusterd left running."""
+    return [
+        volume
+        for volume in filter(None, map(view.volume, processes.inherited.elsewhere))
+        if volume.state is model.VolumeState.STARTED
+        and not volume.tls
+        and volume.name not in view.bricks_of(peer_id).volumes
+    ]
+
+
+def basis_of(view: model.View) -> Basis:
     peers, options = view.reader.get(model.PEERS.rstrip("/")), view.reader.get(model.GLOBAL_OPTIONS)
     return (
         peers.modified if peers is not None else 0,

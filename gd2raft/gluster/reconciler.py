@@ -17,18 +17,16 @@ import structlog
 from gd2raft.certificates import volume_tls
 from gd2raft.core import model
 from gd2raft.core.changes import Changes
-from gd2raft.gluster import node_services, volume_clients
+from gd2raft.gluster import volume_clients
 from gd2raft.gluster.desired_processes import DesiredProcesses
 from gd2raft.gluster.former_connections import FormerConnections
-from gd2raft.gluster.quota_crawl import FOLDER as CRAWL_NOTES
-from gd2raft.gluster.quota_crawl import Crawls
 from gd2raft.gluster.rebalance import Rebalances
 from gd2raft.gluster.rebalance_process import key_of as rebalance_key
 from gd2raft.gluster.server_quorum import ServerQuorum
+from gd2raft.gluster.services import FeatureServices, Spec
 from gd2raft.gluster.volfile_server import VolfileServer, is_of_mount, never_had_volumes
 from gd2raft.membership import Membership
-from gd2raft.process import BrickSpec, ProcessManager, ServiceSpec
-from gd2raft.process.mount import MountPlace
+from gd2raft.process import BrickSpec, ProcessManager
 from gd2raft.sunrpc.brickop import BrickOpClient, BrickOpFailed, StatusOf
 from gd2raft.sunrpc.server import SunRpcServer
 from gd2raft.tasks import Worker, loop_time, supervised
@@ -68,7 +66,7 @@ class Reconciler(Worker):
         bind_address: str,
         workdir: Path,
         processes: ProcessManager,
-        mounts: MountPlace,
+        features: FeatureServices,
         misplaced: Callable[[], bool],
         quorum: ServerQuorum,
         certificates: volume_tls.VolumeTls,
@@ -79,6 +77,7 @@ class Reconciler(Worker):
         self._misplaced = misplaced
         self._processes = processes
         self._quorum = quorum
+        self._features = features
         self.server: SunRpcServer | None = None
         self._dirty: set[str] = set()
         self._everything = False
@@ -109,13 +108,13 @@ class Reconciler(Worker):
             membership=membership,
             workdir=workdir,
             processes=processes,
-            desired=self._desired,
+            features=features,
             former=self._former,
             rebalances=self.rebalances,
             certificates=certificates,
             wake=self._wake,
         )
-        self.crawls = Crawls(workdir / CRAWL_NOTES, mounts, self.volfiles.crawl_key)
+        self.started_volumes = self._desired.started
         self._volume_of: dict[str, str] = {}  # The volume of each desired process, by key.
 
     # Reconciliation
@@ -145,7 +144,6 @@ class Reconciler(Worker):
     async def close(self) -> None:
         await super().close()
         await self.rebalances.close()
-        await self.crawls.close()
 
     def changed(self, volumes: Iterable[str] | None) -> None:
         """Schedule a reconciliation for these volumes. None means that anything may have changed.
@@ -163,6 +161,14 @@ class Reconciler(Worker):
             self._dirty |= volumes
             for name in volumes:
                 self.rebalances.wake(name)
+        self._wake.set()
+
+    def features_changed(self, events: object) -> None:
+        """Schedule a reconciliation, even on an idle peer, because a key that a feature watches changed."""
+        self._was_idle = False
+        self._dirty.add(
+            ""
+        )  # No volume has this name, so only the features' volfiles are refreshed.
         self._wake.set()
 
     async def _run(self) -> None:
@@ -205,7 +211,11 @@ class Reconciler(Worker):
 
     async def _refresh(self, names: set[str], everything: bool) -> None:
         if self.server is not None and (names or everything):
-            told = await self.server.refresh(lambda group: everything or is_about(group, names))
+            told = await self.server.refresh(
+                lambda group: (
+                    everything or self._features.serves(group) or group_volume(group) in names
+                )
+            )
             if told:
                 log.info(
                     "notified clients and bricks of changed volfiles",
@@ -216,7 +226,8 @@ class Reconciler(Worker):
     async def follow(self) -> None:
         """Start and stop this peer's processes according to the state."""
         async with self._follow_lock:
-            bricks, services = self._desired.look()
+            bricks, built_in = self._desired.look()
+            services = [*built_in, *self._features.specs()]
             self._remember(bricks, services)
             # A stale state may lack a volume or show it as stopped, so it must not stop anything.
             await self._processes.follow(
@@ -225,7 +236,6 @@ class Reconciler(Worker):
                 stop_others=self._membership.current or self._misplaced(),
                 stop=self._quorum.stopped,
             )
-            self.crawls.follow(self._desired.started(), self._membership)
 
     async def follow_volume(
         self, volume: str, timeout_s: float, bricks: list[str] | None = None
@@ -250,21 +260,8 @@ class Reconciler(Worker):
         else:
             keys = [key for key in self._processes.keys() if self._volume_of.get(key) == volume]
         if found is not None and self._membership.peer_id in found.peer_ids():
-            keys += node_services.names_for(found)
+            keys += self._features.keys_of(found)
         return [str(p) for p in await self._processes.settled(keys, timeout_s)]
-
-    async def serve_quota(self, volume: model.Volume, timeout_s: float) -> bool:
-        """Make this peer's quotad serve the volume, and return whether it had to be restarted.
-
-        Raises OSError.
-        """
-        if any(v.id == volume.id for v in (*self._desired.started(), *self._desired.listed())):
-            return False
-        self._desired.add_listed(volume)
-        await self.follow()
-        if problems := await self._processes.settled([node_services.QUOTAD], timeout_s):
-            raise OSError(str(problems[0]))
-        return True
 
     def _bricks_listen(self, volume: model.Volume) -> bool:
         """Return whether all running local bricks are connected and have their latest volfile."""
@@ -287,7 +284,9 @@ class Reconciler(Worker):
 
     async def mounted_from(self, volume: str, path: str) -> set[str]:
         """Return the addresses of the brick's clients. Raises BrickOpFailed."""
-        return await volume_clients.mounted_from(volume, path, self._processes)
+        return await volume_clients.mounted_from(
+            volume, path, self._processes, self._features.is_service
+        )
 
     async def brick_online(self, path: str, timeout_s: float) -> bool:
         """Return whether the brick is online or comes online within the timeout."""
@@ -316,7 +315,7 @@ class Reconciler(Worker):
         except (BrickOpFailed, ValueError):
             return 0
 
-    def _remember(self, bricks: list[BrickSpec], services: list[ServiceSpec]) -> None:
+    def _remember(self, bricks: list[BrickSpec], services: list[Spec]) -> None:
         self._volume_of |= {b.brick_path: b.volume for b in bricks}
         self._volume_of |= {s.name: s.name.partition("/")[2] for s in services}
         known = set(self._processes.keys())
@@ -335,14 +334,6 @@ class Reconciler(Worker):
     async def unhold(self, path: str) -> None:
         self._desired.held.pop(path, None)
         await self.follow()
-
-
-def is_about(group: str, names: set[str]) -> bool:
-    """Return whether a change to these volumes may affect a GETSPEC group.
-
-    Services that cover several volumes are always considered affected.
-    """
-    return group.startswith(node_services.PREFIX) or group_volume(group) in names
 
 
 def group_volume(group: str) -> str:

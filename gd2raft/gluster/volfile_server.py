@@ -23,12 +23,12 @@ from gd2raft.certificates.issuing import CannotIssue
 from gd2raft.core import model
 from gd2raft.core.addresses import port_of
 from gd2raft.core.security import peer_access, removed_acls
-from gd2raft.gluster import caller_version, node_services
-from gd2raft.gluster.desired_processes import DesiredProcesses
+from gd2raft.gluster import caller_version
 from gd2raft.gluster.former_connections import FormerConnections
 from gd2raft.gluster.mount_readiness import MountReadiness
 from gd2raft.gluster.rebalance import Rebalances
 from gd2raft.gluster.rebalance_process import key_of as rebalance_key
+from gd2raft.gluster.services import FeatureServices
 from gd2raft.gluster.volgen_input import Describer
 from gd2raft.membership import Membership
 from gd2raft.process import ProcessManager
@@ -38,7 +38,6 @@ SERVERS_LISTED_MAX = 16
 SIGN_IN_S = 2.0
 HIDDEN = "hidden"
 """The placeholder that is shown instead of credentials."""
-CRAWLED = "client_per_brick/"
 CERTIFICATES = re.compile(rf"{volume_tls.FOLDER}/([0-9a-f]+)/")
 """Matches the certificate directory in the volfile of a process that uses TLS."""
 
@@ -54,7 +53,7 @@ class VolfileServer:
         membership: Membership,
         workdir: Path,
         processes: ProcessManager,
-        desired: DesiredProcesses,
+        features: FeatureServices,
         former: FormerConnections,
         rebalances: Rebalances,
         certificates: volume_tls.VolumeTls,
@@ -63,7 +62,7 @@ class VolfileServer:
         self._membership = membership
         self._workdir = workdir
         self._processes = processes
-        self._desired = desired
+        self._features = features
         self._former = former
         self._rebalances = rebalances
         self._certificates = certificates
@@ -96,6 +95,11 @@ class VolfileServer:
 
     async def _volfile(self, request: GetspecRequest) -> GetspecReply | None:
         key = request.key.lstrip("/")
+        if self._features.serves(key):
+            reply = self._features.volfile(key, is_local=request.connection.is_local)
+            if reply is not None and request.connection.is_local:
+                self._processes.volfile_served(key)
+            return reply
         if not request.connection.is_local:
             return self._remote_reply(request, key)
         if key.startswith("shd/"):
@@ -104,12 +108,6 @@ class VolfileServer:
             return self._rebalance_reply(key[len("rebalance/") :])
         view = self._membership.view()
         describer = self._describer()
-        if key.startswith(node_services.PREFIX):
-            self._processes.volfile_served(key)
-            started, listed = self._desired.started(), self._desired.listed()
-            return node_services.reply(key, started, describer.describe, listed)
-        if key.startswith(CRAWLED):
-            return self._crawl_reply(view, key, describer)
         if (volume := view.volume(volume_of(key))) is not None:
             return self._client_reply(request, volume, describer)
         return self._brick_reply(request, view, key, describer)
@@ -179,23 +177,6 @@ class VolfileServer:
                 return GetspecReply(spec, {}, f"brick/{volume.name}")
         return None
 
-    def _crawl_reply(self, view: model.View, key: str, describer: Describer) -> GetspecReply | None:
-        volume = view.volume(key.removeprefix(CRAWLED).partition(".")[0])
-        for brick in volume.bricks() if volume is not None else ():
-            if (
-                volume is not None
-                and brick.peer_id == self._membership.peer_id
-                and key == self.crawl_key(volume, brick)
-            ):
-                description = describer.describe(volume)
-                found = next(
-                    b for s in description.subvols for b in s.bricks if b.index == brick.index
-                )
-                return GetspecReply(
-                    gd2volgen.quota_client_volfile(description, found), {}, f"crawl/{volume.name}"
-                )
-        return None
-
     def _shd_reply(self, name: str) -> GetspecReply | None:
         volume = self._membership.view().volume(name)
         if volume is None:
@@ -234,10 +215,6 @@ class VolfileServer:
 
     def _describer(self) -> Describer:
         return Describer(self._membership.view(), self._membership.peer_id, str(self._workdir))
-
-    def crawl_key(self, volume: model.Volume, brick: model.Brick) -> str:
-        describer = self._describer()
-        return f"{CRAWLED}{volume.name}.client.{gd2volgen.brick_file_stem(describer.host(brick.peer_id), brick.path)}.vol"
 
     async def await_port(self, brick: str) -> None:
         """Wait for a starting brick's port, since self-heal daemons start faster than bricks."""

@@ -13,6 +13,7 @@ from gd2raft.certificates import volume_tls
 from gd2raft.core import model
 from gd2raft.core.security.volume_tls import for_volfiles
 from gd2raft.core.volumes import own_bricks
+from gd2raft.feature_context import FeatureContext
 from gd2volgen.description import BrickDescription, Description, Subvol, ThinArbiter
 
 GLUSTER_TYPES = {
@@ -114,3 +115,8 @@ class Describer:
                 path: counts[c.volume, c.fsid] if c.fsid else 1 for path, c in claims.items()
             }
         return self._sharing.get(brick.path, 1)
+
+
+def describer_of(context: FeatureContext) -> Describer:
+    """Return a Describer for this peer's current state."""
+    return Describer(context.view(), context.peer_id, str(context.state_dir))

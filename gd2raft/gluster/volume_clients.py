@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 
 from gd2raft.core import model
 from gd2raft.core.addresses import canonical
@@ -17,7 +17,6 @@ from gd2raft.sunrpc.brickop import BrickOpClient, BrickOpFailed, StatusOf
 from gd2raft.sunrpc.server import SunRpcServer
 
 ASK_S, PATIENT_S = 1.0, 10.0
-SERVICES = ("glustershd", "quotad", "bitd", "scrub", "scrubber")
 RETURNING_S = 12.0
 """Time after the daemon's start during which mounts may still be reconnecting."""
 CONNECTING_S = 3.0
@@ -54,13 +53,15 @@ async def volume_clients(
     )
 
 
-async def mounted_from(volume: str, path: str, processes: ProcessManager) -> set[str]:
+async def mounted_from(
+    volume: str, path: str, processes: ProcessManager, is_service: Callable[[str], bool]
+) -> set[str]:
     """Return the addresses of a brick's clients, excluding services. Raises BrickOpFailed."""
     if not processes.status(path).online:
         return set()
     client = BrickOpClient(processes.socket_of(path), timeout_s=PATIENT_S)
     said = (await client.status(volume, path, StatusOf.CLIENTS)).output
-    return {host for host, name in _clients(said) if name not in SERVICES}
+    return {host for host, name in _clients(said) if not is_service(name)}
 
 
 async def _connected(

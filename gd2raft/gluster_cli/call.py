@@ -7,7 +7,7 @@ from typing import Any
 
 from gd2raft.core import model
 from gd2raft.core.plan import CommandError
-from gd2raft.gluster_cli.quota_list import QuotaList
+from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster_cli.wire import Values
 from gd2raft.rest.backend import Api
 from gd2raft.rest.local import LocalRequest
@@ -41,23 +41,22 @@ class Call:
     """A `gluster` command in progress.
 
     `values` is the request's dict. `key` is the idempotency key, which keeps a repeated command
-    from running twice. `timeout_s` is the time allowed for a change. `quota_list` is None unless
-    the daemon listens on glusterd's own socket.
+    from running twice. `timeout_s` is the time allowed for a change.
     """
 
     def __init__(
         self,
         api: Api,
+        context: FeatureContext,
         ask: Ask,
         values: Values,
         *,
         timeout_s: int = 110,
         key: str = "",
-        quota_list: QuotaList | None = None,
     ) -> None:
         self.api = api
         self.values = values
-        self.quota_list = quota_list
+        self.context = context
         self._ask = ask
         self._timeout_s = timeout_s
         self._key = key

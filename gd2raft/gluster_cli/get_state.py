@@ -46,11 +46,6 @@ REBALANCED = (
     "layout_fix_complete",
     "layout_fix_failed",
 )
-SERVICES = {
-    "bitd": "Bitrot Daemon",
-    "scrub": "Scrubber Daemon",
-    "quotad": "Quota Daemon",
-}
 
 
 class VolumeState(msgspec.Struct, frozen=True, kw_only=True):
@@ -151,10 +146,11 @@ def state_lines(call: Call, volumes: list[VolumeState]) -> Iterator[str]:
         yield from prefixed(f"Volume{number}.", volume_lines(volume, me))
         yield ""
     yield from ("", "[Services]")
-    for number, (name, service) in enumerate(SERVICES.items(), 1):
+    shared = (each for each in call.api.services if each.is_shared and each.status_flag)
+    for number, service in enumerate(shared, 1):
         found = [one for volume in volumes for one in volume.services]
-        yield f"svc{number}.name: {name}"
-        yield f"svc{number}.online_status: {online_status(found, service)}"
+        yield f"svc{number}.name: {service.process_name}"
+        yield f"svc{number}.online_status: {online_status(found, service.name)}"
         yield ""
     yield from ("", "[Misc]", "Base port: 49152")
 

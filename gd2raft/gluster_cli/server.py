@@ -13,10 +13,10 @@ from collections.abc import Callable, Mapping
 import structlog
 
 from gd2raft.core.plan import CommandError, OutcomeUnknown
+from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster_cli import wire
 from gd2raft.gluster_cli.call import FAILED, NOT_SUPPORTED, Ask, Call, Refusal
 from gd2raft.gluster_cli.procedure import Procedure
-from gd2raft.gluster_cli.quota_list import QuotaList
 from gd2raft.gluster_cli.unheard import Unheard
 from gd2raft.gluster_cli.wire import Answer, Values
 from gd2raft.gluster_cli.words import refusal_of
@@ -43,11 +43,11 @@ class GlusterCli:
         api: Api,
         ask: Ask,
         new_key: Callable[[], str],
-        quota_list: QuotaList | None = None,
+        context: FeatureContext,
     ) -> None:
         self._procedures = procedures
         self._api = api
-        self._quota_list = quota_list
+        self._context = context
         self._ask = ask
         self._unheard = Unheard(new_key, asyncio.get_running_loop().time)
 
@@ -69,11 +69,11 @@ class GlusterCli:
     async def _run(self, procedure: int, command: Procedure, values: Values, key: str) -> Answer:
         call = Call(
             self._api,
+            self._context,
             self._ask,
             values,
             timeout_s=patience(values),
             key=key,
-            quota_list=self._quota_list,
         )
         echo = values if command.echo else {}
         try:

@@ -1,4 +1,4 @@
-"""The self-heal, quota and bitrot daemons that `gluster` lists for a volume.
+"""The services that `gluster` lists for a volume.
 
 gd2raft runs them on the peers that have the volume's bricks. glusterd runs them on all peers, so
 the list also includes those that glusterd left running at a takeover.
@@ -32,7 +32,7 @@ async def left_by_glusterd(call: Call, volume: model.Volume) -> list[ServiceStat
     """
     api = call.api
     own = await api.ask(volume, "services", {}, peers=[api.peer_id], timeout_s=SERVICES_S)
-    if not (expected(volume) and own[api.peer_id].value.get("inherited")):
+    if not (expected(volume, api.services) and own[api.peer_id].value.get("inherited")):
         return []
     others = sorted(api.online().keys() - set(volume.peer_ids()))[:BRICKLESS_MAX]
     found = await api.ask(volume, "services", {}, peers=others, timeout_s=SERVICES_S)

@@ -11,6 +11,7 @@ from gd2raft.commands import lookup
 from gd2raft.core import model
 from gd2raft.core.volumes import jobs
 from gd2raft.core.volumes.option_values import truth
+from gd2raft.core.volumes.volume_services import SELF_HEAL, VolumeService
 from gd2raft.gluster_cli.brick_words import place
 from gd2raft.gluster_cli.call import NOT_SUPPORTED, Call, Refusal
 from gd2raft.gluster_cli.peers import other_peers
@@ -26,24 +27,9 @@ DETAIL, TASKS, CLIENT_LIST = 32, 64, 128
 TOLD = {1: "mem", 2: "clients", 4: "inode", 8: "fd", 16: "callpool"}
 """The flags for details that require a query to the brick process."""
 EVERY_VOLUME, ONE_BRICK = 0x200, 0x400
-HEALS = "Self-heal Daemon"
-SERVICES = {
-    0x1000: HEALS,
-    0x2000: "Quota Daemon",
-    0x8000: "Bitrot Daemon",
-    0x10000: "Scrubber Daemon",
-    0x4000: "Snapshot Daemon",
-}
 NO_CLIENTS = "the brick refused it"
 """The error that daemons before 0.5.0 report for a brick without clients."""
-NFS = 0x800
-FEATURES = {
-    "Quota Daemon": "quota",
-    "Bitrot Daemon": "bitrot",
-    "Scrubber Daemon": "bitrot",
-    "Snapshot Daemon": "uss",
-}
-SCRUBBER_FOLLOWS = ". Scrubber will be enabled automatically if bitrot is enabled"
+NFS, SNAPD = 0x800, 0x4000
 TASK_NAMES = {jobs.Kind.REBALANCE: "Rebalance", jobs.Kind.REMOVE_BRICK: "Remove brick"}
 
 
@@ -60,14 +46,16 @@ async def volume_status(call: Call) -> Values:
         return await tasks(call, volume)
     if cmd & NFS:
         raise Refusal("NFS servers are not supported by gd2raft", NOT_SUPPORTED)
-    service = next((name for flag, name in SERVICES.items() if cmd & flag), "")
+    service = next((each for each in call.api.services if cmd & each.status_flag), None)
+    if service is None and cmd & SNAPD:
+        raise Refusal(why_no_snapd(volume))
     if service and (why := why_not(service, volume)):
         raise Refusal(why)
     plain = not cmd & (0xFF | ONE_BRICK)
     bricks: dict[int, dict[str, str]] = {}
     others: list[dict[str, str]] = []
     if service:
-        others = await service_rows(call, volume, service)
+        others = await service_rows(call, volume, service.name)
     # Both query the same peers. Run them together so that a hung peer delays only once.
     elif plain:
         asked = brick_rows(call, volume, cmd), service_rows(call, volume, "")
@@ -91,18 +79,22 @@ async def volume_status(call: Call) -> Values:
     return {**found, **await tasks(call, volume)} if plain and not service else found
 
 
-def why_not(service: str, volume: model.Volume) -> str:
+def why_not(service: VolumeService, volume: model.Volume) -> str:
     """Return the reason why the volume does not have this service, or "" if it does."""
-    if service == HEALS:
+    if service is SELF_HEAL:
         if (option := SHD_OPTIONS.get(volume.kind)) is None:
             return f"Volume {volume.name} is not Self-heal compatible"
         on = truth(volume.options.get(option, "on"))
         return "" if on else f"Self-heal Daemon is disabled for volume {volume.name}"
-    feature = FEATURES[service]
-    if not truth(volume.options.get(f"features.{feature}", "off")):
-        more = SCRUBBER_FOLLOWS if service == "Scrubber Daemon" else ""
-        return f"Volume {volume.name} does not have {feature} enabled{more}"
-    return "snapshots are not supported by gd2raft" if feature == "uss" else ""
+    if not service.option or truth(volume.options.get(service.option, "off")):
+        return ""
+    return service.disabled.format(volume=volume.name)
+
+
+def why_no_snapd(volume: model.Volume) -> str:
+    if truth(volume.options.get("features.uss", "off")):
+        return "snapshots are not supported by gd2raft"
+    return f"Volume {volume.name} does not have uss enabled"
 
 
 def numbered(rows: Mapping[int, Values]) -> Values:
@@ -191,8 +183,9 @@ async def service_rows(call: Call, volume: model.Volume, only: str) -> list[dict
     found = await volume_services(call, volume)
     me = call.api.peer_id
     order = [me, *(peer.id for peer in reversed(other_peers(call)))]
-    found = [one for one in found if one.name and not one.error and only in ("", one.name)]
-    found = [one for one in found if one.name != HEALS or not why_not(HEALS, volume)]
+    known = {each.name for each in call.api.services if each.status_flag}
+    found = [one for one in found if one.name in known and not one.error and only in ("", one.name)]
+    found = [one for one in found if one.name != SELF_HEAL.name or not why_not(SELF_HEAL, volume)]
     found.sort(key=lambda one: order.index(one.peer_id) if one.peer_id in order else len(order))
     return [service_row(one, me) for one in found]
 

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from gd2raft.core.glusterd.workdir import WORKDIR
 from gd2raft.gluster_cli.call import NOT_SUPPORTED, Call, Refusal
-from gd2raft.gluster_cli.quota_list import WORKDIR
 from gd2raft.gluster_cli.wire import Values
 
 

@@ -10,14 +10,12 @@ from collections.abc import Mapping
 from functools import partial
 
 from gd2raft.gluster_cli import (
-    bitrot,
     get_state,
     heal,
     missing,
     options,
     peers,
     profile,
-    quota,
     rebalance,
     status,
     system,
@@ -46,7 +44,6 @@ PROCEDURES: Mapping[int, Procedure] = {
     20: Procedure(options.reset_options, changes=True),
     21: Procedure(system.fsm_log, echo=False),
     23: Procedure(profile.profile, changes=True, refusal_values={"count": "0"}),
-    24: Procedure(quota.quota, changes=True, refusal_values={"count": "0"}),
     26: Procedure(system.getwd, for_all=True),
     27: Procedure(status.volume_status, for_all=True),
     31: Procedure(heal.heal, changes=True),
@@ -57,7 +54,6 @@ PROCEDURES: Mapping[int, Procedure] = {
     36: Procedure(system.uuid_get, for_all=True, echo=False),
     40: Procedure(volume_changes.barrier, changes=True),
     41: Procedure(options.get_options),
-    43: Procedure(bitrot.bitrot, changes=True),
     46: Procedure(get_state.get_state),
     47: Procedure(volume_changes.reset_brick, changes=True),
 }

@@ -18,8 +18,8 @@ from gd2raft.gluster_cli.call import FAILED, Call, Refusal
 
 PROBE, DETACH, CREATE, DELETE, STOP, REBALANCE = 1, 2, 4, 7, 9, 11
 ADD_BRICK, REMOVE_BRICK, REPLACE_BRICK, LOG_ROTATE, SYNC, RESET = 13, 14, 15, 16, 19, 20
-PROFILE, QUOTA, HEAL, STATEDUMP, CLEAR_LOCKS = 23, 24, 31, 32, 34
-BARRIER, GET, BITROT, RESET_BRICK = 40, 41, 43, 47
+PROFILE, HEAL, STATEDUMP, CLEAR_LOCKS = 23, 31, 32, 34
+BARRIER, GET, RESET_BRICK = 40, 41, 47
 
 Words = str | Callable[[Call, CommandError], str]
 """A message, or a function that returns one. Keys of the request may appear in braces."""
@@ -34,16 +34,6 @@ class Said(NamedTuple):
 
 
 Table = Mapping[str, Words | Said]
-
-
-def scrub_unchanged(call: Call, _error: CommandError) -> str:
-    if (value := call.values.get("scrub-value")) is not None:
-        return f"Scrub is already {value}d for volume {call.text('volname')}"
-    return "Bitrot is already enabled"
-
-
-def quota_unchanged(call: Call, _error: CommandError) -> str:
-    return f"{'Quota' if call.number('type') == 1 else 'Inode Quota'} is already enabled"
 
 
 def not_joining(call: Call, error: CommandError) -> str:
@@ -177,18 +167,6 @@ OF_PROCEDURE: Mapping[int, Table] = {
         "profile-not-started": "Profile on Volume {volname} is not started",
         "no-such-brick": "Brick ops failed on localhost. Please check log file for details",
     },
-    QUOTA: {
-        "not-started": "Volume is stopped, start volume before executing quota command.",
-        "already-so": quota_unchanged,
-        "quota-disabled": "Quota is disabled, please enable quota",
-        "no-directory": Said(
-            "Failed to get trusted.gfid attribute on path {path}. "
-            "Reason : No such file or directory",
-            ret=-errno.ENOENT,
-        ),
-        "no-limit": "removexattr failed on /var/run/gluster/{volname}_quota_limit{path}. "
-        "Reason : No data available",
-    },
     HEAL: {
         "not-started": "Volume {volname} is not started.",
         "not-redundant": SHD_OFF,
@@ -200,11 +178,6 @@ OF_PROCEDURE: Mapping[int, Table] = {
         "no-such-path": "clear-locks getxattr command failed. Reason: No such file or directory",
     },
     BARRIER: {"already-so": "Failed to reconfigure barrier."},
-    BITROT: {
-        "not-started": "Volume is stopped, start volume before executing bit rot command.",
-        "bitrot-disabled": "Bitrot is not enabled on volume {volname}",
-        "already-so": scrub_unchanged,
-    },
 }
 WITHOUT_ERRNO = (REPLACE_BRICK, RESET_BRICK, GET)
 

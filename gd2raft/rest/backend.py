@@ -7,7 +7,7 @@ the peer RPC. All calls run on the server's event loop.
 from __future__ import annotations
 
 from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
-from typing import Any, Protocol
+from typing import Any, Protocol, TypeVar
 
 import msgspec
 
@@ -18,7 +18,9 @@ from gd2raft.core.plan import CommandError, Request
 from gd2raft.core.security.volume_authority import Authority
 from gd2raft.core.volumes import jobs
 from gd2raft.core.volumes.options import OptionTable
+from gd2raft.core.volumes.volume_services import VolumeService
 
+T = TypeVar("T")
 Builtins = Mapping[str, Any]
 
 
@@ -100,6 +102,10 @@ class Answered(msgspec.Struct, frozen=True, kw_only=True):
     value: dict[str, Any] = {}
     error: str = ""
 
+    def read(self, type_: type[T]) -> T:
+        """Return the answer as the struct that the query returned. Check `error` first."""
+        return msgspec.convert(self.value, type_)
+
     def hint(self, volume: str) -> str:
         """Return the peer's advice for `error`, or by default the command that shows the bricks."""
         return str(self.value.get("hint") or f"gd2 volume status {volume}")
@@ -133,6 +139,11 @@ class Api(Protocol):
     @property
     def log_level(self) -> str:
         """The daemon's log level: DEBUG, INFO, WARNING or ERROR."""
+        ...
+
+    @property
+    def services(self) -> Sequence[VolumeService]:
+        """The table of services, including those of features."""
         ...
 
     @property

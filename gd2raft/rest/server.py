@@ -21,7 +21,7 @@ from structlog.typing import FilteringBoundLogger as Log
 
 from gd2raft.core.kv import Event
 from gd2raft.core.plan import CommandError, NotFound, OutcomeUnknown, Unavailable
-from gd2raft.rest import auth, bitrot, plain_http, quota
+from gd2raft.rest import auth, plain_http
 from gd2raft.rest.backend import Api, Limits
 from gd2raft.rest.call import Call, base_headers, request_id
 from gd2raft.rest.heketi import replies as heketi_replies
@@ -113,8 +113,6 @@ class RestServer:
             *maintenance.ROUTES,
             *upgrade.ROUTES,
             *invitations.ROUTES,
-            *quota.ROUTES,
-            *bitrot.ROUTES,
             *devices.ROUTES,
             *exports.ROUTES.of(outlets),
             *events.ROUTES.of(events.Events(self._watches)),

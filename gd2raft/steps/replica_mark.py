@@ -17,7 +17,6 @@ import struct
 import uuid
 from pathlib import Path
 
-from gd2raft.commands.quota import ROOT_GFID
 from gd2raft.commands.step_kinds import (
     FILL_REPLICA,
     MARK_REPLACED,
@@ -26,6 +25,7 @@ from gd2raft.commands.step_kinds import (
     MarkReplica,
 )
 from gd2raft.core.volumes.brick_layout import INDEX
+from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.gluster.diagnostics.self_heal import indexed
 from gd2raft.steps.brick_paths import explain, explained, volume_id_of
 from gd2raft.steps.brick_redundant import marks_on

@@ -121,12 +121,6 @@ class BrickOpClient:
             values |= {f"xl-{i}": name, name: str(i)}
         return await self.call(BrickOp.XLATOR_OP, "", values)
 
-    async def scrub(self, volume: str, value: str) -> BrickOpReply:
-        """Send `status` or `ondemand` to the scrub daemon."""
-        return await self.call(
-            BrickOp.NODE_BITROT, volume, {"volname": volume, "scrub-value": value}
-        )
-
     async def _exchange(self, op: BrickOp, args: bytes) -> BrickOpReply:
         results = await client.call(
             await asyncio.open_unix_connection(self._path), PROGRAM, VERSION, op, args

@@ -11,8 +11,9 @@ from collections.abc import Callable, Iterator
 import msgspec
 
 from gd2raft.config import Config
-from gd2raft.core import model, quotas
+from gd2raft.core import model
 from gd2raft.core.pool import server_quorum
+from gd2raft.features.quota import records as quotas
 from gd2raft.takeover.folder import GlusterdFolder, GlusterdVolume
 from gd2raft.takeover.records import TYPES, volume_of
 

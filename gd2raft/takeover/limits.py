@@ -11,12 +11,14 @@ import struct
 import uuid
 from pathlib import Path
 
-from gd2raft.commands.quota import OBJECTS, PREFIX, USAGE
-from gd2raft.core import model, quota_conf, quotas
-from gd2raft.core.quotas import Bound, QuotaLimit
+from gd2raft.core import model
 from gd2raft.core.volumes.brick_layout import handle_of
-from gd2raft.gluster.quota_crawl import FOLDER as CRAWLS
-from gd2raft.gluster.quota_crawl import Note, write_note
+from gd2raft.features.quota import conf_file as quota_conf
+from gd2raft.features.quota import records as quotas
+from gd2raft.features.quota.commands.common import OBJECTS, PREFIX, USAGE
+from gd2raft.features.quota.crawl import FOLDER as CRAWLS
+from gd2raft.features.quota.crawl import Note, write_note
+from gd2raft.features.quota.records import Bound, QuotaLimit
 from gd2raft.takeover.folder import GlusterdFolder, GlusterdVolume
 
 

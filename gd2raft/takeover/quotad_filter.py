@@ -1,6 +1,6 @@
 """Keeps the quota daemon of glusterd 11 from crashing after a return to glusterd.
 
-With several volumes, that daemon corrupts its memory (gluster/node_services.py explains why), and
+With several volumes, that daemon corrupts its memory (features/quota/quotad.py explains why), and
 glusterd does not restart it. glusterd runs the programs in its `filter` directory on every volfile
 that it writes. This module installs one that gives quotad the same graph as gd2raft does. The
 filter does not depend on gd2raft, which may be uninstalled.
@@ -10,10 +10,11 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from gd2raft.core import model, quotas
+from gd2raft.core import model
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.durable_files import write_durably
-from gd2raft.gluster.node_services import ALL_VOLUMES, quotad_overflows, quotad_volfile
+from gd2raft.features.quota import records as quotas
+from gd2raft.features.quota.quotad import ALL_VOLUMES, quotad_overflows, quotad_volfile
 from gd2raft.gluster.volgen_input import Describer
 from gd2raft.process import installed
 from gd2raft.takeover.folder import GlusterdFolder

@@ -24,7 +24,7 @@ from gd2raft.core import model
 from gd2raft.core.glusterd import glusterd_versions, takeover
 from gd2raft.core.pool.server_quorum import TYPE as QUORUM_TYPE
 from gd2raft.durable_files import write_durably
-from gd2raft.gluster.node_services import QUOTAD
+from gd2raft.features.quota.quotad import QUOTAD
 from gd2raft.peers import identity as identities
 from gd2raft.peers import takeover_arrival
 from gd2raft.peers.identity import Identity, raft_folder
@@ -82,7 +82,7 @@ def run(config: Config, code: str) -> Over:
     known = glusterd.read(Path(journal.workdir))
     inherited.begin(Path(config.rundir), [v.name for v in known.volumes if not known.own_bricks(v)])
     if quotad_filter.at_risk(known):
-        inherited.replace(Path(config.rundir), QUOTAD)
+        inherited.replace(Path(config.rundir), QUOTAD.key)
     journals.save(state, msgspec.structs.replace(journal, phase="gd2raft"))
     services.give_to_gd2raft(Path(journal.volfile))
     return _start(config)

@@ -12,11 +12,13 @@ from collections.abc import Iterable, Mapping, Sequence
 
 import msgspec
 
-from gd2raft.core import model, quota_conf, quotas
+from gd2raft.core import model
 from gd2raft.core.glusterd import glusterd_versions, takeover, workdir
 from gd2raft.core.glusterd.glusterd_versions import Version, Versions, VolumeVersion, newest
 from gd2raft.core.pool.server_quorum import TYPE as QUORUM_TYPE
 from gd2raft.core.volumes.gluster_versions import GLUSTERFS_11
+from gd2raft.features.quota import conf_file as quota_conf
+from gd2raft.features.quota import records as quotas
 from gd2raft.takeover import rebalances
 from gd2raft.takeover.folder import (
     GlusterdFolder,

@@ -10,9 +10,10 @@ from typing import Any
 import pytest
 from pool_kit import Pool
 
-from gd2raft.core import model, quotas
+from gd2raft.core import model
 from gd2raft.core.model import Volume
 from gd2raft.core.plan import NotFound, Refused
+from gd2raft.features.quota import records as quotas
 
 pytestmark = pytest.mark.fast
 

@@ -49,7 +49,7 @@ class Probe:
             raise outcome
         return outcome
 
-    async def stop(self) -> None:
+    async def stop(self, context: object) -> None:
         self.stops += 1
 
     async def change(self, *keys: str) -> None:

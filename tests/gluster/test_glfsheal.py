@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from gd2raft.gluster.diagnostics import glfsheal
-from gd2raft.gluster.diagnostics.query import AskFailed
+from gd2raft.gluster.diagnostics.query import QueryFailed
 
 pytestmark = pytest.mark.fast
 
@@ -40,7 +40,7 @@ def test_what_was_found_before_the_time_was_over_is_told(slow: Any) -> None:
 
 
 def test_a_split_brain_that_is_not_settled_in_time_is_a_failure(slow: Any) -> None:
-    with pytest.raises(AskFailed, match="did not finish within"):
+    with pytest.raises(QueryFailed, match="did not finish within"):
         asyncio.run(
             glfsheal.settle(slow, SimpleNamespace(name="v"), {"words": ["bigger-file", "/f"]})
         )  # type: ignore[arg-type]

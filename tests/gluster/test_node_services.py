@@ -7,13 +7,14 @@ from __future__ import annotations
 import subprocess
 import sys
 from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
 
 import pytest
 
 import gd2volgen
 from gd2raft.core import model
-from gd2raft.gluster import node_services
-from gd2raft.gluster.reconciler import is_about
+from gd2raft.features.quota import quotad
 from gd2raft.gluster.volgen_input import Describer
 from gd2raft.takeover import quotad_filter
 
@@ -39,18 +40,23 @@ def do(pool: Pool, command: str, volume: str, **fields: object) -> None:
 def digests(pool: Pool) -> dict[str, str]:
     """Service -> the option of its command line that tells its graph."""
     view = pool.view()
-    describe = Describer(view, peer_id(1), "/w").describe
-    started = [v for v in view.volumes() if v.state is model.VolumeState.STARTED]
-    return {
-        spec.name: spec.xlator_options[0]
-        for spec in node_services.wanted(started, describe, "h", 1)
-    }
+    context: Any = SimpleNamespace(
+        view=pool.view,
+        peer_id=peer_id(1),
+        state_dir="/w",
+        mounts=SimpleNamespace(host="h", port=1),
+        processes=SimpleNamespace(inherited=SimpleNamespace(elsewhere=())),
+        started_volumes=lambda: [v for v in view.volumes() if v.state is model.VolumeState.STARTED],
+        instance=lambda factory: factory(context),
+    )
+    specs: Any = quotad.QUOTAD.service().processes(context)
+    return {spec.name: spec.xlator_options[0] for spec in specs}
 
 
 def test_quotad_is_wanted_while_a_started_volume_has_quota() -> None:
     pool = pool_of("a", "b")
     do(pool, "quota-disable", "a")
-    assert list(digests(pool)) == [node_services.QUOTAD]
+    assert list(digests(pool)) == ["gluster/quotad"]
     do(pool, "volume-stop", "b")
     assert digests(pool) == {}
     do(pool, "volume-start", "b")
@@ -92,17 +98,11 @@ def test_glusterds_filter_gives_quotad_11_the_graph_that_we_give_it(
     view = pool_of(*names).view()
     describe = Describer(view, peer_id(1), "/w").describe
     ten, eleven = ([describe(v, version) for v in view.volumes()] for version in (100000, 110000))
-    assert node_services.quotad_volfile(ten) == gd2volgen.quotad_volfile(ten)
-    ours = node_services.quotad_volfile(eleven)
+    assert quotad.quotad_volfile(ten) == gd2volgen.quotad_volfile(ten)
+    ours = quotad.quotad_volfile(eleven)
     assert ("debug/sink" in ours) is (len(names) > 1)
     client = gd2volgen.client_volfile(eleven[0], True)
     for given, wanted in ((gd2volgen.quotad_volfile(eleven), ours), (ours, ours), (client, client)):
         (tmp_path / "a.vol").write_text(given)
         subprocess.run(["sh", "-c", quotad_filter.SCRIPT, "filter", tmp_path / "a.vol"], check=True)
         assert (tmp_path / "a.vol").read_text() == wanted
-
-
-def test_processes_of_several_volumes_are_looked_at_whichever_volume_changes() -> None:
-    assert is_about("gluster/quotad", {"v"})
-    assert is_about("client/v", {"v"})
-    assert not is_about("client/w", {"v"})

@@ -15,9 +15,10 @@ from typing import Any
 import msgspec
 import pytest
 
-from gd2raft.core import model, quotas
-from gd2raft.gluster import quota_crawl
-from gd2raft.gluster.quota_crawl import Crawls
+from gd2raft.core import model
+from gd2raft.features.quota import crawl as quota_crawl
+from gd2raft.features.quota import records as quotas
+from gd2raft.features.quota.crawl import Crawls
 from gd2raft.process.mount import MountFailed
 
 pytestmark = pytest.mark.fast
@@ -76,16 +77,22 @@ class Peer:
         return 1
 
     def daemon(self) -> Crawls:
-        mounts: Any = self.mounts
-        return Crawls(self.folder, mounts, lambda volume, brick: f"{volume.name}:{brick.path}")
+        self.context: Any = SimpleNamespace(
+            state_dir=self.folder.parent,
+            mounts=self.mounts,
+            bricks=lambda volume: [brick for brick in volume.bricks() if brick.peer_id == ME],
+        )
+        return Crawls(self.context)
 
     def follow(
         self, daemon: Crawls, *volumes: model.Volume, existing: frozenset[str] | None = None
     ) -> None:
-        """`existing`: ids of all volumes; None: the state may be old."""
-        view = SimpleNamespace(volumes=lambda: [SimpleNamespace(id=one) for one in existing])
-        known = SimpleNamespace(peer_id=ME, current=existing is not None, view=lambda: view)
-        daemon.follow(volumes, known)
+        """`existing` holds the ids of all volumes, or None if the state may be stale."""
+        known = [SimpleNamespace(id=one) for one in existing or ()]
+        self.context.view = lambda: SimpleNamespace(volumes=lambda: known, host=lambda peer: "h")
+        self.context.started_volumes = lambda: volumes
+        self.context.current = existing is not None
+        daemon.follow()
 
     async def idle(self, daemon: Crawls) -> None:
         async with asyncio.timeout(DEADLINE_S):
@@ -114,7 +121,7 @@ def test_each_brick_of_this_peer_is_counted_once_and_cleaned_up_once(peer: Peer)
             await peer.idle(daemon)
             assert peer.visited == visited
             assert daemon.counted(wanted, next(wanted.bricks()))
-        assert peer.mounts.mounted_ids == ["v:/bricks/v"] * 2
+        assert peer.mounts.mounted_ids == ["client_per_brick/v.client.h.bricks-v.vol"] * 2
         assert list(peer.folder.iterdir()) == []
 
     run(test)

@@ -26,14 +26,14 @@ from gd2raft.commands.peer_add import FoundPeer, PeerAdd
 from gd2raft.commands.peer_edit import PeerEdit
 from gd2raft.commands.peer_replace import PeerReplace
 from gd2raft.commands.peers_add import PeersAdd
-from gd2raft.commands.quota_limit import QuotaSetLimit
-from gd2raft.commands.quota_remove import QuotaRemove
 from gd2raft.core import kv, model, plan
 from gd2raft.core.pool.feature_levels import FEATURE_LEVEL, marks
 from gd2raft.core.security.volume_authority import Authority
 from gd2raft.core.volumes import jobs
 from gd2raft.daemon.event_loop import Loop
 from gd2raft.daemon.registry import commands, registry
+from gd2raft.features.quota.commands.limit import QuotaSetLimit
+from gd2raft.features.quota.commands.remove import QuotaRemove
 from gd2raft.rest.backend import Answered, BrickFacts, Compacted, Limits, RequestContext, SizeInfo
 from gd2raft.rest.server import RestServer
 from gd2volgen.tables import option_table
@@ -94,6 +94,7 @@ class MemoryApi:
         self.fail: BaseException | None = None
         self.hang: asyncio.Event | None = None
         self.warnings: tuple[str, ...] = ()
+        self.services = registry().services
         self.contexts: list[RequestContext] = []
         self.linearizable_calls = 0
         self.compacted_below = 0

@@ -36,8 +36,9 @@ from gd2cli.problems import Problem
 from gd2cli.tree import ALONE, TREE
 from gd2cli.words import WordError
 from gd2raft import commands
-from gd2raft.core import model, quotas
+from gd2raft.core import model
 from gd2raft.core.plan import CommandError
+from gd2raft.features.quota import records as quotas
 
 pytestmark = pytest.mark.fast
 

@@ -6,18 +6,19 @@ import asyncio
 import itertools
 from collections.abc import Callable
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import msgspec
 import pytest
 from rest_kit import OTHER, PEER, Rest
 
-from gd2raft.core.quota_conf import HEADER
-from gd2raft.core.quotas import Bound, QuotaLimit
 from gd2raft.daemon.registry import registry
+from gd2raft.features.quota.conf_file import HEADER
+from gd2raft.features.quota.gluster_list import write
+from gd2raft.features.quota.records import Bound, QuotaLimit
 from gd2raft.gluster_cli import wire
 from gd2raft.gluster_cli.get_state import brick_lines
-from gd2raft.gluster_cli.quota_list import write
 from gd2raft.gluster_cli.server import GlusterCli
 from gd2raft.gluster_cli.volume_info import described
 from gd2raft.rest.backend import BrickFacts
@@ -38,9 +39,12 @@ class Gluster:
 
     def __init__(self, rest: Rest) -> None:
         keys = (f"key{n}" for n in itertools.count())
+        context: Any = SimpleNamespace(has_glusterd_socket=False)
         self.rest = rest
         self.cli: GlusterCli = rest.do(
-            lambda: GlusterCli(registry().procedures, rest.api, rest.server.ask, lambda: next(keys))
+            lambda: GlusterCli(
+                registry().procedures, rest.api, rest.server.ask, lambda: next(keys), context
+            )
         )
 
     def __call__(self, procedure: int, values: dict[str, str], **caller: Any) -> Any:

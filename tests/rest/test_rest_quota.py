@@ -11,8 +11,9 @@ import pytest
 from rest_kit import PEER, Rest
 from test_rest_repair import code_of, good, started
 
-from gd2raft.core import model, quotas
+from gd2raft.core import model
 from gd2raft.core.plan import Change, make_commit
+from gd2raft.features.quota import records as quotas
 from gd2raft.rest.backend import Answered
 
 pytestmark = pytest.mark.fast

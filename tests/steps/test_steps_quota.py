@@ -15,8 +15,9 @@ import pytest
 from pool_kit import Pool
 
 from gd2raft.commands.step_kinds import LimitRoot, SetLimit
-from gd2raft.core import quotas
-from gd2raft.steps import quota_limit, quota_root
+from gd2raft.features.quota import limit_step as quota_limit
+from gd2raft.features.quota import records as quotas
+from gd2raft.features.quota import root_step as quota_root
 from gd2raft.steps.step import DiskAway, StepFailed
 
 pytestmark = [

@@ -8,9 +8,10 @@ import msgspec
 import pytest
 
 from gd2raft.config import Config
-from gd2raft.core import model, quotas
+from gd2raft.core import model
 from gd2raft.core.glusterd import glusterd_versions, takeover
 from gd2raft.core.volumes import jobs
+from gd2raft.features.quota import records as quotas
 from gd2raft.gluster_cli.peers import names_of
 from gd2raft.takeover import folder, rebalances, records, way_back
 

@@ -24,10 +24,11 @@ from gd2raft.certificates.volume_tls import VolumeTls
 from gd2raft.core import model
 from gd2raft.core.storage import devices
 from gd2raft.core.volumes import jobs
+from gd2raft.daemon.registry import registry
 from gd2raft.gluster.reconciler import Reconciler
 from gd2raft.gluster.server_quorum import ServerQuorum
+from gd2raft.gluster.services import FeatureServices
 from gd2raft.process import ProcessStatus
-from gd2raft.process.mount import MountPlace
 from gd2raft.sunrpc.backend import ConnectionInfo, GetspecRequest
 
 sys.path.append(str(Path(__file__).parents[1] / "commands"))
@@ -57,13 +58,23 @@ def gluster_of(pool: Pool, number: int) -> Reconciler:
     """Peer `number`'s, as far as volfiles go."""
     processes: Any = NoProcesses()
     known = KnownPool(peer_id(number), pool, peers=frozenset(pool.online))
-    return Reconciler(
+    context: Any = SimpleNamespace(
+        view=known.view,
+        peer_id=known.peer_id,
+        state_dir=Path("/var/lib/glusterd"),
+        processes=SimpleNamespace(inherited=SimpleNamespace(elsewhere=())),
+        started_volumes=lambda: gluster.started_volumes(),
+        bricks=lambda volume: [b for b in volume.bricks() if b.peer_id == known.peer_id],
+        instance=lambda factory: factory(context),
+    )
+    gluster = Reconciler(
         membership=known, host="", port=24007, bind_address="", workdir=Path("/var/lib/glusterd"),
         processes=processes,
-        mounts=MountPlace(host="", port=24007, rundir=Path("/nowhere"), logdir=Path("/nowhere")),
+        features=FeatureServices(context, (), registry().volfiles),
         misplaced=lambda: False, certificates=VolumeTls(Path("/nowhere"), known),
         quorum=ServerQuorum(membership=known, running=lambda path: False, on_change=lambda: None),
     )  # fmt: skip
+    return gluster
 
 
 def given(pool: Pool, key: str, peer: int = 1, *, trusted: bool = False) -> str:

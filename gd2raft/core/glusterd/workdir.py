@@ -11,6 +11,8 @@ from collections.abc import Callable
 
 from gd2raft.core import model
 
+WORKDIR = "/var/lib/glusterd"
+"""glusterd's directory, in which scripts and the `gluster` command look for its files."""
 TYPES = {
     model.SubvolumeType.DISTRIBUTE: 0,
     model.SubvolumeType.REPLICATE: 2,

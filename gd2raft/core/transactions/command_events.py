@@ -10,7 +10,6 @@ from gd2raft.core.events import VALUE_CHARS_MAX, Event, Severity
 from gd2raft.core.monitoring.mutes import MUTES
 from gd2raft.core.monitoring.webhooks import WEBHOOKS, without_secrets
 from gd2raft.core.plan import Change, Plan
-from gd2raft.core.quotas import SOFT_DEFAULT
 from gd2raft.core.transactions.phases import Remembered, Transaction
 from gd2raft.core.users import USERS
 from gd2raft.core.wording import listed
@@ -130,7 +129,7 @@ def _arguments(view: model.View, command: str, request: object) -> dict[str, str
     found = {}
     for field in ARGUMENTS.get(command, "").split():
         label, value = LABELS.get(field, field.replace("_", "-")), getattr(request, field, None)
-        if not value or (field == "soft_percent" and value == SOFT_DEFAULT):
+        if not value or value == -1:  # -1 stands for "use the default".
             continue
         if label == "peer" and view.peer(value) is not None:
             value = view.host(value)

@@ -9,7 +9,6 @@ from gd2raft.daemon.admission import (
     client_compatibility,
     command_warnings,
     graph_switch,
-    quota_paths,
     volume_options,
 )
 from gd2raft.daemon.admission.connectivity import Connectivity
@@ -37,7 +36,6 @@ def entries(
         *client_compatibility.ENTRIES,
         volume_options.USER_XLATORS,
         *new_copies.entries(),
-        *quota_paths.ENTRIES,
         *graph_switch.entries(peers),
         *command_warnings.client_list_entries(reach),
         *Connectivity(network).entries(),

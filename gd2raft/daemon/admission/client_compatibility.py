@@ -15,6 +15,7 @@ from gd2raft.core import model
 from gd2raft.core.plan import Refused, View
 from gd2raft.core.volumes import options
 from gd2raft.core.volumes.gluster_versions import needed_of_clients, release
+from gd2raft.core.volumes.volume_services import is_service
 from gd2raft.daemon.admission.volume_options import option_names
 from gd2raft.extension.admission import Admission
 from gd2raft.feature_context import FeatureContext
@@ -24,8 +25,6 @@ ASK_S = 10.0
 NAMES_SHOWN = 5
 EVERY_CLIENT = 40100
 """Options up to this op-version (GlusterFS 4.1) are not checked. That covers nearly all of them."""
-SERVICES = frozenset({"glustershd", "rebalance", "quotad", "bitd", "scrub"})
-"""Brick clients that use their own volfiles and are therefore not affected."""
 
 
 async def check_options(context: FeatureContext, request: VolumeSet) -> None:
@@ -104,7 +103,7 @@ async def _clients(context: FeatureContext, volume: model.Volume) -> set[tuple[s
         if not answered.error
         for brick in answered.value.values()
         for client in brick.get("client", ())
-        if client.get("name") not in SERVICES
+        if not is_service(client.get("name"), context.services)
     }
 
 

@@ -25,7 +25,7 @@ from gd2raft.daemon.admission.runner import unknown_hosts
 from gd2raft.daemon.volume_queries import VolumeQueries
 from gd2raft.extension.admission import Admission
 from gd2raft.feature_context import FeatureContext
-from gd2raft.gluster.diagnostics.query import Answer, QueryContext
+from gd2raft.gluster.diagnostics.query import Answer, Query
 from gd2raft.peers.names import Names
 from gd2raft.peers.reach import CHECK_S, why_no_brick
 from gd2raft.process.ports import PortRange
@@ -39,7 +39,10 @@ class NewCopies:
         self._config = config
         self._queries = queries
         self._names = names
-        queries.asks |= {"be-reached": self._be_reached, "reach": self._reach}
+        queries.add(
+            Query("be-reached", self._be_reached, members_only=True),
+            Query("reach", self._reach, members_only=True),
+        )
 
     def entries(self) -> list[Admission]:
         check = self._check_request
@@ -83,10 +86,10 @@ class NewCopies:
             )
 
     async def _be_reached(
-        self, here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]
+        self, context: FeatureContext, volume: model.Volume, arguments: Mapping[str, Any]
     ) -> Answer:
         """Return why each of the peers in `by` cannot reach this peer as `host`, or "" if it can."""
-        by = [peer for peer in arguments["by"] if peer != here.peer_id] or [here.peer_id]
+        by = [peer for peer in arguments["by"] if peer != context.peer_id] or [context.peer_id]
         async with self._brick_port() as ports:
             asked = {"host": arguments["host"], "ports": [self._config.client_port, *ports]}
             answers = await self._queries.ask(volume, "reach", asked, peers=by, timeout_s=CHECK_S)
@@ -94,7 +97,7 @@ class NewCopies:
         return {"problems": told}
 
     async def _reach(
-        self, _: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]
+        self, _: FeatureContext, volume: model.Volume, arguments: Mapping[str, Any]
     ) -> Answer:
         family = volume.options.get(ADDRESS_FAMILY, "inet")
         host, ports = arguments["host"], arguments["ports"]

@@ -98,7 +98,7 @@ class _Loop(Worker):
                 self._active = False
                 await cancel_tasks(reconciling)
                 if self._controller.stop is not None:
-                    await self._controller.stop()
+                    await self._controller.stop(self._context)
 
     async def _keep_reconciling(self) -> None:
         while True:

@@ -7,9 +7,10 @@ from collections.abc import Awaitable, Callable, Mapping
 from typing import Any
 
 from gd2raft.core import model
+from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.nested_dict import nested
 from gd2raft.gluster.diagnostics.profile import profile_of, top_of
-from gd2raft.gluster.diagnostics.query import Answer, AskFailed, QueryContext
+from gd2raft.gluster.diagnostics.query import Answer, QueryFailed
 from gd2raft.sunrpc.brickop import BrickOpClient, StatusOf
 from gd2raft.sunrpc.messages import BrickOpReply
 
@@ -40,7 +41,7 @@ TOPS = {
 
 
 async def each(
-    here: QueryContext,
+    context: FeatureContext,
     volume: model.Volume,
     ask: Callable[[BrickOpClient, str], Awaitable[BrickOpReply]],
     shape: Callable[[Mapping[str, str]], Answer],
@@ -53,28 +54,32 @@ async def each(
 
     async def one(path: str) -> Answer:
         try:
-            reply = await here.operate(
+            reply = await context.operate(
                 path, lambda client: ask(client, path), timeout_s, down="the brick is not online"
             )
-        except AskFailed as error:
+        except QueryFailed as error:
             return {"error": str(error)}
         if reply.op_ret != 0:
             return {"error": reply.error or "the brick refused it"}
         return shape(reply.output)
 
-    paths = {brick.id: brick.path for brick in here.bricks(volume)}
+    paths = {brick.id: brick.path for brick in context.bricks(volume)}
     return dict(zip(paths, await asyncio.gather(*map(one, paths.values())), strict=True))
 
 
-async def status(here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
+async def status(
+    context: FeatureContext, volume: model.Volume, arguments: Mapping[str, Any]
+) -> Answer:
     """Return the status of each local brick. `of` is a key of STATUS."""
     of = STATUS[str(arguments["of"])]
     return await each(
-        here, volume, lambda client, path: client.status(volume.name, path, of), nested
+        context, volume, lambda client, path: client.status(volume.name, path, of), nested
     )
 
 
-async def profile(here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
+async def profile(
+    context: FeatureContext, volume: model.Volume, arguments: Mapping[str, Any]
+) -> Answer:
     """Return each local brick's profile.
 
     `option` is a key of INFO_OPS. The suffix `-peek` leaves the current interval running.
@@ -86,11 +91,13 @@ async def profile(here: QueryContext, volume: model.Volume, arguments: Mapping[s
         "peek": "1" if option.endswith("-peek") else "0",
     }
     return await each(
-        here, volume, lambda client, path: client.xlator_info(path, values), profile_of
+        context, volume, lambda client, path: client.xlator_info(path, values), profile_of
     )
 
 
-async def top(here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
+async def top(
+    context: FeatureContext, volume: model.Volume, arguments: Mapping[str, Any]
+) -> Answer:
     """Return each local brick's top list.
 
     `of` is a key of TOPS, where `clear` resets the counters. `count` is the number of files. For
@@ -111,5 +118,9 @@ async def top(here: QueryContext, volume: model.Volume, arguments: Mapping[str, 
             "blk-cnt": str(int(arguments["blocks"])),
         }
     return await each(
-        here, volume, lambda client, path: client.xlator_info(path, values), top_of, PERFORMANCE_S
+        context,
+        volume,
+        lambda client, path: client.xlator_info(path, values),
+        top_of,
+        PERFORMANCE_S,
     )

@@ -11,20 +11,23 @@ from pathlib import Path
 from typing import Any
 
 from gd2raft.core import model
+from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.client_mount import through_mount
-from gd2raft.gluster.diagnostics.query import Answer, QueryContext
+from gd2raft.gluster.diagnostics.query import Answer
 
 CLIENT_PID = -4
 """The special client pid that GlusterFS exempts from server.root-squash."""
 
 
-async def clear(here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
+async def clear(
+    context: FeatureContext, volume: model.Volume, arguments: Mapping[str, Any]
+) -> Answer:
     """Clear locks and return {"lines": the bricks' reports} or {"missing": true}.
 
     `path` is the path in the volume. `key` is the extended attribute that encodes the command.
     """
     return await through_mount(
-        here,
+        context,
         volume,
         CLIENT_PID,
         lambda root: _clear(root, str(arguments["path"]), str(arguments["key"])),

@@ -5,36 +5,40 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 from pathlib import Path
+from typing import TypeVar
 
 from gd2raft.core import model
-from gd2raft.gluster.diagnostics.query import Answer, AskFailed, QueryContext
+from gd2raft.feature_context import FeatureContext
+from gd2raft.gluster.diagnostics.query import QueryFailed
 from gd2raft.process.mount import MountFailed
 
 MOUNT_S = 12.0
 
+T = TypeVar("T")
+
 
 async def through_mount(
-    here: QueryContext,
+    context: FeatureContext,
     volume: model.Volume,
     client_pid: int,
-    look: Callable[[Path], Answer],
+    look: Callable[[Path], T],
     *,
     shared: bool = True,
-) -> Answer:
-    """Run `look`, which may block, on the root of a mount of the volume. Raises AskFailed.
+) -> T:
+    """Run `look`, which may block, on the root of a mount of the volume. Raises QueryFailed.
 
     `client_pid` tells GlusterFS's xlators which privileges the mount has. A `shared` mount is kept
     briefly for the next query, and bricks list it as a client during that time.
     """
     mount = (
-        here.mounts.shared(volume, client_pid=client_pid, timeout_s=MOUNT_S)
+        context.mounts.shared(volume, client_pid=client_pid, timeout_s=MOUNT_S)
         if shared
-        else here.mounts.mounted(volume.name, client_pid=client_pid, timeout_s=MOUNT_S)
+        else context.mounts.mounted(volume.name, client_pid=client_pid, timeout_s=MOUNT_S)
     )
     try:
         async with mount as root:
             return await asyncio.to_thread(look, root)
     except MountFailed as error:
-        raise AskFailed(str(error), error.hint) from error
+        raise QueryFailed(str(error), error.hint) from error
     except OSError as error:
-        raise AskFailed(f"volume {volume.name} does not answer: {error.strerror}") from error
+        raise QueryFailed(f"volume {volume.name} does not answer: {error.strerror}") from error

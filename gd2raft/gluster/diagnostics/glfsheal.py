@@ -17,8 +17,9 @@ from glob import glob
 from typing import Any
 
 from gd2raft.core import model
+from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.glfsheal_output import PENDING, SPLIT_BRAIN, report_of
-from gd2raft.gluster.diagnostics.query import Answer, AskFailed, QueryContext
+from gd2raft.gluster.diagnostics.query import Answer, QueryFailed
 from gd2raft.process.log_errors import can_log
 
 PLACES = (
@@ -34,7 +35,9 @@ TIMEOUT_S = 20.0
 OUTPUT_BYTES_MAX = 8 << 20
 
 
-async def info(here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
+async def info(
+    context: FeatureContext, volume: model.Volume, arguments: Mapping[str, Any]
+) -> Answer:
     """Return {"bricks": [...], "late": bool} with the entries that need healing.
 
     `of` is "" (all entries), "info-summary" or "split-brain-info". `late` means that glfsheal timed
@@ -42,49 +45,55 @@ async def info(here: QueryContext, volume: model.Volume, arguments: Mapping[str,
     still being examined.
     """
     of = str(arguments["of"])
-    code, text = await run(here.volfile(volume), volume, [of] if of else [])
+    code, text = await run(context.volfile(volume), volume, [of] if of else [])
     late = code is None
     bricks = report_of(
         text.rpartition("\n")[0] if late else text,
         listed=SPLIT_BRAIN if of == "split-brain-info" else PENDING,
     )
     if not bricks and not late:
-        raise AskFailed(f"glfsheal exited with status {code}: {text.strip()[:500] or 'no output'}")
+        raise QueryFailed(
+            f"glfsheal exited with status {code}: {text.strip()[:500] or 'no output'}"
+        )
     return {"bricks": bricks, "late": late}
 
 
-async def settle(here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
+async def settle(
+    context: FeatureContext, volume: model.Volume, arguments: Mapping[str, Any]
+) -> Answer:
     """Resolve a split-brain by running glfsheal with the arguments in `words`.
 
     Return {"done": whether it succeeded, "message": its output}.
     """
-    code, text = await run(here.volfile(volume), volume, [str(word) for word in arguments["words"]])
+    code, text = await run(
+        context.volfile(volume), volume, [str(word) for word in arguments["words"]]
+    )
     if code is None:
-        raise AskFailed(
+        raise QueryFailed(
             f"glfsheal did not finish within {TIMEOUT_S:g} s; check that enough bricks are online"
         )
     return {"done": code == 0, "message": text.strip()}
 
 
 async def pending(graph: str, volume: model.Volume) -> int:
-    """Return the largest number of entries that any brick has to heal. Raises AskFailed.
+    """Return the largest number of entries that any brick has to heal. Raises QueryFailed.
 
     Entries that are merely being written are not counted. `graph` is a trusted client's volfile.
     """
     code, text = await run(graph, volume, [])
     counts = [brick["total-entries"] for brick in report_of(text)]
     if code != 0 or not counts or None in counts:
-        raise AskFailed(f"glfsheal could not examine all bricks of volume {volume.name}")
+        raise QueryFailed(f"glfsheal could not examine all bricks of volume {volume.name}")
     return int(max(counts))
 
 
 async def run(graph: str, volume: model.Volume, words: list[str]) -> tuple[int | None, str]:
-    """Run glfsheal and return its exit code (None on timeout) and output. Raises AskFailed."""
+    """Run glfsheal and return its exit code (None on timeout) and output. Raises QueryFailed."""
     program = next((found for place in PLACES for found in sorted(glob(place))), None)
     if program is None:
-        raise AskFailed("glfsheal is not installed on this peer (Debian: glusterfs-server)")
+        raise QueryFailed("glfsheal is not installed on this peer (Debian: glusterfs-server)")
     if not can_log(f"{LOG_FOLDER}/glfsheal-{volume.name}.log"):
-        raise AskFailed(
+        raise QueryFailed(
             f"glfsheal cannot run because it cannot write its log in {LOG_FOLDER}", MEND_DISK
         )
     with _volfile(graph) as volfile:
@@ -103,7 +112,7 @@ def _volfile(graph: str) -> Iterator[str]:
             file = stack.enter_context(tempfile.TemporaryFile(buffering=0, dir="/tmp"))
             file.write(graph.encode())
         except OSError as error:
-            raise AskFailed(
+            raise QueryFailed(
                 f"cannot write glfsheal's volfile to /tmp: {error.strerror}", MEND_DISK
             ) from error
         yield f"/proc/{os.getpid()}/fd/{file.fileno()}"
@@ -143,7 +152,7 @@ async def _read(stream: asyncio.StreamReader, parts: list[bytes]) -> None:
     while chunk := await stream.read(1 << 16):
         size += len(chunk)
         if size > OUTPUT_BYTES_MAX:
-            raise AskFailed(
+            raise QueryFailed(
                 f"glfsheal lists more than {OUTPUT_BYTES_MAX >> 20} MiB of entries; request the "
                 "summary instead"
             )

@@ -15,11 +15,12 @@ from typing import Any
 
 import msgspec
 
-from gd2raft.commands.quota import ROOT_GFID
 from gd2raft.core import model
 from gd2raft.core.volumes.brick_layout import INDEX, handle_of, is_entry
 from gd2raft.core.volumes.heal_sources import Marks, Version
-from gd2raft.gluster.diagnostics.query import Answer, QueryContext
+from gd2raft.core.volumes.volume_paths import ROOT_GFID
+from gd2raft.feature_context import FeatureContext
+from gd2raft.gluster.diagnostics.query import Answer
 
 SEARCH_S, DISK_S = 4.0, 8.0
 INDEX_PASSES = 4
@@ -28,7 +29,9 @@ BEING_HEALED = 1 << 62
 """The bit that is set in a fragment's data version while it is being rebuilt."""
 
 
-async def read(here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
+async def read(
+    context: FeatureContext, volume: model.Volume, arguments: Mapping[str, Any]
+) -> Answer:
     """Return the markers of each brick in subvolume number `set` whose disk responds.
 
     `gfids` selects the fragments, and defaults to the root and the first entries of the index.
@@ -44,7 +47,9 @@ async def read(here: QueryContext, volume: model.Volume, arguments: Mapping[str,
                 marks = await asyncio.to_thread(_marks, volume, subvol, brick.path, gfids)
             found[brick.id] = msgspec.to_builtins(marks)
 
-    wanted = arguments.get("bricks") or [b.id for b in subvol.bricks if b.peer_id == here.peer_id]
+    wanted = arguments.get("bricks") or [
+        b.id for b in subvol.bricks if b.peer_id == context.peer_id
+    ]
     await asyncio.gather(*(one(b) for b in subvol.bricks if b.id in wanted))
     return found
 

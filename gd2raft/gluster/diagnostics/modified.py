@@ -11,19 +11,22 @@ from typing import Any
 
 from gd2raft.core import model
 from gd2raft.core.volumes.brick_layout import handle_of
-from gd2raft.gluster.diagnostics.query import Answer, QueryContext
+from gd2raft.feature_context import FeatureContext
+from gd2raft.gluster.diagnostics.query import Answer
 
 TIMES = "trusted.glusterfs.mdata"
 """Set by features.ctime: version, flags, then ctime, mtime and atime in seconds and nanoseconds."""
 _MTIME = struct.Struct(">25xqq")
 
 
-async def times(here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
+async def times(
+    context: FeatureContext, volume: model.Volume, arguments: Mapping[str, Any]
+) -> Answer:
     """Return the mtime of `file` (a path or gfid:ID) by brick id, in ns since the epoch."""
     file = str(arguments["file"])
     if file.startswith("gfid:"):
         file = handle_of(file.removeprefix("gfid:"))
-    found = {b.id: await asyncio.to_thread(_mtime, b.path, file) for b in here.bricks(volume)}
+    found = {b.id: await asyncio.to_thread(_mtime, b.path, file) for b in context.bricks(volume)}
     return {brick: mtime for brick, mtime in found.items() if mtime is not None}
 
 

@@ -14,20 +14,23 @@ from collections.abc import Mapping
 from typing import Any
 
 from gd2raft.core import model
-from gd2raft.gluster.diagnostics.query import Answer, QueryContext
+from gd2raft.feature_context import FeatureContext
+from gd2raft.gluster.diagnostics.query import Answer
 
 
-async def rotate(here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
+async def rotate(
+    context: FeatureContext, volume: model.Volume, arguments: Mapping[str, Any]
+) -> Answer:
     """Rotate the logs of `bricks` (ids). Return {"log": path, "kept": old log} by brick id."""
     found: Answer = {}
-    for brick in here.bricks(volume):
+    for brick in context.bricks(volume):
         if brick.id in arguments["bricks"]:
-            found[brick.id] = await _rotate(here, brick)
+            found[brick.id] = await _rotate(context, brick)
     return found
 
 
-async def _rotate(here: QueryContext, brick: model.Brick) -> Answer:
-    log = here.processes.log_of(brick.path)
+async def _rotate(context: FeatureContext, brick: model.Brick) -> Answer:
+    log = context.processes.log_of(brick.path)
     if not log:
         return {"error": "the brick is not running"}
     names = (f"{log}.{second}" for second in itertools.count(int(time.time())))
@@ -37,5 +40,5 @@ async def _rotate(here: QueryContext, brick: model.Brick) -> Answer:
     except OSError as error:
         return {"error": f"cannot rename {log}: {error.strerror}"}
     # The brick writes to the old file until it gets this signal.
-    here.processes.signal(brick.path, signal.SIGHUP)
+    context.processes.signal(brick.path, signal.SIGHUP)
     return {"log": log, "kept": kept}

@@ -9,7 +9,8 @@ from typing import Any
 
 from gd2raft.core import model
 from gd2raft.core.volumes.brick_layout import INDEX, is_entry
-from gd2raft.gluster.diagnostics.query import Answer, AskFailed, QueryContext
+from gd2raft.feature_context import FeatureContext
+from gd2raft.gluster.diagnostics.query import Answer, QueryFailed
 from gd2raft.sunrpc.brickop import HealOp
 from gd2raft.sunrpc.messages import BrickOpReply
 
@@ -18,13 +19,15 @@ LAUNCH_TIMEOUT_S = 10.0
 STARTED = "Started"
 
 
-async def count(here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
+async def count(
+    context: FeatureContext, volume: model.Volume, arguments: Mapping[str, Any]
+) -> Answer:
     """Return {"entries": n} for each brick: the changes that other copies may be missing.
 
     The entries are counted in the brick's index on disk, so the brick may be down.
     """
     found: Answer = {}
-    for brick in here.bricks(volume):
+    for brick in context.bricks(volume):
         try:
             async with asyncio.timeout(COUNT_TIMEOUT_S):
                 found[brick.id] = {"entries": await asyncio.to_thread(indexed, brick.path)}
@@ -41,15 +44,15 @@ def indexed(path: str) -> int:
 
 
 async def statistics(
-    here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]
+    context: FeatureContext, volume: model.Volume, arguments: Mapping[str, Any]
 ) -> Answer:
     """Return {"crawls": [...]} for each local brick: the self-heal daemon's latest crawls."""
-    reply = await _ask_daemon(here, volume, HealOp.STATISTICS, range(len(volume.subvols)))
+    reply = await _ask_daemon(context, volume, HealOp.STATISTICS, range(len(volume.subvols)))
     return {
         brick.id: {"crawls": crawls_of(reply.output, f"{number}-{child}")}
         for number, subvol in enumerate(volume.subvols)
         for child, brick in enumerate(subvol.bricks)
-        if brick.peer_id == here.peer_id
+        if brick.peer_id == context.peer_id
     }
 
 
@@ -81,29 +84,31 @@ def crawls_of(output: Mapping[str, str], brick: str) -> list[dict[str, str]]:
     ]
 
 
-async def launch(here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
+async def launch(
+    context: FeatureContext, volume: model.Volume, arguments: Mapping[str, Any]
+) -> Answer:
     """Start a heal.
 
     `type` is "index" or "full". `sets` maps each peer id to the numbers of the subvolumes that its
     self-heal daemon is to heal.
     """
-    numbers = [int(n) for n in arguments["sets"].get(here.peer_id, ())]
+    numbers = [int(n) for n in arguments["sets"].get(context.peer_id, ())]
     if not numbers:
         return {}
     op = HealOp.FULL if arguments["type"] == "full" else HealOp.INDEX
-    reply = await _ask_daemon(here, volume, op, numbers)
+    reply = await _ask_daemon(context, volume, op, numbers)
     said = sorted({str(value) for key, value in reply.output.items() if key.endswith("-status")})
     # op_ret is also -1 if just one brick is offline.
     if reply.op_ret != 0 and not any(text.startswith(STARTED) for text in said):
         why = reply.error or "it gave no reason".join(said) or "it does not say why"
-        raise AskFailed(f"the self-heal daemon did not start healing: {why}")
+        raise QueryFailed(f"the self-heal daemon did not start healing: {why}")
     return {"output": {k: str(v) for k, v in reply.output.items()}}
 
 
 async def _ask_daemon(
-    here: QueryContext, volume: model.Volume, op: HealOp, sets: Iterable[int]
+    context: FeatureContext, volume: model.Volume, op: HealOp, sets: Iterable[int]
 ) -> BrickOpReply:
-    return await here.operate(
+    return await context.operate(
         f"shd/{volume.name}",
         lambda client: client.heal(op, [f"{volume.name}-{volume.kind}-{n}" for n in sets]),
         LAUNCH_TIMEOUT_S,

@@ -6,26 +6,29 @@ from collections.abc import Mapping
 from typing import Any
 
 from gd2raft.core import model
-from gd2raft.core.volumes.volume_services import VOLUME_SERVICES
-from gd2raft.gluster.diagnostics.query import Answer, QueryContext
-from gd2raft.gluster.node_services import BITD, SCRUB
+from gd2raft.core.volumes.volume_services import listed
+from gd2raft.feature_context import FeatureContext
+from gd2raft.gluster.diagnostics.query import Answer
 
 
-async def status(here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
+async def status(
+    context: FeatureContext, volume: model.Volume, arguments: Mapping[str, Any]
+) -> Answer:
     """Return {"services": [{name, online, pid}]} for services that run or should run here.
 
     "inherited" is true if this peer was taken over from glusterd, which runs services on all peers.
     """
-    inherited = here.processes.inherited
-    keys = set(here.processes.keys())
-    # glusterd lists the bitrot services even where they do not run.
-    if here.peer_id not in volume.peer_ids():
-        keys = keys | {BITD, SCRUB} if volume.name in inherited.elsewhere else set()
+    inherited = context.processes.inherited
+    keys = set(context.processes.keys())
+    # glusterd lists the shared services even where they do not run.
+    if context.peer_id not in volume.peer_ids():
+        shared = {service.key for service in context.services if service.is_shared}
+        keys = keys | shared if volume.name in inherited.elsewhere else set()
     found = []
-    for service in VOLUME_SERVICES:
-        key = service.key.format(volume=volume.name)
+    for service in listed(context.services):
+        key = service.key_for(volume)
         if key in keys and (not service.option or service.has(volume)):
-            process = here.processes.status(key)
+            process = context.processes.status(key)
             found.append(
                 {
                     "name": service.name,

@@ -10,7 +10,8 @@ from pathlib import Path
 from typing import Any
 
 from gd2raft.core import model
-from gd2raft.gluster.diagnostics.query import Answer, AskFailed, QueryContext
+from gd2raft.feature_context import FeatureContext
+from gd2raft.gluster.diagnostics.query import Answer, QueryFailed
 from gd2raft.gluster.machine_notices import unwritable
 
 FOLDER = "/var/run/gluster"
@@ -22,7 +23,9 @@ PATH_OPTION = "server.statedump-path"
 OPTIONS_READ_S = 1.0
 
 
-async def dump(here: QueryContext, volume: model.Volume, arguments: Mapping[str, Any]) -> Answer:
+async def dump(
+    context: FeatureContext, volume: model.Volume, arguments: Mapping[str, Any]
+) -> Answer:
     """Dump processes and return {"dumps": [{key, pid}], "folder": the dump directory}.
 
     `what` lists any of bricks, shd and quotad. `sections` selects parts of the state, or all if
@@ -32,13 +35,13 @@ async def dump(here: QueryContext, volume: model.Volume, arguments: Mapping[str,
     folder = volume.options.get(PATH_OPTION) or FOLDER
     await asyncio.to_thread(_check, folder)
     dumped = []
-    for key in _keys(here, volume, arguments["what"]):
-        status = here.processes.status(key)
+    for key in _keys(context, volume, arguments["what"]):
+        status = context.processes.status(key)
         if not status.pid:
             continue
         options = Path(FOLDER) / f"glusterdump.{status.pid}.options"
         await asyncio.to_thread(_write, options, sections)
-        if here.processes.signal(key, signal.SIGUSR1):
+        if context.processes.signal(key, signal.SIGUSR1):
             dumped.append({"key": key, "pid": status.pid})
         if sections:
             # The process does not signal when it has read the options.
@@ -48,17 +51,19 @@ async def dump(here: QueryContext, volume: model.Volume, arguments: Mapping[str,
 
 
 def _check(folder: str) -> None:
-    """Raise AskFailed if the directory is unusable, because a failed dump is not reported."""
+    """Raise QueryFailed if the directory is unusable, because a failed dump is not reported."""
     other = f"or set the option {PATH_OPTION} to another directory"
     if folder != FOLDER and not os.path.isdir(folder):
-        raise AskFailed(f"the statedump path {folder} is not a directory", f"create it, {other}")
+        raise QueryFailed(f"the statedump path {folder} is not a directory", f"create it, {other}")
     if trouble := unwritable(folder):
-        raise AskFailed(f"the disk of the statedump path {folder} {trouble}", f"fix that, {other}")
+        raise QueryFailed(
+            f"the disk of the statedump path {folder} {trouble}", f"fix that, {other}"
+        )
 
 
-def _keys(here: QueryContext, volume: model.Volume, what: list[str]) -> Iterator[str]:
+def _keys(context: FeatureContext, volume: model.Volume, what: list[str]) -> Iterator[str]:
     if "bricks" in what:
-        yield from (b.path for b in here.bricks(volume))
+        yield from (b.path for b in context.bricks(volume))
     if "shd" in what:
         yield f"shd/{volume.name}"
     if "quotad" in what:

@@ -11,7 +11,7 @@ from typing import Any
 from gd2raft.commands import lookup
 from gd2raft.core import model
 from gd2raft.core.plan import Failed, Refused, Request
-from gd2raft.core.volumes.volume_services import expected
+from gd2raft.core.volumes.volume_services import expected, is_service
 from gd2raft.rest import schemas
 from gd2raft.rest.asks import ask, by_brick, chosen_bricks
 from gd2raft.rest.backend import Answered
@@ -116,7 +116,11 @@ async def get_status(call: Call) -> Reply:
     """Show the details that the bricks report: clients, mem, inode, fd or callpool."""
     of = one_of("status", call.fields["what"], STATUS)
     volume = lookup.started_volume(call.view(), call.fields["volume"])
-    return bricks_reply(call, volume, await ask(call, volume, "brick-status", {"of": of}))
+    reply = bricks_reply(call, volume, await ask(call, volume, "brick-status", {"of": of}))
+    for brick in reply.body if of == "clients" else ():
+        for client in brick.details.get("client", ()):
+            client["service"] = is_service(client.get("name"), call.api.services)
+    return reply
 
 
 @ROUTES.add(
@@ -132,7 +136,7 @@ async def get_services(call: Call) -> Reply:
     volume = lookup.volume(view, call.fields["volume"])
     hosts = schemas.hosts_of_volume(view, volume)
     found = await ask(call, volume, "services", {}, SERVICES_S)
-    names = expected(volume) or [""]
+    names = expected(volume, call.api.services) or [""]
     return Reply(
         body=[
             s

@@ -8,8 +8,9 @@ from __future__ import annotations
 import re
 from enum import StrEnum
 
-from gd2raft.commands import lookup, quota
+from gd2raft.commands import lookup
 from gd2raft.core.plan import NotFound, Refused, Request
+from gd2raft.core.volumes.volume_paths import check_path
 from gd2raft.rest import schemas
 from gd2raft.rest.asks import ask, ask_here, by_brick, chosen_bricks
 from gd2raft.rest.call import Call
@@ -118,7 +119,7 @@ class RotatedLog(schemas.Shape, frozen=True, kw_only=True):
 async def clear_locks(call: Call) -> Reply:
     """Clear the locks that clients hold or are waiting for on a path."""
     request = await call.parsed(ClearLocks)
-    path, key = quota.check_path(request.path), request.key()
+    path, key = check_path(request.path), request.key()
     volume = lookup.started_volume(call.view(), request.volume)
     arguments = {"path": path, "key": key}
     found = await ask_here(call, volume, "clear-locks", arguments, CLEAR_S, "not-cleared")

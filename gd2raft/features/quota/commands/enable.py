@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from gd2raft.commands import lookup, refusals
 from gd2raft.commands.volume_change import change_volume
-from gd2raft.core import quotas
 from gd2raft.core.plan import Command, Ids, Plan, Request, Route, View
+from gd2raft.features.quota import records as quotas
 
 
 class QuotaEnable(Request, frozen=True, kw_only=True):

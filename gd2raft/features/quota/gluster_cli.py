@@ -1,17 +1,22 @@
-"""Handles `gluster volume quota`. For `list`, `gluster` reads files that quota_list.py writes."""
+"""Handles `gluster volume quota`. For `list`, `gluster` reads files that gluster_list.py writes."""
 
 from __future__ import annotations
 
+import errno
 from collections.abc import Awaitable, Callable, Mapping
 from functools import partial
 from typing import Any
 
-from gd2raft.commands import quota as quotas
 from gd2raft.core import plan
-from gd2raft.core.quotas import limits
+from gd2raft.core.plan import CommandError
+from gd2raft.features.quota.commands import common as quotas
+from gd2raft.features.quota.gluster_list import QuotaList
+from gd2raft.features.quota.records import limits
 from gd2raft.gluster_cli.call import Call, Refusal
 from gd2raft.gluster_cli.option_words import wrong_value
+from gd2raft.gluster_cli.procedure import Procedure
 from gd2raft.gluster_cli.wire import Values
+from gd2raft.gluster_cli.words import Said, Table
 from gd2raft.process.mount import MountFailed
 from gd2raft.rest.schemas import VolumeInfo
 
@@ -52,7 +57,7 @@ async def setting(name: str, call: Call) -> Values:
     value = call.text("value")
     try:
         return await change("POST", SETTINGS, call, {name: value})
-    except plan.CommandError as error:
+    except CommandError as error:
         option = call.api.option_table.options[f"features.{name}"]
         volume = call.view().volume(call.text("volname"))
         if error.code == "bad-option" and (words := wrong_value(option, value, volume)):
@@ -63,16 +68,16 @@ async def setting(name: str, call: Call) -> Values:
 async def listed(call: Call) -> Values:
     view = call.view()
     volume = quotas.quota_volume(plan.View(view.reader), call.text("volname"))
-    if call.quota_list is None:
+    if not call.context.has_glusterd_socket:
         raise Refusal(
             "`gluster` can list quotas only through /run/glusterd.socket, but this daemon uses "
             f"another socket; run `gd2 volume quota {volume.name} list` instead"
         )
     try:
-        found = limits(view, volume.name)
-        await call.quota_list.prepare(volume.name, found)
+        found, listing = limits(view, volume.name), call.context.instance(QuotaList)
+        await listing.prepare(volume.name, found)
         if found and "path0" not in call.values:
-            await call.quota_list.await_quotad(volume)
+            await listing.await_quotad(volume)
     except (MountFailed, OSError) as error:
         raise Refusal(str(error)) from error
     return {"default-soft-limit": f"{quotas.default_soft_limit(volume):g}%"}
@@ -93,3 +98,22 @@ OPERATIONS: Mapping[int, Callable[[Call], Awaitable[Values]]] = {
     14: partial(remove, objects=True),
     15: partial(change, "POST", f"{OF_VOLUME}/inodes"),
 }
+
+
+def quota_unchanged(call: Call, _error: CommandError) -> str:
+    return f"{'Quota' if call.number('type') == 1 else 'Inode Quota'} is already enabled"
+
+
+REFUSALS: Table = {
+    "not-started": "Volume is stopped, start volume before executing quota command.",
+    "already-so": quota_unchanged,
+    "quota-disabled": "Quota is disabled, please enable quota",
+    "no-directory": Said(
+        "Failed to get trusted.gfid attribute on path {path}. Reason : No such file or directory",
+        ret=-errno.ENOENT,
+    ),
+    "no-limit": "removexattr failed on /var/run/gluster/{volname}_quota_limit{path}. "
+    "Reason : No data available",
+}
+NUMBER = 24
+PROCEDURE = Procedure(quota, changes=True, refusals=REFUSALS, refusal_values={"count": "0"})

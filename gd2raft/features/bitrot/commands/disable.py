@@ -5,9 +5,9 @@ Existing signatures stay on the bricks, and the settings are kept for the next e
 
 from __future__ import annotations
 
-from gd2raft.commands import bitrot
 from gd2raft.commands.volume_change import change_volume
 from gd2raft.core.plan import Command, Ids, Plan, Request, Route, View
+from gd2raft.features.bitrot.commands import common as bitrot
 
 
 class BitrotDisable(Request, frozen=True, kw_only=True):

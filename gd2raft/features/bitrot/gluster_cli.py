@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+from gd2raft.core.plan import CommandError
+from gd2raft.features.bitrot.rest import ScrubNode, ScrubStatus
 from gd2raft.gluster_cli.call import Call, Refusal
 from gd2raft.gluster_cli.peers import other_peers
+from gd2raft.gluster_cli.procedure import Procedure
 from gd2raft.gluster_cli.volume_changes import change
 from gd2raft.gluster_cli.wire import Values
-from gd2raft.rest.bitrot import ScrubNode, ScrubStatus
+from gd2raft.gluster_cli.words import Table
 
 ENABLE, DISABLE, THROTTLE, FREQUENCY, SCRUB, STATUS, ON_DEMAND = 1, 2, 3, 4, 5, 7, 8
 SETTINGS = {
@@ -69,3 +72,18 @@ def counted(node: ScrubNode) -> Values:
             for n, bad in enumerate(node.corrupted_objects)
         },
     }
+
+
+def scrub_unchanged(call: Call, _error: CommandError) -> str:
+    if (value := call.values.get("scrub-value")) is not None:
+        return f"Scrub is already {value}d for volume {call.text('volname')}"
+    return "Bitrot is already enabled"
+
+
+REFUSALS: Table = {
+    "not-started": "Volume is stopped, start volume before executing bit rot command.",
+    "bitrot-disabled": "Bitrot is not enabled on volume {volname}",
+    "already-so": scrub_unchanged,
+}
+NUMBER = 43
+PROCEDURE = Procedure(bitrot, changes=True, refusals=REFUSALS)

@@ -6,9 +6,10 @@ with their signatures.
 
 from __future__ import annotations
 
-from gd2raft.commands import bitrot, lookup, refusals
+from gd2raft.commands import lookup, refusals
 from gd2raft.commands.volume_change import change_volume
 from gd2raft.core.plan import Command, Ids, Plan, Request, Route, View
+from gd2raft.features.bitrot.commands import common as bitrot
 
 
 class BitrotEnable(Request, frozen=True, kw_only=True):

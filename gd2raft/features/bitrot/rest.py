@@ -5,10 +5,9 @@ These routes do not change the pool's state.
 
 from __future__ import annotations
 
-from typing import Any
-
-from gd2raft.commands import bitrot
 from gd2raft.core.plan import Failed, Refused, View
+from gd2raft.features.bitrot import queries
+from gd2raft.features.bitrot.commands import common as bitrot
 from gd2raft.rest import schemas
 from gd2raft.rest.asks import ask
 from gd2raft.rest.backend import Answered
@@ -84,7 +83,7 @@ async def get_status(call: Call) -> Reply:
     """Show the results of the last scrub for each peer."""
     view = call.view()
     volume = bitrot.bitrot_volume(View(view.reader), call.fields["volume"])
-    found = await ask(call, volume, "scrub-status", {})
+    found = await ask(call, volume, queries.SCRUB_STATUS.name, {})
     hosts = schemas.hosts_of_volume(view, volume)
     return Reply(
         body=ScrubStatus(
@@ -103,18 +102,18 @@ async def get_status(call: Call) -> Reply:
 def node_of(peer_id: str, host: str, answered: Answered) -> ScrubNode:
     if answered.error:
         return ScrubNode(node=peer_id, name=host, error=answered.error)
-    known: dict[str, Any] = answered.value
+    known = answered.read(queries.Scrubbed)
     return ScrubNode(
         node=peer_id,
         name=host,
-        scrub_running=known["running"],
-        num_scrubbed_files=known["scrubbed-files"],
-        num_skipped_files=known["skipped-files"],
-        last_scrub_completed_time=known["last-scrub"],
-        last_scrub_duration=known["duration-s"],
-        error_count=known["bad-count"],
+        scrub_running=known.running,
+        num_scrubbed_files=known.scrubbed_files,
+        num_skipped_files=known.skipped_files,
+        last_scrub_completed_time=known.last_scrub,
+        last_scrub_duration=known.duration_s,
+        error_count=known.bad_count,
         corrupted_objects=[
-            BadFile(gfid=bad["gfid"], brick=bad["brick"], path=bad["path"]) for bad in known["bad"]
+            BadFile(gfid=bad.gfid, brick=bad.brick, path=bad.path) for bad in known.bad
         ],
     )
 
@@ -131,9 +130,9 @@ async def launch(call: Call) -> Reply:
     """Start a scrub of a volume now."""
     await call.body()
     volume = bitrot.bitrot_volume(View(call.view().reader), call.fields["volume"])
-    found = await ask(call, volume, "scrub-ondemand", {})
+    found = await ask(call, volume, queries.SCRUB_NOW.name, {})
     refused = {
-        p: str(why) for p, answered in found.items() if (why := answered.value.get("refused", ""))
+        p: why for p, answered in found.items() if (why := answered.read(queries.Started).refused)
     }
     problems = {p: answered.error for p, answered in found.items() if answered.error}
     begun = sorted(found.keys() - problems.keys() - refused.keys())

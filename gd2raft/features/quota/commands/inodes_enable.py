@@ -5,10 +5,11 @@ Enabling quota normally includes this, but a volume from an old GlusterFS versio
 
 from __future__ import annotations
 
-from gd2raft.commands import quota, refusals
+from gd2raft.commands import refusals
 from gd2raft.commands.volume_change import change_volume
-from gd2raft.core import quotas
 from gd2raft.core.plan import Command, Ids, Plan, Request, Route, View
+from gd2raft.features.quota import records as quotas
+from gd2raft.features.quota.commands import common as quota
 
 
 class QuotaInodesEnable(Request, frozen=True, kw_only=True):

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import msgspec
 
-from gd2raft.commands.quota import PREFIX
+from gd2raft.features.quota.commands.common import PREFIX
 
 CLIENT_PID = -5
 """The special client pid for setting limits.

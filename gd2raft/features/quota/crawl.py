@@ -16,19 +16,25 @@ import hashlib
 import os
 import threading
 import time
-from collections.abc import Callable, Iterable
 from functools import cached_property
 from pathlib import Path
 
 import msgspec
 import structlog
 
-from gd2raft.core import model, quotas
+import gd2volgen
+from gd2raft.core import model
 from gd2raft.durable_files import write_durably
-from gd2raft.gluster.diagnostics.quota_usage import CLIENT_PID, used_of
-from gd2raft.membership import Membership
-from gd2raft.process.mount import MountFailed, MountPlace
+from gd2raft.extension.controller import Controller
+from gd2raft.feature_context import FeatureContext
+from gd2raft.features.quota import records as quotas
+from gd2raft.features.quota.usage import CLIENT_PID, used_of
+from gd2raft.gluster.services import Volfiles
+from gd2raft.gluster.volgen_input import describer_of
+from gd2raft.process.mount import MountFailed
+from gd2raft.tasks import start_supervised
 
+VOLFILE_PREFIX = "client_per_brick/"
 FOLDER = "quota"
 """The directory for the progress notes, inside the state directory."""
 AT_ONCE = 2
@@ -59,29 +65,21 @@ class _Running(msgspec.Struct):
 
 
 class Crawls:
-    """Runs the crawls. `volfile_id` returns the id of a client graph for a single brick."""
+    """Runs the crawls of this peer's bricks, each in its own task."""
 
-    def __init__(
-        self,
-        folder: Path,
-        mounts: MountPlace,
-        volfile_id: Callable[[model.Volume, model.Brick], str],
-    ) -> None:
-        self._folder = folder
-        self._mounts = mounts
-        self._volfile_id = volfile_id
+    def __init__(self, context: FeatureContext) -> None:
+        self._context = context
+        self._folder = context.state_dir / FOLDER
         self._running: dict[tuple[str, str], _Running] = {}
         self._gate = asyncio.Semaphore(AT_ONCE)
 
-    def follow(self, volumes: Iterable[model.Volume], membership: Membership) -> None:
-        """Start and stop crawls as needed. `volumes` are the started volumes with local bricks."""
+    def follow(self) -> None:
+        """Start and stop crawls as the started volumes require."""
+        context = self._context
         wanted: dict[tuple[str, str], tuple[model.Volume, model.Brick, int]] = {}
-        for volume in volumes:
-            for brick in volume.bricks():
-                if (
-                    brick.peer_id == membership.peer_id
-                    and (version := self._version_due(volume, brick)) is not None
-                ):
+        for volume in context.started_volumes():
+            for brick in context.bricks(volume):
+                if (version := self._version_due(volume, brick)) is not None:
                     wanted[volume.id, brick.path] = volume, brick, version
         for key, running in list(self._running.items()):
             if key not in wanted or wanted[key][2] != running.version:
@@ -89,14 +87,19 @@ class Crawls:
         for key, (volume, brick, version) in wanted.items():
             if key not in self._running:
                 self._start(key, volume, brick, version)
-        if membership.current and self._notes:  # A stale state may lack a volume.
-            existing = {volume.id for volume in membership.view().volumes()}
+        if context.current and self._notes:  # A stale state may lack a volume.
+            existing = {volume.id for volume in context.view().volumes()}
             for key in [key for key in self._notes if key[0] not in existing]:
                 self._remove(key)
 
     def counted(self, volume: model.Volume, brick: model.Brick) -> bool:
         """Return whether this peer's brick needs no crawl for the volume's current options."""
         return self._version_due(volume, brick) is None
+
+    def has_work(self) -> bool:
+        """Return False if no change of a volume can concern this peer, as for most in a large pool."""
+        context = self._context
+        return bool(self._notes or context.view().bricks_of(context.peer_id).volumes)
 
     async def close(self) -> None:
         tasks = [running.task for running in self._running.values()]
@@ -119,16 +122,14 @@ class Crawls:
         self, key: tuple[str, str], volume: model.Volume, brick: model.Brick, version: int
     ) -> None:
         stop = threading.Event()
-        task = asyncio.create_task(
-            self._crawl(key, volume, brick, version, stop), name=f"quota crawl of {brick.path}"
+        task = start_supervised(
+            f"quota crawl of {brick.path}", lambda: self._crawl(key, volume, brick, version, stop)
         )
         self._running[key] = _Running(version, task, stop)
 
         def ended(task: asyncio.Task[None]) -> None:
             if (running := self._running.get(key)) is not None and running.task is task:
                 del self._running[key]
-            if not task.cancelled() and (error := task.exception()) is not None:
-                log.error("quota crawl raised an error", brick=brick.path, exc_info=error)
 
         task.add_done_callback(ended)
 
@@ -178,8 +179,8 @@ class Crawls:
         self, volume: model.Volume, brick: model.Brick, stop: threading.Event, *, clean: bool
     ) -> int:
         """Crawl the brick once and return the number of entries. Raises MountFailed or OSError."""
-        volfile_id = self._volfile_id(volume, brick)
-        async with self._mounts.mounted(
+        volfile_id = volfile_id_of(self._context, volume, brick)
+        async with self._context.mounts.mounted(
             volume.name, client_pid=CLIENT_PID, timeout_s=MOUNT_S, volfile_id=volfile_id
         ) as root:
             await _until_brick_knows(root, on=not clean)
@@ -272,3 +273,37 @@ def touch(path: str, clean: bool) -> int:
             os.setxattr(path, CLEANUP, b"1", follow_symlinks=False)
         return 1
     return 0
+
+
+def volfile_id_of(context: FeatureContext, volume: model.Volume, brick: model.Brick) -> str:
+    """Return the id of the graph that is a client of this brick alone."""
+    stem = gd2volgen.brick_file_stem(context.view().host(brick.peer_id), brick.path)
+    return f"{VOLFILE_PREFIX}{volume.name}.client.{stem}.vol"
+
+
+def _render(context: FeatureContext, key: str, is_local: bool) -> str | None:
+    if (
+        volume := context.view().volume(key.removeprefix(VOLFILE_PREFIX).partition(".")[0])
+    ) is None:
+        return None
+    for brick in context.bricks(volume):
+        if key == volfile_id_of(context, volume, brick):
+            description = describer_of(context).describe(volume)
+            described = next(b for _, b in description.bricks if b.index == brick.index)
+            return gd2volgen.quota_client_volfile(description, described)
+    return None
+
+
+async def _reconcile(context: FeatureContext) -> None:
+    context.instance(Crawls).follow()
+
+
+VOLFILES = Volfiles(prefix=VOLFILE_PREFIX, render=_render)
+CONTROLLER = Controller(
+    name="quota crawls",
+    reconcile=_reconcile,
+    watches=(model.VOLUMES,),
+    is_relevant=lambda context, event: context.instance(Crawls).has_work(),
+    needs_current_state=False,
+    stop=lambda context: context.instance(Crawls).close(),
+)

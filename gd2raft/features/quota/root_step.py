@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import os
 
-from gd2raft.commands.step_kinds import LIMIT_ROOT, LimitRoot
+from gd2raft.features.quota.commands.step_kinds import LIMIT_ROOT, LimitRoot
 from gd2raft.steps.brick_paths import explained
 from gd2raft.steps.step import Facts, StepCode, StepContext
 from gd2raft.steps.threads import in_thread

@@ -9,13 +9,15 @@ from __future__ import annotations
 import struct
 
 from gd2raft.commands import lookup
-from gd2raft.commands.step_kinds import LIMIT_ROOT, LimitRoot
-from gd2raft.core import model, plan, quotas
+from gd2raft.core import model, plan
 from gd2raft.core.plan import Refused, View
-from gd2raft.core.quotas import Bound
 from gd2raft.core.volumes.option_values import SIZE_UNITS, ValueRefused, size_bytes
+from gd2raft.core.volumes.volume_paths import ROOT_GFID as ROOT_GFID
+from gd2raft.core.volumes.volume_paths import check_path as check_path
+from gd2raft.features.quota import records as quotas
+from gd2raft.features.quota.commands.step_kinds import LIMIT_ROOT, LimitRoot
+from gd2raft.features.quota.records import Bound
 
-ROOT_GFID = "00000000-0000-0000-0000-000000000001"
 PREFIX = "trusted.glusterfs.quota."
 USAGE, OBJECTS = "limit-set", "limit-objects"
 
@@ -30,24 +32,6 @@ def quota_volume(view: View, name: str) -> model.Volume:
             code="quota-disabled",
         )
     return volume
-
-
-def check_path(path: str) -> str:
-    """Return a path within the volume without a trailing slash, or raise Refused.
-
-    >>> check_path("/a/b/"), check_path("/")
-    ('/a/b', '/')
-    """
-    parts = path.split("/")
-    if not path.startswith("/") or "." in parts or ".." in parts or not path.isprintable():
-        raise Refused(
-            f"{path[:300]!r} is not an absolute path",
-            hint="specify the path within the volume, where / is the volume's root",
-            code="bad-path",
-        )
-    if len(path.encode()) > quotas.PATH_BYTES_MAX:
-        raise Refused(f"the path has more than {quotas.PATH_BYTES_MAX} bytes", code="bad-path")
-    return "/" + "/".join(part for part in parts if part)
 
 
 def bytes_of(text: str) -> int:

@@ -7,10 +7,11 @@ from __future__ import annotations
 
 import msgspec
 
-from gd2raft.commands import quota
 from gd2raft.commands.volume_change import follow_on_peers
-from gd2raft.core import model, plan, quotas
+from gd2raft.core import model, plan
 from gd2raft.core.plan import Command, Ids, Plan, Request, Route, View
+from gd2raft.features.quota import records as quotas
+from gd2raft.features.quota.commands import common as quota
 
 
 class QuotaDisable(Request, frozen=True, kw_only=True):

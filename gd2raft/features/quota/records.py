@@ -15,10 +15,11 @@ from collections.abc import Iterable
 
 from gd2raft.core import model, plan
 from gd2raft.core.model import Record
+from gd2raft.core.volumes import volume_paths
 
 BUCKET_MAX = 64
 """The most limits in one bucket. With random gfids, a volume can have about 10,000 limits."""
-PATH_BYTES_MAX = 4095
+PATH_BYTES_MAX = volume_paths.PATH_BYTES_MAX
 HARD_MAX = (1 << 63) - 1
 SOFT_DEFAULT = -1
 """A soft limit that stands for the volume's features.default-soft-limit."""

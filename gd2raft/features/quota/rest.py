@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Mapping
-from typing import Any
 
-from gd2raft.commands import quota
-from gd2raft.core import model, quotas
-from gd2raft.core.plan import NotFound, View
-from gd2raft.core.quotas import Bound, QuotaLimit
+import msgspec
+
+from gd2raft.core import model
+from gd2raft.core.plan import View
+from gd2raft.features.quota import queries
+from gd2raft.features.quota import records as quotas
+from gd2raft.features.quota.admission import no_directory
+from gd2raft.features.quota.commands import common as quota
+from gd2raft.features.quota.records import Bound, QuotaLimit
 from gd2raft.rest import schemas
 from gd2raft.rest.asks import ask, ask_here
 from gd2raft.rest.call import Call
@@ -76,28 +79,24 @@ async def get_limits(call: Call) -> Reply:
         return Reply(body=[])
     arguments = {"gfids": page, "path": path}
     used, warnings = await asyncio.gather(
-        ask_here(call, volume, "quota-used", arguments, ASK_S, "not-mounted"),
+        ask_here(call, volume, queries.USED.name, arguments, ASK_S, "not-mounted"),
         not_counted(call, volume),
     )
-    found = used["directories"]
+    found = msgspec.convert(used, queries.Usage).directories
     if path and not found:
-        raise NotFound(
-            f"there is no directory {path} in volume {volume.name}",
-            hint="give the path from the root of the volume, without the mount point",
-            code="no-directory",
-        )
-    infos = [info_of(volume, each, limits.get(each["gfid"])) for each in found]
+        raise no_directory(volume.name, path)
+    infos = [info_of(volume, each, limits.get(each.gfid)) for each in found]
     return Reply(body=sorted(infos, key=lambda info: info.path), warnings=warnings, headers=headers)
 
 
 async def not_counted(call: Call, volume: model.Volume) -> list[str]:
     """Return a warning that names the bricks whose files are not all counted yet, if any."""
     hosts = schemas.hosts_of_volume(call.view(), volume)
-    answers = await ask(call, volume, "quota-counting", {}, COUNTING_S)
+    answers = await ask(call, volume, queries.COUNTING.name, {}, COUNTING_S)
     left = [
         f"{hosts.get(peer_id, peer_id)}:{path}"
         for peer_id, answered in answers.items()
-        for path in answered.value.get("left", ())
+        for path in answered.read(queries.Counting).left
     ]
     what = f"{', '.join(left[:SHOWN_MAX])}{' and others' if len(left) > SHOWN_MAX else ''}"
     return (
@@ -107,19 +106,19 @@ async def not_counted(call: Call, volume: model.Volume) -> list[str]:
     )
 
 
-def info_of(volume: model.Volume, found: Mapping[str, Any], limit: QuotaLimit | None) -> QuotaInfo:
+def info_of(volume: model.Volume, found: queries.Directory, limit: QuotaLimit | None) -> QuotaInfo:
     """Describe a directory under its current path, or under its last known path if it is gone."""
-    used = found["used"] or {"bytes": None, "files": None, "directories": None}
-    objects = None if used["files"] is None else used["files"] + used["directories"]
+    used = found.used
+    size, objects = (used.bytes, used.files + used.directories) if used else (None, None)
     return QuotaInfo(
-        path=found["path"] or (limit.path if limit else ""),
-        gfid=found["gfid"],
-        used_bytes=used["bytes"],
-        files=used["files"],
-        directories=used["directories"],
-        usage=limit_info(volume, limit.usage, used["bytes"]) if limit and limit.usage else None,
+        path=found.path or (limit.path if limit else ""),
+        gfid=found.gfid,
+        used_bytes=size,
+        files=used.files if used else None,
+        directories=used.directories if used else None,
+        usage=limit_info(volume, limit.usage, size) if limit and limit.usage else None,
         objects=limit_info(volume, limit.objects, objects) if limit and limit.objects else None,
-        error=found["error"],
+        error=found.error,
     )
 
 

@@ -6,11 +6,11 @@ and the interval between alerts.
 
 from __future__ import annotations
 
-from gd2raft.commands import quota
 from gd2raft.commands.option_checks import with_options
 from gd2raft.commands.volume_change import change_volume
-from gd2raft.core import quotas
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
+from gd2raft.features.quota import records as quotas
+from gd2raft.features.quota.commands import common as quota
 
 
 class QuotaEdit(Request, frozen=True, kw_only=True):

@@ -13,10 +13,10 @@ from pathlib import Path
 
 import msgspec
 
-from gd2raft.commands.quota import PREFIX, USAGE, encoded
-from gd2raft.commands.step_kinds import SET_LIMIT, SetLimit
-from gd2raft.core import quotas
-from gd2raft.gluster.diagnostics.quota_usage import CLIENT_PID, by_gfid
+from gd2raft.features.quota import records as quotas
+from gd2raft.features.quota.commands.common import PREFIX, USAGE, encoded
+from gd2raft.features.quota.commands.step_kinds import SET_LIMIT, SetLimit
+from gd2raft.features.quota.usage import CLIENT_PID, by_gfid
 from gd2raft.steps import notes
 from gd2raft.steps.step import DiskAway, Facts, StepCode, StepContext, StepFailed
 from gd2raft.steps.threads import in_thread

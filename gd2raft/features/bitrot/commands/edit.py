@@ -8,9 +8,10 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from gd2raft.commands import bitrot, refusals
+from gd2raft.commands import refusals
 from gd2raft.commands.volume_change import change_volume
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
+from gd2raft.features.bitrot.commands import common as bitrot
 
 THROTTLES = ("lazy", "normal", "aggressive")
 FREQUENCIES = ("hourly", "daily", "weekly", "biweekly", "monthly", "minute")

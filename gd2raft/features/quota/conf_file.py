@@ -5,7 +5,7 @@ from __future__ import annotations
 import uuid
 from collections.abc import Sequence
 
-from gd2raft.core.quotas import QuotaLimit
+from gd2raft.features.quota.records import QuotaLimit
 
 HEADER = b"GlusterFS Quota conf | version: v1.2\n"
 USAGE, OBJECTS = b"\1", b"\2"
@@ -14,7 +14,7 @@ USAGE, OBJECTS = b"\1", b"\2"
 def entries(limits: Sequence[QuotaLimit]) -> list[bytes]:
     """Encode each limit as 17 bytes: the gfid followed by the kind of limit.
 
-    >>> from gd2raft.core.quotas import Bound
+    >>> from gd2raft.features.quota.records import Bound
     >>> root = "00000000-0000-0000-0000-000000000001"
     >>> entries([QuotaLimit(id=root, path="/", objects=Bound(hard=9))])[0][-2:]
     b'\\x01\\x02'

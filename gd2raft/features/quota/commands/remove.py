@@ -8,10 +8,10 @@ from __future__ import annotations
 
 import msgspec
 
-from gd2raft.commands import quota
-from gd2raft.commands.step_kinds import SET_LIMIT, SetLimit
-from gd2raft.core import quotas
 from gd2raft.core.plan import Command, Ids, NotFound, Plan, Request, Route, View
+from gd2raft.features.quota import records as quotas
+from gd2raft.features.quota.commands import common as quota
+from gd2raft.features.quota.commands.step_kinds import SET_LIMIT, SetLimit
 
 
 class QuotaRemove(Request, frozen=True, kw_only=True):

@@ -9,38 +9,35 @@ from __future__ import annotations
 
 import asyncio
 import os
-from collections.abc import Awaitable, Callable
 from pathlib import Path
 
 import structlog
 
-from gd2raft.core import model, quota_conf
-from gd2raft.core.quotas import QuotaLimit
+from gd2raft.core import model
+from gd2raft.core.glusterd.workdir import WORKDIR
+from gd2raft.extension.controller import Controller
+from gd2raft.feature_context import FeatureContext
+from gd2raft.features.quota import conf_file as quota_conf
+from gd2raft.features.quota.quotad import RemoteVolumes
+from gd2raft.features.quota.records import QuotaLimit
+from gd2raft.features.quota.usage import CLIENT_PID
 from gd2raft.mount_table import is_mounted
-from gd2raft.process.mount import MountFailed, MountPlace
+from gd2raft.process.mount import MountFailed
 
 RUN = Path("/var/run/gluster")
-WORKDIR = "/var/lib/glusterd"
-"""The directory where scripts look for hooks and groups, and `gluster` looks for quota.conf."""
-CLIENT_PID = -5
-"""The special client pid that GlusterFS allows to read limits."""
 MOUNT_S, READ_S, POLL_S = 12.0, 30.0, 0.02
 START_S, RECONNECT_S = 15.0, 3.5
 """`gluster` retries its connection to quotad every 3 s and fails if it queries before that."""
-
-Serve = Callable[[model.Volume, float], Awaitable[bool]]
 
 log = structlog.get_logger("gluster-cli")
 
 
 class QuotaList:
-    """Prepares quota listings. `quotad` is quotad's pid file, `serve` is Reconciler.serve_quota."""
-
-    def __init__(self, mounts: MountPlace, quotad: Path, serve: Serve) -> None:
-        self._serve = serve
+    def __init__(self, context: FeatureContext) -> None:
+        self._remote = context.instance(RemoteVolumes)
         self._starting = asyncio.Lock()
-        self._mounts = mounts
-        self._quotad = quotad
+        self._mounts = context.mounts
+        self._quotad = context.mounts.rundir / "gluster" / "quotad" / "quotad-gluster.pid"
         self._held: dict[str, asyncio.Task[None]] = {}
         self._writing = asyncio.Lock()
 
@@ -68,7 +65,7 @@ class QuotaList:
         On a peer without a brick of the volume, the first listing starts quotad.
         """
         async with self._starting:
-            if await self._serve(volume, START_S):
+            if await self._remote.serve(volume, START_S):
                 await asyncio.sleep(RECONNECT_S)
 
     async def prepare(self, volume: str, limits: list[QuotaLimit]) -> None:
@@ -113,3 +110,11 @@ def write(path: Path, limits: list[QuotaLimit]) -> None:
     new = path.with_suffix(".new")
     new.write_bytes(quota_conf.HEADER + b"".join(quota_conf.entries(limits)))
     os.replace(new, path)
+
+
+async def _link_pid_file(context: FeatureContext) -> None:
+    if context.has_glusterd_socket:
+        context.instance(QuotaList).link()
+
+
+CONTROLLER = Controller(name="quotad pid file", reconcile=_link_pid_file, needs_current_state=False)

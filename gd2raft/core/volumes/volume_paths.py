@@ -1,0 +1,26 @@
+"""Paths of directories and files inside a volume."""
+
+from __future__ import annotations
+
+from gd2raft.core.plan import Refused
+
+ROOT_GFID = "00000000-0000-0000-0000-000000000001"
+PATH_BYTES_MAX = 4095
+
+
+def check_path(path: str) -> str:
+    """Return a path within the volume without a trailing slash, or raise Refused.
+
+    >>> check_path("/a/b/"), check_path("/")
+    ('/a/b', '/')
+    """
+    parts = path.split("/")
+    if not path.startswith("/") or "." in parts or ".." in parts or not path.isprintable():
+        raise Refused(
+            f"{path[:300]!r} is not an absolute path",
+            hint="specify the path within the volume, where / is the volume's root",
+            code="bad-path",
+        )
+    if len(path.encode()) > PATH_BYTES_MAX:
+        raise Refused(f"the path has more than {PATH_BYTES_MAX} bytes", code="bad-path")
+    return "/" + "/".join(part for part in parts if part)

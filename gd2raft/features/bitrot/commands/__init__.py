@@ -1,0 +1,1 @@
+"""The bitrot commands. This package performs no I/O."""

@@ -1,0 +1,41 @@
+"""Looks up the directory that a limit is about, because a plan cannot mount the volume."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from gd2raft.core.plan import Failed, NotFound, Request, View
+from gd2raft.extension.admission import Admission
+from gd2raft.feature_context import FeatureContext
+from gd2raft.features.quota import queries
+from gd2raft.features.quota.commands import common as quota
+from gd2raft.features.quota.commands.limit import QuotaSetLimit
+from gd2raft.features.quota.commands.remove import QuotaRemove
+
+RESOLVE_S = 25.0
+
+
+async def resolve_path(context: FeatureContext, request: QuotaSetLimit | QuotaRemove) -> Request:
+    """Return the request with the gfid of its path. A limit may be removed from a missing path."""
+    volume = quota.quota_volume(View(context.view().reader), request.volume)
+    path, me = quota.check_path(request.path), context.peer_id
+    answers = await context.query_peers(
+        volume, queries.RESOLVE.name, {"path": path}, peers=[me], timeout_s=RESOLVE_S
+    )
+    if answers[me].error:
+        raise Failed(answers[me].error, hint=answers[me].hint(volume.name), code="not-mounted")
+    gfid = answers[me].read(queries.Resolved).gfid
+    if not gfid and isinstance(request, QuotaSetLimit):
+        raise no_directory(volume.name, path)
+    return replace(request, gfid=gfid)
+
+
+def no_directory(volume: str, path: str) -> NotFound:
+    return NotFound(
+        f"there is no directory {path} in volume {volume}",
+        hint="give the path from the root of the volume, without the mount point",
+        code="no-directory",
+    )
+
+
+RESOLVE_PATH = Admission(requests=(QuotaSetLimit, QuotaRemove), prepare=resolve_path)

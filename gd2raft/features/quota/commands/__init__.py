@@ -1,0 +1,1 @@
+"""The quota commands. This package performs no I/O."""

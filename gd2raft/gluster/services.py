@@ -1,0 +1,99 @@
+"""The processes and volfiles that features add on this peer."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+
+import msgspec
+import structlog
+
+from gd2raft.core import model
+from gd2raft.core.volumes import volume_services
+from gd2raft.feature_context import FeatureContext
+from gd2raft.process import ProgramSpec, ServiceSpec
+from gd2raft.sunrpc.backend import GetspecReply
+
+Spec = ServiceSpec | ProgramSpec
+
+log = structlog.get_logger("gluster")
+
+
+class Service(volume_services.VolumeService, frozen=True, kw_only=True):
+    """A row of the table of services, with the function that decides what runs on this peer."""
+
+    processes: Callable[[FeatureContext], Iterable[Spec]]
+    """Returns the processes that should run now. The daemon starts, adopts, restarts and stops them.
+
+    The name of a process is the service's `key`, with a suffix if a volume has several. The
+    function is called often and must not block. On a peer with bricks it is called after every change of
+    a volume.
+    """
+    watches: tuple[str, ...] = ()
+    """Other key prefixes that `processes` depends on. A service that also runs on peers without
+    bricks must list "volumes/" if it depends on volumes.
+    """
+
+
+class Volfiles(msgspec.Struct, frozen=True, kw_only=True):
+    """Serves the volfiles whose id starts with `prefix`, which must contain a slash."""
+
+    prefix: str
+    render: Callable[[FeatureContext, str, bool], str | None]
+    """Receives the volfile id and whether the client is on this machine. Returns the volfile, or
+    None if there is none. Only a client on this machine may be given the volume's password.
+    """
+    remote: bool = False
+    """Whether clients on other machines may fetch these volfiles."""
+    watches: tuple[str, ...] = ()
+    """The key prefixes, besides volumes and peers, after whose change clients are notified."""
+
+
+class FeatureServices:
+    """Combines the services and volfiles of all features for the reconciler and the volfile server."""
+
+    def __init__(
+        self, context: FeatureContext, services: Sequence[Service], volfiles: Sequence[Volfiles]
+    ) -> None:
+        self._context = context
+        self._services = services
+        self._volfiles = sorted(volfiles, key=lambda each: -len(each.prefix))
+        self._prefixes = tuple(each.prefix for each in volfiles)
+        self._specs: dict[str, list[Spec]] = {}
+        self.watches = tuple(
+            {prefix for each in services for prefix in each.watches}
+            | {prefix for each in volfiles for prefix in each.watches}
+        )
+
+    def specs(self) -> list[Spec]:
+        """Return the wanted processes. A feature that raises keeps those that it wanted last."""
+        for service in self._services:
+            try:
+                specs, own = list(service.processes(self._context)), service.key.partition("{")[0]
+                if not own or not all(spec.name.startswith(own) for spec in specs):
+                    raise ValueError(f"the names of its processes must start with {own!r}")
+                self._specs[service.key] = specs
+            except Exception:  # the bricks must start regardless
+                log.exception("cannot compute the processes of a service", service=service.name)
+        return list({spec.name: spec for specs in self._specs.values() for spec in specs}.values())
+
+    def keys_of(self, volume: model.Volume) -> list[str]:
+        """Return the keys of the processes that a change of this volume may start or stop."""
+        return [
+            service.key_for(volume)
+            for service in self._services
+            if not service.is_shared or service.option in volume.options
+        ]
+
+    def is_service(self, client_name: str) -> bool:
+        return volume_services.is_service(client_name, self._context.services)
+
+    def serves(self, key: str) -> bool:
+        return key.startswith(self._prefixes)
+
+    def volfile(self, key: str, *, is_local: bool) -> GetspecReply | None:
+        """Return the volfile for a key that `serves` accepts, or None if this client gets none."""
+        volfiles = next(each for each in self._volfiles if key.startswith(each.prefix))
+        if not (is_local or volfiles.remote):
+            return None
+        text = volfiles.render(self._context, key, is_local)
+        return GetspecReply(text, {}, key) if text else None
