@@ -73,6 +73,19 @@ class Cluster(Record, frozen=True, kw_only=True, omit_defaults=True):
     upgrade: Literal["auto", "hold", "finish"] = "auto"
 
 
+class Maintenance(Record, frozen=True, kw_only=True, omit_defaults=True):
+    """Planned work on a peer. `since` is when it began, in epoch seconds.
+
+    keep_bricks: Only the daemon will be stopped, so bricks and services keep running.
+    healing: The work is over. The peer is back in service, and the record stays until its bricks
+        are healed.
+    """
+
+    since: float
+    keep_bricks: bool = False
+    healing: bool = False
+
+
 class Peer(Record, frozen=True, kw_only=True, omit_defaults=True):
     """A machine that runs the daemon. It is identified by its UUID, and its addresses may change.
 
@@ -105,6 +118,19 @@ class Peer(Record, frozen=True, kw_only=True, omit_defaults=True):
     state: Literal["online", "offline", "failed"] = "online"
     tags: dict[str, str] = {}
     tls_key: str = ""
+    maintenance: Maintenance | None = None
+
+    @property
+    def in_maintenance(self) -> bool:
+        """Whether the peer is out of service on purpose, so that it may go offline at any time."""
+        return self.maintenance is not None and not self.maintenance.healing
+
+    @property
+    def bricks_suspended(self) -> bool:
+        """Whether maintenance keeps the peer's bricks and services stopped."""
+        return self.maintenance is not None and not (
+            self.maintenance.healing or self.maintenance.keep_bricks
+        )
 
     def __post_init__(self) -> None:
         """Share equal tuples between records to save memory, since most peers have the same."""

@@ -1,16 +1,127 @@
-"""Decides whether clients can use a volume when some of its bricks are lost.
+"""The availability model: decides whether a volume can do without some of its bricks.
 
-This mirrors the clients' own rule. A replica set needs a quorum (cluster.quorum-type), and without
-it refuses reads as well as writes.
+Health, `peer ok-to-stop`, maintenance and the commands that take a brick away all use this module.
+The caller supplies the state of each brick as `Copies`.
+
+The model mirrors the clients' own rules. A replica set needs a quorum (cluster.quorum-type), and
+without it refuses reads as well as writes. A disperse set needs all bricks but its redundancy. A
+brick counts only if its copy is complete, because a write to a file that it lacks fails there.
 """
 
 from __future__ import annotations
 
+import enum
+from collections.abc import Iterator, Mapping
 from collections.abc import Set as AbstractSet
+from typing import NamedTuple
 
 from gd2raft.core import model
 
 TYPE, COUNT = "cluster.quorum-type", "cluster.quorum-count"
+
+
+class Copy(enum.Enum):
+    """The state of the data on one brick, as clients experience it."""
+
+    COMPLETE = "complete"
+    JOINING = "joining"  # The brick has just started, and some clients have not reconnected yet.
+    STALE = "stale"  # The brick is online, but self-heal has yet to bring it up to date.
+    OFFLINE = "offline"
+    UNKNOWN = "unknown"
+
+
+Copies = Mapping[str, Copy]
+"""The state of bricks by id. A brick that is not listed is complete."""
+
+
+class Level(enum.Enum):
+    HEALTHY = "healthy"
+    DEGRADED = "degraded"  # Clients can work, but a copy is missing or stale.
+    UNAVAILABLE = "unavailable"
+
+
+class Reason(enum.Enum):
+    """Why a subvolume cannot spare a brick."""
+
+    NO_REDUNDANCY = "no-redundancy"  # It could not even if all other bricks were complete.
+    CLIENT_QUORUM = "client-quorum"
+    DISPERSE_REDUNDANCY = "disperse-redundancy"
+    HEAL_SOURCE = "heal-source"  # The brick has the only current copy of some data.
+    HEAL_PENDING = "heal-pending"  # The bricks that remain are too few until they are healed.
+    RECONNECTING = "clients-reconnecting"
+    UNKNOWN = "unknown"
+
+
+class Shortage(NamedTuple):
+    """A subvolume that needs its `leaving` bricks. `lacking` are its other, incomplete bricks."""
+
+    reason: Reason
+    subvol: model.Subvolume
+    leaving: tuple[model.Brick, ...]
+    lacking: tuple[model.Brick, ...]
+
+
+def copy_of(brick: model.Brick, copies: Copies) -> Copy:
+    """Return the state of a brick. A brick that is being reset is always offline."""
+    return Copy.OFFLINE if brick.reset else copies.get(brick.id, Copy.COMPLETE)
+
+
+def incomplete(volume: model.Volume, copies: Copies) -> list[model.Brick]:
+    """Return the bricks that are not known to be online with all of their data."""
+    return [brick for brick in volume.bricks() if copy_of(brick, copies) is not Copy.COMPLETE]
+
+
+def level(volume: model.Volume, copies: Copies) -> Level:
+    """Rate a started volume. It is unavailable only if too many bricks are known to be offline."""
+    lacking = incomplete(volume, copies)
+    if not usable(volume, {b.id for b in lacking if copy_of(b, copies) is Copy.OFFLINE}):
+        return Level.UNAVAILABLE
+    return Level.DEGRADED if lacking else Level.HEALTHY
+
+
+def shortages(
+    volume: model.Volume, copies: Copies, leaving: AbstractSet[str]
+) -> Iterator[Shortage]:
+    """Yield the subvolumes that cannot spare the bricks with the ids `leaving` right now.
+
+    A brick that is already offline can always be spared.
+    """
+    for subvol in volume.subvols:
+        states = {brick.id: copy_of(brick, copies) for brick in subvol.bricks}
+        going = tuple(
+            b for b in subvol.bricks if b.id in leaving and states[b.id] is not Copy.OFFLINE
+        )
+        lacking = tuple(
+            b for b in subvol.bricks if b not in going and states[b.id] is not Copy.COMPLETE
+        )
+        if going and not _usable(volume, subvol, {b.id for b in (*going, *lacking)}):
+            reason = _reason(volume, subvol, states, {brick.id for brick in going})
+            yield Shortage(reason, subvol, going, lacking)
+
+
+def _reason(
+    volume: model.Volume, subvol: model.Subvolume, states: Copies, going: AbstractSet[str]
+) -> Reason:
+    """Find the most lasting cause, by counting ever more kinds of incomplete bricks as lost."""
+
+    def suffices_without(*kinds: Copy) -> bool:
+        return _usable(volume, subvol, {*going, *(b for b in states if states[b] in kinds)})
+
+    replicated = subvol.type is model.SubvolumeType.REPLICATE
+    if not suffices_without():
+        return Reason.NO_REDUNDANCY
+    if not suffices_without(Copy.OFFLINE):
+        return Reason.CLIENT_QUORUM if replicated else Reason.DISPERSE_REDUNDANCY
+    if not suffices_without(Copy.OFFLINE, Copy.UNKNOWN):
+        return Reason.UNKNOWN
+    if suffices_without(Copy.OFFLINE, Copy.UNKNOWN, Copy.STALE):
+        return Reason.RECONNECTING
+    sources = sum(
+        b.id not in going and b.type is model.BrickType.BRICK and states[b.id] is not Copy.STALE
+        for b in subvol.bricks
+        if states[b.id] is not Copy.OFFLINE
+    )
+    return Reason.HEAL_SOURCE if sources < subvol.data_count else Reason.HEAL_PENDING
 
 
 def usable(volume: model.Volume, lost: AbstractSet[str]) -> bool:

@@ -72,6 +72,20 @@ def fragments_behind(
     return []
 
 
+def stale_bricks(subvol: Subvolume, before: Found, now: Found) -> set[str]:
+    """Return the ids of the bricks that lack data which another brick of the subvolume has.
+
+    For replicas, one reading is enough, so `before` and `now` may be the same.
+    """
+    stale = {brick for marks in now.values() for brick in marks.pending}
+    readable = {brick: marks for brick, marks in now.items() if not marks.lost}
+    for witness in before.keys() & readable.keys():
+        for gfid, version in before[witness].versions.items():
+            if _has(readable[witness], gfid, version):  # Otherwise the file has been deleted.
+                stale |= {b for b, marks in readable.items() if not _has(marks, gfid, version)}
+    return stale & {brick.id for brick in subvol.bricks}
+
+
 def _has(marks: Marks, gfid: str, version: Version) -> bool:
     own = marks.versions.get(gfid)
     return own is not None and own[0] >= version[0] and own[1] >= version[1]
