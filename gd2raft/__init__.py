@@ -1,6 +1,4 @@
-"""gd2raft: the management daemon of a GlusterFS pool, with its configuration in an embedded Raft
-store.
-"""
+"""gd2raft, a GlusterFS management daemon that keeps its configuration in an embedded Raft store."""
 
 from gd2raft import moved_modules
 

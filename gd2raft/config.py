@@ -1,7 +1,7 @@
-"""The daemon's configuration: a TOML file with GlusterD2's names, every key also a flag, a flag
-wins.
+"""Loads the daemon's configuration from a TOML file and from flags.
 
-Raises ConfigError, one line that says which key, where, and what is possible.
+The keys have GlusterD2's names. Every key is also a flag, and a flag overrides the file. A
+ConfigError is one line that names the key, its source and the allowed values.
 """
 
 from __future__ import annotations
@@ -28,22 +28,25 @@ LEVELS = ("DEBUG", "INFO", "WARNING", "ERROR")
 LEVELS_OF_GLUSTERD2 = {"TRACE": "DEBUG", "WARN": "WARNING", "FATAL": "ERROR", "PANIC": "ERROR"}
 ZONE_CHARS_MAX = 255
 SERVICE_CONFIG = "/etc/gd2raft/gd2raft.toml"
-"""What the service has."""
+"""The configuration file that the systemd service uses."""
 FROM_GLUSTERD = "from-glusterd.toml"
-"""In the state folder: what `gd2 takeover` found in glusterd.vol. The file and flags win over it."""
+"""Settings that `gd2 takeover` found in glusterd.vol, saved in the state directory.
+
+The configuration file and flags override them.
+"""
 HARD_SPACE = "\xa0"
-"""Comes with what is copied from a web page, and TOML doesn't take it for a space."""
+"""The no-break space, which appears in text copied from web pages and is invalid in TOML."""
 
 
 class ConfigError(Exception):
-    """The configuration can't be used."""
+    """The configuration is invalid."""
 
 
 DASHED = {"heketi_admin_key": "heketi-admin-key", "heketi_user_key": "heketi-user-key"}
 
 
 class Config(msgspec.Struct, frozen=True, kw_only=True, rename=DASHED):
-    """Every key with its default; addresses are HOST:PORT, without a host it listens everywhere."""
+    """All keys with their defaults. An address without a host listens on all addresses."""
 
     localstatedir: str = "/var/lib/gd2raft"
     rundir: str = "/run/gd2raft"
@@ -76,7 +79,7 @@ class Config(msgspec.Struct, frozen=True, kw_only=True, rename=DASHED):
 
     @property
     def peer_host(self) -> str:
-        """That the peer RPC listens on; "" for every address of this machine."""
+        """Return the host on which the peer RPC listens, or "" for all addresses."""
         return split_address(self.peeraddress)[0]
 
     @property
@@ -85,7 +88,7 @@ class Config(msgspec.Struct, frozen=True, kw_only=True, rename=DASHED):
 
     @property
     def client_host(self) -> str:
-        """That REST and GlusterFS's RPC listen on; "" for every address of this machine."""
+        """Return the host on which REST and GlusterFS RPC listen, or "" for all addresses."""
         return split_address(self.clientaddress)[0]
 
     @property
@@ -143,13 +146,13 @@ MEANINGLESS = frozenset(
         "statedump",
     }
 )
-"""GlusterD2's keys that have no meaning here: accepted with a warning."""
+"""GlusterD2 keys that have no effect here. They are accepted with a warning."""
 
 
 def load(arguments: Sequence[str]) -> tuple[Config, list[str]]:
-    """The configuration of a command line, and warnings.
+    """Return the configuration for a command line, and any warnings.
 
-    Raises ConfigError; SystemExit for --help and --version.
+    Raises ConfigError, or SystemExit for --help and --version.
     """
     flags = vars(parser().parse_args(arguments))
     path = flags.pop("config") or ""
@@ -173,7 +176,7 @@ def load(arguments: Sequence[str]) -> tuple[Config, list[str]]:
 
 
 def of_daemon(file: str) -> Config:
-    """For commands that work on a daemon's folders: without `file`, what the service has.
+    """Load the configuration for an offline command, by default from the service's file.
 
     Raises ConfigError.
     """
@@ -213,7 +216,7 @@ def read_file(path: Path) -> tuple[dict[str, Any], list[str]]:
         raise ConfigError(f"configuration file {path} {error}") from error
     except tomllib.TOMLDecodeError as error:
         raise ConfigError(f"configuration file {path} is not valid TOML: {error}") from error
-    if "join-needs-token" in data:  # a guard must not be off because of its spelling
+    if "join-needs-token" in data:  # A security setting must not be disabled by a spelling variant.
         data["joinneedstoken"] = data.pop("join-needs-token")
     warnings = []
     for key in list(data):
@@ -259,7 +262,7 @@ def checked(values: dict[str, Any], path: str) -> Config:
         )
     check_store(config)
     if config.joinsecretfile:
-        # a start without it must not look as if it were in force
+        # Fail now if the secret is unreadable, so that it does not merely appear to be in effect.
         read_secret(config.joinsecretfile)
     for key in ("localstatedir", "rundir", "logdir", "hooksdir"):
         if not getattr(config, key).startswith("/"):
@@ -268,7 +271,7 @@ def checked(values: dict[str, Any], path: str) -> Config:
 
 
 def check_types(values: dict[str, Any], path: str) -> None:
-    """Flags are texts; so a value of another type comes from the file. Raises ConfigError."""
+    """Raise ConfigError for a value of the wrong type, which can only come from the file."""
     for key, value in values.items():
         wanted = type(default_of(key))
         if not isinstance(value, wanted):
@@ -286,7 +289,7 @@ def check_types(values: dict[str, Any], path: str) -> None:
 
 
 def read_secret(path: str) -> bytes:
-    """The join secret, never empty; read anew whenever it is needed. Raises ConfigError."""
+    """Read the join secret, which is never empty and never cached. Raises ConfigError."""
     try:
         secret = Path(path).read_bytes()
     except OSError as error:
@@ -322,7 +325,7 @@ def _port(key: str, text: str) -> int:
 
 
 def _listening(key: str, address: str) -> str:
-    """Without a host where it means all of them: 0.0.0.0:24008 and [::]:24008 are :24008."""
+    """Drop a wildcard host, so that 0.0.0.0:24008 and [::]:24008 both become :24008."""
     host, port = split_address(address, key)
     return f":{port}" if is_any(host) else address
 

@@ -1,8 +1,8 @@
-"""Writing a small file so that it is there, whole, after a crash.
+"""Writes small files so that they survive a crash intact.
 
-Two ways: one that keeps the old content until the new one is whole (fsync, rename, fsync of the
-folder: two commits of the file system's journal), and one for a file that is new and whose reader
-can tell a torn one (fsync of file and folder: one commit).
+`write_durably` keeps the old content until the new content is complete. It costs two journal
+commits (fsync, rename, fsync of the directory). `create_durably` costs one (fsync of the file and
+the directory), and suits a new file whose reader can detect a torn write.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from pathlib import Path
 
 
 def write_durably(path: Path, data: bytes, mode: int = 0o600) -> None:
-    """Replace `path` with `data`. Raises OSError; the old content is then still there."""
+    """Replace `path` with `data` atomically. Raises OSError, leaving the old content intact."""
     path.parent.mkdir(parents=True, exist_ok=True)
     draft = path.with_name(f".{path.name}.{os.getpid()}.new")
     try:
@@ -25,9 +25,9 @@ def write_durably(path: Path, data: bytes, mode: int = 0o600) -> None:
 
 
 def create_durably(path: Path, data: bytes) -> None:
-    """Make `path` with `data`, or make it anew when a torn one is left there.
+    """Create `path` with `data`, overwriting any torn file.
 
-    Raises OSError; there may then be a torn one.
+    Raises OSError, which may leave a torn file behind.
     """
     path.parent.mkdir(parents=True, exist_ok=True)
     _write_synced(path, data, 0o600)
@@ -35,7 +35,7 @@ def create_durably(path: Path, data: bytes) -> None:
 
 
 def _write_synced(path: Path, data: bytes, mode: int) -> None:
-    """Its content is on the disk afterwards; its name only after `sync_folder`."""
+    """Write and fsync the content. The name is durable only after `sync_folder`."""
     descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, mode)
     with os.fdopen(descriptor, "wb") as file:
         file.write(data)

@@ -1,4 +1,4 @@
-"""`gd2raft`: reads the configuration, starts the daemon, says in one line why it can't."""
+"""The `gd2raft` command: reads the configuration and runs the daemon, or explains why it cannot."""
 
 from __future__ import annotations
 
@@ -8,16 +8,18 @@ import sys
 from gd2raft.config import ConfigError, load
 
 SWITCH_S = 0.001
-"""A thread whose fsync has ended waits at most so long for a busy event loop (Python's default is 5
-ms, and a commit waits with it).
+"""Python's thread switch interval.
+
+A thread that has finished an fsync waits up to this long for a busy event loop, and so does the
+commit. Python's default is 5 ms.
 """
 
 
 def main(arguments: list[str] | None = None) -> int:
-    """`gd2raft offline ...` works on a stopped one (recovery/cli.py), `gd2raft takeover ...` on a peer
-    of glusterd (takeover/cli.py).
+    """Run the daemon, or delegate `offline` (recovery/cli.py) and `takeover` (takeover/cli.py).
 
-    Exit status: 0 stopped, 1 could not start or the disk failed, 2 usage or configuration.
+    The exit status is 0 after a normal stop, 1 if the start or the disk failed, and 2 for a usage
+    or configuration error.
     """
     arguments = sys.argv[1:] if arguments is None else arguments
     if arguments[:1] == ["offline"]:
@@ -33,8 +35,8 @@ def main(arguments: list[str] | None = None) -> int:
     except ConfigError as error:
         print(f"gd2raft: {error}", file=sys.stderr)
         return 2
-    # until the daemon is up: nearly all that is made before stays, and looking through it for
-    # garbage takes a tenth of a start
+    # Disable garbage collection until the daemon is up. Nearly everything created before then is
+    # permanent, and scanning it would take a tenth of the startup time.
     gc.disable()
     import gd2raft.daemon.lean_imports  # noqa: F401, I001  (before the others: it keeps their imports small)
 

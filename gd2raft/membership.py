@@ -1,7 +1,8 @@
-"""What this peer knows of the pool that it is in: handed to every part that has to know it.
+"""The interface through which components learn about this peer's pool.
 
-The daemon keeps one for its life. The pool behind it changes when the peer joins another one or is
-detached, so ask it each time; only what lives no longer than the pool may keep an answer.
+The daemon keeps one instance for its lifetime. The pool behind it changes when the peer joins
+another pool or is detached, so query it every time. Only objects that live no longer than the pool
+may cache an answer.
 """
 
 from __future__ import annotations
@@ -15,34 +16,34 @@ from gd2raft.store.interface import Store
 class Membership(Protocol):
     @property
     def peer_id(self) -> str:
-        """Of this peer."""
+        """Return this peer's id."""
         ...
 
     @property
     def store(self) -> Store:
-        """The replicated state of the pool."""
+        """Return the store with the pool's replicated state."""
         ...
 
     @property
     def current(self) -> bool:
-        """Whether this peer's state has been as new as the leader's since it started.
+        """Return whether this peer has caught up with the leader since it started.
 
-        Before that it may be old: nothing may be stopped or thrown away on its word.
+        Until then its state may be stale, and nothing may be stopped or deleted because of it.
         """
         ...
 
     def view(self) -> model.View:
-        """The state as this peer has it now."""
+        """Return a view of this peer's current state."""
         ...
 
     def online(self) -> frozenset[str]:
-        """The peers online, as the leader sees them; this peer always is."""
+        """Return the online peers as the leader sees them, always including this peer."""
         ...
 
     def leads(self) -> bool:
-        """Whether this peer is the leader."""
+        """Return whether this peer is the leader."""
         ...
 
     def address_of(self, peer_id: str) -> str:
-        """HOST:PORT of a peer's RPC, "" when it is not known."""
+        """Return the HOST:PORT of a peer's RPC, or "" if it is unknown."""
         ...

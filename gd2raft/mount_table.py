@@ -1,4 +1,4 @@
-"""What is mounted on this machine, by the kernel's table: asking a file system could hang."""
+"""Lists mounts from the kernel's mount table, because accessing a file system could hang."""
 
 from __future__ import annotations
 
@@ -11,12 +11,15 @@ _ESCAPE = re.compile(rb"\\([0-7]{3})")
 
 
 def mount_points() -> list[str]:
-    """Real paths. The table has blanks and backslashes in octal, other bytes as they are."""
+    """Return the real paths of all mount points, decoding the table's octal escapes."""
     fields = (line.split(b" ")[4] for line in TABLE.read_bytes().split(b"\n") if line)
     return [os.fsdecode(_ESCAPE.sub(lambda m: bytes([int(m[1], 8)]), field)) for field in fields]
 
 
 def is_mounted(folder: str | Path) -> bool:
-    """Symbolic links above `folder` are followed (/var/run is one); it is not touched itself."""
+    """Return whether the path is a mount point, without accessing it.
+
+    Symbolic links in its parent directories, such as /var/run, are followed.
+    """
     parent, name = os.path.split(folder)
     return os.path.join(os.path.realpath(parent), name) in mount_points()

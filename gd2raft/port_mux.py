@@ -1,8 +1,7 @@
-"""One port, several protocols: look at the first bytes without taking them, then hand the socket
-over untouched.
+"""Serves several protocols on one port by peeking at each connection's first bytes.
 
-`classify` is pure, and knows what is spoken on the clients' port. `PortMux` listens and peeks; it
-knows no protocol beyond its first bytes, and never reads.
+`classify` is a pure function that recognizes the protocols of the client port. `PortMux` accepts
+connections and hands them over unread. It knows nothing about a protocol beyond its first bytes.
 """
 
 from __future__ import annotations
@@ -30,10 +29,10 @@ _HANDOVER_S = 5.0
 
 
 def classify(first_bytes: bytes) -> Kind | None:
-    """What a connection speaks, or None if these bytes don't say yet.
+    """Return the connection's protocol, or None if more bytes are needed.
 
-    An ONC RPC record starts with its mark: top bit, then a length whose high byte is always 0. HTTP starts with a
-    method and a space, TLS with a handshake record of version 3.x.
+    An ONC RPC record starts with a record mark: the top bit, then a length whose high byte is
+    always 0. HTTP starts with a method and a space, and TLS with a version 3.x handshake record.
 
     >>> classify(b"GET /v1/peers"), classify(bytes.fromhex("8000008c")), classify(b"PO")
     ('http', 'sunrpc', None)
@@ -50,12 +49,12 @@ def classify(first_bytes: bytes) -> Kind | None:
 
 
 class PortMux:
-    """Accepts from `listener` (bound, listening) and hands each socket, unread and non-blocking, to
-    its server: `handoffs` has one for each kind that is spoken here, `kind_of` tells them apart.
+    """Accepts connections on `listener` and hands each one, unread and non-blocking, to a server.
 
-    A connection that says nothing for `decide_s`, speaks garbage, or is the oldest of more than
-    `undecided_max` that haven't spoken is closed. Out of descriptors: it waits and goes on. A kind
-    without a handoff is garbage.
+    `kind_of` identifies the protocol, and `handoffs` has the server for each supported one. A
+    connection is closed if it is silent for `decide_s`, uses an unsupported protocol, or is the
+    oldest of more than `undecided_max` silent connections. If file descriptors run out, accepting
+    pauses and then resumes.
     """
 
     def __init__(
@@ -75,7 +74,7 @@ class PortMux:
         self._log = log
         self._decide_s = decide_s
         self._undecided_max = undecided_max
-        self._undecided: dict[asyncio.Task[bool], None] = {}  # an ordered set, oldest first
+        self._undecided: dict[asyncio.Task[bool], None] = {}  # An ordered set, oldest first.
         self._handing_over: set[asyncio.Task[bool]] = set()
 
     @property
@@ -83,12 +82,12 @@ class PortMux:
         return len(self._undecided)
 
     async def run(self) -> None:
-        """Accepts until cancelled, then closes the listener and every undecided connection."""
+        """Accept until cancelled, then close the listener and all undecided connections."""
         try:
             while True:
                 if (sock := await self._accept()) is not None:
                     self._admit(sock)
-                    # a full backlog is accepted without ever waiting; others want to run too
+                    # Yield to other tasks, because accepting from a full backlog never blocks.
                     await asyncio.sleep(0)
         finally:
             self._listener.close()
@@ -102,7 +101,7 @@ class PortMux:
             return (await asyncio.get_running_loop().sock_accept(self._listener))[0]
         except OSError as error:
             if self._listener.fileno() < 0 or error.errno in (errno.EBADF, errno.EINVAL):
-                raise  # the listener itself is gone: our bug, not the world's
+                raise  # The listener was closed, which is a bug.
             if error.errno in _OUT_OF_RESOURCES:
                 self._log.warning(
                     "can't accept a connection, trying again",
@@ -110,7 +109,7 @@ class PortMux:
                     pause_s=_ACCEPT_PAUSE_S,
                 )
                 await asyncio.sleep(_ACCEPT_PAUSE_S)
-            return None  # else the peer gave up before it was accepted
+            return None  # Otherwise the client disconnected before it was accepted.
 
     def _admit(self, sock: socket.socket) -> None:
         if len(self._undecided) >= self._undecided_max:
@@ -128,7 +127,7 @@ class PortMux:
             sock.close()
 
     async def _decide(self, sock: socket.socket) -> bool:
-        """True when somebody else owns the socket now."""
+        """Hand the socket to its server. Return True if the server now owns it."""
         kind = await self._kind(sock)
         handoff = self._handoffs.get(kind)
         if handoff is None:
@@ -167,9 +166,8 @@ class PortMux:
                 return ""
             if (kind := self._kind_of(first)) is not None:
                 return self._verdict(sock, kind, first)
-            # peeked bytes stay readable: without a low-water mark the next wait returns at once,
-            # and again, and again; with it there is still the end of the stream, which is readable
-            # too and brings no byte
+            # Peeked bytes stay readable, so without a low-water mark every wait would return at
+            # once. Even with it, the end of the stream is readable without bringing a new byte.
             sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVLOWAT, len(first) + 1)
             if len(first) == seen:
                 await asyncio.sleep(_STALLED_PAUSE_S)

@@ -30,7 +30,7 @@ _failures: dict[object, Failure] = {}
 
 
 async def cancel_tasks(*tasks: asyncio.Future[Any] | None) -> None:
-    """Return when they have ended, in whatever way. None stands for one that was never started."""
+    """Cancel the tasks and wait until they have ended. None stands for one never started."""
     started = [task for task in tasks if task is not None]
     for task in started:
         task.cancel()
@@ -38,7 +38,7 @@ async def cancel_tasks(*tasks: asyncio.Future[Any] | None) -> None:
 
 
 async def wait_event(event: asyncio.Event, timeout_s: float | None) -> bool:
-    """Wait until it is set: False after `timeout_s` (None: no limit)."""
+    """Wait for the event. Return False after `timeout_s`, which may be None for no limit."""
     try:
         async with asyncio.timeout(timeout_s):
             return await event.wait()
@@ -49,7 +49,7 @@ async def wait_event(event: asyncio.Event, timeout_s: float | None) -> bool:
 async def wait_until(
     condition: Callable[[], bool], changed: asyncio.Event, timeout_s: float | None
 ) -> bool:
-    """The same for a condition, which is looked at whenever `changed` is set."""
+    """Wait for a condition, checking it whenever `changed` is set. Return False on timeout."""
     try:
         async with asyncio.timeout(timeout_s):
             while not condition():
@@ -61,7 +61,7 @@ async def wait_until(
 
 
 def loop_time() -> float:
-    """Seconds on the event loop's clock, which a simulation drives."""
+    """Return the time in seconds on the event loop's clock, which a simulation can control."""
     return asyncio.get_running_loop().time()
 
 
@@ -127,8 +127,9 @@ class Worker:
 
 
 class Tasks(dict[asyncio.Task[Any], None]):
-    """Those that are under way; the loop holds a task only weakly. A dict keeps their order:
-    simulations replay exactly.
+    """Holds running tasks, which the event loop references only weakly.
+
+    A dict keeps them in order, so that simulations replay exactly.
     """
 
     def spawn(self, work: Coroutine[Any, Any, T], name: str | None = None) -> asyncio.Task[T]:

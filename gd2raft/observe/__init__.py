@@ -1,1 +1,1 @@
-"""What happens in the pool is noted: events, and what is wrong now; and sent to webhooks."""
+"""Records the pool's events and current problems, and delivers events to webhooks."""

@@ -1,6 +1,6 @@
-"""Reads from the disk of one brick whether it is nearly full, and whether files wait to be healed.
+"""Checks on a brick's disk whether it is nearly full and whether files are pending heal.
 
-All of it blocks. disk_watch.py decides when to read.
+These functions block. disk_watch.py decides when to call them.
 """
 
 from __future__ import annotations
@@ -19,20 +19,23 @@ from gd2raft.core.volumes.brick_layout import INDEX, handle_of, is_entry
 
 FULL_SHARE = 0.90
 SPACE_SHARE = 0.88
-"""Below that it has space again: a disk at the edge isn't told of all the time."""
+"""A full disk is cleared only below this share, so that it does not flap at the threshold."""
 INDEX_READ_MAX = 1000
 CHANGE_S = 0.2
-"""So long a change that reaches all bricks may keep a file in the index."""
+"""Time for which a change that reaches all bricks may keep a file in the index."""
 LOCK_S = 20.0
-"""So long after its last write, a client of a dispersed set may still hold a file's lock."""
+"""Time after its last write for which a client of a dispersed volume may hold a file's lock."""
 HEALING = -math.inf
-"""As the time when a file is due: it waits for as long as it is in the index."""
+"""The due time of a file that is known to be pending heal for as long as it is in the index."""
 
 
 class WatchedBrick(NamedTuple):
-    """`online`: its index exists only once it has run. `lists_writes`: the index also names files
-    that are merely being written, as in a dispersed set that has all its bricks. `reported`: ids
-    of files of its volume that are said to be in split-brain.
+    """A brick to check.
+
+    `online` matters because the index exists only after the brick has run. `lists_writes` is true
+    if the index also lists files that are merely being written, as in a complete dispersed
+    subvolume. `reported` holds the gfids of the volume's files that were reported as being in
+    split-brain.
     """
 
     path: str
@@ -44,8 +47,11 @@ class WatchedBrick(NamedTuple):
 
 
 class Disk(NamedTuple):
-    """`percent`: how much is used; 0 unless it is nearly full. `due`: the first files of its index,
-    and from when each counts as waiting to be healed. `split`: a reported one is in the index.
+    """The result of checking a brick's disk.
+
+    `percent` is the used space, or 0 unless the disk is nearly full. `due` maps the first files in
+    the index to the time from which each is considered pending heal. `split` is true if a file with
+    a reported split-brain is in the index.
     """
 
     percent: int = 0
@@ -55,12 +61,12 @@ class Disk(NamedTuple):
 
 
 def look_at(brick: WatchedBrick, before: Disk, now: float) -> Disk:
-    """A file waits to be healed when it stays in the index for longer than a write explains."""
+    """Check the disk. A file is pending heal if it is in the index longer than a write takes."""
     try:
         percent = percent_if_full(brick.path, before)
     except OSError:
         return before._replace(due={})
-    comparable = 0 < len(before.due) < INDEX_READ_MAX  # no names are known after a restart
+    comparable = 0 < len(before.due) < INDEX_READ_MAX  # No names are known after a restart.
     same_heal = before.heals and not (brick.lists_writes and comparable)
     due = {}
     for name in _index_of(brick.path):
@@ -70,25 +76,26 @@ def look_at(brick: WatchedBrick, before: Disk, now: float) -> Disk:
             due[name] = min(now + CHANGE_S, before.due.get(name, now + CHANGE_S))
         elif (left_s := _write_explains_s(brick, name)) is None:
             due[name] = HEALING
-        else:  # it enters the index before the write changes its ctime
+        else:  # A file enters the index before the write changes its ctime.
             due[name] = max(now + left_s, before.due.get(name, now + LOCK_S))
     split = any(os.path.lexists(f"{brick.path}/{INDEX}/{gfid}") for gfid in brick.reported)
     return Disk(percent, any(at <= now for at in due.values()), due, split)
 
 
 def percent_if_full(path: str, before: Disk) -> int:
-    """0 unless it is nearly full. Raises OSError."""
+    """Return the percentage used if the disk is nearly full, or else 0. Raises OSError."""
     found = os.statvfs(path)
     share = 1 - found.f_bavail / max(1, found.f_blocks - found.f_bfree + found.f_bavail)
     return round(share * 100) if share >= (SPACE_SHARE if before.percent else FULL_SHARE) else 0
 
 
 def _write_explains_s(brick: WatchedBrick, gfid: str) -> float | None:
-    """For how much longer its last write explains that a fragment is in the index; None: none can.
+    """Return for how much longer a write explains a fragment's index entry, or None if it cannot.
 
-    A client counts trusted.ec.dirty (data, metadata) up when it locks a file to write its data, and
-    down when it unlocks, if all bricks took part. So a count above 1 is left from a change that a
-    brick missed. So is any count of a folder, unless clients are told to mark those in advance.
+    A client increments trusted.ec.dirty (data, metadata) when it locks a file for writing, and
+    decrements it on unlock if all bricks took part. A count above 1 therefore means that a brick
+    missed a change. For a directory any count means that, unless clients are configured to mark
+    directories in advance.
     """
     handle = f"{brick.path}/{handle_of(gfid)}"
     with contextlib.suppress(OSError, struct.error):
@@ -102,7 +109,7 @@ def _write_explains_s(brick: WatchedBrick, gfid: str) -> float | None:
 
 
 def _index_of(path: str) -> list[str]:
-    """Ids of files that replicas or fragments of this brick miss changes of, the first ones."""
+    """Return the first gfids in the brick's index of changes that other bricks have missed."""
     try:
         with os.scandir(f"{path}/{INDEX}") as entries:
             names = (entry.name for entry in entries if is_entry(entry.name))

@@ -1,7 +1,7 @@
-"""The last hour of throughput and latency of this peer's bricks, in memory.
+"""Keeps the last hour of throughput and latency of this peer's bricks in memory.
 
-Only of volumes that are profiled (`gd2 volume profile VOLUME start`), whether or not somebody looks.
-Nothing goes over the network until somebody does, and without such a volume it sleeps.
+Only profiled volumes (`gd2 volume profile VOLUME start`) are sampled, whether or not anyone is
+watching. No data is sent until it is requested. The task sleeps while no volume is profiled.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from gd2raft.rest.backend import Answered
 from gd2raft.tasks import Worker
 
 AskHere = Callable[[str, str, Mapping[str, Any]], Awaitable[Answered]]
-"""(volume, ask of gluster/diagnostics, arguments) -> this peer's answer."""
+"""Runs a query on this peer: (volume, query name, arguments) -> answer."""
 
 
 class _Brick:
@@ -38,7 +38,7 @@ class _Brick:
 
 
 class BrickHistory(Worker):
-    """start(), then changed() when a volume may have."""
+    """Samples profiled bricks. Call start(), then changed() when a volume may have changed."""
 
     task_name = "brick throughput history"
 
@@ -52,7 +52,7 @@ class BrickHistory(Worker):
         self._wake.set()
 
     async def answer(self, here: object, volume: model.Volume, arguments: object) -> dict[str, Any]:
-        """To throughput.ASK."""
+        """Answer the throughput.ASK query."""
         known = [brick.id for brick in volume.bricks() if brick.id in self._bricks]
         return {brick: {"slots": list(self._bricks[brick].slots)} for brick in known}
 

@@ -1,8 +1,8 @@
-"""Whether a brick whose process is there still works.
+"""Detects a brick process that is running but hung.
 
-A brick rewrites a file on its disk at each of its health checks. One that is stopped, or whose file
-system is frozen, doesn't. Looking at that file costs the brick nothing and adds nothing to its log.
-It doesn't show a brick of which only the threads that serve clients are stuck.
+A brick rewrites a file on its disk at each health check, unless it is stopped or its file system is
+frozen. Watching that file costs the brick nothing and adds nothing to its log. This does not detect
+a brick in which only the threads that serve clients are stuck.
 """
 
 from __future__ import annotations
@@ -21,8 +21,11 @@ MARGIN_S = 5.0
 
 
 class Pulse(NamedTuple):
-    """`written_ns`: the file's time, 0 when it was not seen yet; only ever compared with itself, so
-    a clock that is set does no harm. `due`: when it hangs, unless that changes before.
+    """The state of a brick's health check file.
+
+    `written_ns` is the file's mtime, or 0 if it has not been seen. It is only compared with earlier
+    values, so clock changes do no harm. `due` is when the brick is considered hung unless the file
+    changes first.
     """
 
     hangs: bool = False
@@ -32,7 +35,7 @@ class Pulse(NamedTuple):
 
 
 def pulse_of(brick: WatchedBrick, before: Pulse, now: float) -> Pulse:
-    """Blocks. Without health checks, or before its first one, a brick is taken to work."""
+    """Return the brick's new pulse. This blocks. A brick without health checks never hangs."""
     option = brick.options.get(OPTION, str(DEFAULT_S))
     every_s = int(option) if option.isdecimal() else 0
     if not brick.online or not every_s:
@@ -43,6 +46,6 @@ def pulse_of(brick: WatchedBrick, before: Pulse, now: float) -> Pulse:
         return Pulse()
     if written_ns == before.written_ns and brick.options == before.options:
         return before._replace(hangs=True, due=math.inf) if now >= before.due else before
-    # with new options a brick begins its interval anew
+    # A brick restarts its interval when its options change.
     hangs = before.hangs and before.written_ns in (0, written_ns)
     return Pulse(hangs, written_ns, now + MISSED * every_s + MARGIN_S, brick.options)

@@ -1,8 +1,8 @@
-"""The leader sends events to webhooks: to each in order, at its own pace, again until it takes them.
+"""Delivers events from the leader to each webhook in order, retrying until they are accepted.
 
-How far each has got is in the state, so the next leader goes on there; what was sent since that was
-written comes twice, with the same id. The leader also forgets the oldest events, and notes in the
-same commit whom that costs how many.
+Each webhook's position is stored in the state, so the next leader continues from there. Events sent
+after the position was last stored are delivered twice, with the same id. The leader also deletes
+the oldest events, and records in the same commit how many of them each webhook missed.
 """
 
 from __future__ import annotations
@@ -28,13 +28,13 @@ SAVE_S = 2.0
 RETRY_S, RETRY_S_MAX = 1.0, 60.0
 COMMIT_S = 5.0
 FAILING_S = 30.0
-"""A receiver may be away for so long, as for a restart, before health says so."""
+"""Time for which a receiver may be unavailable, as during a restart, before health reports it."""
 
 log = structlog.get_logger("webhooks")
 
 
 class Delivery(Worker):
-    """start(), then wake() when events or webhooks changed, or who leads."""
+    """Manages delivery. Call start(), then wake() when events, webhooks or the leader change."""
 
     task_name = "webhook management"
 
@@ -49,7 +49,7 @@ class Delivery(Worker):
         await self._follow([])
 
     def prepare(self) -> None:
-        """A voter of a pool with webhooks may have to tell them of its leader's death."""
+        """Preload the HTTP client on voters, which may have to report the leader's failure."""
         pool = self._membership
         if pool.peer_id in pool.store.status().voters and webhooks.hooks(pool.view()):
             load_client()
@@ -87,7 +87,8 @@ class Delivery(Worker):
         expect, put = [], []
         for hook in webhooks.hooks(view):
             receiver = self._receivers.get(hook.webhook)
-            # the last leader's final commit may have been applied after the receiver was made
+            # The previous leader's last commit may have been applied after the receiver was
+            # created.
             furthest = max((receiver or hook).reached, hook.reached, key=lambda each: each.place)
             reached = webhooks.without(furthest, gone)
             if receiver is not None:
@@ -107,7 +108,7 @@ def _expect(item: Versioned | None, webhook: Webhook) -> Expect:
 
 
 async def back_off(webhook: Webhook, error: NotTaken, pause_s: float) -> float:
-    """Say why, and wait: the pause for the next time."""
+    """Log the failure, sleep, and return the pause for the next failure."""
     url = webhooks.without_secrets(webhook.url)
     log.warning(
         "delivery to a webhook failed, trying again", url=url, why=str(error), again_s=pause_s
@@ -117,7 +118,7 @@ async def back_off(webhook: Webhook, error: NotTaken, pause_s: float) -> float:
 
 
 class _Receiver(Worker):
-    """One webhook, sent to by a task of its own: whoever is slow or dead keeps nobody else waiting."""
+    """Delivers to one webhook in its own task, so that a slow or dead one delays no others."""
 
     task_name = "webhook delivery"
 
@@ -128,11 +129,11 @@ class _Receiver(Worker):
         self.reached = hook.reached
         self._pause_s = RETRY_S
         self._saved_at = 0.0
-        self._failed_at = 0.0  # the first time since it took an event
+        self._failed_at = 0.0  # The first failure since the last successful delivery.
         self.start()
 
     def _stored(self) -> Reached | None:
-        """None: the webhook is gone."""
+        """Return the stored position, or None if the webhook was removed."""
         hooks = webhooks.hooks(self._membership.view())
         return next((h.reached for h in hooks if h.webhook == self._webhook), None)
 
@@ -154,12 +155,12 @@ class _Receiver(Worker):
                     self._pause_s = await back_off(self._webhook, error, self._pause_s)
 
     async def _catch_up(self, sender: Sender) -> None:
-        """All that it hasn't taken yet. Raises NotTaken."""
+        """Send all events that the webhook has not accepted yet. Raises NotTaken."""
         stored = self._stored()
-        if stored is not None and stored.place > self.reached.place:  # by another leader
+        if stored is not None and stored.place > self.reached.place:  # Another leader got further.
             self.reached = stored
         for listed in events.listed(self._membership.view(), self.reached.place):
-            while self.reached.missed:  # more may be forgotten during each delivery
+            while self.reached.missed:  # More events may be deleted during each delivery.
                 await self._send(sender, missed_event(self.reached, time.time()))
             if listed.place > self.reached.place:
                 await self._send(sender, listed)
@@ -176,7 +177,7 @@ class _Receiver(Worker):
         self._saved_at = time.monotonic()
         stored = self._stored()
         if stored is None or reached == stored or stored.place > reached.place:
-            return  # the last: another leader got further
+            return  # In the last case, another leader got further.
         key = REACHED + self._webhook.url
         expect = _expect(store.get(key), self._webhook)
         try:

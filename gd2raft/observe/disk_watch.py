@@ -1,9 +1,8 @@
-"""What files say of this peer's bricks: disks that are nearly full, files that wait to be healed,
-certificates that end, processes that hang.
+"""Watches this peer's bricks for full disks, pending heals, expiring certificates and hangs.
 
-The kernel tells when a disk is written to, or a heal index or a certificate changes, and a timer
-when one begins to end soon. All is polled too, for where the kernel doesn't tell. All reading is
-done in a thread. Without bricks it sleeps.
+The kernel reports writes to a disk and changes to a heal index or a certificate, and a timer fires
+when a certificate nears its expiry. Everything is also polled, in case kernel notifications are
+unavailable. All reads run in a thread. The task sleeps while there are no bricks.
 """
 
 from __future__ import annotations
@@ -24,25 +23,25 @@ from gd2raft.tasks import cancel_tasks, start_supervised, wait_event
 POLL_S = 20.0
 PAUSE_S = 0.2
 WRITTEN_S = 0.5
-"""Between two looks at what is being written."""
+"""Minimum interval between checks of a disk or index that is being written."""
 SHARE_MAX = 0.05
-"""Of a core, while disks or indexes change all the time."""
+"""Maximum share of a core that is used while disks or indices change constantly."""
 SOON_S = 21 * 86400.0
 CertificateEnds = Callable[[Mapping[str, str]], float]
-"""Options of a volume -> when its certificate here ends, epoch seconds, 0: it has none. Blocks."""
+"""Returns the expiry (epoch seconds, or 0) of the certificate for a volume's options. Blocks."""
 Notices = Callable[[], Awaitable[Sequence[Notice]]]
-"""What is wrong with this machine."""
+"""Returns this machine's health notices."""
 
 
 class DiskWatch:
-    """`on_change` is called when `disks`, `pulses`, `ending` or `notices` say something new."""
+    """Calls `on_change` when `disks`, `pulses`, `ending` or `notices` change."""
 
     def __init__(
         self, certificate_ends: CertificateEnds, notices: Notices, on_change: Callable[[], None]
     ) -> None:
         self.disks: dict[str, Disk] = {}
         self.pulses: dict[str, Pulse] = {}
-        self.ending: dict[str, str] = {}  # volume -> when its certificate ends, "" when not soon
+        self.ending: dict[str, str] = {}  # An expiry text by volume, or "" if it is not near.
         self.notices: Sequence[Notice] = ()
         self._bricks: list[WatchedBrick] = []
         self._certificate_ends = certificate_ends
@@ -82,7 +81,7 @@ class DiskWatch:
             await cancel_tasks(space)
 
     async def _watch_space(self) -> None:
-        """A write costs a statvfs; the whole look only follows when that has news."""
+        """Run statvfs after writes, and trigger a full check only if a disk crosses the mark."""
         writes, cpu_s = WriteWatch(self._written.set), 0.0
         try:
             while True:
@@ -96,10 +95,10 @@ class DiskWatch:
             writes.close()
 
     def _look_at_space(self, writes: WriteWatch) -> tuple[bool, float]:
-        """Blocks. Whether a disk has crossed the mark, and the processor time that it took."""
+        """Return whether a disk has crossed the mark, and the CPU time used. This blocks."""
         crossed, began = False, time.thread_time()
         for brick in self._bricks:
-            # a brick at rest writes its health check there
+            # Ignore the health check file, which even an idle brick writes.
             writes.watch_once(brick.path, ignored=f"{brick.path}/.glusterfs")
             before = self.disks.get(brick.path, Disk())
             with contextlib.suppress(OSError):
@@ -112,22 +111,22 @@ class DiskWatch:
         return disks, hanging, self.ending, self.notices
 
     def _look(self, files: FolderWatch, bricks: Sequence[WatchedBrick]) -> tuple[float, float]:
-        """Blocks. When time alone changes what it found, and the processor time that it took."""
+        """Check all bricks. Return when to check again, and the CPU time used. This blocks."""
         disks, due, now, began = {}, math.inf, time.monotonic(), time.thread_time()
         for brick in bricks:
             before = self.disks.get(brick.path, Disk())
             files.watch_once(f"{brick.path}/{INDEX}")
             disk = disks[brick.path] = look_at(brick, before, now)
-            if disk.due and not disk.heals:  # the marks of a file change without the index
+            if disk.due and not disk.heals:  # A file's markers can change while the index does not.
                 due = min(due, now + WRITTEN_S, *disk.due.values())
         self.disks = disks
         self.pulses = {b.path: pulse_of(b, self.pulses.get(b.path, Pulse()), now) for b in bricks}
         due = min([due, *(pulse.due for pulse in self.pulses.values())])
-        cpu_s = time.thread_time() - began  # without the import that the first certificate needs
+        cpu_s = time.thread_time() - began  # Excludes the slow import for the first certificate.
         return min(due, self._look_at_certificates(files, bricks)), cpu_s
 
     def _look_at_certificates(self, files: FolderWatch, bricks: Sequence[WatchedBrick]) -> float:
-        """When the next one begins to end soon, on the monotonic clock."""
+        """Check the certificates. Return the monotonic time at which the next one nears expiry."""
         ending, next_s = {}, math.inf
         for name, options in {brick.volume: brick.options for brick in bricks}.items():
             if path := options.get("ssl.own-cert"):

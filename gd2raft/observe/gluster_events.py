@@ -1,8 +1,8 @@
-"""Takes in the events that GlusterFS's processes send to UDP port 55555 of the host that they have
-their volfile from.
+"""Receives the events that GlusterFS processes send to UDP port 55555 of their volfile server.
 
-They are believed only from machines of which a process holds a connection to this daemon, as every
-brick, self-heal daemon and client does. Whoever sends too many isn't heard for the rest of a second.
+Events are accepted only from machines that have a connection to this daemon, as every brick,
+self-heal daemon and client does. Datagrams beyond the rate limit are dropped for the rest of that
+second.
 """
 
 from __future__ import annotations
@@ -37,9 +37,9 @@ PER_SECOND_MAX = 200
 SENDERS_S = 0.05
 LOOK_S = 0.1
 EXIT_S = 2.0
-"""Between the "down" of a client that exits and the end of its connection, in either order."""
+"""Maximum time between an exiting client's "down" event and its disconnect, in either order."""
 REFRESH_S = 15.0
-"""From a new volfile to the "up" of its graph."""
+"""Maximum time from a new volfile to the "up" event of its graph."""
 
 log = structlog.get_logger("events")
 
@@ -61,13 +61,14 @@ class GlusterEvents(Worker, asyncio.DatagramProtocol):
         self._sunrpc = sunrpc
         self._outages = OutageCheck(membership, ask_clients, self._confirmed)
         self._place = (host or "0.0.0.0", port)
-        self._known: dict[str, dict[str, float]] = {}  # machine -> group of volfile -> last connect
+        # The last connection time by machine and volfile group.
+        self._known: dict[str, dict[str, float]] = {}
         self._timer: asyncio.TimerHandle | None = None
         self._known_at = self._second = 0.0
         self._taken = 0
-        self._dropped_at = 0.0  # epoch seconds
+        self._dropped_at = 0.0  # In epoch seconds.
         self._began = time.monotonic()
-        self._graph_changed: dict[str, float] = {}  # by volume, for the datagrams of one second
+        self._graph_changed: dict[str, float] = {}  # By volume, cached for one second.
         self._settling: dict[Subject, Settling] = {}
         self._transport: asyncio.DatagramTransport | None = None
 
@@ -113,15 +114,17 @@ class GlusterEvents(Worker, asyncio.DatagramProtocol):
             return
         starting = time.time() - self._known[host].get(CLIENT_GROUP + subject.volume, 0.0) < START_S
         if (settling := self._settling.get(subject)) is None:
-            # all mounts connect anew to a daemon that has just started
+            # All mounts reconnect to a daemon that has just started.
             new = taken.event.name in ENDS or (starting and now - self._began > REFRESH_S)
             settling = self._settling[subject] = self._first_heard(subject, new=new)
         settling.put(taken, switching=self._may_switch(subject), starting=starting)
         self._timer = self._timer or asyncio.get_running_loop().call_later(LOOK_S, self._look)
 
     def _first_heard(self, subject: Subject, *, new: bool) -> Settling:
-        """A mount that isn't `new` may have got a graph before it came to this daemon, or while
-        datagrams were dropped.
+        """Create the state for a subject's first event.
+
+        A mount that is not `new` may have received a graph before it connected to this daemon, or
+        while datagrams were being dropped.
         """
         volume, mount = subject.volume, (subject.host, CLIENT_GROUP + subject.volume)
         if subject.service or mount[1] not in self._known[subject.host]:
@@ -136,7 +139,7 @@ class GlusterEvents(Worker, asyncio.DatagramProtocol):
         return Settling(MOUNT_SWITCH_S, unheard)
 
     def _may_switch(self, subject: Subject) -> bool:
-        """Only of mounts is it known when they get a new graph."""
+        """Return whether the subject may be switching graphs. This is known only for mounts."""
         group, since = CLIENT_GROUP + subject.volume, time.time() - REFRESH_S
         if subject.service or group not in self._known[subject.host]:
             return True

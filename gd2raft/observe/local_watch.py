@@ -1,7 +1,8 @@
-"""What is wrong on this peer: bricks and services that should run and don't, disks that are nearly
-full, files that wait to be healed or are in split-brain.
+"""Records this peer's problems: offline bricks and services, full disks, pending heals and
+split-brain.
 
-Processes are looked at when one changes, files by disk_watch.py. Without bricks it sleeps.
+Processes are checked whenever one changes, and disk_watch.py checks the files. The task sleeps
+while there are no bricks.
 """
 
 from __future__ import annotations
@@ -24,16 +25,16 @@ from gd2raft.process import ProcessManager
 from gd2raft.tasks import cancel_tasks, loop_time, start_supervised, wait_event
 
 SHARE_MAX = 0.05
-"""Of the daemon's time: a look goes through all its volumes, and each change asks for one."""
+"""Maximum share of the daemon's time. Every change triggers a check of all local volumes."""
 LOOK_S = 2.0
 START_S = 5.0
-"""A process that has not failed yet may take so long to come up."""
+"""Time that a process may take to come online, unless it has failed."""
 REPORT_S = 5.0
-"""A split-brain may be dated so long before its heal: the clock is another peer's."""
+"""Allowed clock skew: another peer may date a split-brain this long before its heal began."""
 
 
 class LocalWatch:
-    """start(), then changed() whenever a process or the state may have changed."""
+    """Call start(), then changed() whenever a process or the state may have changed."""
 
     def __init__(
         self,
@@ -47,11 +48,12 @@ class LocalWatch:
         self._membership = membership
         self._processes = processes
         self._notebook = notebook
-        self._missed: dict[str, float] = {}  # key of a process -> since when it isn't online
+        self._missed: dict[str, float] = {}  # When each process, by key, went offline.
         self._dispersed = False
-        self._reported: dict[str, frozenset[str]] = {}  # split-brains; they outlast their events
+        # Split-brain gfids, kept after their events are deleted.
+        self._reported: dict[str, frozenset[str]] = {}
         self._first_look_at = 0.0
-        self._unchecked: dict[str, Condition] = {}  # noted before this daemon started
+        self._unchecked: dict[str, Condition] = {}  # Recorded before this daemon started.
         self._wake = asyncio.Event()
         self._tasks: list[asyncio.Task[None]] = []
 
@@ -68,7 +70,7 @@ class LocalWatch:
         self._wake.set()
 
     def conditions_changed(self) -> None:
-        """Those of other peers matter only to dispersed bricks; events, to bricks with heals."""
+        """Check again if there are dispersed bricks or pending heals, which depend on other peers."""
         if self._dispersed or any(disk.heals for disk in self._files.disks.values()):
             self.changed()
 
@@ -110,7 +112,7 @@ class LocalWatch:
         self._notebook.conditions(self._membership.peer_id, found, well)
 
     def _heals_since(self, bricks: list[tuple[model.Volume, model.Brick]]) -> dict[str, float]:
-        """By volume. What was reported before its heals began has been settled since."""
+        """Return when each volume's pending heals began. Earlier split-brains are resolved."""
         disks, since = self._files.disks, dict[str, float]()
         noted = {
             each.name: each.since
@@ -124,7 +126,7 @@ class LocalWatch:
         return since
 
     def _resume(self, paths: set[str]) -> None:
-        """What was wrong before this daemon started stays so until it is seen to be right."""
+        """Restore the problems recorded before this daemon started, until they are rechecked."""
         disks = self._files.disks
         for known in self._notebook.found(self._membership.peer_id).found:
             disk = disks.get(known.name, Disk())
@@ -143,7 +145,7 @@ class LocalWatch:
     def _all(
         self, bricks: list[tuple[model.Volume, model.Brick]]
     ) -> Iterator[tuple[Condition, bool]]:
-        """Everything that could be wrong, and whether it is."""
+        """Yield every possible problem and whether it is present."""
         seen = set()
         noted = {each.key for each in self._notebook.found(self._membership.peer_id).found}
         for volume, brick in bricks:
@@ -173,7 +175,7 @@ class LocalWatch:
             yield condition, bool(ends)
         for status in self._processes.services_status():
             if status.finished or status.key.startswith("rebalance"):
-                continue  # what becomes of those their job tells
+                continue  # Their job reports on these.
             seen.add(status.key)
             condition = Condition(code="SERVICE_OFFLINE", name=status.key, why=status.last_error)
             yield condition, self._is_down(status.key, was=condition.key in noted)

@@ -1,8 +1,9 @@
-"""Writes events, and the conditions that they are about, into the pool's state.
+"""Writes events and their conditions to the pool's state.
 
-What is noted waits here until it is committed: a lost quorum or a leader that dies delays it. At
-once, and after a burst twice a second at most, so that a peer in trouble doesn't fill the log;
-what is alike is folded. It must not know where events come from.
+Events are buffered until they are committed, so a lost quorum or a leader failure only delays them.
+They are committed immediately, but after a burst at most twice a second, so that a troubled peer
+cannot flood the log. Similar events are merged. This module must not depend on where events come
+from.
 """
 
 from __future__ import annotations
@@ -42,7 +43,7 @@ class Notebook(Worker):
         self._membership = membership
         self._waiting: list[Event] = []
         self._once: dict[str, Event] = {}
-        self._found: dict[str, Conditions] = {}  # by whose they are, as they should be stored
+        self._found: dict[str, Conditions] = {}  # Conditions to be stored, by owner.
         self._numbers = itertools.count()
         self._instance = secrets.token_hex(6)
         self._wake = asyncio.Event()
@@ -54,17 +55,17 @@ class Notebook(Worker):
         self._wake.set()
 
     def note_once(self, key: str, event: Event) -> None:
-        """An event that others may note too, under the same key."""
+        """Record an event only once, although other peers may record it under the same key."""
         if self._membership.store.get(key) is None and len(self._once) < AT_ONCE_MAX:
             self._once.setdefault(key, event)
             self._wake.set()
 
     def found(self, whose: str) -> Conditions:
-        """What was last said to be wrong, stored or not."""
+        """Return the latest conditions of a peer or of the pool, whether stored yet or not."""
         return self._found.get(whose) or conditions.stored(self._membership.view(), whose)
 
     def conditions(self, whose: str, found: Iterable[Condition], well: AbstractSet[str]) -> None:
-        """What is wrong now, of a peer or of the pool."""
+        """Record the current problems of a peer or of the pool."""
         view, now = self._membership.view(), time.time()
         before = self.found(whose)
         changed = conditions.update(before, found, well, now)
@@ -75,8 +76,8 @@ class Notebook(Worker):
         self.note(*(conditions.event_of(view, me, told, now) for told in changed.events))
 
     async def _run(self) -> None:
-        due = 0.0  # when the commits so far would have ended at that rate
-        if self._waiting or self._found or self._once:  # left over from a run that failed
+        due = 0.0  # When the commits so far would have finished at the rate limit.
+        if self._waiting or self._found or self._once:  # Left over from a failed run.
             self._wake.set()
         while True:
             await self._wake.wait()
@@ -95,7 +96,7 @@ class Notebook(Worker):
             await asyncio.sleep(max(0.0, due - now - BURST * EVERY_S))
 
     async def _commit(self, commit: Commit) -> None:
-        """The same again until it is done: with the same keys nothing is kept twice."""
+        """Retry the commit until it succeeds. The keys stay the same, so nothing is duplicated."""
         while commit.put or commit.delete:
             try:
                 await self._membership.store.commit(commit, timeout_s=COMMIT_S)
@@ -123,5 +124,5 @@ class Notebook(Worker):
         return Commit((), tuple(puts), tuple(gone))
 
     def _next_key(self) -> str:
-        """Keys of one commit are in the order of its events."""
+        """Return the next event key. The keys within one commit sort in event order."""
         return f"{model.EVENTS}{self._instance}.{next(self._numbers):08}"

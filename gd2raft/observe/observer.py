@@ -1,4 +1,4 @@
-"""All that notes what happens, as one part of the daemon."""
+"""Combines the components that record events into one part of the daemon."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from gd2raft.sunrpc.server import SunRpcServer
 
 
 class Observer:
-    """`host`: where GlusterFS's processes reach this daemon."""
+    """Owns the watchers. `host` is the address at which GlusterFS processes reach this daemon."""
 
     about = (
         model.EVENTS,
@@ -32,7 +32,7 @@ class Observer:
         model.PEERS,
         model.BRICKS,
     )
-    """Keys whose changes on_events() wants."""
+    """The key prefixes whose changes must be passed to on_events()."""
 
     def __init__(
         self,
@@ -72,12 +72,14 @@ class Observer:
         self._delivery.prepare()
 
     def quorum_lost_at(self) -> float:
-        """Epoch seconds; 0 when there is one, or this peer doesn't vote."""
+        """Return when the quorum was lost, in epoch seconds. 0 with a quorum or on a learner."""
         return self._pool.lost_since
 
     def on_events(self, changes: Sequence[Change] | None) -> None:
-        """The state changed; None: anything may have. Most of a thousand peers neither lead nor
-        have a brick: none of their tasks is woken.
+        """Wake the watchers that a state change affects. None means that anything may have changed.
+
+        Nothing is woken on a peer that neither leads nor has a brick, like most peers of a large
+        pool.
         """
         kinds = {change.key.partition("/")[0] + "/" for change in changes or ()}
         pool, had_bricks = self._membership, self._has_bricks
@@ -96,7 +98,7 @@ class Observer:
             self._delivery.prepare()
         if changes is None or (self._pool.leads and model.PEERS in kinds):
             self._pool.changed()
-        if had_bricks and model.EVENTS in kinds:  # a condition begins and ends with one
+        if had_bricks and model.EVENTS in kinds:  # Every condition starts and ends with an event.
             self._local.conditions_changed()
         if jobs.RESULTS in kinds:
             self._pool.on_results(changes or ())

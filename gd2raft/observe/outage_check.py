@@ -1,7 +1,7 @@
-"""Asks the bricks whether a client has really lost them.
+"""Confirms a client outage by asking the bricks whether they have lost the client.
 
-A mount says "down" when it ends the graph of an old volfile, in the same words as when it is cut
-off. Each "down" that was put down to an old graph is checked here.
+A mount sends the same "down" event when it retires an old graph as when it is cut off. Every "down"
+event that was attributed to an old graph is verified here.
 """
 
 from __future__ import annotations
@@ -18,18 +18,18 @@ from gd2raft.membership import Membership
 from gd2raft.tasks import Worker
 
 AFTER_S = (0.0, 5.0, 50.0)
-"""At once; when the client has asked for the bricks' ports again; when they have given up a
-connection on which nothing arrives.
+"""Times of the checks: immediately, after the client has requested the bricks' ports again, and
+after the bricks have dropped a silent connection.
 """
 PAUSE_S = 0.5
 SETS_MAX = 4
-"""Of a volume, each time: a new volfile makes every mount say "down" of every set."""
+"""Maximum subvolumes per volume and check. A new volfile makes every mount report all as down."""
 AskClients = Callable[[Sequence[str], model.Volume], Awaitable[Mapping[str, VolumeClients]]]
-"""Ids of peers -> what each knows of the volume's clients."""
+"""Returns what each of the given peers knows about the volume's clients."""
 
 
 class OutageCheck(Worker):
-    """`confirmed` is called for a subject that has too few bricks."""
+    """Calls `confirmed` for a subject that is connected to too few bricks."""
 
     task_name = "client outage check"
 
@@ -42,7 +42,7 @@ class OutageCheck(Worker):
         self._due: dict[Subject, list[float]] = {}
 
     def suspect(self, subject: Subject) -> None:
-        """Not a mount on a peer: bricks see that peer's services at the same address."""
+        """Schedule checks. Mounts on a peer are skipped, as its services have the same address."""
         if reachability.is_outside(self._membership.view(), subject.host):
             self._due[subject] = [time.monotonic() + after_s for after_s in AFTER_S]
             self.start()

@@ -1,5 +1,6 @@
-"""What the leader sees of the pool: peers that come and go, who leads, whether there was a quorum;
-and the end of long work, which the last peer that worked at it tells.
+"""Records pool events: peers going offline and online, leader changes and quorum loss.
+
+It also records the end of a job, which the last peer to finish reports.
 """
 
 from __future__ import annotations
@@ -20,21 +21,25 @@ from gd2raft.observe.quorum_alarm import raise_alarm
 from gd2raft.tasks import Worker, cancel_tasks, start_supervised, wait_event
 
 OFFLINE_MAX = 2000
-"""So many are noted with their time and an event: more would not fit into a value of the store."""
+"""Maximum number of offline peers that are recorded. More would not fit into one store value."""
 PAUSE_EACH_S = 0.05
-"""For each of them, until they are noted again: the record goes whole to every peer, and while a
-large pool starts it would do so every second.
+"""Pause per offline peer before the record is written again.
+
+The whole record is replicated to every peer, which would otherwise happen every second while a
+large pool starts.
 """
 LOOK_S = 1.0
 URGENT_LOOK_S = 0.25
-"""For a leader that has webhooks to tell within a second."""
+"""The interval on a leader with webhooks, which must be notified within a second."""
 ELECTION_S = 5.0
-"""So long there may be no quorum without a word: an election looks like that."""
+"""A quorum loss shorter than this is not reported, because an election looks the same."""
 
 
 def nobody_led(listed: Sequence[events.Listed], since: float) -> bool:
-    """Whether the pool was without a leader for long, and not only this peer cut off from it: then
-    one would have been elected soon, or have missed this peer.
+    """Return whether the whole pool was without a leader for a long time.
+
+    If only this peer was cut off, a leader would have been elected quickly or would have recorded
+    this peer as disconnected.
     """
     for _, event, _ in listed:
         if event.name == "LEADER_CHANGED" and event.at > since:
@@ -45,7 +50,7 @@ def nobody_led(listed: Sequence[events.Listed], since: float) -> bool:
 
 
 class PoolWatch(Worker):
-    """`leads_now`: called when this peer begins to lead, or ends to."""
+    """Watches the pool. `leads_now` is called when this peer gains or loses leadership."""
 
     task_name = "pool watch"
 
@@ -55,11 +60,11 @@ class PoolWatch(Worker):
         self._leads_now = leads_now
         self._membership = membership
         self._notebook = notebook
-        self.leads = False  # as of the last call of `leads_now`
+        self.leads = False  # As of the last call to `leads_now`.
         self._not_before = 0.0
-        self.lost_since = 0.0  # epoch seconds, 0: there is a quorum
-        self._gap: tuple[float, float] | None = None  # without a quorum, and not told yet
-        self._unseen: set[str] = set()  # voters that were missed while there was no quorum
+        self.lost_since = 0.0  # In epoch seconds, or 0 while there is a quorum.
+        self._gap: tuple[float, float] | None = None  # A period without quorum, not yet recorded.
+        self._unseen: set[str] = set()  # Voters that were unreachable while there was no quorum.
         self._seen: tuple[object, object] = (None, None)
         self._stored: object = None
         self._wake = asyncio.Event()
@@ -75,9 +80,7 @@ class PoolWatch(Worker):
             await wait_event(self._wake, self._pause_s())
 
     def _pause_s(self) -> float | None:
-        """None where nothing can be seen: a pool of one sleeps until somebody joins, a learner
-        until it votes.
-        """
+        """Return the polling interval, or None on a learner or in a single-peer pool."""
         store = self._membership.store
         if self._membership.leads():
             if self.leads and len(store.list(model.PEERS, limit=2)) == 1:
@@ -86,7 +89,7 @@ class PoolWatch(Worker):
         return None if store.status().role == "learner" else LOOK_S
 
     def changed(self) -> None:
-        """Somebody joined, left or exited, or the role of this peer changed."""
+        """Check now, because a peer joined, left or exited, or this peer's role changed."""
         self._wake.set()
 
     def _look(self) -> None:
@@ -121,7 +124,11 @@ class PoolWatch(Worker):
             self._leads_now()
 
     def _note_quorum(self, lost: float, regained: float) -> None:
-        """Any voter tells it, under the same keys: the new leader may have been down meanwhile."""
+        """Record a past quorum loss.
+
+        Every voter does this under the same keys, because the new leader may have been down at the
+        time.
+        """
         pool = self._membership
         if pool.leads() or nobody_led(events.listed(pool.view()), lost):
             key = f"{model.EVENTS}quorum.{pool.store.status().term}."
@@ -137,14 +144,15 @@ class PoolWatch(Worker):
                 )
                 self._notebook.note_once(key + name, event)
         elif time.time() - regained < ELECTION_S:
-            return  # the new leader's event may be on its way
+            return  # The new leader's event may still arrive.
         self._gap = None
 
     def _note_offline(self, *, anew: bool) -> None:
-        """`online()` gives the same object while nobody comes or goes.
+        """Record the offline peers if they have changed.
 
-        The stored record is watched too: what a former leader noted without a quorum is committed
-        after the election, when those peers may be back.
+        `online()` returns the same object until they do. The stored record is watched as well,
+        because a former leader's entry from a time without quorum is committed after the election,
+        when those peers may be back.
         """
         pool = self._membership
         online, guard = pool.online(), pool.store.get("peers")
@@ -164,7 +172,7 @@ class PoolWatch(Worker):
         self._notebook.conditions(conditions.POOL, found, well)
 
     def on_results(self, changes: Sequence[Change]) -> None:
-        """Those of jobs, among other changes."""
+        """Record an event if one of these changes is this peer's result and completes a job."""
         for change in changes:
             if not change.key.startswith(jobs.RESULTS):
                 continue

@@ -1,5 +1,7 @@
-"""Without a quorum no event can be stored, and nobody leads who would send it. So each voter that
-misses the others tells the webhooks itself, outside the order of the stored events.
+"""Notifies webhooks directly when the quorum is lost.
+
+Without a quorum, no event can be stored and there is no leader to deliver it. Each voter that
+cannot reach the others therefore sends the alarm itself, outside the order of the stored events.
 """
 
 from __future__ import annotations
@@ -17,18 +19,19 @@ from gd2raft.rest.v1.webhooks import NotTaken, Sender
 
 NAME = "PEER_NO_QUORUM"
 WITH_ETCD = 3
-"""So many peers send it where none votes."""
+"""Number of peers that send the alarm in a pool that uses etcd and so has no voters."""
 
 
 async def raise_alarm(pool: Membership, since: float, after_s: float) -> None:
-    """Until every webhook has taken it. Cancel it when the quorum is back."""
+    """Send the alarm until every webhook accepts it. Cancel this when the quorum returns."""
     await asyncio.sleep(after_s)
     status, view, me = pool.store.status(), pool.view(), pool.peer_id
     first = [key for key, _ in pool.store.list(model.PEERS, limit=WITH_ETCD)]
     if status.quorum or (me not in status.voters and model.PEERS + me not in first):
         return
     event = Event(name=NAME, at=since, peer_id=me, data={"host": view.host(me), "uuid": me})
-    # not with the pool's id, which would make it a duplicate of this revision's event
+    # Use a random id. With the pool's id, this would look like a duplicate of the event at this
+    # revision.
     body = webhooks.body_of(uuid.uuid4().hex, Listed(Place(status.revision), event))
     await asyncio.gather(*(_send(hook.webhook, body) for hook in webhooks.hooks(view)))
 

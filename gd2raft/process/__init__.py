@@ -1,7 +1,8 @@
-"""glusterfsd and glusterfs: spawn, adopt, watch, restart with back-off, ports.
+"""Spawns, adopts, watches and restarts glusterfsd and glusterfs, and allocates their ports.
 
-Entry point: `ProcessManager.follow(bricks, services)`. What should run is handed in as data; this
-package knows nothing of volumes' records, the store or the wire. The processes outlive the daemon.
+The entry point is `ProcessManager.follow(bricks, services)`. The desired processes are passed in as
+data, and this package knows nothing about volume records, the store or the wire protocols. The
+processes outlive the daemon.
 """
 
 from gd2raft.process.manager import ProcessManager

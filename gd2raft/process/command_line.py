@@ -1,7 +1,8 @@
-"""From a spec to a command line and its files, and back from a command line to what it serves.
+"""Builds a command line and file paths from a spec, and parses the command line of a process.
 
-Pure: no process is looked at here. A process is ours when its -p lies in our rundir, and it is
-*this* one when -p is exactly its pid file; everything that adopts or kills rests on that.
+This module does no I/O. A process belongs to this daemon if its -p argument is inside our rundir,
+and it matches a spec if -p is exactly that spec's pid file. All adopting and killing relies on this
+rule.
 """
 
 from __future__ import annotations
@@ -18,8 +19,10 @@ from gd2raft.process.specs import BrickSpec, ProgramSpec, ServiceSpec
 
 SOCKET_PATH_BYTES_MAX = 107
 GLUSTER_RUN = "/var/run/gluster"
-"""Compiled into GlusterFS: a brick doesn't start when it can't make its changelog's socket in
-there, nor quotad its own (seen with 10.3). glusterd's pid files are there too.
+"""The run directory that is compiled into GlusterFS.
+
+A brick does not start unless it can create its changelog socket there, and quotad needs it for its
+own socket (observed with 10.3). glusterd's pid files are there too.
 """
 _NAME_BYTES_MAX = 180
 _PORT = "\0"
@@ -27,10 +30,10 @@ NO_LOG = "/dev/null"
 
 
 class Places(msgspec.Struct, frozen=True):
-    """Where files go.
+    """The directories for the processes' files.
 
-    `short_rundir` holds the sockets when rundir is too long a name for one (108 bytes with its
-    end).
+    `short_rundir` holds the sockets if their path in rundir would exceed 108 bytes, including the
+    terminating NUL.
     """
 
     rundir: str
@@ -53,20 +56,22 @@ class Places(msgspec.Struct, frozen=True):
         )
 
     def owns(self, pid_file: str) -> bool:
-        """Is this a pid file that `pid_file` could have made?
+        """Return whether the `pid_file` method could have produced this path.
 
-        Not those of a daemon whose rundir lies in ours.
+        This excludes the pid files of another daemon whose rundir is inside ours.
         """
         folder, _, below = pid_file.partition(f"{self.rundir}/")
         return not folder and below.count("/") == 2 and below.endswith(".pid")
 
     def inherits(self, pid_file: str) -> bool:
-        """Is it one of glusterd's? What runs with it was there before us (inherited.py)."""
+        """Return whether the pid file is glusterd's, so its process is inherited (inherited.py)."""
         return pid_file.startswith(f"{self.glusterd_run}/") and pid_file.endswith(".pid")
 
     def pid_file(self, spec: BrickSpec | ServiceSpec) -> str:
-        """The digest keeps /a/b and /a-b apart: glusterfsd locks this file, so that there is one
-        process for one of them.
+        """Return the path of the spec's pid file.
+
+        glusterfsd locks this file to ensure one process per brick, so a digest distinguishes /a/b
+        from /a-b.
         """
         if isinstance(spec, BrickSpec):
             return f"{self.rundir}/vols/{spec.volume}/{_file_name(spec.brick_path, always_digest=True)}.pid"
@@ -80,38 +85,37 @@ class Places(msgspec.Struct, frozen=True):
 
 
 class Launch(msgspec.Struct, frozen=True):
-    """One process that should run: its files, its command line, and what of it may not change while
-    it runs.
-    """
+    """A desired process: its files, its command line, and the identity that must not change."""
 
     key: str
     program: str
     sign_in_name: str
-    """The brick's name that it signs in with; empty: it doesn't."""
+    """The brick name with which the process signs in, or empty if it does not sign in."""
     bind_address: str
     pid_file: str
     socket: str
     log_file: str
     arguments: tuple[str, ...]
-    """Without the program; `command_line` puts the port in where a NUL stands (no argument can hold
-    one by itself).
+    """The arguments without the program. `command_line` replaces each NUL with the port.
+
+    A real argument can never contain a NUL.
     """
     identity: tuple[str, ...]
     once: bool
     volfile_ids: tuple[str, ...] = ()
-    """Of a brick: the one that it is started with, then those that it may run under as well."""
+    """For a brick, the volfile id that it starts with, followed by other acceptable ones."""
     foreign: bool = False
     """Whether the program is not part of GlusterFS. `pid_file` then names its note."""
 
     def command_line(self, port: int, *, logs: bool = True) -> list[str]:
-        """`logs` False: its log can't be opened, without which it would not start."""
+        """Return the arguments. Pass `logs=False` if the log cannot be opened, so it still starts."""
         words = [text.replace(_PORT, str(port)) for text in self.arguments]
         return words if logs else [NO_LOG if word == self.log_file else word for word in words]
 
 
 @functools.lru_cache(maxsize=4096)
 def launch_of(spec: BrickSpec | ServiceSpec | ProgramSpec, places: Places) -> Launch:
-    """(Asked for everything that runs, at each change of a volume here.)"""
+    """Return the Launch for a spec. Cached, as every volume change needs it for all processes."""
     if isinstance(spec, ProgramSpec):
         return _program(spec, places)
     return _brick(spec, places) if isinstance(spec, BrickSpec) else _service(spec, places)
@@ -204,7 +208,7 @@ def _program(spec: ProgramSpec, places: Places) -> Launch:
 
 
 class CommandLine(msgspec.Struct, frozen=True):
-    """What a running glusterfs or glusterfsd says of itself, from /proc/<pid>/cmdline."""
+    """The parsed /proc/<pid>/cmdline of a running glusterfs or glusterfsd."""
 
     pid_file: str = ""
     socket: str = ""
@@ -217,21 +221,21 @@ class CommandLine(msgspec.Struct, frozen=True):
 
     @property
     def key(self) -> str:
-        """As in the specs: a brick's path, else the service's name."""
+        """Return the process's key: the path of a brick or the name of a service."""
         return self.brick_name if self.brick_name.startswith("/") else self.volfile_id
 
     def same_process(self, other: CommandLine) -> bool:
         return self.words == other.words
 
     def is_as(self, launch: Launch) -> bool:
-        """Would a restart change what it serves, to whom, or from where?"""
+        """Return whether the process matches the launch, so that it needs no restart."""
         if launch.identity == launch.arguments:
             wanted = launch.command_line(self.port, logs=self.log_file != NO_LOG)
             return self.words[1:] == tuple(wanted)
         return self.volfile_id in launch.volfile_ids and self.identity_words() == launch.identity
 
     def identity_words(self) -> tuple[str, ...]:
-        """The words that a brick's Launch.identity is made of, in its order."""
+        """Return the arguments that correspond to a brick's Launch.identity, in the same order."""
         host = (
             "-s",
             _after(self.words, "-s"),
@@ -248,7 +252,7 @@ class CommandLine(msgspec.Struct, frozen=True):
 
 
 def parse_command_line(words: Sequence[str]) -> CommandLine | None:
-    """None when it isn't a glusterfs or glusterfsd.
+    """Parse a command line, or return None if the program is not glusterfs or glusterfsd.
 
     >>> parse_command_line(["/usr/sbin/glusterfsd", "-p", "/run/gd2raft/vols/v/b1.pid", "--brick-port", "50000"]).port
     50000
@@ -279,7 +283,7 @@ def _after(words: Sequence[str], flag: str) -> str:
 
 
 def option_of(words: Sequence[str], part: str) -> str:
-    """The value of the --xlator-option whose text has this part."""
+    """Return the text after `part` in the first --xlator-option that contains it."""
     for flag, text in pairwise(words):
         if flag == "--xlator-option" and part in text:
             return text.partition(part)[2]
@@ -287,8 +291,9 @@ def option_of(words: Sequence[str], part: str) -> str:
 
 
 def _file_name(path: str, *, always_digest: bool = False) -> str:
-    """A path as one file name: /bricks/v/b1 -> bricks-v-b1[-<digest>]; a long one is cut, and the
-    digest keeps it apart.
+    """Convert a path to a file name: /bricks/v/b1 -> bricks-v-b1[-<digest>].
+
+    A long name is truncated, and the digest keeps it unique.
     """
     name = path.strip("/").replace("/", "-")
     short = name.encode()[:_NAME_BYTES_MAX].decode(errors="ignore")

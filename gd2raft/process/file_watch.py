@@ -1,8 +1,7 @@
-"""Told by the kernel that files have changed: inotify(7) and fanotify(7), which Python's library
-lacks.
+"""File change notifications with inotify(7) and fanotify(7), which Python's library lacks.
 
-They only make things faster: where the kernel tells nobody, the owner looks by itself now and then.
-Knows folders, not what is in them.
+Notifications are only an optimization. Callers must also poll, because the kernel may not provide
+them. This module does not depend on what the watched directories contain.
 """
 
 from __future__ import annotations
@@ -17,7 +16,7 @@ _CREATE, _DELETE, _MOVED, _GONE, _ONLY_FOLDERS = 0x100, 0x200, 0xC0, 0x400 | 0x8
 _MASK = _CREATE | _DELETE | _MOVED | _GONE | _ONLY_FOLDERS
 _ATTRIBUTES, _WRITTEN, _ONCE = 0x4, 0x8, 0x80000000
 _ONCE_MASK = _CREATE | _DELETE | _MOVED | _GONE | _ATTRIBUTES | _WRITTEN | _ONCE
-# of fanotify, whose _DELETE is the same
+# The fanotify constants. Its _DELETE has the same value.
 _CLOEXEC, _NONBLOCK, _REPORT_FID = 0x1, 0x2, 0x200
 _ADD, _FLUSH, _FILESYSTEM, _IGNORE = 0x1, 0x80, 0x100, 0x440
 _MODIFY, _ON_CHILD = 0x2, 0x08000000
@@ -28,9 +27,7 @@ _libc = ctypes.CDLL(None, use_errno=True)
 
 
 class _Watch:
-    """`on_change` is called on the loop, once for what came together. `fd`: negative when the kernel
-    gave none.
-    """
+    """Calls `on_change` on the event loop once per batch. `fd` is negative if setup failed."""
 
     def __init__(self, fd: int, on_change: Callable[[], None]) -> None:
         self._fd = fd
@@ -51,18 +48,16 @@ class _Watch:
 
 
 class FolderWatch(_Watch):
-    """Something in some folders has changed. Nobody is told when the kernel has no more watches to
-    give (128 for each user by default).
+    """Reports changes in directories.
+
+    Nothing is reported if the kernel's inotify limit is reached (128 per user by default).
     """
 
     def __init__(self, on_change: Callable[[], None]) -> None:
         super().__init__(_libc.inotify_init1(os.O_NONBLOCK | os.O_CLOEXEC), on_change)
 
     def watch(self, folders: Iterable[str]) -> bool:
-        """Those that are there; one that is watched already stays so.
-
-        Whether the kernel tells of all of them.
-        """
+        """Add watches for these directories, and return whether all of them are watched."""
         if self._fd < 0:
             return False
         add = _libc.inotify_add_watch
@@ -70,17 +65,16 @@ class FolderWatch(_Watch):
         return not refused
 
     def watch_once(self, path: str) -> None:
-        """Only the next change of a folder or file, so that a busy one costs one wake-up. May be
-        called in a thread.
-        """
+        """Watch for only the next change, so that a busy path costs one wakeup. Thread-safe."""
         _libc.inotify_add_watch(self._fd, os.fsencode(path), ctypes.c_uint32(_ONCE_MASK))
 
 
 class WriteWatch(_Watch):
-    """Something was written or deleted anywhere on a file system. That ends all watches: a busy
-    disk costs one wake-up, and its writers nothing more.
+    """Reports a write or deletion anywhere on a file system.
 
-    Without CAP_SYS_ADMIN, before Linux 5.1, or on a file system without file handles, nobody is told.
+    The first event removes all watches, so a busy disk costs one wakeup and does not slow its
+    writers. Nothing is reported without CAP_SYS_ADMIN, before Linux 5.1, or on a file system
+    without file handles.
     """
 
     def __init__(self, on_write: Callable[[], None]) -> None:
@@ -89,8 +83,9 @@ class WriteWatch(_Watch):
         super().__init__(_libc.fanotify_init(flags, os.O_RDONLY), on_write)
 
     def watch_once(self, path: str, *, ignored: str) -> None:
-        """The file system of `path`; from Linux 6.0 on, without the files that are directly in the
-        folder `ignored`. May be called in a thread.
+        """Watch the file system that contains `path`. Thread-safe.
+
+        From Linux 6.0, files directly inside the directory `ignored` are excluded.
         """
         self._mark(_ADD | _IGNORE, _MODIFY | _DELETE | _ON_CHILD, ignored)
         self._mark(_ADD | _FILESYSTEM, _MODIFY | _DELETE, path)

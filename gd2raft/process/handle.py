@@ -1,7 +1,7 @@
-"""One running process, child or not, held by a pidfd: told of its end, signalled and reaped without
-ever meeting a reused pid.
+"""A pidfd handle for a running process, whether or not it is our child.
 
-Knows nothing of what the process is for.
+The handle detects the exit of the process, signals it and reaps it without any risk from pid reuse.
+This module does not depend on what the process does.
 """
 
 from __future__ import annotations
@@ -18,9 +18,10 @@ from gd2raft.process.pidfd import P_PIDFD, pidfd_open, pidfd_send_signal
 
 
 class Handle:
-    """A live process.
+    """A running process.
 
-    `on_end` is called on the loop, once, when it has ended (then `ended` is True and it is reaped).
+    `on_end` is called once on the event loop after the process has exited and been reaped. `ended`
+    is true by then.
     """
 
     def __init__(self, pid: int, pidfd: int, line: CommandLine, on_end: Callable[[], None]) -> None:
@@ -28,7 +29,7 @@ class Handle:
         self.line = line
         self.ended = False
         self.exit_code: int | None = None
-        """As subprocess has it: negative for a signal. None while it runs, and for one that wasn't our child."""
+        """Negative for a signal, as in subprocess. None while running, or if not our child."""
         self._pidfd = pidfd
         self._on_end = on_end
         self._loop = asyncio.get_running_loop()
@@ -45,14 +46,14 @@ class Handle:
                 pidfd_send_signal(self._pidfd, number)
 
     def release(self) -> None:
-        """Lets go of it; it keeps running."""
+        """Close the handle and leave the process running."""
         if not self.ended:
             self.ended = True
             self._loop.remove_reader(self._pidfd)
             os.close(self._pidfd)
 
     def _readable(self) -> None:
-        if self.line.foreign:  # its children would otherwise compete with its successor's
+        if self.line.foreign:  # Its children would otherwise compete with its successor's.
             self.signal(signal.SIGKILL)
         with contextlib.suppress(ChildProcessError):
             if result := os.waitid(P_PIDFD, self._pidfd, os.WEXITED | os.WNOHANG):
@@ -64,10 +65,10 @@ class Handle:
 
 
 def open_verified(pid: int, fits: Callable[[CommandLine], bool]) -> tuple[int, CommandLine] | None:
-    """A pidfd of `pid` and its command line, if that fits; the caller closes it. None otherwise.
+    """Return a pidfd and the command line of `pid` if `fits` accepts it, or else None.
 
-    The pidfd is opened first: what is then read from /proc was this process, if it still lives
-    afterwards.
+    The caller must close the pidfd. It is opened first, so if the process is still alive
+    afterwards, the data read from /proc belongs to it.
     """
     try:
         pidfd = pidfd_open(pid)
@@ -81,14 +82,14 @@ def open_verified(pid: int, fits: Callable[[CommandLine], bool]) -> tuple[int, C
 
 
 def describe_exit(code: int | None) -> str:
-    """An exit code in words.
+    """Describe an exit code in words.
 
     >>> describe_exit(-9), describe_exit(15), describe_exit(None)
     ('killed by SIGKILL', 'ended by SIGTERM', 'ended')
     """
     if code is None:
         return "ended"
-    if code == signal.SIGTERM:  # glusterfsd catches it and exits with its number
+    if code == signal.SIGTERM:  # glusterfsd catches SIGTERM and exits with its number.
         return "ended by SIGTERM"
     if code >= 0:
         return f"exited with code {code}"

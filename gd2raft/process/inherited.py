@@ -1,10 +1,11 @@
-"""What glusterd started on this peer before gd2raft took it over: found by glusterd's pid files, and
-left running.
+"""Finds the processes that glusterd started before the takeover, so that they can keep running.
 
-Its command lines aren't ours, so they can't be compared with what is wanted. What is wanted when a
-process is first met is noted instead; once that is something else, the process is replaced by one
-of ours. The folder of these notes, below rundir, says that there was a takeover: like the processes
-themselves it is gone after a boot. Reads and writes small files; starts and ends nothing.
+They are found through glusterd's pid files. Their command lines differ from ours and cannot be
+compared with a spec. The spec that applies when a process is first seen is saved instead, and the
+process is replaced with our own once the spec changes.
+
+The directory of these notes, inside rundir, shows that there was a takeover. Like the processes, it
+disappears at reboot. This module only reads and writes small files.
 """
 
 from __future__ import annotations
@@ -20,17 +21,17 @@ from gd2raft.process.command_line import CommandLine, Launch, Places, option_of
 
 FOLDER = "from-glusterd"
 ELSEWHERE = "elsewhere"
-"""The note with the volumes that had no brick on this peer."""
+"""The note that lists the volumes without a brick on this peer."""
 
 
 def begin(rundir: Path, elsewhere: Iterable[str]) -> None:
-    """From now on what glusterd has left is inherited."""
+    """Mark the processes that glusterd left running as inherited."""
     (rundir / FOLDER).mkdir(parents=True, exist_ok=True)
     (rundir / FOLDER / ELSEWHERE).write_text("\n".join(elsewhere))
 
 
 def replace(rundir: Path, key: str) -> None:
-    """This process of glusterd's is not as wanted, whatever is wanted."""
+    """Mark an inherited process for replacement, whatever its spec is."""
     (rundir / FOLDER / _note_of(key)).write_text("replace")
 
 
@@ -39,21 +40,23 @@ def _note_of(key: str) -> str:
 
 
 class Inherited:
-    """Without the folder of notes nothing is inherited."""
+    """The processes inherited from glusterd. There are none if the notes directory is missing."""
 
     def __init__(self, places: Places) -> None:
         self._places = places
         self._notes = Path(places.rundir) / FOLDER
         note = self._notes / ELSEWHERE
         self.taken_over = note.exists()
-        """Since this machine was started."""
+        """Whether this peer was taken over since the machine booted."""
         self.elsewhere = tuple(note.read_text().split()) if self.taken_over else ()
-        """Volumes that glusterd ran services for on this peer, which had no brick of them."""
+        """Volumes for which glusterd ran services on this peer although it had none of their
+        bricks.
+        """
 
     def processes(self) -> Iterator[tuple[int, CommandLine]]:
-        """Each with the pid file that it was found by.
+        """Yield each inherited process with the pid file through which it was found.
 
-        One self-heal daemon may serve several volumes; each has a pid file that names it.
+        A self-heal daemon that serves several volumes is yielded once for each volume's pid file.
         """
         if not self._notes.is_dir():
             return
@@ -70,7 +73,7 @@ class Inherited:
                 yield pid, msgspec.structs.replace(line, pid_file=str(path), volfile_id=served)
 
     def is_as(self, line: CommandLine, launch: Launch) -> bool:
-        """Does the process do what is wanted, as far as it can be told?"""
+        """Return whether the process matches the launch, as far as that can be determined."""
         if line.brick_name and not self._is_brick(line, launch):
             return False
         digest = hashlib.sha256(repr(launch.identity).encode()).hexdigest()

@@ -1,4 +1,4 @@
-"""Which GlusterFS this machine has."""
+"""Detects the GlusterFS version that is installed on this machine."""
 
 from __future__ import annotations
 
@@ -13,12 +13,15 @@ from gd2raft.process.spawn import find_program
 from gd2raft.process.specs import Refusal
 
 _VERSION = re.compile(rb"glusterfs ((\d+)\S*)\nRepository revision")
-"""What `glusterfsd --version` prints. Reading it from the file saves a process at every start."""
+"""Matches the text of `glusterfsd --version`. Searching the binary saves a process at startup."""
 
 
 @functools.cache
 def op_version() -> int:
-    """The highest that both this daemon and the GlusterFS installed at its start support."""
+    """Return the highest op-version that this daemon and the installed GlusterFS both support.
+
+    The result is cached, so it reflects the version that was installed when the daemon started.
+    """
     try:
         found = _VERSION.search(Path(find_program("glusterfsd")).read_bytes())
     except (Refusal, OSError):
@@ -28,7 +31,7 @@ def op_version() -> int:
 
 
 def replaced_version(pid: int) -> str:
-    """The version that a process runs, if another one is installed by now; else "". Blocks."""
+    """Return a process's GlusterFS version if another one is installed now, or "". Blocks."""
     try:
         programs = (f"/proc/{pid}/exe", find_program("glusterfsd"))
         if os.path.samefile(*programs):

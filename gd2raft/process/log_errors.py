@@ -1,7 +1,7 @@
-"""The log of a GlusterFS process: whether it can have one, and what it wrote to it before it died: the first errors of this run, which are
-the cause; later ones follow from them.
+"""Checks that a GlusterFS process can open its log, and extracts from it why the process died.
 
-Knows the format of the log and nothing else.
+The first errors of a run are the cause, and later ones are consequences. This module depends only
+on the log format.
 """
 
 from __future__ import annotations
@@ -15,12 +15,12 @@ _LINES_MAX = 3
 _TEXT_MAX = 600
 _LINE = re.compile(r"^\[[^\]]*\] [EC] (?:\[MSGID: \d+\] )?\[[^\]]*\] \S+: (.*)$", re.MULTILINE)
 _HUNG_UP = "SSL routines::unexpected eof"
-"""Logged as an error whenever a client of a TLS brick leaves."""
+"""GlusterFS logs this as an error whenever a client of a TLS brick disconnects."""
 _FOLLOWS = ("Initialization of volume failed", "initializing translator failed", "init failed")
 
 
 def can_log(path: str) -> bool:
-    """Whether GlusterFS can open its log there: without one it doesn't start."""
+    """Return whether GlusterFS can open this log file. It does not start otherwise."""
     try:
         Path(path).parent.mkdir(parents=True, exist_ok=True)
         os.close(os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_CLOEXEC, 0o600))
@@ -30,7 +30,7 @@ def can_log(path: str) -> bool:
 
 
 def size_of(path: str) -> int:
-    """Where the next line will start; 0 when there is no log."""
+    """Return the size of the log, or 0 if it does not exist."""
     try:
         return Path(path).stat().st_size
     except OSError:

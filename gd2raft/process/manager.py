@@ -1,8 +1,7 @@
-"""The processes of this peer: what should run comes in, one Supervisor each makes it so, and what runs
-can be asked.
+"""Manages this peer's processes, with one Supervisor for each desired or running process.
 
-Knows all supervisors and finds the right one; how a process is started, watched and stopped is
-supervisor.py's.
+This module routes requests and queries to the right supervisor. supervisor.py starts, watches and
+stops the process.
 """
 
 from __future__ import annotations
@@ -41,12 +40,11 @@ _ADOPT_S = 60.0
 
 
 class ProcessManager:
-    """Make it and use it on one event loop: `start`, then `follow` as often as you like, then
-    `close`.
+    """Use on one event loop: call `start`, then `follow` as often as needed, then `close`.
 
-    `terminate(socket_path, brick_path, timeout_s)` sends brick-op TERMINATE; it may raise, SIGTERM
-    follows then. `on_change(key)` is called on the loop when a process came online, went offline,
-    or has another pid or port.
+    `terminate(socket_path, brick_path, timeout_s)` sends the TERMINATE brick operation. If it
+    raises, SIGTERM is sent instead. `on_change(key)` is called on the event loop when a process
+    comes online, goes offline, or changes its pid or port.
     """
 
     def __init__(
@@ -87,12 +85,12 @@ class ProcessManager:
         self._executor: ThreadPoolExecutor | None = None
         self._told = False
 
-    # life
+    # Lifecycle
 
     async def start(self) -> None:
-        """Adopts what runs already with our rundir.
+        """Adopt the processes that already run with our rundir.
 
-        Nothing is started or stopped before the first `follow`.
+        Nothing is started or stopped before the first call to `follow`.
         """
         self._executor = self._shared.executor = ThreadPoolExecutor(
             _THREADS, thread_name_prefix="process"
@@ -104,21 +102,21 @@ class ProcessManager:
             )
         for held, listens in found:
             key = held.line.key
-            # a second one, of a volume that is gone: nobody will want it
+            # A duplicate key belongs to a deleted volume, so that process will never be wanted.
             if key in self._supervisors:
                 key = f"{key}#{held.pid}"
             self._supervisor(key).attach(held, online=listens or not held.line.brick_name)
 
     async def close(self) -> None:
-        """Lets go of all processes; they keep running."""
+        """Release all processes and leave them running."""
         await asyncio.gather(*(supervisor.close() for supervisor in self._supervisors.values()))
         self._supervisors.clear()
         if self._executor is not None:
             self._executor.shutdown(wait=False, cancel_futures=True)
-        with contextlib.suppress(OSError):  # there is none, or what runs on has its sockets there
+        with contextlib.suppress(OSError):  # It is missing, or still holds sockets in use.
             os.rmdir(self._places.short_rundir)
 
-    # what should run
+    # Desired processes
 
     async def follow(
         self,
@@ -128,10 +126,10 @@ class ProcessManager:
         stop_others: bool = True,
         stop: Collection[str] = (),
     ) -> None:
-        """From now on exactly these should run. Returns at once; what runs as wanted is left alone.
+        """Set the processes that should run, and return immediately.
 
-        `stop_others` False: what runs beside them is left alone too (the caller doesn't know yet
-        what is wanted), but for the keys `stop`.
+        Processes that already match are left alone. If the caller does not know the full set yet,
+        it passes `stop_others=False`, and only the keys in `stop` are stopped.
         """
         assert self._executor is not None, "start() comes first"
         specs: list[BrickSpec | ServiceSpec | ProgramSpec] = [*bricks, *services]
@@ -148,9 +146,9 @@ class ProcessManager:
             self._supervisor(key).want(launch)
 
     def keep_unknown(self) -> list[int]:
-        """Nobody knows what was adopted: it runs on until it is wanted, or claim_unknown().
+        """Keep the adopted processes running until they are wanted or claim_unknown() is called.
 
-        The pids.
+        Return their pids.
         """
         self._unknown = set(self._supervisors)
         return sorted(
@@ -160,15 +158,14 @@ class ProcessManager:
         )
 
     def claim_unknown(self) -> None:
-        """It is known now what should run, so the others are to end."""
+        """Allow unknown processes to be stopped, because the desired set is now known."""
         self._unknown.clear()
 
     async def settled(self, keys: Iterable[str], timeout_s: float) -> list[Problem]:
-        """Waits until each of these runs as wanted (or is gone, if it is not wanted) or has failed;
-        returns what went wrong.
+        """Wait until each process is in its desired state or has failed, and return the problems.
 
-        A brick is as wanted when it has signed in, a service when it has fetched its volfile or
-        lived for a moment.
+        A brick is up once it has signed in, and a service once it has fetched its volfile or
+        survived briefly. An unwanted process must have exited.
         """
         keys = list(keys)
         changed = asyncio.Event()
@@ -185,25 +182,25 @@ class ProcessManager:
         ]
 
     def retry(self, keys: Iterable[str]) -> None:
-        """Forgets the back-off of these, and lets a `once` service that ended run again."""
+        """Reset the backoff of these processes, and let finished `once` services run again."""
         for key in keys:
             if supervisor := self._supervisors.get(key):
                 supervisor.retry()
 
     def signal(self, key: str, number: signal.Signals) -> bool:
-        """Send a signal that doesn't end it (SIGUSR1: write a statedump). False: it doesn't run."""
+        """Send a non-fatal signal, such as SIGUSR1. Return False if the process is not running."""
         supervisor = self._supervisors.get(key)
         if supervisor is None or supervisor.handle is None:
             return False
         supervisor.handle.signal(number)
         return True
 
-    # what GlusterFS says
+    # Notifications from GlusterFS
 
     def signed_in(self, brick_path: str, port: int, pid: int) -> bool:
-        """SIGNIN of a local process.
+        """Handle a SIGNIN from a local process.
 
-        False: it isn't a process of ours that serves just this on that port, or isn't wanted.
+        Return False unless it is our process for this brick and port, and the brick is wanted.
         """
         supervisor = self._supervisors.get(brick_path)
         if supervisor is None:
@@ -229,23 +226,23 @@ class ProcessManager:
             supervisor.signed_out()
 
     def volfile_served(self, volfile_id: str) -> None:
-        """A volfile was given for this id: if a service with that name is starting, it has come up."""
+        """Mark a starting service as online, because it has fetched its volfile."""
         if supervisor := self._supervisors.get(volfile_id):
             supervisor.volfile_served()
 
-    # what can be asked
+    # Queries
 
     def port_of(self, brick_path: str) -> int:
-        """0 when it is not online."""
+        """Return the brick's port, or 0 if it is not online."""
         return self.status(brick_path).port
 
     def status(self, key: str) -> ProcessStatus:
-        """Of a brick by its path, or of a service by its name."""
+        """Return the status of a brick by its path, or of a service by its name."""
         supervisor = self._supervisors.get(key)
         return supervisor.status() if supervisor else ProcessStatus(key=key)
 
     def log_of(self, key: str) -> str:
-        """The file that it writes its log to; "" when it doesn't run."""
+        """Return the process's log file, or "" if it is not running."""
         supervisor = self._supervisors.get(key)
         return (
             supervisor.handle.line.log_file
@@ -257,7 +254,7 @@ class ProcessManager:
         return [self._supervisors[key].status() for key in self.keys() if not key.startswith("/")]
 
     def keys(self) -> list[str]:
-        """Every process that is wanted or still there."""
+        """Return the key of every process that is wanted or still running."""
         if not self._supervisors:
             return []
         return sorted(
@@ -267,21 +264,21 @@ class ProcessManager:
         )
 
     def pid_file_of(self, key: str) -> str:
-        """Where it writes its pid; empty when it isn't known.
+        """Return the process's pid file, or "" if it is unknown.
 
-        A self-heal daemon must be told, with its volfile.
+        A self-heal daemon must be given this path with its volfile.
         """
         return self._known(key, lambda launch: launch.pid_file, lambda line: line.pid_file)
 
     def is_inherited(self, key: str) -> bool:
-        """Whether it runs, and glusterd has started it."""
+        """Return whether the process is running and was started by glusterd."""
         return bool(pid_file := self.pid_file_of(key)) and self._places.inherits(pid_file)
 
     def socket_of(self, key: str) -> str:
-        """Its socket for brick operations; empty when it isn't known."""
+        """Return the process's socket for brick operations, or "" if it is unknown."""
         return self._known(key, lambda launch: launch.socket, lambda line: line.socket)
 
-    # inside
+    # Internals
 
     def _known(
         self, key: str, wanted: Callable[[Launch], str], running: Callable[[CommandLine], str]
@@ -316,7 +313,7 @@ class ProcessManager:
         if visibly:
             try:
                 self._on_change(key)
-            except Exception as error:  # handed in; a supervisor must not die of it
+            except Exception as error:  # A failing callback must not kill a supervisor.
                 self._log.error(
                     "handling a change of a process's status raised an error",
                     key=key,
@@ -330,12 +327,11 @@ class ProcessManager:
 
 
 def _find_all(places: Places, inherited: Inherited) -> list[tuple[Spawned, bool]]:
-    """All running processes of this rundir, held, and whether each listens on its port; with them
-    those that glusterd left.
+    """Return our running and inherited processes, and whether each listens on its port.
 
-    Pid files are in folders of it. Where there is none, nothing was started since the machine was,
-    and /proc is not read: it is long where many daemons share a machine. (Should all of rundir have
-    been removed, a spawn still takes over what runs already.)
+    Pid files are in subdirectories of rundir. If there are none, nothing has been started since
+    boot, and the scan of /proc is skipped because it is slow when many daemons share a machine. If
+    rundir was deleted, spawning still adopts a process that is already running.
     """
     if not any(path.is_dir() for path in Path(places.rundir).glob("*")):
         return []
@@ -350,6 +346,6 @@ def _find_all(places: Places, inherited: Inherited) -> list[tuple[Spawned, bool]
 
 
 def short_rundir(rundir: str) -> str:
-    """For sockets, when rundir is too long a name for them: the same after every restart."""
+    """Return a stable, short directory for sockets whose path in rundir would be too long."""
     base = "/run" if os.access("/run", os.W_OK) else tempfile.gettempdir()
     return f"{base}/gd2raft-{hashlib.sha256(os.fsencode(rundir)).hexdigest()[:12]}"

@@ -1,8 +1,7 @@
-"""A volume mounted for a moment, by a glusterfs process of our own: for what only a client of the
-volume can do.
+"""Mounts a volume temporarily with our own glusterfs process, for work that needs a client.
 
-The mount lives in mounts/ of the run folder; what an earlier daemon left there when it was killed
-is taken away by `forget_mounts`. It must not know why somebody wants a mount.
+Mounts are in mounts/ inside the run directory. `forget_mounts` removes those that a killed daemon
+left behind. This module must not depend on what a mount is used for.
 """
 
 from __future__ import annotations
@@ -22,18 +21,18 @@ from gd2raft.process.shared_mount import SharedMount
 
 FOLDER = "mounts"
 POLL_S = (0.001, 0.05)
-"""At first, and at most: a mount is there after some 15 ms."""
+"""The initial and maximum polling intervals. A mount takes about 15 ms."""
 SHARED_S = 2.0
-"""A shared mount takes new users for so long: all of one command, many commands of a script."""
+"""Time for which a shared mount accepts new users, such as successive commands of a script."""
 UNCACHED = (
     "--attribute-timeout=0",
     "--entry-timeout=0",
     "--xlator-option=*-md-cache.pass-through=true",
     "--xlator-option=*-nl-cache.pass-through=true",
 )
-"""Who uses a mount after somebody else must see what other clients have done in between."""
+"""Disables caching, so that each user of a shared mount sees other clients' latest changes."""
 ONE_THREAD = "--xlator-option=*-client-*.event-threads=1"
-"""A client that is asked for a few attributes starts sooner with it."""
+"""Makes a client start faster, which matters if it only reads a few attributes."""
 END_BY_ITSELF_S, END_S = 1.0, 10.0
 FUSE = "/dev/fuse"
 REJECTED = (
@@ -42,7 +41,7 @@ REJECTED = (
 
 
 class MountFailed(Exception):
-    """The volume could not be mounted; the text has the first errors of the client's log."""
+    """The volume could not be mounted. The message has the first errors from the client log."""
 
     def __init__(self, text: str, hint: str = "") -> None:
         super().__init__(text)
@@ -50,10 +49,7 @@ class MountFailed(Exception):
 
 
 class MountPlace:
-    """Where volfiles come from, and where mounts and logs go.
-
-    `host`, `port`: of the daemon that gives the volfile.
-    """
+    """Creates temporary mounts. `host` and `port` are those of the volfile server."""
 
     def __init__(self, *, host: str, port: int, rundir: Path, logdir: Path) -> None:
         self.host = host
@@ -65,7 +61,7 @@ class MountPlace:
     def shared(
         self, volume: Volume, *, client_pid: int, timeout_s: float
     ) -> contextlib.AbstractAsyncContextManager[Path]:
-        """As `mounted`, but the one that was made a moment ago if the volume is as it was then."""
+        """Mount like `mounted`, but reuse a recent mount if the volume has not changed since."""
         for mount, made_for in self._shared.items():
             if mount.open and made_for == (volume, client_pid):
                 return mount.used()
@@ -87,10 +83,11 @@ class MountPlace:
         folder: Path | None = None,
         options: Sequence[str] = (),
     ) -> AsyncIterator[Path]:
-        """The volume's root, mounted; below .gfid/ everything by its gfid. Raises MountFailed.
+        """Mount the volume and yield its root. Raises MountFailed.
 
-        `client_pid`: negative, tells GlusterFS's xlators what this client may do. `volfile_id`: of
-        another graph than that of clients. `folder`: where, if it has to be somewhere.
+        Files are also accessible by gfid under .gfid/. `client_pid` is a negative number that tells
+        GlusterFS's xlators which privileges the client has. `volfile_id` selects a graph other than
+        the client graph. `folder` sets a fixed mount point.
         """
         if not os.path.exists(FUSE):
             raise MountFailed(
@@ -166,7 +163,7 @@ async def _until_mounted(
     errors: Callable[[], str],
     timeout_s: float,
 ) -> None:
-    """A mount counts when its root can be looked up: then the volume serves."""
+    """Wait until a lookup of the mount's root succeeds, which shows that the volume works."""
     last = "it is not mounted"
     pause_s = POLL_S[0]
     try:
@@ -189,10 +186,10 @@ async def _until_mounted(
 
 
 async def _end(process: asyncio.subprocess.Process, folder: Path) -> None:
-    """It ends with its mount.
+    """Unmount, and signal the client only if it does not exit on its own.
 
-    To signal it at once would race with that: asyncio loses the exit code then, and complains in
-    the log.
+    An immediate signal would race with its exit. asyncio then loses the exit code and logs a
+    warning.
     """
     await _unmount(folder)
     for end, wait_s in ((None, END_BY_ITSELF_S), (process.terminate, END_S), (process.kill, END_S)):
@@ -219,7 +216,7 @@ async def _unmount(folder: Path) -> None:
 
 
 async def forget_mounts(rundir: Path) -> None:
-    """Unmount what a daemon that was killed left; its glusterfs ends with the mount."""
+    """Unmount what a killed daemon left behind. Each glusterfs process exits with its mount."""
     for folder in sorted((rundir / FOLDER).glob("*")):
         await _unmount(folder)
         with contextlib.suppress(OSError):

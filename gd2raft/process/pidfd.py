@@ -1,5 +1,6 @@
-"""Descriptors of processes: pidfd_open(2) and pidfd_send_signal(2), also of a Python that was built
-without them, as conda-forge's is.
+"""Provides pidfd_open(2) and pidfd_send_signal(2), even on a Python built without them.
+
+conda-forge's Python is such a build.
 """
 
 from __future__ import annotations
@@ -9,18 +10,18 @@ import os
 import signal
 
 P_PIDFD = 3
-"""For os.waitid(): <linux/wait.h>."""
+"""The id type for os.waitid(), from <linux/wait.h>."""
 SEND_SIGNAL, OPEN = 424, 434
-"""Their numbers, which are the same for every processor that Debian supports."""
+"""The system call numbers, which are the same on every architecture that Debian supports."""
 
 
 def pidfd_open(pid: int) -> int:
-    """Raises OSError: ESRCH when there is no such process."""
+    """Open a pidfd. Raises OSError, with ESRCH if there is no such process."""
     return os.pidfd_open(pid) if hasattr(os, "pidfd_open") else _call(OPEN, pid, 0)
 
 
 def pidfd_send_signal(pidfd: int, number: int) -> None:
-    """0 only asks whether it lives. Raises ProcessLookupError when it has ended."""
+    """Send a signal, or 0 to test for liveness. Raises ProcessLookupError after an exit."""
     if hasattr(signal, "pidfd_send_signal"):
         signal.pidfd_send_signal(pidfd, number)
     else:

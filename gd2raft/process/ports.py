@@ -1,6 +1,6 @@
-"""A free TCP port for a brick: the one it had, else the next one of its range.
+"""Chooses a free TCP port for a brick: its previous port, or else the next one in the range.
 
-Blocks for a moment; knows no processes.
+These functions block briefly. This module does not depend on processes.
 """
 
 from __future__ import annotations
@@ -18,20 +18,23 @@ _BUSY = (errno.EADDRINUSE, errno.EACCES)
 
 
 class PortRange:
-    """Ports from `low` to `high`, given out in turn: bricks that start together have not bound
-    theirs yet, and in a narrow range chance would often give two of them the same.
+    """Allocates the ports from `low` to `high` in rotation.
+
+    Bricks that start together have not bound their ports yet, so a random choice from a narrow
+    range would often collide.
     """
 
     def __init__(self, low: int, high: int) -> None:
         self._low = low
         self._high = high
-        self._next = random.randint(low, high)  # daemons may share a machine
+        self._next = random.randint(low, high)  # Several daemons may share a machine.
         self._lock = threading.Lock()
 
     def choose(self, address: str, preferred: int, taken: Collection[int]) -> int:
-        """One that nobody has bound on `address` (empty: all addresses) and that isn't in `taken`.
+        """Return a port that is free on `address` (empty for all) and not in `taken`.
 
-        Somebody may take it before the brick does: the next start then takes another. Raises Refusal.
+        If another process binds it before the brick does, the next start chooses a different one.
+        Raises Refusal.
         """
         low, high = self._low, self._high
         if low <= preferred <= high and preferred not in taken and is_free(address, preferred):
@@ -48,9 +51,9 @@ class PortRange:
 
 
 def is_free(address: str, port: int) -> bool:
-    """Can it be bound the way glusterfsd binds it?
+    """Return whether the port can be bound in the way that glusterfsd binds it.
 
-    Raises Refusal when the address isn't this machine's.
+    Raises Refusal if the address does not belong to this machine.
     """
     try:
         family, kind, proto, _, where = socket.getaddrinfo(

@@ -1,7 +1,7 @@
-"""What /proc says about glusterfs and glusterfsd processes. Knows nothing of specs; reads only, and
-never raises for one that is gone.
+"""Reads information about glusterfs and glusterfsd processes from /proc.
 
-Everything here blocks (shortly): call it in a thread where it looks at more than one process.
+These functions never raise for a process that has exited, and they do not depend on specs. They
+block briefly, so call those that scan several processes in a thread.
 """
 
 from __future__ import annotations
@@ -20,11 +20,10 @@ _LISTENING = "0A"
 
 
 def command_line_of(pid: int) -> CommandLine | None:
-    """None when there is no such process, it is a zombie, or it isn't a glusterfs or glusterfsd of
-    our user.
+    """Return the command line of a live glusterfs or glusterfsd of our user, or else None.
 
-    Anybody can start a program under such a name and with our paths, and would be given a brick's
-    clients.
+    The owner matters because any user can start a program with that name and our paths, and it
+    would then be given a brick's clients.
     """
     try:
         if os.stat(f"/proc/{pid}").st_uid != os.geteuid():
@@ -38,7 +37,7 @@ def command_line_of(pid: int) -> CommandLine | None:
 
 
 def xlators_of(pid: int) -> set[str]:
-    """Types of the xlators that the process has loaded, such as "storage/posix"."""
+    """Return the types of the xlators that the process has loaded, such as "storage/posix"."""
     try:
         maps = Path(f"/proc/{pid}/maps").read_bytes()
     except OSError:
@@ -47,7 +46,7 @@ def xlators_of(pid: int) -> set[str]:
 
 
 def running() -> Iterator[tuple[int, CommandLine]]:
-    """Every glusterfs and glusterfsd of our user, of whichever daemon."""
+    """Yield every glusterfs and glusterfsd of our user, whichever daemon started it."""
     for name in os.listdir("/proc"):
         if (
             name.isascii()
@@ -59,8 +58,9 @@ def running() -> Iterator[tuple[int, CommandLine]]:
 
 
 def _may_be_gluster(pid: str) -> bool:
-    """By the name that the kernel keeps: a command line is in the process's own memory, and to read
-    thousands of them takes a tenth of a second.
+    """Check the process name that the kernel keeps, as a quick filter.
+
+    Command lines are in each process's own memory, and reading thousands takes a tenth of a second.
     """
     try:
         descriptor = os.open(f"/proc/{pid}/comm", os.O_RDONLY | os.O_CLOEXEC)
@@ -68,25 +68,26 @@ def _may_be_gluster(pid: str) -> bool:
         return False
     try:
         return os.read(descriptor, 16).startswith(b"glusterfs")
-    except OSError:  # it ended meanwhile
+    except OSError:  # The process has exited.
         return False
     finally:
         os.close(descriptor)
 
 
 def pids_where(fits: Callable[[CommandLine], bool]) -> Iterator[int]:
-    """Those with a fitting command line."""
+    """Yield the pids whose command line `fits` accepts."""
     return (pid for pid, line in running() if fits(line))
 
 
 def bricks() -> Iterator[tuple[int, CommandLine]]:
-    """Those that serve a brick."""
+    """Yield the processes that serve a brick."""
     return ((pid, line) for pid, line in running() if line.brick_name.startswith("/"))
 
 
 def pids_of_pid_file(pid_file: str) -> list[int]:
-    """Who runs with exactly this pid file, whatever the file says: it may be missing, garbage, or
-    name another process.
+    """Return the processes that were started with this pid file.
+
+    The file's content is only a hint, because it may be missing, corrupt or name another process.
     """
     claimed = read_pid_file(pid_file)
     if claimed and (line := command_line_of(claimed)) and line.pid_file == pid_file:
@@ -95,13 +96,13 @@ def pids_of_pid_file(pid_file: str) -> list[int]:
 
 
 def read_pid_file(path: str) -> int:
-    """0 when it is missing or holds anything but a pid."""
+    """Return the pid in the file, or 0 if the file is missing or invalid."""
     text = _read(path, _PID_FILE_BYTES_MAX).strip()
     return int(text) if text.isdigit() and len(text) <= 10 else 0
 
 
 def listens(pid: int, port: int) -> bool:
-    """Does this process listen on this TCP port, on any address?"""
+    """Return whether the process listens on this TCP port on any address."""
     return bool(inodes := _listening_inodes(pid, port)) and any(
         inode in inodes for inode in _socket_inodes(pid)
     )

@@ -62,7 +62,7 @@ def find(note_file: str) -> Held | None:
         pidfd = pidfd_open(note.pid)
     except (OSError, msgspec.MsgspecError):
         return None
-    if _start_time(note.pid) == note.started:  # otherwise another process has reused the pid
+    if _start_time(note.pid) == note.started:  # Otherwise the pid has been reused.
         return note.pid, pidfd, note.line
     os.close(pidfd)
     return None

@@ -1,8 +1,7 @@
-"""Scripts of administrators: found in folders, run one after the other as glusterd does, and ended
-when they take too long.
+"""Finds administrators' scripts and runs them one at a time, as glusterd does, with timeouts.
 
-One that fails, hangs or can't be run is noted in the log, and the next one has its turn: a script
-changes nothing about a command. Knows folders and processes, not what an operation is.
+A script that fails, hangs or cannot be started is logged, and the next one runs. A script never
+affects the outcome of a command. This module does not depend on what an operation is.
 """
 
 from __future__ import annotations
@@ -22,36 +21,32 @@ from pathlib import Path
 from structlog.typing import FilteringBoundLogger as Log
 
 SCRIPTS_MAX = 100
-"""Of one operation; more are left out, and the log says so."""
+"""Maximum number of scripts per hook. Any others are skipped with a warning."""
 OUTPUT_BYTES_MAX = 2048
-"""So much of what a script says gets into the log."""
+"""Maximum amount of a script's output that is logged."""
 COPIES = (
     *("~", ".bak", ".orig", ".save", ".rpmsave", ".rpmnew", ".rpmorig"),
     *(".dpkg-old", ".dpkg-new", ".dpkg-dist", ".dpkg-tmp", ".dpkg-bak"),
     *(".ucf-old", ".ucf-new", ".ucf-dist"),
 )
-"""What editors and package managers leave next to a script, executable like it."""
+"""Suffixes of the executable backup copies that editors and package managers leave behind."""
 LOOKED_AT_BYTES = 1 << 16
 ELF = b"\x7fELF"
 END_S = 2.0
-"""From SIGTERM to SIGKILL."""
+"""Time between SIGTERM and SIGKILL."""
 DRAIN = "exec 3<&0; cat <&3 &"
-"""Nobody's child when the shell has ended, at once."""
+"""Starts a background reader. The shell exits immediately, so the reader is not our child."""
 
 
 class Scripts:
-    """`folder`: HOOKSDIR/1; an operation's scripts are in `folder`/NAME, where NAME is start/pre or
-    the like.
-    """
+    """The hook scripts under `folder` (HOOKSDIR/1), in subdirectories such as start/pre."""
 
     def __init__(self, folder: Path, log: Log) -> None:
         self.folder = folder
         self._log = log
 
     def found(self, name: str) -> list[Path]:
-        """Executable files (or links to some) whose names begin with S, in the order of their
-        names' bytes.
-        """
+        """Return the hook's executable files whose names start with S, in byte order."""
         try:
             entries = sorted(filter(may_be_script, os.listdir(self.folder / name)), key=os.fsencode)
         except OSError:
@@ -76,9 +71,9 @@ class Scripts:
         script_s: float,
         all_s: float,
     ) -> None:
-        """Run them all.
+        """Run the hook's scripts.
 
-        A script has `script_s`, all of them together `all_s`: what is left then is not begun.
+        Each may take `script_s`, and all together `all_s`. Any that remain after that are skipped.
         """
         deadline = time.monotonic() + all_s
         for path in self.found(name):
@@ -144,13 +139,15 @@ class Scripts:
 
 
 def program_of(path: Path) -> tuple[Path | str, ...]:
-    """One without a first line `#!...` is for the shell, as for glusterd."""
+    """Return the command for a script. Like glusterd, use the shell if it has no `#!` line."""
     return (path,) if _first_line(path).startswith((b"#!", ELF)) else ("/bin/sh", path)
 
 
 def check_saved(path: Path) -> None:
-    """Raises ValueError for a script as Windows saves it: the kernel would say that it isn't there,
-    and a shell would run it with a carriage return at the end of every line's last word.
+    """Raise ValueError for a script with Windows line endings or a byte order mark.
+
+    The kernel would report such a script as missing, and a shell would append a carriage return to
+    the last word of each line.
     """
     line, name = _first_line(path), shlex.quote(str(path))
     if line.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
@@ -166,7 +163,7 @@ def check_saved(path: Path) -> None:
 
 
 def check_interpreter(path: Path) -> None:
-    """Raises ValueError when the program after `#!` is missing: the kernel would blame the script."""
+    """Raise ValueError if the `#!` interpreter is missing. The kernel would blame the script."""
     line = _first_line(path)
     words = line[2:].split() if line.startswith(b"#!") else []
     if words and not os.path.exists(os.path.join(b"/", words[0])):
@@ -175,7 +172,7 @@ def check_interpreter(path: Path) -> None:
 
 
 def trouble(path: Path) -> str:
-    """Why a script is passed over or is likely to fail, and what mends it; "" if all seems well."""
+    """Return why a script is skipped or likely to fail and how to fix it, or ""."""
     name = shlex.quote(str(path))
     if not path.is_file():
         return "" if path.exists() else f"{path} is a link that leads nowhere: rm {name}"
@@ -202,19 +199,19 @@ def _first_line(path: Path) -> bytes:
         with path.open("rb") as file:
             return file.readline(256).rstrip(b"\n")
     except OSError:
-        return b"#!"  # the exec says what is wrong
+        return b"#!"  # exec will report the real error.
 
 
 def may_be_script(entry: str) -> bool:
-    """By its name, runnable or not."""
+    """Return whether the name is that of a script, whether or not it is executable."""
     return entry.startswith("S") and not entry.endswith(COPIES)
 
 
 async def _ended(process: asyncio.subprocess.Process, timeout_s: float) -> str:
-    """How it ended.
+    """Wait for the script and describe how it ended.
 
-    At the deadline, and when the daemon stops, its whole session is ended: its shell alone would
-    leave what it waits for.
+    On timeout, or when the daemon stops, its whole process group is killed. Killing only the shell
+    would leave its children running.
     """
     try:
         async with asyncio.timeout(timeout_s):
@@ -244,9 +241,9 @@ def _signal(process: asyncio.subprocess.Process, number: signal.Signals) -> None
 
 
 class _Output:
-    """The reading end of a pipe, emptied as it fills; its beginning is kept.
+    """Drains a script's output pipe and keeps the beginning of the output.
 
-    A child that a script leaves behind can't hold anybody by it.
+    A background process that the script leaves behind cannot block the daemon through the pipe.
     """
 
     def __init__(self) -> None:
@@ -257,13 +254,13 @@ class _Output:
         asyncio.get_running_loop().add_reader(self._from, self._read)
 
     def close_end(self) -> None:
-        """Ours of the writing end: the script has its own."""
+        """Close our copy of the write end. The script has its own."""
         if self.end >= 0:
             os.close(self.end)
             self.end = -1
 
     def close(self) -> str:
-        """What was said, as text."""
+        """Close the pipe and return the captured output."""
         if self._open:
             self._read()
             asyncio.get_running_loop().remove_reader(self._from)
@@ -274,15 +271,13 @@ class _Output:
         return self._kept[:OUTPUT_BYTES_MAX].decode(errors="replace").strip()
 
     def _is_held(self) -> bool:
-        """Whether something that the script left behind can still write."""
+        """Return whether a process that the script left behind still has the pipe open."""
         poll = select.poll()
         poll.register(self._from, 0)
         return not poll.poll(0)
 
     def _leave(self) -> None:
-        """To a process that reads as long as somebody writes: else the next output would be the end
-        of whoever the script left behind.
-        """
+        """Pass the pipe to a reader process, so that SIGPIPE does not kill a remaining writer."""
         os.set_blocking(self._from, True)
         with contextlib.suppress(OSError, subprocess.TimeoutExpired):
             subprocess.run(

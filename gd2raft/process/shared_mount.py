@@ -1,5 +1,7 @@
-"""One mount for all who need it within a short time. To mount a volume costs ten times what is
-done with it then, and nobody has to wait until it is unmounted.
+"""Shares one mount among all users that need it within a short time.
+
+Mounting a volume costs ten times as much as the work done on it. Users also do not have to wait for
+the unmount.
 """
 
 from __future__ import annotations
@@ -11,8 +13,10 @@ from pathlib import Path
 
 
 class SharedMount:
-    """`open`: it takes new users: for `open_s`, or until one of them has failed. It is unmounted
-    when the last one is done after that; then `ended` is called.
+    """A mount with several users.
+
+    It is `open` to new users for `open_s`, or until a user fails. After that, it is unmounted when
+    the last user has finished, and `ended` is called.
     """
 
     def __init__(
@@ -30,7 +34,7 @@ class SharedMount:
 
     @contextlib.asynccontextmanager
     async def used(self) -> AsyncIterator[Path]:
-        """The root. Raises what mounting has raised."""
+        """Yield the mount's root, or raise the error that mounting raised."""
         self._users += 1
         self._unused.clear()
         try:
@@ -39,7 +43,7 @@ class SharedMount:
                 raise root
             yield root
         except BaseException:
-            self.open = False  # it may hang, or lack a brick that a new one would find
+            self.open = False  # It may be hung, or lack a brick that a new mount would find.
             raise
         finally:
             self._users -= 1
@@ -52,7 +56,7 @@ class SharedMount:
         async with contextlib.AsyncExitStack() as stack:
             try:
                 self._root.set_result(await stack.enter_async_context(mount))
-            except Exception as error:  # its users raise it
+            except Exception as error:  # Its users raise the error.
                 self._root.set_result(error)
                 return
             await asyncio.sleep(open_s)

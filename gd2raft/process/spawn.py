@@ -1,7 +1,6 @@
-"""Starts one glusterfsd or glusterfs, unless one already runs for the same pid file: that one is
-taken over instead.
+"""Starts a glusterfsd or glusterfs, or adopts one that already runs with the same pid file.
 
-Blocks: runs in a thread. Knows command lines and files, not why they are wanted.
+These functions block and run in a thread. This module does not depend on why a process is wanted.
 """
 
 from __future__ import annotations
@@ -32,7 +31,7 @@ from gd2raft.process.ports import PortRange
 from gd2raft.process.specs import Refusal
 
 _SYSTEM_PATH = "/usr/sbin:/usr/local/sbin"
-# Python ignores the first two
+# Signals to reset in the child. Python ignores the first two.
 _SIGNALS = (signal.SIGPIPE, signal.SIGXFSZ, signal.SIGHUP, signal.SIGINT, signal.SIGTERM)
 _PACKAGE = {
     "glusterfsd": "glusterfs-server",
@@ -42,7 +41,7 @@ _PACKAGE = {
 
 
 class Spawned(msgspec.Struct, frozen=True):
-    """A process held by its pidfd. `adopted`: it was there already."""
+    """A process held by its pidfd. `adopted` means that it was already running."""
 
     pid: int
     pidfd: int
@@ -54,7 +53,7 @@ class Spawned(msgspec.Struct, frozen=True):
 def spawn(
     launch: Launch, places: Places, preferred_port: int, taken: Collection[int], ports: PortRange
 ) -> Spawned:
-    """Raises Refusal, or OSError of the file system or of the exec."""
+    """Start or adopt the process. Raises Refusal, or OSError from the file system or exec."""
     if (running := find_running(launch)) is not None:
         return running
     if launch.foreign:
@@ -69,7 +68,7 @@ def spawn(
     pid = _execute(words)
     line = parse_command_line(words)
     assert line is not None
-    # our child: it can't be reaped, nor its pid reused, before we hold it
+    # This is our child, so its pid cannot be reused before we have the pidfd.
     return Spawned(pid, pidfd_open(pid), line, offset)
 
 
@@ -86,7 +85,7 @@ def _spawn_program(launch: Launch) -> Spawned:
 
 
 def find_running(launch: Launch) -> Spawned | None:
-    """The process that a daemon before us started, or that we started and lost track of."""
+    """Return a matching process that an earlier daemon started or that we lost track of."""
     if launch.foreign:
         return adopted(*program) if (program := programs.find(launch.pid_file)) else None
     for pid in procfs.pids_of_pid_file(launch.pid_file):
@@ -96,13 +95,15 @@ def find_running(launch: Launch) -> Spawned | None:
 
 
 def adopted(pid: int, pidfd: int, line: CommandLine) -> Spawned:
-    """A verified process that was there already; its errors are those that it writes from now on."""
+    """Wrap a verified running process. Only errors that it logs from now on are reported."""
     return Spawned(pid, pidfd, line, log_errors.size_of(line.log_file), adopted=True)
 
 
 def forget_files(line: CommandLine) -> None:
-    """Removes what a process left behind. The pid file of quotad is only emptied: `gluster` must
-    find it before a quotad is started for it (gluster_cli/quota_list.py).
+    """Remove the pid file and socket of a process that has exited.
+
+    quotad's pid file is only emptied, because `gluster` must find it before a quotad is started for
+    it (gluster_cli/quota_list.py).
     """
     if line.volfile_id == "gluster/quotad":
         with contextlib.suppress(FileNotFoundError):
@@ -114,8 +115,9 @@ def forget_files(line: CommandLine) -> None:
 
 
 def _execute(words: list[str], files: Sequence[Any] = ()) -> int:
-    """In a session of its own, so that no signal for the daemon's group reaches it; without the
-    daemon's files.
+    """Start a program without the daemon's files, and in its own session.
+
+    Signals for the daemon's process group therefore do not reach it.
     """
     files = files or [
         (os.POSIX_SPAWN_OPEN, number, os.devnull, os.O_RDWR, 0) for number in (0, 1, 2)
@@ -131,7 +133,8 @@ def _execute(words: list[str], files: Sequence[Any] = ()) -> int:
                 setsigmask=(),
                 setsigdef=_SIGNALS,
             )
-        except NotImplementedError:  # Python was built for an old C library, as conda-forge's is; setsid(1) becomes the program itself
+        # Python was built for an old C library, as on conda-forge. setsid(1) execs the program.
+        except NotImplementedError:
             words = [find_program("setsid"), *words]
             return os.posix_spawn(
                 words[0], words, os.environ, file_actions=files, setsigmask=(), setsigdef=_SIGNALS
@@ -152,7 +155,7 @@ def find_program(name: str) -> str:
 
 
 def _check_brick(path: str) -> None:
-    """GlusterFS says of a brick whose disk is not mounted that it finds no folder for its index."""
+    """Refuse a brick whose disk is missing. GlusterFS would only report a missing index."""
     if os.path.isdir(os.path.join(path, ".glusterfs")):
         return
     found = "has no .glusterfs in it" if os.path.isdir(path) else "is not there"
@@ -164,7 +167,7 @@ def _check_brick(path: str) -> None:
 
 def _make_folders(launch: Launch, places: Places) -> None:
     Path(launch.pid_file).parent.mkdir(parents=True, exist_ok=True)
-    with contextlib.suppress(PermissionError):  # without root nothing of this is tried
+    with contextlib.suppress(PermissionError):  # This is not needed without root.
         Path(GLUSTER_RUN).mkdir(parents=True, exist_ok=True)
     if len(launch.socket.encode()) > SOCKET_PATH_BYTES_MAX:
         raise Refusal(
@@ -177,7 +180,7 @@ def _make_folders(launch: Launch, places: Places) -> None:
 
 
 def _own_folder(folder: Path) -> None:
-    """Its name can be guessed: somebody else's folder, or a link, must not get our sockets."""
+    """Create a private directory. Its name is predictable, so refuse a link or another owner."""
     folder.mkdir(mode=0o700, parents=True, exist_ok=True)
     status = folder.lstat()
     if folder.is_symlink() or status.st_uid != os.geteuid() or status.st_mode & 0o022:

@@ -1,7 +1,7 @@
-"""What should run, how it goes, and what went wrong: the data between this package and the daemon.
+"""The data types that this package exchanges with the daemon: specs, statuses and problems.
 
-Pure. A process is known by its key: a brick's path ("/bricks/v1/b1"), or a service's name
-("shd/v1").
+This module does no I/O. A process is identified by its key, which is a brick's path
+("/bricks/v1/b1") or a service's name ("shd/v1").
 """
 
 from __future__ import annotations
@@ -11,16 +11,16 @@ from typing import Literal
 import msgspec
 
 State = Literal["down", "starting", "online", "stopping", "waiting"]
-"""waiting: failed or died, and will be started again when its back-off has passed."""
+"""A process is "waiting" if it failed or died and will be restarted after its backoff."""
 
 
 class BrickSpec(msgspec.Struct, frozen=True, kw_only=True):
-    """One brick that glusterfsd should serve. Its folder is somebody else's work.
+    """A brick that glusterfsd should serve. Its directory must already exist.
 
-    `host` is where the brick fetches its volfile and signs in: the address of this daemon's client
-    port. A running brick is replaced when anything but `extra` changes; `extra` counts from its
-    next start. `volfile_ids_before`: under which it may go on running all the same, since they are
-    answered with the same volfile.
+    `host` is this daemon's client address, where the brick fetches its volfile and signs in. A
+    running brick is replaced when any field except `extra` changes. `extra` takes effect at its
+    next start. `volfile_ids_before` are former ids under which it may keep running, because they
+    yield the same volfile.
     """
 
     volume: str
@@ -31,31 +31,31 @@ class BrickSpec(msgspec.Struct, frozen=True, kw_only=True):
     peer_id: str
     port_of_daemon: int = 24007
     bind_address: str = ""
-    """Empty: all addresses of this machine."""
+    """The address to listen on, or empty for all addresses of this machine."""
     extra: tuple[str, ...] = ()
-    """More arguments for glusterfsd."""
+    """Additional arguments for glusterfsd."""
 
 
 class ServiceSpec(msgspec.Struct, frozen=True, kw_only=True):
-    """One service of this peer: shd, quotad, bitd, scrub, rebalance.
+    """A service on this peer: shd, quotad, bitd, scrub or rebalance.
 
-    A running one is replaced when anything changes.
+    A running service is replaced when any field changes.
     """
 
     name: str
-    """Its volfile id ("shd/v1", "gluster/quotad"), and its key."""
+    """The service's volfile id and key, such as "shd/v1" or "gluster/quotad"."""
     process_name: str
     host: str
     port_of_daemon: int = 24007
     log_file: str
-    """Below logdir."""
+    """The log file, relative to logdir."""
     client_pid: int = 0
     xlator_options: tuple[str, ...] = ()
-    """Each becomes --xlator-option."""
+    """Each is passed with --xlator-option."""
     extra: tuple[str, ...] = ()
-    """More arguments, such as --global-timer-wheel."""
+    """Additional arguments, such as --global-timer-wheel."""
     once: bool = False
-    """True for work that ends (rebalance): not started again when it ended with 0."""
+    """True for a one-shot service such as rebalance, which is not restarted after exit code 0."""
 
 
 class ProgramSpec(msgspec.Struct, frozen=True, kw_only=True):
@@ -74,7 +74,7 @@ class ProgramSpec(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class ProcessStatus(msgspec.Struct, frozen=True, kw_only=True):
-    """How one process goes. `since` is when it came online (seconds since 1970), 0 if it isn't."""
+    """The status of a process. `since` is when it came online (epoch seconds), or 0."""
 
     key: str
     state: State = "down"
@@ -83,16 +83,14 @@ class ProcessStatus(msgspec.Struct, frozen=True, kw_only=True):
     port: int = 0
     since: float = 0.0
     restarts: int = 0
-    """Unasked for: it died or could not start. Counted since the daemon started."""
+    """Number of restarts after a crash or a failed start, since the daemon started."""
     last_error: str = ""
     finished: bool = False
-    """A `once` service that ended with 0."""
+    """True for a `once` service that exited with code 0."""
 
 
 class Problem(msgspec.Struct, frozen=True):
-    """Why a process is not as wanted: what, the cause (last errors of its log included), and the
-    way out.
-    """
+    """Why a process is not in its desired state. `cause` includes errors from its log."""
 
     key: str
     what: str
@@ -104,32 +102,36 @@ class Problem(msgspec.Struct, frozen=True):
 
 
 class Timing(msgspec.Struct, frozen=True, kw_only=True):
-    """Deadlines and limits, in seconds unless said otherwise."""
+    """Timeouts and limits, in seconds unless stated otherwise."""
 
     backoff_first_s: float = 0.2
     backoff_max_s: float = 60.0
     stable_s: float = 60.0
-    """Having run this long, a process starts its back-off anew."""
+    """The backoff is reset once a process has run for this long."""
     starts_at_once: int = 4
-    """Processes (not seconds) that may be on their way from spawn to sign-in; one counts for
-    `slot_s` at most.
+    """Maximum number of processes between spawn and sign-in. Each holds a slot for up to `slot_s`.
     """
     slot_s: float = 3.0
     spawn_s: float = 30.0
     sign_in_s: float = 60.0
-    """From spawn to SIGNIN: then it is stuck, and is stopped and started again.
+    """Time allowed from spawn to SIGNIN. After that, the brick is considered stuck and is
+    restarted.
 
-    A brick whose port is taken needs 2 s to give up.
+    A brick whose port is in use takes 2 s to give up.
     """
     adopted_s: float = 4.0
-    """The same for an adopted brick that doesn't listen: when the daemon before us died while it
-    started, glusterfsd can hang (10.3: a minute and more, until it was killed). A sound one signs
-    in again within 3.3 s."""
+    """The same limit for an adopted brick that is not listening.
+
+    glusterfsd can hang if the previous daemon died while it was starting (with 10.3, for over a
+    minute until it was killed). A healthy brick signs in again within 3.3 s.
+    """
     grace_s: float = 0.5
-    """A service that neither died nor fetched its volfile for this long counts as running."""
+    """A service that survives this long is considered running, even without fetching its volfile.
+    """
     leave_s: float = 10.0
-    """From SIGNOUT to the end of the process: then it did not mean it, if it still listens, or is
-    stuck.
+    """Time allowed from SIGNOUT to exit.
+
+    After that, a brick that still listens is considered online again, and any other is stuck.
     """
     terminate_s: float = 2.0
     term_s: float = 10.0
@@ -137,7 +139,7 @@ class Timing(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Refusal(Exception):
-    """A process can't be started, and trying again soon won't help: cause and hint, for a Problem."""
+    """A process cannot be started, and an immediate retry will not help."""
 
     def __init__(self, cause: str, hint: str) -> None:
         super().__init__(cause)

@@ -1,11 +1,11 @@
-"""Keeps one brick or service as it is wanted: one task, so that starts and stops of one process
-never overlap.
+"""Keeps one brick or service in its desired state.
 
-The task looks at what is wanted and what runs, does the next thing, and looks again; `want`,
-`signed_in`, the end of the process only change what it will see, and wake it. Knows one process;
-the manager knows them all.
+A single task per process ensures that starts and stops never overlap. The task compares the desired
+and actual state, takes the next action, and repeats. `want`, `signed_in` and the exit of the
+process only update that state and wake the task.
 
-Invariant: at most one Handle, and it was verified to run with a pid file of our rundir.
+Invariant: there is at most one Handle, and its process was verified to use a pid file in our
+rundir.
 """
 
 from __future__ import annotations
@@ -32,13 +32,14 @@ from gd2raft.process.specs import Problem, ProcessStatus, Refusal, State, Timing
 from gd2raft.tasks import cancel_tasks, loop_time, wait_until
 
 Terminate = Callable[[str, str, float], Awaitable[object]]
-_STARTS_BEFORE_A_PROBLEM = 2  # one start may lose a race for its port
+_STARTS_BEFORE_A_PROBLEM = 2  # One start may lose a race for its port.
 
 
 @dataclass(kw_only=True)
 class Shared:
-    """What all supervisors share, and how they tell the manager: `changed(key, visibly)`,
-    `done(key)`. `ports_taken(key)`: those of the others.
+    """The resources that all supervisors share, and their callbacks into the manager.
+
+    `ports_taken(key)` returns the ports of all other processes.
     """
 
     places: Places
@@ -55,7 +56,7 @@ class Shared:
 
 
 class Supervisor:
-    """`told` is False while nobody said yet whether this process is wanted: then it is left alone."""
+    """Supervises one process. It is left alone while `told` is False, until `want` is called."""
 
     def __init__(self, key: str, shared: Shared, *, told: bool) -> None:
         self.key = key
@@ -69,7 +70,7 @@ class Supervisor:
         self._online_since = 0.0
         self._deadline = 0.0
         self._online_at: float | None = None
-        """On the loop's clock, when this run first came online; None while it never did."""
+        """The event loop time at which this run first came online, or None if it has not."""
         self._fit = False
         self._stopping = self._spawning = False
         self._early: int | None = None
@@ -80,10 +81,10 @@ class Supervisor:
         self._shown: ProcessStatus | None = None
         self._task = asyncio.create_task(self._run(), name=f"keep {key}")
 
-    # what the manager says
+    # Calls from the manager
 
     def want(self, launch: Launch | None) -> None:
-        """May be said again and again: nothing is done about what was said before."""
+        """Set the desired launch, or None to stop the process. Repeated calls have no effect."""
         if self.told and launch == self.wanted:
             return
         if launch != self.wanted:
@@ -98,7 +99,7 @@ class Supervisor:
         self._touch()
 
     def attach(self, held: Spawned, *, online: bool) -> None:
-        """Takes over a verified process."""
+        """Take over a verified process."""
         assert self.handle is None
         self.handle = Handle(held.pid, held.pidfd, held.line, self._ended)
         self._fit = self._is_as_wanted(held.line)
@@ -123,7 +124,7 @@ class Supervisor:
         self._touch()
 
     def signed_in(self, name: str, port: int, pid: int) -> bool:
-        """Whether this process is what it says, and is ours."""
+        """Handle a SIGNIN, and return whether the process is ours and matches its claims."""
         held = open_verified(
             pid, lambda line: self._is_mine(line) and (line.brick_name, line.port) == (name, port)
         )
@@ -142,7 +143,7 @@ class Supervisor:
         return not self.told or self._fits()
 
     def signed_out(self) -> None:
-        """It is about to end. One that doesn't is looked at after `leave_s`."""
+        """Handle a SIGNOUT. If the process does not exit, it is checked again after `leave_s`."""
         if self.handle is not None and self._online_since:
             self._online_since = 0.0
             self._early = None
@@ -156,12 +157,12 @@ class Supervisor:
                 self._come_online()
 
     async def close(self) -> None:
-        """Lets go; the process keeps running."""
+        """Stop supervising and leave the process running."""
         await cancel_tasks(self._task)
         if self.handle is not None:
             self.handle.release()
 
-    # what it answers
+    # Queries
 
     @property
     def online(self) -> bool:
@@ -187,7 +188,7 @@ class Supervisor:
         )
 
     def problem(self, *, patience_ended: bool = False) -> Problem | None:
-        """Why it isn't as wanted; None while that may still come right by itself soon."""
+        """Return why the process is not in its desired state, or None if it may get there soon."""
         if self.as_wanted():
             return None
         if self.wanted is None:
@@ -220,13 +221,13 @@ class Supervisor:
             return "down"
         return "waiting" if self._backoff.left_s(loop_time()) and not self._spawning else "starting"
 
-    # the task
+    # The supervising task
 
     async def _run(self) -> None:
         while not (self.told and self.wanted is None and self.handle is None):
             try:
                 await self._next()
-            except Exception as error:  # our bug; this process must not stay without its supervisor
+            except Exception as error:  # This is a bug, but the process must stay supervised.
                 self._shared.log.error(
                     "supervising a process raised an error, trying again",
                     key=self.key,
@@ -309,8 +310,8 @@ class Supervisor:
             )
 
     async def _spawn(self, launch: Launch) -> Spawned:
-        """A spawn that is given up goes on in its thread: the next one finds its process and takes
-        it over.
+        """Spawn in a thread. If this times out, the thread continues and a retry adopts its
+        process.
         """
         shared = self._shared
         loop = asyncio.get_running_loop()
@@ -334,9 +335,9 @@ class Supervisor:
             raise
 
     async def _stop(self) -> None:
-        """TERMINATE, SIGTERM, SIGKILL, each with its deadline.
+        """Stop the process with TERMINATE, then SIGTERM, then SIGKILL, each with a timeout.
 
-        Returns with the process still there only if it survived all.
+        The process is still running on return only if it survived all three.
         """
         if (handle := self.handle) is None:
             return
@@ -375,7 +376,7 @@ class Supervisor:
                 await self._shared.terminate(
                     line.socket, line.brick_name, self._shared.timing.terminate_s
                 )
-        except Exception as error:  # handed in: whatever it says, SIGTERM is next
+        except Exception as error:  # Whatever the callback raises, SIGTERM comes next.
             self._shared.log.warning(
                 "the request to terminate a brick failed, sending SIGTERM",
                 key=self.key,
@@ -384,10 +385,10 @@ class Supervisor:
             return False
         return True
 
-    # helpers
+    # Helpers
 
     def _ended(self) -> None:
-        """Called by the handle, once."""
+        """Handle the exit of the process. The handle calls this once."""
         handle = self.handle
         assert handle is not None
         self.handle = None
@@ -408,9 +409,9 @@ class Supervisor:
         self._touch()
 
     def _died(self, handle: Handle) -> None:
-        """The log of a process that was serving doesn't say why somebody killed it."""
+        """Record an unexpected exit. The log is not read if a working process got SIGKILL."""
         if self._online_at is None:
-            self._port = 0  # its port may be why
+            self._port = 0  # The port may be the cause.
         errors = ""
         if handle.exit_code != -signal.SIGKILL or self._online_at is None:
             read = log_errors.last_line_since if handle.line.foreign else log_errors.errors_since
@@ -450,7 +451,7 @@ class Supervisor:
         self.finished = False
 
     def _fits(self) -> bool:
-        """What runs is what is wanted, or would be the same after a restart."""
+        """Return whether a process is running and matches the desired launch."""
         return self._fit and self.handle is not None
 
     def _is_as_wanted(self, line: CommandLine) -> bool:
@@ -461,13 +462,13 @@ class Supervisor:
         return line.is_as(self.wanted)
 
     def _is_mine(self, line: CommandLine) -> bool:
-        """What was inherited is attached already, and nothing of glusterd's comes later."""
+        """Return whether the process is ours. Inherited ones are all attached at startup."""
         return self._shared.places.owns(line.pid_file) or (
             self.handle is not None and self.handle.line.pid_file == line.pid_file
         )
 
     def _touch(self) -> None:
-        """Wakes the task and tells the manager; cheap, and harmless when nothing changed."""
+        """Wake the task and notify the manager. This is cheap and harmless if nothing changed."""
         self._wake.set()
         status, shown = self.status(), self._shown
         self._shown = status
@@ -485,11 +486,11 @@ class Supervisor:
         return found and self.handle is handle
 
     async def _until(self, condition: Callable[[], bool], timeout_s: float | None) -> bool:
-        """False when the time has passed without it."""
+        """Wait for the condition. Return False on timeout."""
         return await wait_until(condition, self._wake, timeout_s)
 
 
 def _drop(future: asyncio.Future[Spawned]) -> None:
-    """The outcome of a spawn that nobody waits for any more."""
+    """Close the pidfd of an abandoned spawn."""
     if not future.cancelled() and future.exception() is None:
         os.close(future.result().pidfd)
