@@ -97,39 +97,47 @@ class Config(msgspec.Struct, frozen=True, kw_only=True, rename=DASHED):
 
 
 HELP = {
-    "localstatedir": "raft log, snapshots, identity, secrets",
-    "rundir": "pid files and sockets of bricks and services",
-    "logdir": "where logs go",
-    "logfile": "log of the daemon, below logdir; '-' is stderr",
+    "localstatedir": "directory for the Raft log, log snapshots, identity and secrets",
+    "rundir": "directory for the pid files and sockets of bricks and services",
+    "logdir": "directory for log files",
+    "logfile": "the daemon's log file, relative to logdir; '-' means stderr",
     "loglevel": "one of " + ", ".join(LEVELS),
-    "peeraddress": "HOST:PORT of the peer RPC; without a host, the pool uses the address this peer was probed by",
-    "clientaddress": "HOST:PORT of REST and of GlusterFS's own RPC, on one port",
-    "baseport": "bricks listen on ports from here on",
-    "maxport": "the last port that a brick may listen on; a firewall lets clients reach this range",
-    "restauth": "true or false: JWT on REST",
-    "zone": "failure zone of this peer; default: its own id",
-    "hooksdir": "scripts that run before and after commands are in HOOKSDIR/1/OPERATION/{pre,post}, as glusterd has them",
-    "joinsecretfile": "file with a secret that a prober must know; without it the first prober is trusted",
-    "joinneedstoken": "true or false: this peer joins, and lets others join, by `gd2 peer invite` and `gd2 peer join` only, never by `gd2 peer probe`",
-    "store": "where the pool's state is kept, the same on all of its peers: raft (by the daemons themselves) or etcd",
-    "etcdendpoints": "with store = etcd: http(s)://HOST:PORT of etcd's members, with commas between",
+    "peeraddress": "HOST:PORT for the peer RPC; without a host, the pool uses the address at which this "
+    "peer was probed",
+    "clientaddress": "HOST:PORT that the REST API and GlusterFS RPC share",
+    "baseport": "lowest port that a brick may listen on",
+    "maxport": "highest port that a brick may listen on; firewalls must let clients reach the whole "
+    "range",
+    "restauth": "true or false: require JWT authentication for the REST API",
+    "zone": "failure zone of this peer; by default, its own id",
+    "hooksdir": "directory for scripts that run before and after commands, in glusterd's layout: "
+    "HOOKSDIR/1/OPERATION/{pre,post}",
+    "joinsecretfile": "file with a secret that a probing peer must know; without it, the first peer that "
+    "probes is trusted",
+    "joinneedstoken": "true or false: allow joins only with `gd2 peer invite` and `gd2 peer join`, never with "
+    "`gd2 peer probe`, both by and through this peer",
+    "store": "where the pool's state is kept: raft (in the daemons themselves) or etcd; must be the "
+    "same on all peers",
+    "etcdendpoints": "with store = etcd: comma-separated http(s)://HOST:PORT addresses of the etcd members",
     "etcdprefix": "with store = etcd: the pool's keys begin with PREFIX/POOL-ID/",
-    "etcdcafile": "with store = etcd: certificates that etcd's is checked by; default: the system's",
-    "etcdcertfile": "with store = etcd: this peer's certificate, for an etcd that asks for one",
-    "etcdkeyfile": "with store = etcd: the key of etcdcertfile",
-    "heketi-admin-key": "key of the role admin at heketi's endpoints, the same on all peers; default: the pool's secret, as in /v1",
-    "heketi-user-key": "key of the role user at heketi's endpoints, the same on all peers; default: nobody has this role",
-    "glusterdsocket": "unix socket for root's `gluster` command, in place of glusterd's; \"\" for none",
+    "etcdcafile": "with store = etcd: CA certificates for verifying etcd; by default, the system's",
+    "etcdcertfile": "with store = etcd: this peer's client certificate, if etcd requires one",
+    "etcdkeyfile": "with store = etcd: the private key for etcdcertfile",
+    "heketi-admin-key": "key for the admin role of the heketi API, the same on all peers; by default, the pool's "
+    "secret, as for /v1",
+    "heketi-user-key": "key for the user role of the heketi API, the same on all peers; by default, the role is "
+    "disabled",
+    "glusterdsocket": "Unix socket that replaces glusterd's for root's `gluster` command; \"\" disables it",
 }
 
 STORES = ("raft", "etcd")
 ONLY_WITH_ETCD = ("etcdendpoints", "etcdprefix", "etcdcafile", "etcdcertfile", "etcdkeyfile")
 
 TOML_TYPES = {
-    str: "a text in quotes",
+    str: "a quoted string",
     bool: "true or false",
     int: "a number",
-    float: "a fraction",
+    float: "a decimal number",
     list: "a list",
     dict: "a table",
 }
@@ -158,17 +166,17 @@ def load(arguments: Sequence[str]) -> tuple[Config, list[str]]:
     path = flags.pop("config") or ""
     stored, warnings = read_file(Path(path)) if path else ({}, [])
     if not arguments and os.path.exists(SERVICE_CONFIG):
-        warnings.append(f"{SERVICE_CONFIG} is not read: give it with --config")
+        warnings.append(f"{SERVICE_CONFIG} is not read; pass it with --config to use it")
     for key in MEANINGLESS & flags.keys():
         if flags.pop(key) is not None:
-            warnings.append(f"flag --{key} has no meaning here")
+            warnings.append(f"flag --{key} has no effect in gd2raft")
     merged = {**stored, **{k: v for k, v in flags.items() if v is not None}, "config": path}
     taken_over = Path(str(merged.get("localstatedir", default_of("localstatedir")))) / FROM_GLUSTERD
     if os.path.exists(taken_over):
         merged = read_file(taken_over)[0] | merged
     if merged.get("store") != "etcd":
         warnings += [
-            f'{key} has no meaning without store = "etcd"'
+            f'{key} has no effect without store = "etcd"'
             for key in ONLY_WITH_ETCD
             if merged.pop(key, "")
         ]
@@ -190,7 +198,7 @@ def parser() -> argparse.ArgumentParser:
         prog="gd2raft", description="The management daemon of a GlusterFS pool.", allow_abbrev=False
     )
     made.add_argument("--version", action="version", version=f"gd2raft {__version__}")
-    made.add_argument("--config", metavar="FILE", help="configuration in TOML")
+    made.add_argument("--config", metavar="FILE", help="configuration file in TOML format")
     for key, text in HELP.items():
         made.add_argument(f"--{key}", dest=key, metavar="VALUE", help=f"{text} [{default_of(key)}]")
     made.add_argument("--join-needs-token", dest="joinneedstoken", help=argparse.SUPPRESS)
@@ -211,7 +219,7 @@ def read_file(path: Path) -> tuple[dict[str, Any], list[str]]:
     try:
         data = tomllib.loads(decoded(path.read_bytes()).replace(HARD_SPACE, " "))
     except OSError as error:
-        raise ConfigError(f"configuration file {path} can't be read: {error.strerror}") from error
+        raise ConfigError(f"configuration file {path} cannot be read: {error.strerror}") from error
     except NotText as error:
         raise ConfigError(f"configuration file {path} {error}") from error
     except tomllib.TOMLDecodeError as error:
@@ -221,7 +229,7 @@ def read_file(path: Path) -> tuple[dict[str, Any], list[str]]:
     warnings = []
     for key in list(data):
         if key in MEANINGLESS:
-            warnings.append(f"{path}: {key} has no meaning here")
+            warnings.append(f"{path}: {key} has no effect in gd2raft")
         elif key not in HELP:
             warnings.append(f"{path}: unknown key {key!r} is ignored")
         else:
@@ -247,26 +255,26 @@ def checked(values: dict[str, Any], path: str) -> Config:
     config = msgspec.convert(values, Config)
     if not 0 < config.baseport <= config.maxport < 65536:
         raise ConfigError(
-            f"baseport is {config.baseport} and maxport {config.maxport}: bricks need a range of ports from 1 to 65535, with maxport not below baseport"
+            f"baseport is {config.baseport} and maxport is {config.maxport}: both must be from 1 "
+            "to 65535, and maxport must not be below baseport"
         )
     hosts = {config.peer_host, config.client_host} - {""}
     if config.peer_port == config.client_port and len(hosts) < 2:
         raise ConfigError(
-            f"peeraddress and clientaddress are both at port {config.peer_port}: they need different ports"
+            f"peeraddress and clientaddress both use port {config.peer_port}: they need different "
+            "ports"
         )
     if config.loglevel not in LEVELS:
-        raise ConfigError(f"loglevel is {config.loglevel!r}, possible are {', '.join(LEVELS)}")
+        raise ConfigError(f"loglevel is {config.loglevel!r}: it must be one of {', '.join(LEVELS)}")
     if len(config.zone) > ZONE_CHARS_MAX:
-        raise ConfigError(
-            f"zone has {len(config.zone)} characters, at most {ZONE_CHARS_MAX} are possible"
-        )
+        raise ConfigError(f"zone has {len(config.zone)} characters: the limit is {ZONE_CHARS_MAX}")
     check_store(config)
     if config.joinsecretfile:
         # Fail now if the secret is unreadable, so that it does not merely appear to be in effect.
         read_secret(config.joinsecretfile)
     for key in ("localstatedir", "rundir", "logdir", "hooksdir"):
         if not getattr(config, key).startswith("/"):
-            raise ConfigError(f"{key} is {getattr(config, key)!r}: an absolute path is needed")
+            raise ConfigError(f"{key} is {getattr(config, key)!r}: it must be an absolute path")
     return config
 
 
@@ -293,29 +301,31 @@ def read_secret(path: str) -> bytes:
     try:
         secret = Path(path).read_bytes()
     except OSError as error:
-        raise ConfigError(f"joinsecretfile {path} can't be read: {error.strerror}") from error
-    with contextlib.suppress(UnicodeDecodeError):  # random bytes that begin like a mark
+        raise ConfigError(f"joinsecretfile {path} cannot be read: {error.strerror}") from error
+    with contextlib.suppress(UnicodeDecodeError):  # Random bytes may start like a byte order mark.
         secret = without_mark(secret)
     if not (secret := secret.strip()):
         raise ConfigError(
-            f"joinsecretfile {path} is empty: write a secret into it, the same on all peers, or leave the key out"
+            f"joinsecretfile {path} is empty: write the same secret into it on all peers, or "
+            "remove the setting"
         )
     return secret
 
 
 def check_store(config: Config) -> None:
     if config.store not in STORES:
-        raise ConfigError(f"store is {config.store!r}, possible are {', '.join(STORES)}")
+        raise ConfigError(f"store is {config.store!r}: it must be one of {', '.join(STORES)}")
     if config.store == "etcd" and not config.etcdendpoints.strip(", "):
         raise ConfigError(
             'store = "etcd" needs etcdendpoints, as in etcdendpoints = "http://10.0.0.1:2379,http://10.0.0.2:2379"'
         )
     if not config.etcdprefix.startswith("/") or not config.etcdprefix.isprintable():
         raise ConfigError(
-            f"etcdprefix is {config.etcdprefix!r}: it begins with / and has no odd characters"
+            f"etcdprefix is {config.etcdprefix!r}: it must begin with / and contain only "
+            "printable characters"
         )
     if bool(config.etcdcertfile) != bool(config.etcdkeyfile):
-        raise ConfigError("etcdcertfile and etcdkeyfile belong together: both are needed, or none")
+        raise ConfigError("etcdcertfile and etcdkeyfile belong together: set both or neither")
 
 
 def _port(key: str, text: str) -> int:
@@ -335,7 +345,7 @@ def _truth(key: str, text: str) -> bool:
         return True
     if text.lower() in ("false", "no", "off", "0"):
         return False
-    raise ConfigError(f"{key} is {text!r}, possible are true and false")
+    raise ConfigError(f"{key} is {text!r}: it must be true or false")
 
 
 def split_address(address: str, what: str = "address") -> tuple[str, int]:
@@ -346,6 +356,6 @@ def split_address(address: str, what: str = "address") -> tuple[str, int]:
     host, colon, port = address.rpartition(":")
     if not colon or not port.isdigit() or not 0 < int(port) < 65536:
         raise ConfigError(
-            f"{what} is {address!r}: HOST:PORT is needed, with a port from 1 to 65535"
+            f"{what} is {address!r}: it must be HOST:PORT, with a port from 1 to 65535"
         )
     return host.strip("[]"), int(port)

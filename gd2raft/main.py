@@ -54,12 +54,12 @@ def main(arguments: list[str] | None = None) -> int:
     set_up(config.logdir, config.logfile, config.loglevel)
     log = structlog.get_logger("gd2raft")
     for warning in warnings:
-        log.warning("a setting of the configuration needs attention", warning=warning)
+        log.warning("a configuration setting needs attention", warning=warning)
     sys.setswitchinterval(SWITCH_S)
     try:
         event_loop.run(Daemon(config).run())
     except CantStart as error:
-        log.error("the daemon exits with an error", why=str(error))
+        log.error("the daemon is exiting with an error", why=str(error))
         print(f"gd2raft: {error}", file=sys.stderr)
         return 1
     return 0

@@ -104,7 +104,7 @@ class PortMux:
                 raise  # The listener was closed, which is a bug.
             if error.errno in _OUT_OF_RESOURCES:
                 self._log.warning(
-                    "can't accept a connection, trying again",
+                    "cannot accept a connection, trying again",
                     cause=str(error),
                     pause_s=_ACCEPT_PAUSE_S,
                 )
@@ -151,10 +151,10 @@ class PortMux:
                 return await self._peek(sock)
         except TimeoutError:
             self._log.debug(
-                "connection closed: it did not say what it speaks in time", decide_s=self._decide_s
+                "connection closed: it sent no recognizable data in time", decide_s=self._decide_s
             )
         except OSError as error:
-            self._log.debug("connection lost before it said what it speaks", cause=str(error))
+            self._log.debug("connection lost before its protocol was identified", cause=str(error))
         return ""
 
     async def _peek(self, sock: socket.socket) -> str:
@@ -176,7 +176,7 @@ class PortMux:
     def _verdict(self, sock: socket.socket, kind: str, first: bytes) -> str:
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVLOWAT, 1)
         if self._handoffs.get(kind) is None:
-            self._log.warning("connection closed: no protocol spoken here", first_bytes=first.hex())
+            self._log.warning("connection closed: unsupported protocol", first_bytes=first.hex())
         return kind
 
 

@@ -100,7 +100,7 @@ class Delivery(Worker):
         try:
             await store.commit(commit, timeout_s=COMMIT_S)
         except StoreError as error:
-            log.info("old events can't be deleted yet", why=str(error))
+            log.info("cannot delete old events yet", why=str(error))
 
 
 def _expect(item: Versioned | None, webhook: Webhook) -> Expect:
@@ -185,4 +185,4 @@ class _Receiver(Worker):
                 Commit((expect,), (Put(key, model.dump(reached)),)), timeout_s=COMMIT_S
             )
         except StoreError as error:
-            log.info("a webhook's delivery position can't be stored yet", why=str(error))
+            log.info("cannot store a webhook's delivery position yet", why=str(error))

@@ -136,6 +136,6 @@ class DiskWatch:
             if (left_s := ends - SOON_S - time.time()) > 0:
                 ending[name], next_s = "", min(next_s, left_s)
             else:
-                ending[name] = f"it ends on {time.strftime('%Y-%m-%d', time.gmtime(ends))}"
+                ending[name] = f"it expires on {time.strftime('%Y-%m-%d', time.gmtime(ends))}"
         self.ending = ending
         return time.monotonic() + next_s

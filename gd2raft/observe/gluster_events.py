@@ -80,10 +80,10 @@ class GlusterEvents(Worker, asyncio.DatagramProtocol):
             )
         except OSError as error:
             log.warning(
-                "events of GlusterFS's own processes are not taken in",
+                "cannot receive events from GlusterFS processes",
                 port=self._place[1],
                 why=error.strerror or str(error),
-                hint="does glustereventsd run? gd2raft does its work: stop it, then restart gd2raft",
+                hint="if glustereventsd is running, stop it and restart gd2raft, which replaces it",
             )
 
     async def close(self) -> None:

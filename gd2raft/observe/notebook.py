@@ -102,7 +102,7 @@ class Notebook(Worker):
                 await self._membership.store.commit(commit, timeout_s=COMMIT_S)
                 return
             except StoreError as error:
-                log.info("events can't be stored yet", number=len(commit.put), why=str(error))
+                log.info("cannot store events yet", number=len(commit.put), why=str(error))
                 await asyncio.sleep(RETRY_S)
 
     def _made_of(self, noted: list[Event], found: dict[str, Conditions]) -> Commit:

@@ -210,7 +210,9 @@ class ProcessManager:
         if supervisor is not None and supervisor.signed_in(brick_path, port, pid):
             return True
         cause = (
-            "not the process that should serve it" if supervisor else "not a process of this daemon"
+            "another process should serve this brick"
+            if supervisor
+            else "the process does not belong to this daemon"
         )
         self._log.warning(
             "a brick's portmap sign-in was refused",

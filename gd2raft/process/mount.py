@@ -36,7 +36,8 @@ ONE_THREAD = "--xlator-option=*-client-*.event-threads=1"
 END_BY_ITSELF_S, END_S = 1.0, 10.0
 FUSE = "/dev/fuse"
 REJECTED = (
-    "if auth.reject lists this peer, take it out: it also shuts out quota, self-heal and rebalance"
+    "if auth.reject lists this peer, remove it from the list, because it also blocks quota, "
+    "self-heal and rebalance"
 )
 
 
@@ -91,8 +92,9 @@ class MountPlace:
         """
         if not os.path.exists(FUSE):
             raise MountFailed(
-                f"volume {volume} can't be mounted: this machine has no {FUSE}",
-                "modprobe fuse; a container needs the device given (docker run --device /dev/fuse --cap-add SYS_ADMIN)",
+                f"cannot mount volume {volume}: this machine has no {FUSE}",
+                "run `modprobe fuse`; in a container, pass in the device (docker run --device "
+                "/dev/fuse --cap-add SYS_ADMIN)",
             )
         if folder is None:
             folder = self._new_folder(volume)
@@ -116,8 +118,8 @@ class MountPlace:
             return Path(tempfile.mkdtemp(prefix=f"{volume[:40]}-", dir=self.rundir / FOLDER))
         except OSError as error:
             raise MountFailed(
-                f"volume {volume} can't be mounted below {self.rundir}: {error.strerror}",
-                "gd2 health names a disk that is full or read-only",
+                f"cannot mount volume {volume} under {self.rundir}: {error.strerror}",
+                "run `gd2 health` to find a disk that is full or read-only",
             ) from error
 
     async def _start(
@@ -153,7 +155,7 @@ class MountPlace:
             )
         except OSError as error:
             folder.rmdir()
-            raise MountFailed(f"glusterfs can't be started: {error.strerror}") from error
+            raise MountFailed(f"cannot start glusterfs: {error.strerror}") from error
 
 
 async def _until_mounted(
@@ -170,9 +172,9 @@ async def _until_mounted(
         async with asyncio.timeout(timeout_s):
             while True:
                 if process.returncode is not None:
-                    why = errors() or "its client ended"
+                    why = errors() or "the glusterfs client exited"
                     hint = REJECTED if "Authentication failed" in why else ""
-                    raise MountFailed(f"volume {volume} can't be mounted: {why}", hint)
+                    raise MountFailed(f"cannot mount volume {volume}: {why}", hint)
                 if is_mounted(folder):
                     try:
                         await asyncio.to_thread(os.stat, folder)
@@ -182,7 +184,9 @@ async def _until_mounted(
                 await asyncio.sleep(pause_s)
                 pause_s = min(1.1 * pause_s, POLL_S[1])
     except TimeoutError:
-        raise MountFailed(f"volume {volume} is not there within {timeout_s:g} s: {last}") from None
+        raise MountFailed(
+            f"the mount of volume {volume} was not ready within {timeout_s:g} s: {last}"
+        ) from None
 
 
 async def _end(process: asyncio.subprocess.Process, folder: Path) -> None:

@@ -46,7 +46,8 @@ class PortRange:
                     return port
         raise Refusal(
             f"no free port on {address or 'this machine'} from baseport {low} to maxport {high}",
-            "each brick needs one: widen the range in the configuration and restart the daemon; `ss -tlnp` shows who has them",
+            "each brick needs its own port; widen the range in the configuration and restart the "
+            "daemon, or run `ss -tlnp` to see what uses the ports",
         )
 
 
@@ -64,11 +65,13 @@ def is_free(address: str, port: int) -> bool:
             probe.bind(where)
             return True
     except socket.gaierror as error:
-        raise Refusal(f"{address} is not an address: {error}", "correct clientaddress") from error
+        raise Refusal(
+            f"{address} is not an address: {error}", "correct clientaddress in the configuration"
+        ) from error
     except OSError as error:
         if error.errno in _BUSY:
             return False
         raise Refusal(
-            f"can't bind {address}:{port}: {error.strerror}",
+            f"cannot bind {address}:{port}: {error.strerror}",
             "clientaddress must be an address of this machine",
         ) from error

@@ -79,7 +79,7 @@ class Scripts:
         for path in self.found(name):
             if (left := deadline - time.monotonic()) <= 0:
                 self._log.warning(
-                    "hook script not run: those before it took too long",
+                    "hook script not run: earlier scripts took too long",
                     hook=name,
                     script=path.name,
                     all_s=all_s,
@@ -113,7 +113,7 @@ class Scripts:
         except (OSError, ValueError) as error:
             output.close()
             self._log.warning(
-                "hook script can't be run",
+                "hook script cannot be run",
                 hook=name,
                 script=path.name,
                 cause=str(error),
@@ -151,15 +151,15 @@ def check_saved(path: Path) -> None:
     """
     line, name = _first_line(path), shlex.quote(str(path))
     if line.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
-        raise ValueError(f"{path} is saved as UTF-16: iconv -f UTF-16 -t UTF-8 -o {name} {name}")
+        raise ValueError(
+            f"{path} is saved as UTF-16; convert it: iconv -f UTF-16 -t UTF-8 -o {name} {name}"
+        )
     if line.startswith(codecs.BOM_UTF8):
         raise ValueError(
             f"{path} begins with a byte order mark: sed -i '1s/^\\xEF\\xBB\\xBF//' {name}"
         )
     if b"\r" in line and not line.startswith(ELF):
-        raise ValueError(
-            f"{path} has ends of lines as Windows saves them: sed -i 's/\\r$//; s/\\r/\\n/g' {name}"
-        )
+        raise ValueError(f"{path} has Windows line endings: sed -i 's/\\r$//; s/\\r/\\n/g' {name}")
 
 
 def check_interpreter(path: Path) -> None:
@@ -168,14 +168,16 @@ def check_interpreter(path: Path) -> None:
     words = line[2:].split() if line.startswith(b"#!") else []
     if words and not os.path.exists(os.path.join(b"/", words[0])):
         program = words[0].decode(errors="replace")
-        raise ValueError(f"{program}, which the first line of {path} names, is not installed")
+        raise ValueError(
+            f"the interpreter {program}, named in the first line of {path}, is not installed"
+        )
 
 
 def trouble(path: Path) -> str:
     """Return why a script is skipped or likely to fail and how to fix it, or ""."""
     name = shlex.quote(str(path))
     if not path.is_file():
-        return "" if path.exists() else f"{path} is a link that leads nowhere: rm {name}"
+        return "" if path.exists() else f"{path} is a broken symbolic link: rm {name}"
     if not os.access(path, os.X_OK):
         if os.statvfs(path).f_flag & os.ST_NOEXEC:
             return f"{path} is on a file system that is mounted with noexec"
@@ -189,8 +191,9 @@ def trouble(path: Path) -> str:
         text = file.read(LOOKED_AT_BYTES)
     first = text.partition(b"\n")[0]
     for_shell = not first.startswith(b"#!") or any(word.endswith(b"sh") for word in first.split())
-    if for_shell and b"\0" not in text and b"\r\n" in text:  # it may be meant: the script is run
-        return f"{path} has some ends of lines as Windows saves them: sed -i 's/\\r$//' {name}"
+    # This may be intended, so the script is still run.
+    if for_shell and b"\0" not in text and b"\r\n" in text:
+        return f"{path} has some Windows line endings: sed -i 's/\\r$//' {name}"
     return ""
 
 

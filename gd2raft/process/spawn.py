@@ -141,7 +141,7 @@ def _execute(words: list[str], files: Sequence[Any] = ()) -> int:
             )
     except ValueError as error:
         raise Refusal(
-            f"a name has a NUL byte: {error}", "no path of a file system holds one"
+            f"a name contains a NUL byte: {error}", "a path cannot contain NUL bytes"
         ) from error
 
 
@@ -149,7 +149,7 @@ def find_program(name: str) -> str:
     if found := shutil.which(name, path=f"{os.environ.get('PATH', '')}:{_SYSTEM_PATH}"):
         return found
     raise Refusal(
-        f"{name} is not in PATH nor in {_SYSTEM_PATH}",
+        f"{name} was not found in PATH or in {_SYSTEM_PATH}",
         f"install it (Debian: apt install {_PACKAGE[name]})" if name in _PACKAGE else "install it",
     )
 
@@ -158,10 +158,11 @@ def _check_brick(path: str) -> None:
     """Refuse a brick whose disk is missing. GlusterFS would only report a missing index."""
     if os.path.isdir(os.path.join(path, ".glusterfs")):
         return
-    found = "has no .glusterfs in it" if os.path.isdir(path) else "is not there"
+    found = "has no .glusterfs in it" if os.path.isdir(path) else "does not exist"
     raise Refusal(
-        f"its folder {path} {found}: its disk is not mounted, or was exchanged",
-        "mount the disk, and it starts by itself; a new, empty disk: gd2 volume reset-brick VOLUME PEER:/path start, then commit",
+        f"its directory {path} {found}, so its disk is not mounted or was replaced",
+        "mount the disk, and the brick starts automatically; for a new, empty disk, run `gd2 "
+        "volume reset-brick VOLUME PEER:/path start` and then commit",
     )
 
 
@@ -171,7 +172,7 @@ def _make_folders(launch: Launch, places: Places) -> None:
         Path(GLUSTER_RUN).mkdir(parents=True, exist_ok=True)
     if len(launch.socket.encode()) > SOCKET_PATH_BYTES_MAX:
         raise Refusal(
-            f"the name of the socket {launch.socket} is longer than {SOCKET_PATH_BYTES_MAX} bytes",
+            f"the socket path {launch.socket} is longer than {SOCKET_PATH_BYTES_MAX} bytes",
             "choose a shorter rundir",
         )
     folder = Path(launch.socket).parent
@@ -185,6 +186,7 @@ def _own_folder(folder: Path) -> None:
     status = folder.lstat()
     if folder.is_symlink() or status.st_uid != os.geteuid() or status.st_mode & 0o022:
         raise Refusal(
-            f"{folder}, where sockets go because rundir is too long a name, belongs to somebody else",
+            f"{folder}, which holds the sockets because the rundir path is too long, belongs to "
+            "somebody else",
             "choose a shorter rundir",
         )

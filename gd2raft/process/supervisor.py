@@ -194,17 +194,18 @@ class Supervisor:
         if self.wanted is None:
             return (
                 self._cannot(
-                    f"{self.key} does not stop", "look for a process in state D: its disk may hang"
+                    f"{self.key} did not stop",
+                    "its disk may be hung; check whether the process is in state D",
                 )
                 if patience_ended
                 else None
             )
         if self._refusal is not None:
             return Problem(
-                self.key, f"{self.key} can't be started", self._refusal.cause, self._refusal.hint
+                self.key, f"{self.key} cannot be started", self._refusal.cause, self._refusal.hint
             )
         if self._failed_starts >= _STARTS_BEFORE_A_PROBLEM or patience_ended:
-            return self._cannot(f"{self.key} does not come online", f"see {self.wanted.log_file}")
+            return self._cannot(f"{self.key} did not come online", f"see {self.wanted.log_file}")
         return None
 
     def _cannot(self, what: str, hint: str) -> Problem:
@@ -278,7 +279,7 @@ class Supervisor:
         if not handle.line.brick_name or await self._listens(handle):
             self._come_online()
         elif self.handle is handle and not self.online:
-            self._fail("did not sign in in time, and does not listen", pid=handle.pid)
+            self._fail("did not sign in in time and is not listening", pid=handle.pid)
             await self._stop()
 
     async def _start(self) -> None:
@@ -296,7 +297,7 @@ class Supervisor:
                 self._refusal = refusal
                 self._fail(refusal.cause)
             except (OSError, TimeoutError) as error:
-                self._fail(f"can't start {launch.program}: {error}")
+                self._fail(f"cannot start {launch.program}: {error}")
             else:
                 self._refusal = None
                 self.attach(held, online=False)
@@ -329,7 +330,9 @@ class Supervisor:
                 return await asyncio.shield(future)
         except TimeoutError:
             future.add_done_callback(_drop)
-            raise TimeoutError(f"spawning did not end within {shared.timing.spawn_s:g} s") from None
+            raise TimeoutError(
+                f"spawning did not finish within {shared.timing.spawn_s:g} s"
+            ) from None
         except asyncio.CancelledError:
             future.add_done_callback(_drop)
             raise
@@ -364,7 +367,7 @@ class Supervisor:
                     handle.signal(number)
                     await self._until(lambda: handle.ended, patience_s)
             if not handle.ended:
-                self._last_error = f"pid {handle.pid} survives SIGKILL"
+                self._last_error = f"pid {handle.pid} survived SIGKILL"
                 self._shared.log.error("a process survived SIGKILL", key=self.key, pid=handle.pid)
         finally:
             self._stopping = False

@@ -42,7 +42,7 @@ def test_the_levels_of_glusterd2_mean_ours(tmp_path: Path) -> None:
     for given, meant in {"WARN": "WARNING", "panic": "ERROR", "Info": "INFO"}.items():
         text = f'loglevel = "{given}"'
         assert loaded(tmp_path / "a.toml", text.encode()).loglevel == meant
-    with pytest.raises(ConfigError, match="possible are DEBUG"):
+    with pytest.raises(ConfigError, match="must be one of DEBUG"):
         loaded(tmp_path / "a.toml", b'loglevel = "loud"')
 
 

@@ -249,10 +249,13 @@ def test_a_daemon_whose_etcd_can_not_be_reached_says_so_and_does_not_start(
 @pytest.mark.parametrize(
     ("settings", "words"),
     [
-        ({"store": "consul"}, "possible are raft, etcd"),
+        ({"store": "consul"}, "must be one of raft, etcd"),
         ({"store": "etcd"}, "needs etcdendpoints"),
         ({"store": "etcd", "etcdendpoints": "ftp://a"}, "http://HOST:PORT"),
-        ({"store": "etcd", "etcdendpoints": "http://a", "etcdprefix": "no-slash"}, "begins with /"),
+        (
+            {"store": "etcd", "etcdendpoints": "http://a", "etcdprefix": "no-slash"},
+            "must begin with /",
+        ),
         ({"store": "etcd", "etcdendpoints": "https://a", "etcdcertfile": "/x"}, "belong together"),
         ({"store": "etcd", "etcdendpoints": "https://a", "etcdcafile": "/not/there"}, "/not/there"),
     ],

@@ -64,7 +64,7 @@ def fails(peer: Peer, *words: str, code: int = 1) -> str:
         ('localstatedir = "here"', ("localstatedir", "here", "absolute")),
         (
             "localstatedir = 7",
-            ("gd2raft.toml", "localstatedir should be a text in quotes", "but is a number, '7'"),
+            ("gd2raft.toml", "localstatedir should be a quoted string", "but is a number, '7'"),
         ),
         ('restauth = "perhaps"', ("restauth", "perhaps")),
         ("\x00\xff", ("is not UTF-8",)),

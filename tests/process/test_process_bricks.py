@@ -229,7 +229,7 @@ def test_a_brick_that_cannot_start_is_a_problem_with_the_cause_and_is_tried_agai
         (problem,) = await r.manager.settled([brick.brick_path], 60)
         assert (
             problem.key == brick.brick_path
-            and "disk is not mounted, or was exchanged" in problem.cause
+            and "disk is not mounted or was replaced" in problem.cause
             and "reset-brick" in problem.hint
         )
         now = status(r, brick)

@@ -82,10 +82,10 @@ def test_a_script_without_a_first_line_for_it_is_for_the_shell(scripts: Scripts)
 @pytest.mark.parametrize(
     ("saved", "says"),
     [
-        (lambda text: text.replace("\n", "\r\n").encode(), "ends of lines as Windows"),
+        (lambda text: text.replace("\n", "\r\n").encode(), "Windows line endings"),
         (lambda text: text.encode("utf-8-sig"), "begins with a byte order mark"),
         (lambda text: text.encode("utf-16"), "UTF-16"),
-        (lambda text: text.partition("\n")[2].replace("\n", "\r\n").encode(), "ends of lines"),
+        (lambda text: text.partition("\n")[2].replace("\n", "\r\n").encode(), "line endings"),
     ],
 )
 def test_a_script_that_windows_saved_is_told_with_what_mends_it(
@@ -102,7 +102,7 @@ def test_a_script_that_windows_saved_is_told_with_what_mends_it(
 
 @pytest.mark.parametrize(
     ("text", "mode", "says"),
-    [("", 0o644, "is not executable"), ("true\r\n", 0o755, "some ends of lines as Windows")],
+    [("", 0o644, "is not executable"), ("true\r\n", 0o755, "some Windows line endings")],
 )
 def test_what_health_says_of_a_script_mends_it(
     scripts: Scripts, text: str, mode: int, says: str
@@ -138,7 +138,7 @@ def test_a_script_that_fails_is_noted_and_the_next_one_runs(scripts: Scripts, lo
         "exit 3",
         "no samba here",
     )
-    assert "/no/such/interpreter, which" in log.of(broken.name)["cause"]
+    assert "/no/such/interpreter, named" in log.of(broken.name)["cause"]
 
 
 def test_a_script_that_hangs_is_ended_with_all_that_it_started(

@@ -110,7 +110,7 @@ def test_a_changed_command_replaces_the_process(tmp_path: Path) -> None:
     ("command", "cause"),
     [
         (("sh", "-c", "echo one; echo no key >&2; exit 3"), "exited with code 3: no key"),
-        (("no-such-program",), "no-such-program is not in PATH"),
+        (("no-such-program",), "no-such-program was not found in PATH"),
     ],
 )
 def test_a_failure_is_reported_with_its_cause(

@@ -31,5 +31,5 @@ def test_a_bare_start_says_that_the_configuration_of_the_service_is_not_read(
     monkeypatch.setattr(config, "SERVICE_CONFIG", str(file))
     assert config.load([])[1] == []
     file.touch()
-    assert config.load([])[1] == [f"{file} is not read: give it with --config"]
+    assert config.load([])[1] == [f"{file} is not read; pass it with --config to use it"]
     assert config.load(["--config", str(file)])[1] == []
