@@ -100,7 +100,7 @@ async def launch(
     said = sorted({str(value) for key, value in reply.output.items() if key.endswith("-status")})
     # op_ret is also -1 if just one brick is offline.
     if reply.op_ret != 0 and not any(text.startswith(STARTED) for text in said):
-        why = reply.error or "it gave no reason".join(said) or "it does not say why"
+        why = reply.error or ", ".join(said) or "it gave no reason"
         raise QueryFailed(f"the self-heal daemon did not start healing: {why}")
     return {"output": {k: str(v) for k, v in reply.output.items()}}
 
