@@ -22,11 +22,11 @@ FOLDERS = ("gd2raft", "cli/gd2cli", "volgen/gd2volgen")
 # Package -> the only folders whose files may import it.
 ONLY_IN = {
     "pysyncobj": ("gd2raft/store/raft",),
-    "aiohttp": ("gd2raft/rest",),
+    "aiohttp": ("gd2raft/rest", "gd2raft/store/etcd"),
     "cbor2": ("gd2raft/rpc", "gd2raft/store"),
     "jinja2": ("volgen/gd2volgen", "gd2raft/rpc/codegen"),
     "click": ("cli/gd2cli",),
-    "rich": ("cli/gd2cli",),
+    "rich": (),  # only bench/ uses it
     "pickle": (),
     "marshal": (),
     "shelve": (),

@@ -3,7 +3,7 @@
 The gateway uses the same port as gRPC and is part of every etcd since 3.3. It cannot identify etcd
 users by certificate name, so `--client-cert-auth` works but roles by CN do not.
 
-No client library is used. The maintained one (aetcd 1.0) connects to a single endpoint and requires
+No etcd client library is used. The maintained one (aetcd 1.0) connects to a single endpoint and requires
 grpcio and protobuf, which add tens of megabytes for the five calls that are needed here.
 
 This module does not interpret keys.
@@ -14,14 +14,16 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import ssl
-from collections.abc import AsyncGenerator, Sequence
+from collections.abc import AsyncGenerator, AsyncIterator, Callable, Sequence
+from types import SimpleNamespace
 from typing import Any, TypeVar
 from urllib.parse import urlsplit
 
+import aiohttp
 import msgspec
+from aiohttp.http import HttpProcessingError
 
 from gd2raft.store.etcd.errors import EtcdError, Lost, NotSent, of_answer
-from gd2raft.store.etcd.http import Broken, HttpConnection
 from gd2raft.store.etcd.messages import ErrorAnswer, WatchLine, WatchPart, decode
 from gd2raft.tasks import loop_time
 
@@ -30,7 +32,9 @@ T = TypeVar("T")
 DIAL_TIMEOUT_S = 2.0
 CALLS_MAX = 64
 """Maximum number of concurrent calls. Further calls wait until their deadline."""
-IDLE_MAX = 8
+ANSWER_BYTES_MAX = 256 * 1024 * 1024
+"""Limits the body of an answer, and each line of a watch."""
+HEADERS = {"Content-Type": "application/json", "Accept-Encoding": "identity"}
 
 RANGE, TXN, WATCH = "/v3/kv/range", "/v3/kv/txn", "/v3/watch"
 GRANT, REVOKE, KEEP_ALIVE = "/v3/lease/grant", "/v3/lease/revoke", "/v3/lease/keepalive"
@@ -71,19 +75,21 @@ class Endpoint(msgspec.Struct, frozen=True):
             )
         return cls(url.hostname, port, url.scheme == "https")
 
+    def url(self, path: str) -> str:
+        host = f"[{self.host}]" if ":" in self.host else self.host
+        return f"{'https' if self.secure else 'http'}://{host}:{self.port}{path}"
+
 
 class Gateway:
     """A client for one etcd cluster. `tls` is used for the https endpoints."""
 
     def __init__(self, endpoints: Sequence[Endpoint], tls: ssl.SSLContext | None = None) -> None:
         self._endpoints = list(endpoints)
-        # Share one context. Otherwise asyncio would reload the system's CAs for each connection.
-        secure = any(endpoint.secure for endpoint in endpoints)
-        self._tls = tls or (ssl.create_default_context() if secure else None)
+        self._tls = tls
         self._preferred = 0
         self._faults: dict[int, float] = {}  # The time of each endpoint's last failure.
         self.watched = 0  # The endpoint of the last watch.
-        self._idle: dict[int, list[HttpConnection]] = {}
+        self._session: aiohttp.ClientSession | None = None
         self._slots = asyncio.Semaphore(CALLS_MAX)
 
     def __str__(self) -> str:
@@ -131,48 +137,40 @@ class Gateway:
         raise last
 
     async def _post(self, number: int, path: str, body: bytes, sent: list[int]) -> bytes:
-        connection = await self._connection(number)
-        sent.append(number)
+        answer = bytearray()
+        async with self._request(number, path, body, lambda: sent.append(number)) as response:
+            async for part in response.content.iter_any():
+                answer += part
+                if len(answer) > ANSWER_BYTES_MAX:
+                    raise Lost(f"the answer of etcd {self._name(number)} is too large")
+        if response.status != 200:
+            raise error_of(bytes(answer), response.status)
+        return bytes(answer)
+
+    @contextlib.asynccontextmanager
+    async def _request(
+        self, number: int, path: str, body: bytes, on_send: Callable[[], None] = lambda: None
+    ) -> AsyncIterator[aiohttp.ClientResponse]:
+        """Send a POST request, and call `on_send` just before its first byte is written.
+
+        A network error becomes NotSent before that point and Lost after it. aiohttp never repeats
+        a POST request by itself.
+        """
+        self._session = self._session or _new_session(self._tls)
+        progress, name = SimpleNamespace(sent=False, on_send=on_send), self._name(number)
+        url = self._endpoints[number].url(path)
         try:
-            status, answer = await connection.post(path, body)
-        except Broken as error:
-            raise Lost(f"etcd {self._name(number)}: {error}") from error
-        finally:
-            self._put_back(number, connection)
-        if status != 200:
-            raise error_of(answer, status)
-        return answer
-
-    async def _connection(self, number: int) -> HttpConnection:
-        idle = self._idle.setdefault(number, [])
-        while idle:
-            connection = idle.pop()
-            if connection.idle_and_open:
-                return connection
-            connection.abort()
-        return await self._dial(number)
-
-    async def _dial(self, number: int) -> HttpConnection:
-        endpoint = self._endpoints[number]
-        try:
-            async with asyncio.timeout(DIAL_TIMEOUT_S):
-                return await HttpConnection.open(
-                    endpoint.host, endpoint.port, self._tls if endpoint.secure else None
-                )
-        except TimeoutError as error:
-            raise NotSent(f"etcd {self._name(number)} does not answer") from error
-        except (OSError, UnicodeError) as error:  # UnicodeError means an invalid host name.
-            raise NotSent(
-                f"etcd {self._name(number)} can't be reached: "
-                f"{getattr(error, 'strerror', None) or error}"
-            ) from error
-
-    def _put_back(self, number: int, connection: HttpConnection) -> None:
-        idle = self._idle.setdefault(number, [])
-        if connection.idle_and_open and len(idle) < IDLE_MAX:
-            idle.append(connection)
-        else:
-            connection.abort()
+            async with self._session.post(
+                url, data=body, allow_redirects=False, trace_request_ctx=progress
+            ) as response:
+                yield response
+        # UnicodeError means an invalid host name. OSError includes TimeoutError.
+        except (aiohttp.ClientError, HttpProcessingError, OSError, UnicodeError) as error:
+            if progress.sent:
+                raise Lost(f"no complete answer from etcd {name}: {_reason(error)}") from error
+            if isinstance(error, TimeoutError):
+                raise NotSent(f"etcd {name} does not answer") from error
+            raise NotSent(f"etcd {name} can't be reached: {_reason(error)}") from error
 
     def _name(self, number: int) -> str:
         return f"{self._endpoints[number].host}:{self._endpoints[number].port}"
@@ -187,7 +185,6 @@ class Gateway:
         close the watch itself.
         """
         self.watched = number = self._preferred
-        connection = await self._dial(number)
         body = {
             "create_request": {
                 "key": prefix,
@@ -197,28 +194,49 @@ class Gateway:
                 "progress_notify": True,
             }
         }
-        lines = connection.stream(WATCH, msgspec.json.encode(body))
-        try:
-            while True:
-                async with asyncio.timeout(silence_s):
-                    line = await anext(lines, None)
-                if line is None:
-                    raise Lost(f"etcd {self._name(number)} ended the watch")
-                yield watch_part(line)
-        except (Broken, TimeoutError, msgspec.MsgspecError) as error:
-            raise Lost(
-                f"the watch on etcd {self._name(number)} failed: {str(error) or 'no data received'}"
-            ) from error
-        finally:
-            connection.abort()
-            await lines.aclose()
+        async with contextlib.AsyncExitStack() as stack:
+            try:
+                async with asyncio.timeout(DIAL_TIMEOUT_S + silence_s):
+                    request = self._request(number, WATCH, msgspec.json.encode(body))
+                    response = await stack.enter_async_context(request)
+                while True:
+                    async with asyncio.timeout(silence_s):
+                        line = await response.content.readline(max_line_length=ANSWER_BYTES_MAX)
+                    if not line:
+                        raise Lost(f"etcd {self._name(number)} ended the watch")
+                    yield watch_part(line)
+            except (TimeoutError, msgspec.MsgspecError) as error:
+                reason = str(error) or "no data received"
+                raise Lost(f"the watch on etcd {self._name(number)} failed: {reason}") from error
 
     async def close(self) -> None:
-        for connections in self._idle.values():
-            for connection in connections:
-                with contextlib.suppress(OSError):
-                    await connection.close()
-        self._idle.clear()
+        session, self._session = self._session, None
+        if session is not None:
+            await session.close()
+
+
+def _new_session(tls: ssl.SSLContext | None) -> aiohttp.ClientSession:
+    tracing = aiohttp.TraceConfig()
+    tracing.on_request_headers_sent.append(_note_sent)
+    return aiohttp.ClientSession(
+        connector=aiohttp.TCPConnector(ssl=tls or True, limit=0, use_dns_cache=False),
+        timeout=aiohttp.ClientTimeout(connect=DIAL_TIMEOUT_S),
+        headers=HEADERS,
+        auto_decompress=False,
+        cookie_jar=aiohttp.DummyCookieJar(),
+        trace_configs=[tracing],
+    )
+
+
+async def _note_sent(_session: object, trace: SimpleNamespace, _params: object) -> None:
+    trace.trace_request_ctx.sent = True
+    trace.trace_request_ctx.on_send()
+
+
+def _reason(error: Exception) -> str:
+    """Describe a network error by its cause, because aiohttp's own text shows its TLS settings."""
+    cause = error.__cause__ if isinstance(error, aiohttp.ClientConnectorError) else error
+    return getattr(cause, "strerror", None) or str(cause or "") or type(error).__name__
 
 
 def watch_part(line: bytes) -> WatchPart:
