@@ -8,16 +8,15 @@ from __future__ import annotations
 
 import time
 from collections import Counter
-from collections.abc import Callable
 from typing import NamedTuple
 
 from gd2raft.core import model
 from gd2raft.core.findings import ALWAYS_TOLD, CODES, ON_REQUEST
 from gd2raft.core.monitoring import mutes
-from gd2raft.core.monitoring.exposition import Validity, gauge, head, sample
+from gd2raft.core.monitoring.exposition import gauge, head, sample
 from gd2raft.core.monitoring.health_checks import Seen, findings
 from gd2raft.core.transactions.phases import Phase, Transaction
-from gd2raft.daemon.usage_metrics import Usage
+from gd2raft.daemon.usage_metrics import usage
 from gd2raft.peers.pool_membership import PoolMembership
 from gd2raft.process import ProcessManager
 from gd2raft.rpc.traffic import Traffic
@@ -37,7 +36,7 @@ class DaemonMetrics:
     def __init__(self, pool: PoolMembership, processes: ProcessManager, traffic: Traffic) -> None:
         self._pool = pool
         self._processes = processes
-        self.counters: Callable[[], bytes] = Usage(traffic).text
+        self._traffic = traffic
 
     def state(self) -> object:
         member, keys = self._pool.member, self._processes.keys()
@@ -46,16 +45,8 @@ class DaemonMetrics:
         running = keys and self._running(keys)
         return member, member.current, status, member.online(), running, leads and self._muted()
 
-    def validity(self) -> Validity:
-        """Return how long cached metrics stay valid.
-
-        Only a learner is notified of every change. A voter's quorum can expire without any event.
-        """
-        member = self._pool.member
-        if not member.current or member.store.status().role != "learner":
-            return Validity()
-        self._processes.on_status = member.online_peers.validity.invalidate
-        return member.online_peers.validity
+    def counters(self) -> str:
+        return usage(self._traffic)
 
     def _running(self, keys: list[str]) -> object:
         return [(s.key, s.online, s.restarts) for s in map(self._processes.status, keys)]

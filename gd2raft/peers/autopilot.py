@@ -53,6 +53,8 @@ class Lead(Protocol):
 
 
 class Autopilot(Worker):
+    task_name = "choice of voters"
+
     def __init__(self, voting: Voting, lead: Lead) -> None:
         self._voting = voting
         self._lead = lead
@@ -83,8 +85,6 @@ class Autopilot(Worker):
                     await self._step()
             except StoreError as error:
                 log.info("changing the raft voters failed, trying again", why=str(error))
-            except Exception:
-                log.exception("choosing the raft voters raised an error")
 
     def _is_alone(self) -> bool:
         return self._lead.voters() == {self._peer_id} and [

@@ -52,7 +52,7 @@ from gd2raft.rpc.pool import ConnectionPool
 from gd2raft.store.interface import StoreError
 from gd2raft.store.raft.raft_store import RaftStore
 from gd2raft.store.state_watch import StateWatch
-from gd2raft.tasks import cancel_tasks, loop_time
+from gd2raft.tasks import cancel_tasks, loop_time, start_supervised
 from gd2raft.transaction.initiator import Initiator
 from gd2raft.transaction.leader import LeaderEngine
 from gd2raft.transaction.messages import StepCall
@@ -175,14 +175,13 @@ class Member:
             self.autopilot.start()
         self._watch.start()
         self._tasks = [
-            asyncio.create_task(self._resumer.run(), name="resume transactions"),
-            asyncio.create_task(self._become_current(), name="member becomes current"),
-            asyncio.create_task(self.health_notices.run(), name="health notices"),
-            asyncio.create_task(self.upgrade.run(), name="upgrade"),
+            start_supervised("resumption of commands", self._resumer.run),
+            start_supervised("update of this peer's record", self._become_current),
+            start_supervised("search for offline peers", self.health_notices.run),
+            start_supervised("feature level upgrade", self.upgrade.run),
         ]
 
     async def close(self) -> None:
-        self.online_peers.validity.invalidate()
         self._watch.close()
         await self.followers.close()
         await cancel_tasks(*self._tasks)
@@ -212,7 +211,6 @@ class Member:
 
         None means that anything may have changed.
         """
-        self.online_peers.validity.invalidate()
         self._dependencies.changed(changes)
         if changes is None or changes.under(model.CLUSTER) or changes.under(model.PEERS):
             self.upgrade.wake()
@@ -335,7 +333,6 @@ class Member:
         status = self.store.status()
         seen = (status.role, status.leader, status.term, status.voters)
         if seen != self._seen_status:
-            self.online_peers.validity.invalidate()
             before = self._seen_status
             # A change of voters alone is not a new leadership. Seeding again would mark a departed
             # voter as online.

@@ -11,7 +11,6 @@ from collections.abc import Sequence
 
 import structlog
 
-from gd2raft.core.monitoring.exposition import Validity
 from gd2raft.core.pool.liveness import Liveness, Told
 from gd2raft.peers.member_list import MemberList
 from gd2raft.rpc import methods
@@ -29,8 +28,7 @@ log = structlog.get_logger("member")
 class OnlinePeers:
     """The set of online peers.
 
-    `liveness` tracks the peers downstream of this one. `validity` tracks how long the upstream's
-    last report remains valid.
+    `liveness` tracks the peers downstream of this one.
     """
 
     def __init__(self, me: str) -> None:
@@ -38,31 +36,24 @@ class OnlinePeers:
         self._me = me
         self._told = Told()
         self._state: methods.PoolState | None = None
-        self.validity = Validity()
+        self._valid_until = 0.0  # When the last report of the upstream expires.
         self._last: frozenset[str] = frozenset({me})
         self._from: tuple[object, ...] = ()  # The inputs from which `_last` was computed.
 
     def hear(self, state: methods.PoolState, now: float) -> None:
         """Apply a report from the upstream."""
-        last, self._state = self._state, state
-        if (
-            (last is None or state.online is not None or state.came or state.went)
-            or (state.term != last.term or state.leader != last.leader)
-            or state.quorum is not last.quorum
-        ):
-            self.validity.invalidate()
-        self.validity.until = now + STATE_VALID_S
+        self._state = state
+        self._valid_until = now + STATE_VALID_S
         self._told.hear(state.online, state.came, state.went)
 
     def hear_again(self, now: float) -> None:
         """Extend the last report, because the upstream sent entries without a new one."""
-        self.validity.invalidate()
         if self._state is not None:
-            self.validity.until = now + STATE_VALID_S
+            self._valid_until = now + STATE_VALID_S
 
     def is_old(self, now: float) -> bool:
         """Return whether the upstream's last report has expired."""
-        return now > self.validity.until
+        return now > self._valid_until
 
     def take_over(self, voters: Sequence[str], now: float) -> None:
         """Initialize liveness for a new leader from the previous leader's last report.

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator
 from itertools import accumulate
 from typing import Protocol
 
-from gd2raft.core.monitoring.exposition import Piece, Validity, gauge, head, sample
+from gd2raft.core.monitoring.exposition import Piece, gauge, head, sample
 from gd2raft.rest.backend import Api
 from gd2raft.rest.heketi.metrics import figures
 
@@ -22,16 +22,13 @@ BUCKETS_S = (0.001, 0.005, 0.02, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 30.0
 class OfDaemon(Protocol):
     """The metrics of the daemon's other components."""
 
-    counters: Callable[[], bytes]
-    """Renders the metrics that change even while the daemon is idle."""
-
     def state(self) -> object:
         """Return a value that changes when the gauges, pool, revision or staleness change."""
 
     def gauges(self) -> str: ...
 
-    def validity(self) -> Validity:
-        """Return how long the current result of state() remains valid."""
+    def counters(self) -> str:
+        """Render the metrics that change even while the daemon is idle."""
 
 
 class Metrics:
@@ -41,30 +38,28 @@ class Metrics:
         self.refused = 0
         self._api = api
         self.connections = connections
-        self.validity: Callable[[], Validity] = daemon.validity if daemon else Validity
-        self.state: Callable[[], object] = daemon.state if daemon else lambda: api.revision()
-        self._gauges: Callable[[], str] = daemon.gauges if daemon else str
-        self.counters: Callable[[], bytes] = daemon.counters if daemon else bytes
-        self.requests = 0
+        self._daemon = daemon
         self._requests: Counter[tuple[str, str, int]] = Counter()
         self._buckets: dict[str, list[int]] = defaultdict(lambda: [0] * (len(BUCKETS_S) + 1))
         self._seconds: dict[str, float] = defaultdict(float)
         self._state = Piece(self._of_state)
 
     def answered(self, method: str, route: str, status: int, seconds: float) -> None:
-        self.requests += 1
         self._requests[method, route, status] += 1
         self._buckets[route][bisect_left(BUCKETS_S, seconds)] += 1
         self._seconds[route] += seconds
 
-    def steady(self) -> bytes:
-        """Render the part before counters(), which changes with state, requests and connections."""
-        return "".join(self._of_server()).encode() + self._state.text(self.state())
+    def text(self) -> bytes:
+        """Render all metrics. The gauges that derive from the state are cached until it changes."""
+        daemon = self._daemon
+        of_state = self._state.text(daemon.state() if daemon else self._api.revision())
+        counters = daemon.counters() if daemon else ""
+        return "".join(self._of_server()).encode() + of_state + counters.encode()
 
     def _of_state(self) -> str:
         api = self._api
         revision = gauge("gd2raft_revision", "Revision of this peer's state.", api.revision())
-        return revision + "".join(figures(api)) + self._gauges()
+        return revision + "".join(figures(api)) + (self._daemon.gauges() if self._daemon else "")
 
     def _of_server(self) -> Iterator[str]:
         name = "gd2raft_rest_requests_total"

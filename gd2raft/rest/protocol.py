@@ -42,18 +42,6 @@ class Protocol(RequestHandler):
         """Set when the connection is lost."""
         self.streaming = False
         """Whether an endless reply is being streamed. If so, EOF from the client ends the reply."""
-        self._head = b""  # The last data received, if it was one whole request without a body.
-        self._repeat: Callable[[], bytes | None] | None = None
-
-    def on_repeat(self, reply: Callable[[], bytes | None]) -> None:
-        """Answer byte-identical repeats of the current request with `reply()`, without parsing.
-
-        If `reply` returns None, the request is handled normally.
-
-        Such a connection has no idle timer, because the timer's wake-ups would cost as much as a
-        reply. TCP keep-alive or `make_room` closes it.
-        """
-        self._repeat = reply if self._head else None
 
     @property
     def idle(self) -> bool:
@@ -65,24 +53,11 @@ class Protocol(RequestHandler):
 
         Bodies have their own deadline in http_call.py.
         """
-        # `_repeat` is cleared when other data arrives, so a waiter means an idle connection.
-        repeated = data == self._head and self._waiter and not (self._paused or self._close)
-        if repeated and self._repeat and self.transport and (reply := self._repeat()):
-            self.transport.write(reply)
-            if self._keepalive_handle is not None:
-                self._keepalive_handle.cancel()
-                self._keepalive_handle = None
-            return
-        self._head = b""
-        self._repeat = None
         before = self._request_count
-        between_requests = self._head_timer is None and (self.idle or not before)
         of_body = self._body is not None and not self._body.is_eof()
         super().data_received(data)
         if self._request_count != before:
             self._body = self._messages[-1][1]
-            if between_requests and self._body.is_eof() and self._request_count == before + 1:
-                self._head = data if data.find(b"\r\n\r\n") == len(data) - 4 else b""
             self._stop_head_timer()
         elif not of_body and self._head_timer is None:
             self._head_timer = self._loop.call_later(self._limits.head_s, self._head_too_slow)

@@ -34,7 +34,6 @@ from gd2raft.rest.pages import with_pages
 from gd2raft.rest.protocol import HttpServer, Protocol
 from gd2raft.rest.reply import Internal, Late, NotAllowed, Reply, error_reply
 from gd2raft.rest.routes import Endpoint, Router
-from gd2raft.rest.scrape import Scrape, is_scrape
 from gd2raft.rest.ui import files, history, sessions
 from gd2raft.rest.v1 import (
     accounts,
@@ -195,8 +194,7 @@ class RestServer:
     async def _respond(self, request: web.BaseRequest) -> web.StreamResponse:
         call = HttpCall(request, self.api, self.limits)
         reply = await self._reply(call)
-        if is_scrape(call, reply):  # Scrapes are neither logged nor counted.
-            cast(Protocol, request.protocol).on_repeat(Scrape(call, self.metrics).again)
+        if _is_scrape(call, reply):  # Scrapes are neither logged nor counted.
             return await self._send(call, reply)
         try:
             return await self._send(call, reply)
@@ -383,3 +381,9 @@ def header_text(text: str) -> str:
     'caf??'
     """
     return "".join(c if c.isascii() and c.isprintable() else "?" for c in text[:WARNING_CHARS_MAX])
+
+
+def _is_scrape(call: Call, reply: Reply) -> bool:
+    """A request with its own id is not a scrape, because its sender expects it in the log."""
+    request = (call.method, call.raw_path, reply.status)
+    return request == ("GET", "/metrics", 200) and "X-Request-Id" not in call.headers

@@ -24,17 +24,14 @@ class Traffic:
     """The traffic counters. `by_method` is keyed by method name, 'ping', 'cancel' or 'unknown'."""
 
     def __init__(self) -> None:
-        self.frames = 0  # The total for all methods, in both directions.
         self.by_method: defaultdict[str, Tally] = defaultdict(Tally)
 
     def received(self, method: str, size_bytes: int) -> None:
-        self.frames += 1
         tally = self.by_method[method]
         tally.frames_in += 1
         tally.bytes_in += size_bytes
 
     def sent(self, method: str, size_bytes: int) -> None:
-        self.frames += 1
         tally = self.by_method[method]
         tally.frames_out += 1
         tally.bytes_out += size_bytes

@@ -33,9 +33,6 @@ import sys
 from gd2raft.main import main
 status = main(sys.argv[1:])
 print(status, *sorted({name.partition(".")[0] for name in sys.modules} | {name for name in sys.modules if name.startswith(("aiohttp.", "gd2raft."))}))
-from aiohttp import ClientSession
-import aiohttp
-assert aiohttp.ClientSession is ClientSession and aiohttp.__version__ and aiohttp.web.Request, "an extension can't use all of a library"
 """
 
 
@@ -68,8 +65,6 @@ def test_a_daemon_that_starts_loads_no_library_for_what_it_does_not_do(tmp_path:
         "click",
         "jinja2",
         "psutil",
-        "aiohttp.client",
-        "aiohttp.connector",
         "gd2raft.store.etcd",
     }
     assert not unused & set(loaded)

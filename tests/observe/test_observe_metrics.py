@@ -1,35 +1,33 @@
-"""What makes a scrape cheap never makes it stale."""
+"""The metrics of RPC traffic and of the process are valid, and keep their released names."""
 
 from __future__ import annotations
 
-import msgspec
 import pytest
+from prometheus_client.parser import text_string_to_metric_families
 
-from gd2raft.daemon.usage_metrics import Usage
-from gd2raft.peers.online_peers import OnlinePeers
-from gd2raft.rpc.methods import PoolState
+from gd2raft.daemon.usage_metrics import usage
 from gd2raft.rpc.traffic import Traffic
 
 pytestmark = pytest.mark.fast
 
 
-def test_every_message_is_counted_at_once_whether_its_method_was_busy_or_quiet() -> None:
+def test_usage_has_the_traffic_of_each_method_and_the_figures_of_the_process() -> None:
     traffic = Traffic()
-    kept = Usage(traffic)
-    for size, method in enumerate("aaaAbabBcccaCbb"):
-        (traffic.sent if method.isupper() else traffic.received)(method.lower(), size)
-        told, fresh = (u.text().partition(b"gd2raft_process")[0] for u in (kept, Usage(traffic)))
-        assert told == fresh
-
-
-@pytest.mark.parametrize(
-    "news",
-    [{}, {"leader": "b"}, {"term": 2}, {"quorum": False}, {"came": ("c",)}, {"went": ("a",)}],
-)
-def test_only_a_heartbeat_without_news_leaves_the_gauges_valid(news: dict[str, object]) -> None:
-    peers = OnlinePeers("me")
-    state = PoolState(leader="a", term=1, quorum=True, voters=("a",), online=None)
-    peers.hear(state, 0.0)
-    before = peers.validity.changes
-    peers.hear(msgspec.structs.replace(state, **news), 2.0)
-    assert (peers.validity.changes != before) == bool(news)
+    traffic.sent("ping", 10)
+    traffic.sent("ping", 5)
+    traffic.received("ping", 7)
+    samples = [s for f in text_string_to_metric_families(usage(traffic)) for s in f.samples]
+    assert {(s.name, s.labels["direction"]): s.value for s in samples if s.labels} == {
+        ("gd2raft_rpc_frames_total", "out"): 2,
+        ("gd2raft_rpc_frames_total", "in"): 1,
+        ("gd2raft_rpc_bytes_total", "out"): 15,
+        ("gd2raft_rpc_bytes_total", "in"): 7,
+    }
+    assert {s.name for s in samples if not s.labels and s.value > 0} == {
+        "gd2raft_process_cpu_seconds_total",
+        "gd2raft_process_start_time_seconds",
+        "gd2raft_process_virtual_memory_bytes",
+        "gd2raft_process_resident_memory_bytes",
+        "gd2raft_process_open_fds",
+        "gd2raft_process_max_fds",
+    }

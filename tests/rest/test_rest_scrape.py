@@ -1,17 +1,16 @@
-"""A scrape that is repeated on its connection takes a short way, and says what the long way says."""
+"""Scrapes are current although their text is cached, and they obey the options of the pool."""
 
 from __future__ import annotations
 
 import socket
 
-from rest_kit import Answer, Rest, read_answer, read_answer_of
+from rest_kit import Answer, Rest, read_answer
 
 from gd2raft.core import model
 from gd2raft.core.monitoring.exposition import sample
 from gd2raft.core.security.rest_options import PLAIN_HTTP
 
 SCRAPE = b"GET /metrics HTTP/1.1\r\nHost: node1\r\n\r\n"
-PING = b"GET /ping HTTP/1.1\r\nHost: node1\r\n\r\n"
 
 
 def ask(rest: Rest, sock: socket.socket, data: bytes = SCRAPE) -> Answer:
@@ -26,7 +25,6 @@ def test_a_repeated_scrape_is_current_and_obeys_the_options_of_the_pool(rest: Re
     with rest.connect() as sock:
         first, second = ask(rest, sock), ask(rest, sock)
         assert second.body == first.body
-        assert second.headers["x-request-id"] == first.headers["x-request-id"] + ".1"
         rest.get("/ping")
         assert b'route="/ping",status="200"} 1.0' in ask(rest, sock).body
         rest.create()
@@ -34,14 +32,6 @@ def test_a_repeated_scrape_is_current_and_obeys_the_options_of_the_pool(rest: Re
         closed = model.GlobalOptions(options={PLAIN_HTTP: "off"})
         rest.do(lambda: rest.api.put(model.GLOBAL_OPTIONS, closed))
         assert [ask(rest, sock).status for _ in range(2)] == [403, 403]
-
-
-def test_other_requests_of_the_connection_get_their_own_answers(rest: Rest) -> None:
-    with rest.connect() as sock, sock.makefile("rb") as file:
-        for requests in [[SCRAPE]] * 2 + [[PING]] * 2 + [[SCRAPE, PING]] * 2 + [[PING, SCRAPE]] * 2:
-            sock.sendall(b"".join(requests))
-            for request in requests:
-                assert (b"# HELP" in read_answer_of(file).body) == (request is SCRAPE)
 
 
 def test_the_path_of_a_device_stays_one_label() -> None:

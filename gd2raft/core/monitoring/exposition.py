@@ -37,22 +37,6 @@ def gauge(name: str, text: str, value: float, **labels: str) -> str:
     return head(name, "gauge", text) + sample(name, value, **labels)
 
 
-class Validity:
-    """Lets a scrape reuse cached gauges.
-
-    They are valid as long as `changes` stays the same, up to the monotonic time `until`.
-    """
-
-    __slots__ = ("changes", "until")
-
-    def __init__(self) -> None:
-        self.changes = 0
-        self.until = 0.0
-
-    def invalidate(self) -> None:
-        self.changes += 1
-
-
 class Piece:
     """Cached text that is rendered again whenever its key changes."""
 

@@ -42,6 +42,8 @@ FORGET_AT_ONCE_MAX = 20
 class Queue(Worker):
     """Runs operations. `kinds` maps each kind of operation to the function that performs it."""
 
+    task_name = "resumption of heketi operations"
+
     def __init__(self, api: Api, log: Log, kinds: Mapping[str, Operate]) -> None:
         self._api = api
         self._log = log
@@ -184,10 +186,6 @@ class Queue(Worker):
                 await self._look()
             except CommandError as error:
                 self._log.warning("pending heketi operations can't be resumed", cause=error.message)
-            except Exception as error:
-                self._log.error(
-                    "resuming heketi operations raised an error, trying again", exc_info=error
-                )
 
     async def _look(self) -> None:
         """Resume the operations that no peer is running, and delete long-finished ones."""

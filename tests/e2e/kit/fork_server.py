@@ -81,8 +81,6 @@ def load_cli() -> Callable[[], int]:
     from gd2cli.main import main
 
     import_all("gd2cli")
-    for library in ("rich.console", "rich.table"):
-        importlib.import_module(library)
     return main
 
 
