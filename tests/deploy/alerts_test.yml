@@ -20,7 +20,7 @@ tests:
           - exp_labels: {severity: critical, job: gd2raft, code: VOLUME_OFFLINE}
             exp_annotations:
               summary: "VOLUME_OFFLINE: 1 found"
-              description: "gd2 health says what it is about and what to do."
+              description: "Run gd2 health for the details and the remedy."
       - eval_time: 2m
         alertname: GlusterAtRisk
         exp_alerts: []
@@ -30,7 +30,7 @@ tests:
           - exp_labels: {severity: warning, job: gd2raft, code: BRICK_OFFLINE}
             exp_annotations:
               summary: "BRICK_OFFLINE: 2 found"
-              description: "gd2 health says what it is about and what to do."
+              description: "Run gd2 health for the details and the remedy."
       - eval_time: 6m
         alertname: GlusterNoLeader
         exp_alerts: []
@@ -49,12 +49,12 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: gd2raft}
             exp_annotations:
-              summary: "Nobody leads the pool: nothing can be changed"
-              description: "Mounted volumes go on. Start the daemons of more voters; gd2 cluster status shows them."
+              summary: "The pool has no leader, so configuration changes are refused"
+              description: "File I/O is not affected. Start the daemons of the offline voters, which gd2 cluster status lists."
       - eval_time: 6m
         alertname: GlusterPeerLagsBehind
         exp_alerts:
           - exp_labels: {severity: warning, job: gd2raft, instance: b}
             exp_annotations:
               summary: "b lags behind the pool's state"
-              description: "Its answers are old, and its bricks don't follow changes: see its log."
+              description: "Its answers are out of date, and its bricks do not receive changes. Check the daemon's log."

@@ -1,4 +1,4 @@
-# Alerts for pools of gd2raft. Codes and what to do: docs/reference/health.md.
+# Alerts for pools of gd2raft. The health codes are explained in docs/reference/health.md.
 # `gd2 health mute CODE for 2h` silences a code here too.
 groups:
   - name: gd2raft
@@ -8,16 +8,16 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "gd2raft on {{ $labels.instance }} doesn't answer"
-          description: "Its bricks may well run. Start the daemon, or see why the peer can't be reached."
+          summary: "gd2raft on {{ $labels.instance }} does not answer"
+          description: "Its bricks may still be running. Start the daemon, or find out why the peer is unreachable."
 
       - alert: GlusterNoLeader
         expr: sum by (job) (gd2raft_leader) == 0
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "Nobody leads the pool: nothing can be changed"
-          description: "Mounted volumes go on. Start the daemons of more voters; gd2 cluster status shows them."
+          summary: "The pool has no leader, so configuration changes are refused"
+          description: "File I/O is not affected. Start the daemons of the offline voters, which gd2 cluster status lists."
 
       - alert: GlusterUnhealthy
         expr: sum by (job, code) (gd2raft_health_findings{severity="error"}) > 0
@@ -25,7 +25,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.code }}: {{ $value }} found"
-          description: "gd2 health says what it is about and what to do."
+          description: "Run gd2 health for the details and the remedy."
 
       - alert: GlusterAtRisk
         expr: sum by (job, code) (gd2raft_health_findings{severity="warning"}) > 0
@@ -33,15 +33,15 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.code }}: {{ $value }} found"
-          description: "gd2 health says what it is about and what to do."
+          description: "Run gd2 health for the details and the remedy."
 
       - alert: GlusterStateDiskFull
         expr: gd2raft_disk_full == 1
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "The disk of the state folder is full on {{ $labels.instance }}"
-          description: "Free space there: it goes on by itself."
+          summary: "The disk of the state directory is full on {{ $labels.instance }}"
+          description: "Free some space on that disk. The daemon then continues automatically."
 
       - alert: GlusterLeaderChangesOften
         expr: max by (job) (changes(gd2raft_term[15m])) > 3
@@ -49,14 +49,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The pool has had {{ $value }} elections in 15 minutes"
-          description: "Look at the network between the voters, and at the disks of their state folders."
+          description: "Check the network between the voters and the disks of their state directories."
 
       - alert: GlusterProcessRestarts
         expr: delta(gd2raft_restarts[15m]) > 3
         labels: {severity: warning}
         annotations:
-          summary: "Bricks or services die again and again on {{ $labels.instance }}"
-          description: "gd2 volume status and their logs on that peer say which, and why."
+          summary: "Bricks or services keep crashing on {{ $labels.instance }}"
+          description: "Run gd2 volume status to identify them, and read their logs on that peer."
 
       - alert: GlusterPeerLagsBehind
         expr: max by (job) (gd2raft_applied_index) - on (job) group_right () gd2raft_applied_index > 1000
@@ -64,4 +64,4 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} lags behind the pool's state"
-          description: "Its answers are old, and its bricks don't follow changes: see its log."
+          description: "Its answers are out of date, and its bricks do not receive changes. Check the daemon's log."
