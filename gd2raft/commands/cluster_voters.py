@@ -56,7 +56,7 @@ def check_voters(voters: int) -> None:
     )
     raise Refused(
         f"the pool cannot have {voters} voters" + (f": {why}" if voters > 0 else ""),
-        hint="use 1, 3, 5 or 7, or auto (0 in the REST API) to choose by pool size",
+        hint="use 1, 3, 5 or 7, or auto (over REST: 0) to choose by pool size",
         code="bad-voters",
     )
 

@@ -236,7 +236,7 @@ def check_no_device(view: View, bricks: list[Placed]) -> None:
                     f"brick {brick.peer.hostname}:{shown(brick.path)} is inside or contains "
                     f"device {directory} of that peer",
                     hint="use a directory outside that device, or have the brick placed on the "
-                    "device: gd2 volume create NAME size 20GiB",
+                    "device: volume create NAME size SIZE",
                     code="device-in-use",
                 )
 

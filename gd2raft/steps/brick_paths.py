@@ -81,7 +81,7 @@ def check_no_device(path: str, devices: Iterable[str]) -> None:
         raise StepFailed(
             f"brick path {path} is inside or contains device {device} of this peer",
             hint="use a directory outside that device, or have the brick placed on the device: "
-            "gd2 volume create NAME size 20GiB",
+            "volume create NAME size SIZE",
         )
 
 
