@@ -1,10 +1,12 @@
-"""replica.mark, replica.fill: new copies never count as good ones, and self-heal fills them.
+"""replica.mark and replica.fill: keep new, empty copies from being trusted, and heal them.
 
-A good copy notes that new copies have nothing yet, as the replicate xlator notes it of a brick that
-was down. Done on the brick itself, before any client knows of the new copies: whoever sees them
-first sees the mark too, reads from the good copies only, and self-heal fills the new ones from the
-root on. glusterd does the same with a client of its own once the new bricks run (seen: pending
-counts 1, 1, 1 for data, metadata and entries on the root of each good brick).
+Each good copy is marked as a heal source for the new copies, just as the replicate xlator marks it
+when a brick was down. The mark is set directly on the brick before any client learns of the new
+copies. Every client that sees them therefore also sees the mark and reads only from the good
+copies, while self-heal fills the new ones starting at the root.
+
+glusterd does the same through its own client once the new bricks are running. It was observed to
+set the pending counts for data, metadata and entries to 1 on the root of each good brick.
 """
 
 from __future__ import annotations
@@ -43,8 +45,9 @@ async def do(context: StepContext, arguments: MarkReplica) -> Facts:
 
 
 async def _is_heal_source(context: StepContext, arguments: MarkReplaced) -> bool:
-    """Whether the brick has outlived its peer with changes that others lack. Marks against it
-    would then be a split-brain of the root.
+    """Return whether the lost peer's brick has survived with changes that other bricks lack.
+
+    Marking the other bricks as sources for it would then put the root in split-brain.
     """
     volume = context.view().volume(arguments.volume)
     assert volume is not None, "the volume is locked"
@@ -59,18 +62,18 @@ async def undo(context: StepContext, arguments: MarkReplica) -> Facts:
     volume = context.view().volume(arguments.volume)
     if volume is None or arguments.lasting:
         return {}
-    # else nobody looks at the mark any more
+    # The mark is irrelevant once the brick has left the volume.
     if any((b.peer_id, b.path) == (context.peer_id, arguments.path) for b in volume.bricks()):
         await in_thread(_unmark, arguments, uuid.UUID(volume.id).bytes)
     return {}
 
 
 async def fill(context: StepContext, arguments: MarkReplica) -> Facts:
-    """Put the root on the list of self-heal until it has begun, and keep it going from then on.
+    """Keep adding the root to the self-heal index until healing starts, then keep it running.
 
-    Once is not enough: a self-heal daemon that still has the graph without the new copies sees
-    nothing wrong with the root, and takes it off the list; and one that has begun may stop early,
-    with the rest for ten minutes later (both seen).
+    Once is not enough, for two observed reasons. A self-heal daemon that still has the graph
+    without the new copies finds nothing wrong with the root and removes it from the index. A heal
+    that has started may also stop early and leave the rest for ten minutes later.
     """
     problem = "it does not begin"
     deadline = asyncio.get_running_loop().time() + FILL_REPLICA.timeout_s - 10
@@ -81,10 +84,10 @@ async def fill(context: StepContext, arguments: MarkReplica) -> Facts:
         await in_thread(_index, Path(arguments.path) / INDEX)
         try:
             await context.heal(arguments.volume)
-        except StepFailed as error:  # it may be starting
+        except StepFailed as error:  # The self-heal daemon may still be starting.
             problem = str(error)
         await asyncio.sleep(FILL_POLL_S)
-    context.keep_healing(arguments.volume)  # once it begins, one round doesn't fill the files
+    context.keep_healing(arguments.volume)  # A single pass does not heal all files.
     raise StepFailed(
         f"self-heal of the new copies of {arguments.path} has not begun: {problem}",
         hint=f"the marks are kept, and it is tried again every ten minutes; look at: gd2 volume status {arguments.volume}; "
@@ -93,7 +96,7 @@ async def fill(context: StepContext, arguments: MarkReplica) -> Facts:
 
 
 def _begun(arguments: MarkReplica) -> bool:
-    """Healing the root's metadata or its entries takes that part of the mark away."""
+    """Return whether healing has started, which clears part of the mark on the root."""
     names = {f"trusted.afr.{client}" for client in arguments.clients}
     marks = names.intersection(os.listxattr(arguments.path))
     return all(os.getxattr(arguments.path, name) != PENDING for name in marks)
@@ -103,13 +106,14 @@ def _mark(arguments: MarkReplica) -> None:
     with explained(arguments.path):
         for client in arguments.clients:
             os.setxattr(arguments.path, f"trusted.afr.{client}", PENDING)
-        # an undo leaves it there: self-heal finds nothing to do, and takes it off
+        # An undo leaves the index entry. Self-heal finds nothing to do and removes it.
         _index(Path(arguments.path) / INDEX)
 
 
 def listed(brick: Path) -> int:
-    """How many entries self-heal has to look at, as the brick knows: those that another copy lacks,
-    or lacked until a moment ago.
+    """Return the number of entries in the brick's self-heal index.
+
+    These are files that another copy lacks, or lacked until a moment ago.
     """
     try:
         return indexed(str(brick))
@@ -120,9 +124,7 @@ def listed(brick: Path) -> int:
 
 
 def _index(folder: Path) -> None:
-    """Put the root on the list that self-heal looks through: a link to the list's own file, as the
-    index xlator makes it.
-    """
+    """Add the root to the self-heal index as a link to its base file, like the index xlator."""
     folder.mkdir(mode=0o700, parents=True, exist_ok=True)
     entry = folder / ROOT_GFID
     bases = [name for name in os.listdir(folder) if name.startswith("xattrop-")]

@@ -1,8 +1,8 @@
-"""quota.limit: a directory of the volume gets a limit, or loses it: an extended attribute, set
-through a mount so that every brick has it.
+"""quota.limit: set or remove the quota limit of a directory.
 
-The mount is that of a client that the quota xlator trusts with its attributes. The directory is
-found by its gfid, so a rename meanwhile does no harm.
+The limit is an extended attribute. It is set through a mount, so that every brick receives it,
+using a client pid that the quota xlator trusts with its attributes. The directory is addressed by
+its gfid, so a concurrent rename is harmless.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ MOUNT_S = 20.0
 
 
 class Before(msgspec.Struct, frozen=True):
-    """The limit that was there, in hex; "" for none. `recorded`: the one that the state had."""
+    """The previous limit in hex, or "" for none. `recorded` is the limit that the state had."""
 
     value: str
     recorded: str | None = None
@@ -43,7 +43,7 @@ async def undo(context: StepContext, arguments: SetLimit) -> Facts:
     before = await in_thread(notes.read, context, _what(arguments), Before)
     if before is None:
         return {}
-    # else it has been set through another peer while this undo had to wait
+    # If the recorded limit has changed, another peer set it while this undo was pending.
     if before.recorded in (None, _recorded(context, arguments)):
         await _set_back(context, arguments, before)
     await in_thread(notes.remove, context, _what(arguments))
@@ -51,8 +51,9 @@ async def undo(context: StepContext, arguments: SetLimit) -> Facts:
 
 
 async def _set_back(context: StepContext, arguments: SetLimit, before: Before) -> None:
-    """With bricks down it is left for later: a stuck command would hold the volume's lock against
-    those that bring them back.
+    """Restore the previous limit, or defer the undo if bricks are down.
+
+    A stuck command would hold the volume's lock and block the commands that bring the bricks back.
     """
     try:
         async with context.mounted(arguments.volume, CLIENT_PID, MOUNT_S) as root:

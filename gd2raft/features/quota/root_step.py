@@ -1,8 +1,7 @@
-"""quota.root: a brick that is new to the volume gets the limits of the volume's root, before
-clients know of it.
+"""quota.root: apply the limits of the volume's root to a new brick before clients learn of it.
 
-Done on the brick itself: no client reaches it yet. Directories need nothing of this: DHT makes them
-on the new brick with their limits.
+The attributes are set directly on the brick, because no client can reach it yet. Other directories
+do not need this, because DHT creates them on the new brick with their limits.
 """
 
 from __future__ import annotations
