@@ -75,7 +75,7 @@ async def fill(context: StepContext, arguments: MarkReplica) -> Facts:
     without the new copies finds nothing wrong with the root and removes it from the index. A heal
     that has started may also stop early and leave the rest for ten minutes later.
     """
-    problem = "it does not begin"
+    problem = "the self-heal daemon has not picked them up"
     deadline = asyncio.get_running_loop().time() + FILL_REPLICA.timeout_s - 10
     while asyncio.get_running_loop().time() < deadline:
         if await asyncio.to_thread(_begun, arguments):
@@ -89,9 +89,10 @@ async def fill(context: StepContext, arguments: MarkReplica) -> Facts:
         await asyncio.sleep(FILL_POLL_S)
     context.keep_healing(arguments.volume)  # A single pass does not heal all files.
     raise StepFailed(
-        f"self-heal of the new copies of {arguments.path} has not begun: {problem}",
-        hint=f"the marks are kept, and it is tried again every ten minutes; look at: gd2 volume status {arguments.volume}; "
-        f"if self-heal is off: gd2 volume heal {arguments.volume} enable",
+        f"self-heal of the new copies of {arguments.path} has not started: {problem}",
+        hint="the pending heals are kept and retried every ten minutes; check `gd2 volume status "
+        f"{arguments.volume}`, and if self-heal is off, run: gd2 volume heal {arguments.volume} "
+        "enable",
     )
 
 
@@ -138,7 +139,8 @@ def _index(folder: Path) -> None:
 def _unmark(arguments: MarkReplica, volume_id: bytes) -> None:
     if volume_id_of(arguments.path) != volume_id:
         raise DiskAway(
-            f"brick path {arguments.path} has no brick of volume {arguments.volume} in it: its disk is away, or broken"
+            f"brick path {arguments.path} does not contain a brick of volume {arguments.volume}; "
+            "its disk is unmounted or has failed"
         )
     for client in arguments.clients:
         try:

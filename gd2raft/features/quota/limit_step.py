@@ -60,7 +60,9 @@ async def _set_back(context: StepContext, arguments: SetLimit, before: Before) -
             await in_thread(_restore, arguments, by_gfid(root, arguments.gfid), before)
     except (OSError, StepFailed) as error:
         why = error.strerror if isinstance(error, OSError) else error
-        raise DiskAway(f"the limit of {arguments.path} could not be set back: {why}") from error
+        raise DiskAway(
+            f"the previous limit of {arguments.path} could not be restored: {why}"
+        ) from error
 
 
 def _recorded(context: StepContext, arguments: SetLimit) -> str:
@@ -74,13 +76,13 @@ def _set(context: StepContext, arguments: SetLimit, folder: Path, recorded: str)
         if arguments.gone:
             return
         raise StepFailed(
-            f"{arguments.path} of volume {arguments.volume} is gone",
-            hint="was it removed just now?",
+            f"{arguments.path} of volume {arguments.volume} no longer exists",
+            hint="check whether the directory was just removed",
         )
     if arguments.gone:
         raise StepFailed(
-            f"the directory that had this limit as {arguments.path} has another path now",
-            hint=f"gd2 volume quota {arguments.volume} list",
+            f"the directory that had this limit as {arguments.path} has been renamed",
+            hint=f"find its current path with: gd2 volume quota {arguments.volume} list",
         )
     try:
         notes.write(context, _what(arguments), Before(_read(folder, arguments.name), recorded))
@@ -88,7 +90,7 @@ def _set(context: StepContext, arguments: SetLimit, folder: Path, recorded: str)
     except OSError as error:
         raise StepFailed(
             f"the limit of {arguments.path} could not be set: {error.strerror}",
-            hint=f"are enough bricks online? gd2 volume status {arguments.volume}",
+            hint=f"check that enough bricks are online: gd2 volume status {arguments.volume}",
         ) from error
 
 
