@@ -124,14 +124,14 @@ def listed(brick: Path) -> int:
         raise explain(str(brick), error) from error
 
 
-def _index(folder: Path) -> None:
+def _index(directory: Path) -> None:
     """Add the root to the self-heal index as a link to its base file, like the index xlator."""
-    folder.mkdir(mode=0o700, parents=True, exist_ok=True)
-    entry = folder / ROOT_GFID
-    bases = [name for name in os.listdir(folder) if name.startswith("xattrop-")]
+    directory.mkdir(mode=0o700, parents=True, exist_ok=True)
+    entry = directory / ROOT_GFID
+    bases = [name for name in os.listdir(directory) if name.startswith("xattrop-")]
     with contextlib.suppress(FileExistsError):
         if bases:
-            os.link(folder / bases[0], entry)
+            os.link(directory / bases[0], entry)
         else:
             entry.touch(mode=0o000, exist_ok=True)
 

@@ -71,8 +71,8 @@ def _recorded(context: StepContext, arguments: SetLimit) -> str:
     return encoded(bound) if bound else ""
 
 
-def _set(context: StepContext, arguments: SetLimit, folder: Path, recorded: str) -> None:
-    if not folder.is_dir():
+def _set(context: StepContext, arguments: SetLimit, directory: Path, recorded: str) -> None:
+    if not directory.is_dir():
         if arguments.gone:
             return
         raise StepFailed(
@@ -85,8 +85,8 @@ def _set(context: StepContext, arguments: SetLimit, folder: Path, recorded: str)
             hint=f"find its current path with: gd2 volume quota {arguments.volume} list",
         )
     try:
-        notes.write(context, _what(arguments), Before(_read(folder, arguments.name), recorded))
-        _write(folder, arguments.name, arguments.value)
+        notes.write(context, _what(arguments), Before(_read(directory, arguments.name), recorded))
+        _write(directory, arguments.name, arguments.value)
     except OSError as error:
         raise StepFailed(
             f"the limit of {arguments.path} could not be set: {error.strerror}",
@@ -94,25 +94,25 @@ def _set(context: StepContext, arguments: SetLimit, folder: Path, recorded: str)
         ) from error
 
 
-def _restore(arguments: SetLimit, folder: Path, before: Before) -> None:
-    if folder.is_dir():
-        _write(folder, arguments.name, before.value)
+def _restore(arguments: SetLimit, directory: Path, before: Before) -> None:
+    if directory.is_dir():
+        _write(directory, arguments.name, before.value)
 
 
-def _read(folder: Path, name: str) -> str:
+def _read(directory: Path, name: str) -> str:
     try:
-        return os.getxattr(folder, PREFIX + name).hex()
+        return os.getxattr(directory, PREFIX + name).hex()
     except OSError as error:
         if error.errno == errno.ENODATA:
             return ""
         raise
 
 
-def _write(folder: Path, name: str, value: str) -> None:
+def _write(directory: Path, name: str, value: str) -> None:
     if value:
-        os.setxattr(folder, PREFIX + name, bytes.fromhex(value))
-    elif _read(folder, name):
-        os.removexattr(folder, PREFIX + name)
+        os.setxattr(directory, PREFIX + name, bytes.fromhex(value))
+    elif _read(directory, name):
+        os.removexattr(directory, PREFIX + name)
 
 
 def _what(arguments: SetLimit) -> str:
