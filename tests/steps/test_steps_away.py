@@ -134,7 +134,7 @@ def test_a_mark_on_a_good_copy_is_taken_off_when_its_disk_is_back(
     its_disk.take_away()
     if beneath:
         marked.brick.mkdir()
-    with pytest.raises(DiskAway, match="no brick of volume v"):
+    with pytest.raises(DiskAway, match="does not contain a brick of volume v"):
         marked.undo()
     its_disk.attach()
     assert marked.marks()

@@ -156,7 +156,7 @@ def test_self_heal_that_begins_too_late_is_kept_going_all_the_same(
 ) -> None:
     monkeypatch.setattr(replica_mark, "FILL_REPLICA", SimpleNamespace(timeout_s=0))
     kept: list[str] = []
-    with pytest.raises(StepFailed, match="has not begun"):
+    with pytest.raises(StepFailed, match="has not started"):
         run("replica.fill", SimpleNamespace(keep_healing=kept.append), arguments(brick))
     assert kept == ["v"]
 

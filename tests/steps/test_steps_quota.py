@@ -94,12 +94,12 @@ def test_a_directory_that_went_away_meanwhile_is_told_and_its_undo_has_nothing_t
     context.run(quota_limit.do, value=NEW)
     context.directory.rmdir()
     context.run(quota_limit.undo, value=NEW)
-    with pytest.raises(StepFailed, match="is gone"):
+    with pytest.raises(StepFailed, match="no longer exists"):
         context.run(quota_limit.do, value=NEW)
 
 
 def test_a_limit_of_a_lost_directory_is_dropped_only_if_it_is_lost(context: Context) -> None:
-    with pytest.raises(StepFailed, match="has another path now"):
+    with pytest.raises(StepFailed, match="has been renamed"):
         context.run(quota_limit.do, gone=True)
     context.directory.rmdir()
     context.run(quota_limit.do, gone=True)
