@@ -151,7 +151,7 @@ def test_shapes_that_do_not_fit_are_refused(pool: Pool) -> None:
     assert no_spread.status == 400, no_spread.message
     refused(pool, no_spread, 400)
     nested = {"name": "v", "force": True, "bricks": [pool[0].brick("b"), pool[0].brick("b/inner")]}
-    refused(pool, pool[0].call("POST", "/v1/volumes", nested), 400, "contain")
+    refused(pool, pool[0].call("POST", "/v1/volumes", nested), 400, "is inside another brick")
 
 
 def place(pool: Pool, path: str | Path, **words: object) -> Answer:

@@ -17,10 +17,10 @@ import pytest
 from brick_kit import ME, OURS
 
 from gd2raft.commands.step_kinds import MarkReplica
+from gd2raft.daemon.registry import steps
 from gd2raft.steps import replica_mark
 from gd2raft.steps.brick_emptied import search
 from gd2raft.steps.brick_paths import VOLUME_ID
-from gd2raft.steps.registry import steps
 from gd2raft.steps.step import StepFailed
 
 ROOT = "00000000-0000-0000-0000-000000000001"
