@@ -20,7 +20,7 @@ TASK_FAILING = "TASK_FAILING"
 
 
 class Machine:
-    """See the module's docstring."""
+    """Collects this peer's health notices about itself."""
 
     def __init__(self, config: Config, pool: PoolMembership, processes: ProcessManager) -> None:
         self._folders = {
@@ -48,7 +48,7 @@ class Machine:
         return [methods.Notice(notice.code, me, cut(notice.what)) for notice in found]
 
     def _serving(self) -> list[machine.Serving]:
-        """Without rebalances: they take their sockets away when they are done."""
+        """Return the online processes, except rebalances, which remove their sockets when done."""
         return [
             machine.Serving(status.key, status.pid, socket)
             for status in map(self._processes.status, self._processes.keys())

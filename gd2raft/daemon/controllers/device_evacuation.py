@@ -25,8 +25,9 @@ from gd2raft.tasks import loop_time
 
 EVERY_S = 5.0
 HEAL_EVERY_S = 30.0
-"""Interval between launches of self-heal while a new brick is filling. A restarted daemon does not
-launch it again by itself (gluster/heal_trigger.py).
+"""Interval between launches of self-heal while a new brick is filling.
+
+A restarted daemon does not launch it again automatically (gluster/heal_trigger.py).
 """
 MOVE_S = 180.0
 COMMIT_S = 10.0

@@ -32,7 +32,7 @@ class HealAfterRestart:
 
     async def _reconcile(self, context: FeatureContext) -> float | None:
         if self._done or not context.processes.keys():
-            self._done = True  # Self-heal notices a newly started brick by itself.
+            self._done = True  # Self-heal notices a newly started brick without help.
             return None
         await asyncio.sleep(CLIENTS_BACK_S)
         if not context.current:  # No other peer is known to be online yet.
