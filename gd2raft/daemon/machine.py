@@ -25,8 +25,8 @@ class Machine:
     def __init__(self, config: Config, pool: PoolMembership, processes: ProcessManager) -> None:
         self._folders = {
             "logs (logdir)": config.logdir,
-            "run folder (rundir)": config.rundir,
-            "temporary files": "/tmp",  # GlusterFS reads no volfile without a copy in there
+            "run directory (rundir)": config.rundir,
+            "temporary files": "/tmp",  # GlusterFS needs a copy here to read a volfile.
             "state (localstatedir)": config.localstatedir,
         }
         self._hooksdir = Path(config.hooksdir)
@@ -42,7 +42,10 @@ class Machine:
         try:
             found = await asyncio.wait_for(looking, LOOK_S)
         except TimeoutError:
-            text = f"a disk of peer {peer.name if peer else me} does not answer: one of {', '.join(folders.values())}"
+            text = (
+                f"a disk of peer {peer.name if peer else me} does not answer; it holds one of "
+                f"{', '.join(folders.values())}"
+            )
             found = [machine.MachineNotice(machine.FOLDER_UNWRITABLE, text)]
         found = [*found, *_failing_tasks(peer.name if peer else me)]
         return [methods.Notice(notice.code, me, cut(notice.what)) for notice in found]
