@@ -16,10 +16,10 @@ def mount_points() -> list[str]:
     return [os.fsdecode(_ESCAPE.sub(lambda m: bytes([int(m[1], 8)]), field)) for field in fields]
 
 
-def is_mounted(folder: str | Path) -> bool:
+def is_mounted(directory: str | Path) -> bool:
     """Return whether the path is a mount point, without accessing it.
 
     Symbolic links in its parent directories, such as /var/run, are followed.
     """
-    parent, name = os.path.split(folder)
+    parent, name = os.path.split(directory)
     return os.path.join(os.path.realpath(parent), name) in mount_points()

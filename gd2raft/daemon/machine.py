@@ -35,16 +35,16 @@ class Machine:
 
     async def notices(self) -> list[methods.Notice]:
         view, me = self._pool.view(), self._pool.peer_id
-        peer, folders = view.peer(me), self._folders
+        peer, directories = view.peer(me), self._folders
         looking = asyncio.to_thread(
-            machine.look, view, peer, folders, self._serving(), self._hooksdir
+            machine.look, view, peer, directories, self._serving(), self._hooksdir
         )
         try:
             found = await asyncio.wait_for(looking, LOOK_S)
         except TimeoutError:
             text = (
                 f"a disk of peer {peer.name if peer else me} does not answer; it holds one of "
-                f"{', '.join(folders.values())}"
+                f"{', '.join(directories.values())}"
             )
             found = [machine.MachineNotice(machine.FOLDER_UNWRITABLE, text)]
         found = [*found, *_failing_tasks(peer.name if peer else me)]

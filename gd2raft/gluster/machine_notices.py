@@ -53,11 +53,11 @@ class Serving(NamedTuple):
 def look(
     view: model.View,
     peer: model.Peer | None,
-    folders: Mapping[str, str],
+    directories: Mapping[str, str],
     processes: Sequence[Serving],
     hooksdir: Path,
 ) -> list[MachineNotice]:
-    """Return at most one notice per code. `folders` maps each directory's purpose to its path."""
+    """Return at most one notice per code. `directories` maps each directory's purpose to its path."""
     volumes = [
         volume
         for name in sorted(view.bricks_of(peer.id).volumes if peer else ())
@@ -66,7 +66,7 @@ def look(
     found = {
         FOLDER_UNWRITABLE: [
             f"the disk of its {purpose}, {path}, {trouble}"
-            for purpose, path in folders.items()
+            for purpose, path in directories.items()
             if (trouble := unwritable(path))
         ]
         + _read_only_bricks(volumes, peer.id if peer else ""),

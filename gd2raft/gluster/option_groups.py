@@ -21,9 +21,11 @@ _NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.-]{0,254}")
 
 
 def names(hooks_folder: str) -> list[str]:
-    folder = Path(hooks_folder).parent / FOLDER
+    directory = Path(hooks_folder).parent / FOLDER
     try:
-        return sorted(f.name for f in folder.iterdir() if _NAME.fullmatch(f.name) and f.is_file())
+        return sorted(
+            f.name for f in directory.iterdir() if _NAME.fullmatch(f.name) and f.is_file()
+        )
     except OSError:
         return []
 

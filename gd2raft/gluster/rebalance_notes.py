@@ -31,8 +31,8 @@ class Note(msgspec.Struct, frozen=True):
 
 
 class Notes:
-    def __init__(self, folder: Path) -> None:
-        self._folder = folder
+    def __init__(self, directory: Path) -> None:
+        self._folder = directory
         self._notes: dict[str, Note] = {}  # By volume.
 
     def of(self, job: Job) -> Note:

@@ -19,10 +19,10 @@ def trouble(options: Iterable[str]) -> str:
         return ""
     try:  # Not cached, because the directory name contains the GlusterFS version.
         words = [find_program("glusterfsd"), "--print-xlatordir"]
-        folder = subprocess.check_output(words, text=True, timeout=ASK_S).strip()
+        directory = subprocess.check_output(words, text=True, timeout=ASK_S).strip()
     except (Refusal, OSError, subprocess.SubprocessError):
         return ""
     for option, name in wanted.items():
-        if not os.path.exists(path := f"{folder}/user/{name}.so"):
+        if not os.path.exists(path := f"{directory}/user/{name}.so"):
             return f"bricks cannot start with option {option}, because {path} is not installed"
     return ""

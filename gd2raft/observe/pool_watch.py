@@ -118,7 +118,7 @@ class PoolWatch(Worker):
         if leads and pool.current:
             if not self.leads:
                 self._note("LEADER_CHANGED", host=pool.view().host(pool.peer_id))
-            self._note_offline(anew=not self.leads)
+            self._note_offline(newly_leading=not self.leads)
         if self.leads != (leads and pool.current):
             self.leads = not self.leads
             self._leads_now()
@@ -147,7 +147,7 @@ class PoolWatch(Worker):
             return  # The new leader's event may still arrive.
         self._gap = None
 
-    def _note_offline(self, *, anew: bool) -> None:
+    def _note_offline(self, *, newly_leading: bool) -> None:
         """Record the offline peers if they have changed.
 
         `online()` returns the same object until they do. The stored record is watched as well,
@@ -157,10 +157,10 @@ class PoolWatch(Worker):
         pool = self._membership
         online, guard = pool.online(), pool.store.get("peers")
         stored = pool.store.get(conditions.key_of(conditions.POOL))
-        peers_changed = anew or self._seen != (online, guard)
+        peers_changed = newly_leading or self._seen != (online, guard)
         if not peers_changed and stored == self._stored:
             return
-        if not anew and time.monotonic() < self._not_before:
+        if not newly_leading and time.monotonic() < self._not_before:
             return
         self._seen, self._stored = (online, guard), stored
         ids = [key[len(model.PEERS) :] for key, _ in pool.store.list(model.PEERS)]

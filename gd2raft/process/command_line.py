@@ -60,8 +60,8 @@ class Places(msgspec.Struct, frozen=True):
 
         This excludes the pid files of another daemon whose rundir is inside ours.
         """
-        folder, _, below = pid_file.partition(f"{self.rundir}/")
-        return not folder and below.count("/") == 2 and below.endswith(".pid")
+        directory, _, below = pid_file.partition(f"{self.rundir}/")
+        return not directory and below.count("/") == 2 and below.endswith(".pid")
 
     def inherits(self, pid_file: str) -> bool:
         """Return whether the pid file is glusterd's, so its process is inherited (inherited.py)."""

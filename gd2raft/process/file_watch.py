@@ -56,12 +56,16 @@ class FolderWatch(_Watch):
     def __init__(self, on_change: Callable[[], None]) -> None:
         super().__init__(_libc.inotify_init1(os.O_NONBLOCK | os.O_CLOEXEC), on_change)
 
-    def watch(self, folders: Iterable[str]) -> bool:
+    def watch(self, directories: Iterable[str]) -> bool:
         """Add watches for these directories, and return whether all of them are watched."""
         if self._fd < 0:
             return False
         add = _libc.inotify_add_watch
-        refused = [folder for folder in folders if add(self._fd, os.fsencode(folder), _MASK) < 0]
+        refused = [
+            directory
+            for directory in directories
+            if add(self._fd, os.fsencode(directory), _MASK) < 0
+        ]
         return not refused
 
     def watch_once(self, path: str) -> None:

@@ -81,14 +81,14 @@ class MountPlace:
         client_pid: int,
         timeout_s: float,
         volfile_id: str = "",
-        folder: Path | None = None,
+        directory: Path | None = None,
         options: Sequence[str] = (),
     ) -> AsyncIterator[Path]:
         """Mount the volume and yield its root. Raises MountFailed.
 
         Files are also accessible by gfid under .gfid/. `client_pid` is a negative number that tells
         GlusterFS's xlators which privileges the client has. `volfile_id` selects a graph other than
-        the client graph. `folder` sets a fixed mount point.
+        the client graph. `directory` sets a fixed mount point.
         """
         if not os.path.exists(FUSE):
             raise MountFailed(
@@ -96,21 +96,21 @@ class MountPlace:
                 "run `modprobe fuse`; in a container, pass in the device (docker run --device "
                 "/dev/fuse --cap-add SYS_ADMIN)",
             )
-        if folder is None:
-            folder = self._new_folder(volume)
+        if directory is None:
+            directory = self._new_folder(volume)
         else:
-            folder.mkdir(parents=True, exist_ok=True)
+            directory.mkdir(parents=True, exist_ok=True)
         path = str(self.logdir / f"{volume}-mount.log")
         log = path if log_errors.can_log(path) else NO_LOG
         offset = log_errors.size_of(log)
-        process = await self._start(volfile_id or volume, client_pid, folder, log, options)
+        process = await self._start(volfile_id or volume, client_pid, directory, log, options)
         try:
             await _until_mounted(
-                process, folder, volume, lambda: log_errors.errors_since(log, offset), timeout_s
+                process, directory, volume, lambda: log_errors.errors_since(log, offset), timeout_s
             )
-            yield folder
+            yield directory
         finally:
-            await asyncio.shield(_end(process, folder))
+            await asyncio.shield(_end(process, directory))
 
     def _new_folder(self, volume: str) -> Path:
         try:
@@ -123,7 +123,7 @@ class MountPlace:
             ) from error
 
     async def _start(
-        self, volfile_id: str, client_pid: int, folder: Path, log: str, options: Sequence[str]
+        self, volfile_id: str, client_pid: int, directory: Path, log: str, options: Sequence[str]
     ) -> asyncio.subprocess.Process:
         server = (
             "-s",
@@ -141,7 +141,7 @@ class MountPlace:
             "-l",
             log,
             "-N",
-            str(folder),
+            str(directory),
         )
         nothing = asyncio.subprocess.DEVNULL
         try:
@@ -154,13 +154,13 @@ class MountPlace:
                 start_new_session=True,
             )
         except OSError as error:
-            folder.rmdir()
+            directory.rmdir()
             raise MountFailed(f"cannot start glusterfs: {error.strerror}") from error
 
 
 async def _until_mounted(
     process: asyncio.subprocess.Process,
-    folder: Path,
+    directory: Path,
     volume: str,
     errors: Callable[[], str],
     timeout_s: float,
@@ -175,9 +175,9 @@ async def _until_mounted(
                     why = errors() or "the glusterfs client exited"
                     hint = REJECTED if "Authentication failed" in why else ""
                     raise MountFailed(f"cannot mount volume {volume}: {why}", hint)
-                if is_mounted(folder):
+                if is_mounted(directory):
                     try:
-                        await asyncio.to_thread(os.stat, folder)
+                        await asyncio.to_thread(os.stat, directory)
                         return
                     except OSError as error:
                         last = error.strerror or str(error)
@@ -189,13 +189,13 @@ async def _until_mounted(
         ) from None
 
 
-async def _end(process: asyncio.subprocess.Process, folder: Path) -> None:
+async def _end(process: asyncio.subprocess.Process, directory: Path) -> None:
     """Unmount, and signal the client only if it does not exit on its own.
 
     An immediate signal would race with its exit. asyncio then loses the exit code and logs a
     warning.
     """
-    await _unmount(folder)
+    await _unmount(directory)
     for end, wait_s in ((None, END_BY_ITSELF_S), (process.terminate, END_S), (process.kill, END_S)):
         if process.returncode is not None:
             break
@@ -206,14 +206,14 @@ async def _end(process: asyncio.subprocess.Process, folder: Path) -> None:
             async with asyncio.timeout(wait_s):
                 await process.wait()
     with contextlib.suppress(OSError):
-        folder.rmdir()
+        directory.rmdir()
 
 
-async def _unmount(folder: Path) -> None:
+async def _unmount(directory: Path) -> None:
     nothing = asyncio.subprocess.DEVNULL
     with contextlib.suppress(OSError, TimeoutError):
         umount = await asyncio.create_subprocess_exec(
-            "umount", "-l", str(folder), stdin=nothing, stdout=nothing, stderr=nothing
+            "umount", "-l", str(directory), stdin=nothing, stdout=nothing, stderr=nothing
         )
         async with asyncio.timeout(END_S):
             await umount.wait()
@@ -221,7 +221,7 @@ async def _unmount(folder: Path) -> None:
 
 async def forget_mounts(rundir: Path) -> None:
     """Unmount what a killed daemon left behind. Each glusterfs process exits with its mount."""
-    for folder in sorted((rundir / FOLDER).glob("*")):
-        await _unmount(folder)
+    for directory in sorted((rundir / FOLDER).glob("*")):
+        await _unmount(directory)
         with contextlib.suppress(OSError):
-            folder.rmdir()
+            directory.rmdir()

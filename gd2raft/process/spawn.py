@@ -175,18 +175,18 @@ def _make_folders(launch: Launch, places: Places) -> None:
             f"the socket path {launch.socket} is longer than {SOCKET_PATH_BYTES_MAX} bytes",
             "choose a shorter rundir",
         )
-    folder = Path(launch.socket).parent
-    if str(folder) == places.short_rundir:
-        _own_folder(folder)
+    directory = Path(launch.socket).parent
+    if str(directory) == places.short_rundir:
+        _own_folder(directory)
 
 
-def _own_folder(folder: Path) -> None:
+def _own_folder(directory: Path) -> None:
     """Create a private directory. Its name is predictable, so refuse a link or another owner."""
-    folder.mkdir(mode=0o700, parents=True, exist_ok=True)
-    status = folder.lstat()
-    if folder.is_symlink() or status.st_uid != os.geteuid() or status.st_mode & 0o022:
+    directory.mkdir(mode=0o700, parents=True, exist_ok=True)
+    status = directory.lstat()
+    if directory.is_symlink() or status.st_uid != os.geteuid() or status.st_mode & 0o022:
         raise Refusal(
-            f"{folder}, which holds the sockets because the rundir path is too long, belongs to "
+            f"{directory}, which holds the sockets because the rundir path is too long, belongs to "
             "somebody else",
             "choose a shorter rundir",
         )

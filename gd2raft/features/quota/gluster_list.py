@@ -91,7 +91,7 @@ class QuotaList:
                 mounted.set_result(None)
                 return
             async with self._mounts.mounted(
-                volume, client_pid=CLIENT_PID, timeout_s=MOUNT_S, folder=directory
+                volume, client_pid=CLIENT_PID, timeout_s=MOUNT_S, directory=directory
             ):
                 mounted.set_result(None)
                 for _ in range(int(READ_S / POLL_S)):

@@ -32,8 +32,8 @@ async def dump(
     empty.
     """
     sections = [str(s) for s in arguments.get("sections", ())]
-    folder = volume.options.get(PATH_OPTION) or FOLDER
-    await asyncio.to_thread(_check, folder)
+    directory = volume.options.get(PATH_OPTION) or FOLDER
+    await asyncio.to_thread(_check, directory)
     dumped = []
     for key in _keys(context, volume, arguments["what"]):
         status = context.processes.status(key)
@@ -47,17 +47,19 @@ async def dump(
             # The process does not signal when it has read the options.
             await asyncio.sleep(OPTIONS_READ_S)
             options.unlink(missing_ok=True)
-    return {"dumps": dumped, "folder": folder}
+    return {"dumps": dumped, "folder": directory}
 
 
-def _check(folder: str) -> None:
+def _check(directory: str) -> None:
     """Raise QueryFailed if the directory is unusable, because a failed dump is not reported."""
     other = f"or set the option {PATH_OPTION} to another directory"
-    if folder != FOLDER and not os.path.isdir(folder):
-        raise QueryFailed(f"the statedump path {folder} is not a directory", f"create it, {other}")
-    if trouble := unwritable(folder):
+    if directory != FOLDER and not os.path.isdir(directory):
         raise QueryFailed(
-            f"the disk of the statedump path {folder} {trouble}", f"fix that, {other}"
+            f"the statedump path {directory} is not a directory", f"create it, {other}"
+        )
+    if trouble := unwritable(directory):
+        raise QueryFailed(
+            f"the disk of the statedump path {directory} {trouble}", f"fix that, {other}"
         )
 
 
