@@ -1,11 +1,11 @@
-"""gd2volgen: volfiles as a pure function of a volume's description and the peer it is made for.
+"""Generate volfiles as a pure function of a volume's description and the peer that needs them.
 
-    tables.py       the option table and the graph tables (TOML), loaded once
-    description.py  what a volume is, as VOLUME.json tells it, checked when it is read
-    graph.py        description -> blocks; pure
-    render.py       blocks -> text; one function for each kind of volfile
+    tables.py       loads the option table and the graph tables from TOML
+    description.py  defines and validates a volume's description (VOLUME.json)
+    graph.py        turns a description into a list of blocks
+    render.py       turns blocks into text, with one function for each kind of volfile
 
-It knows nothing of the daemon: no state, no network, no clock.
+This package does not depend on the daemon's state, the network or the clock.
 """
 
 from gd2volgen.description import Description, DescriptionError, decode

@@ -1,9 +1,10 @@
-"""`python -m gd2volgen`: what volfiles would a change make? Needs no daemon.
+"""`python -m gd2volgen` previews the volfiles of a change without a daemon.
 
     render VOLUME.json [VOLUME.json ...] OUT_DIR     write every volfile of the volumes
     options [KEY]                                    list the options, or explain one
 
-Exit codes: 0 done, 2 refused (nothing was written), 1 the disk failed.
+The exit code is 0 on success, 2 if the input was refused and nothing was written, and 1 for a
+disk error.
 """
 
 from __future__ import annotations

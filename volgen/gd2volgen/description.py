@@ -1,8 +1,7 @@
-"""What a volume is, as far as its volfiles are concerned: the records behind VOLUME.json, checked
-when it is read.
+"""The records of VOLUME.json, which hold everything that a volume's volfiles depend on.
 
-Everything after `decode` trusts these records. It must not know how a volume came about: names,
-indexes and credentials are given, not chosen here.
+`decode` validates the records, and all later code trusts them. Names, indexes and credentials are
+inputs. This module never chooses them.
 """
 
 from __future__ import annotations
@@ -36,19 +35,19 @@ OptionValue = Annotated[str, Meta(max_length=65_536, pattern=r"^[^\x00-\x08\x0a-
 
 
 class DescriptionError(ValueError):
-    """A description that no volume can have; the text says where and what."""
+    """The description is invalid. The message names the place and the problem."""
 
 
 class _Record(
     msgspec.Struct, frozen=True, rename="kebab", forbid_unknown_fields=True, kw_only=True
 ):
-    """Unknown fields are refused, so that a misspelt one can't be lost in silence."""
+    """A record that refuses unknown fields, so that a misspelled field is not silently ignored."""
 
 
 class BrickDescription(_Record, frozen=True):
     """One brick.
 
-    `index` is the number in `<volume>-client-<index>`; it stays with the brick for life.
+    `index` is the number in `<volume>-client-<index>`. It never changes for a brick.
     """
 
     host: Host
@@ -57,11 +56,11 @@ class BrickDescription(_Record, frozen=True):
     type: Literal["brick", "arbiter"] | None = None
     decommissioned: bool = False
     shared_brick_count: Count = 1
-    """How many local bricks share its file system; 0 for bricks of other peers."""
+    """The number of local bricks on this brick's file system, or 0 for another peer's brick."""
     local: bool | None = None
-    """Whether it is on `peer`, which may have more names than one; None: if that is its host."""
+    """Whether the brick is on `peer`, which may have several names. None compares the hosts."""
     tls: Literal["", "on", "off"] = ""
-    """What it speaks, whatever the volume's options say; "": what they say."""
+    """Overrides the volume's TLS options for this brick. The empty string follows the options."""
 
 
 class ThinArbiter(_Record, frozen=True):
@@ -80,13 +79,13 @@ class Subvol(_Record, frozen=True):
 
 
 class Description(_Record, frozen=True):
-    """A volume, and the peer whose files are wanted (bitd and scrub list only that peer's bricks).
+    """A volume, and the peer to generate files for (bitd and scrub list only its bricks).
 
-    `origin`: the name that its bricks know each other by (trusted.afr.NAME-client-INDEX) when it
-    isn't its own: of a clone.
+    `origin` is set for a clone. It is the source volume's name, which the bricks keep using in
+    their attributes (trusted.afr.NAME-client-INDEX).
 
-    While bricks change to TLS or back one by one (`BrickDescription.tls`), a client's graph has
-    another name each time: one that only has other options keeps its old connections.
+    While bricks switch to or from TLS one at a time (`BrickDescription.tls`), the client graph gets
+    a new name at each step. A client would keep its old connections if only options changed.
     """
 
     peer: Host
@@ -109,27 +108,27 @@ class Description(_Record, frozen=True):
     password: Word
     transport: Literal["tcp"] = "tcp"
     op_version: Annotated[int, Meta(ge=1)] = 100000
-    """The highest of the GlusterFS that the volfiles are for: 100000 for 10, 110000 for 11."""
+    """The op-version of the target GlusterFS: 100000 for 10, and 110000 for 11."""
     quota_version: Count = 0
     origin: Annotated[
         str, Meta(max_length=NAME_MAX, pattern=r"^([A-Za-z0-9_][A-Za-z0-9_-]*)?$")
     ] = ""
     workdir: Path = "/var/lib/glusterd"
     certificates: Path | None = None
-    """Folder with glusterfs.pem, .key and .ca for the processes of the pool's peers; None: where
-    GlusterFS looks for them."""
+    """The directory with glusterfs.pem, .key and .ca for the peers' own processes. None selects
+    GlusterFS's default location."""
     options: Annotated[dict[OptionName, OptionValue], Meta(max_length=OPTIONS_MAX)] = {}
 
     @property
     def bricks(self) -> Iterator[tuple[Subvol, BrickDescription]]:
-        """Every brick with the subvolume it is in, in the volume's order."""
+        """Yield each brick with its subvolume, in the volume's order."""
         for subvol in self.subvols:
             for brick in subvol.bricks:
                 yield subvol, brick
 
 
 def decode(data: bytes | str, where: str = "description") -> Description:
-    """The description in JSON text. `where` names its source in errors. Raises DescriptionError."""
+    """Parse a JSON description, or raise DescriptionError with `where` as the source's name."""
     try:
         description = msgspec.json.decode(data, type=Description)
     except (msgspec.MsgspecError, UnicodeDecodeError) as error:
@@ -141,7 +140,7 @@ def decode(data: bytes | str, where: str = "description") -> Description:
 
 
 def _problems(description: Description) -> Iterator[str]:
-    """What the field types can't say."""
+    """Yield the problems that the field types cannot detect."""
     seen_indexes: set[int] = set()
     seen_places: set[tuple[str, str]] = set()
     types = {subvol.type for subvol in description.subvols}

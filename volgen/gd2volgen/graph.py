@@ -1,9 +1,9 @@
-"""Description -> graph: the blocks of a volfile, bottom to top. Pure, and driven by the tables.
+"""Turn a description into the blocks of a volfile, from bottom to top, as the tables specify.
 
-A block's options are made in three layers: rules, the option table, and the rules that win over it.
-What a layer says depends only on the graph, the block's type and a few facts, so it is worked out
-once per description and filled in for each block: a thousand bricks cost a thousand fillings. It
-must not know how a volfile is written, nor list a single option that a table could hold.
+A block's options come from three layers: rules, the option table, and rules that override the
+table. The layers depend only on the graph, the block's type and a few facts. They are therefore
+evaluated once per description, and each block only fills in the templates. This module does not
+know the syntax of a volfile, and must not name an option that a table could hold.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ class Block(NamedTuple):
 
 
 class _Entry(NamedTuple):
-    """One option to write; templates have {words} to fill in, a user's value never is one."""
+    """One option to write. Templates have {words} to fill in. A user's value is never a template."""
 
     option: str
     value: str
@@ -44,7 +44,7 @@ class _Entry(NamedTuple):
 
 
 class _Maker:
-    """Makes the blocks of one graph of one volume."""
+    """Builds the blocks of one graph of one volume."""
 
     def __init__(self, description: Description, graph: str, facts: Facts = NO_FACTS) -> None:
         self.description = description
@@ -74,7 +74,7 @@ class _Maker:
         return self._on[option]
 
     def holds(self, conditions: Sequence[str], facts: Facts) -> bool:
-        """Whether all conditions hold; "a|b" needs one of them, "!a" that it is not so."""
+        """Return whether all conditions hold. "a|b" needs either one, and "!a" negates."""
         return all(
             any(self._holds_one(word, facts) for word in condition.split("|"))
             for condition in conditions
@@ -93,10 +93,7 @@ class _Maker:
         words: Mapping[str, str] | None = None,
         facts: Facts = NO_FACTS,
     ) -> Block:
-        """One block.
-
-        `words` and `facts` are what is particular to it, beside those of the graph.
-        """
+        """Build one block. `words` and `facts` are added to those of the graph."""
         every = {**self.words, **(words or {})}
         options = {
             (entry.option.format_map(every) if entry.option_is_template else entry.option): (
@@ -140,7 +137,7 @@ class _Maker:
     def stack(
         self, below: Sequence[str], words: Mapping[str, str] | None = None, facts: Facts = NO_FACTS
     ) -> list[Block]:
-        """The graph's stack from the table, on top of `below`."""
+        """Build the graph's stack from the table, on top of `below`."""
         blocks: list[Block] = []
         for layer in graph_table().stack[self.graph]:
             if not self.holds(layer.when, facts | self.facts):
@@ -157,7 +154,7 @@ class _Maker:
         words = {"path": f"snapd-{self.description.name}"}
         return self.block(layer.type, layer.name, (), words, frozenset({"snapd"}))
 
-    # ---- what is under the stack of everything that talks to bricks
+    # ---- the blocks below the stack, in every graph that connects to bricks
 
     def client(self, brick: BrickDescription) -> Block:
         name = f"{self.description.name}-client-{brick.index}"
@@ -165,7 +162,7 @@ class _Maker:
         return self.block("protocol/client", name, (), words, tls_facts(brick))
 
     def clusters(self) -> tuple[list[Block], list[str]]:
-        """All blocks up to the subvolumes that distribute sees, and the names of those."""
+        """Return all blocks below distribute, and the names of distribute's subvolumes."""
         clients: list[Block] = []
         clusters: list[Block] = []
         for number, subvol in enumerate(self.description.subvols):
@@ -199,11 +196,11 @@ class _Maker:
         )
 
     def _pending(self, client: str) -> str:
-        """The name of a client as bricks write it into their files."""
+        """Return the name that bricks use for this client in their extended attributes."""
         return self.words["origin"] + client.removeprefix(self.description.name)
 
     def _thin_arbiter_client(self, number: int, subvol: Subvol) -> Block:
-        """Its number counts as if it were a brick of the subvolume, after the real ones."""
+        """Build the thin arbiter's client, which is numbered as the subvolume's last brick."""
         assert subvol.thin_arbiter is not None
         index = number * (len(subvol.bricks) + 1) + len(subvol.bricks)
         words = {"host": subvol.thin_arbiter.host, "path": subvol.thin_arbiter.path}
@@ -216,7 +213,7 @@ class _Maker:
         )
 
     def readdir_ahead(self, tops: list[str]) -> list[Block]:
-        """With parallel-readdir, one readdir-ahead on each subvolume of distribute."""
+        """Build one readdir-ahead for each subvolume of distribute, if parallel-readdir is on."""
         if not self.on(PARALLEL_READDIR):
             return []
         facts = frozenset({"distributed"}) if len(tops) > 1 else NO_FACTS
@@ -244,7 +241,7 @@ class _Maker:
             return limit
 
     def decommissioned(self, tops: list[str]) -> list[str]:
-        """Of the subvolumes of distribute, those that are being emptied."""
+        """Return the subvolumes of distribute that are being emptied."""
         children = [
             any(brick.decommissioned for brick in bricks)
             for subvol in self.description.subvols
@@ -258,13 +255,13 @@ class _Maker:
 
 
 def client_graph(description: Description, trusted: bool) -> list[Block]:
-    """What a client mounts; a trusted one (of a peer) has the credentials in it."""
+    """Build a client's graph. A trusted graph, which is for peers, includes the credentials."""
     blocks = _distributed(description, "client", frozenset({"trusted"}) if trusted else NO_FACTS)
     return _insert_below_top(description, _renamed(description, blocks))
 
 
 def options_of_client_xlators() -> set[str]:
-    """The options that say which xlators a client has: it takes up a change of one as a new graph.
+    """Return the options that add or remove client xlators, and so give clients a new graph.
 
     >>> {"performance.io-cache", "performance.cache-size"} & options_of_client_xlators()
     {'performance.io-cache'}
@@ -280,8 +277,9 @@ def tls_facts(brick: BrickDescription) -> Facts:
 
 
 def _renamed(description: Description, blocks: list[Block]) -> list[Block]:
-    """A client takes up a graph of other names as a whole, with new connections, and goes on with
-    the files that it has open. Distribute's name is written nowhere, those below it are.
+    """Rename distribute during a TLS switch, so that clients reconnect and keep their open files.
+
+    Distribute is the xlator to rename because, unlike those below it, its name is not stored.
     """
     changed = sum(bool(brick.tls) for _, brick in description.bricks)
     if not changed:
@@ -315,7 +313,7 @@ def _distributed(description: Description, graph: str, facts: Facts) -> list[Blo
 
 
 def shd_graph(description: Description) -> list[Block]:
-    """Replicate and disperse without distribute: the self-heal daemon looks at each set alone."""
+    """Build the self-heal graph. It has no distribute, because each set is healed separately."""
     maker = _Maker(description, "shd", frozenset({"trusted"}))
     blocks, tops = maker.clusters()
     return blocks + maker.stack(tops)
@@ -341,12 +339,12 @@ def snapd_graph(description: Description) -> list[Block]:
 
 
 def quota_client_graph(description: Description, brick: BrickDescription) -> list[Block]:
-    """A client of one brick alone, with which quota crawls it."""
+    """Build the client of a single brick, which the quota crawl uses."""
     return [_Maker(description, "quota-client", frozenset({"trusted"})).client(brick)]
 
 
 def quotad_graph(descriptions: Sequence[Description]) -> list[Block]:
-    """One distribute, named as the volume, for each volume; quotad above them all."""
+    """Build quotad on top of one distribute per volume, each named after its volume."""
     ordered = sorted(descriptions, key=lambda description: description.name)
     parts = [_distributed(description, "quotad", frozenset({"trusted"})) for description in ordered]
     ids = {f"{part[-1].name}.volume-id": part[-1].name for part in parts}
@@ -358,8 +356,9 @@ def is_local(description: Description, brick: BrickDescription) -> bool:
 
 
 def bit_rot_graph(graph: str, descriptions: Sequence[Description]) -> list[Block]:
-    """bitd or scrub: this peer's bricks of each volume, and io-stats above them all, as the last
-    volume wants it.
+    """Build the graph of bitd or scrub for this peer's bricks of each volume.
+
+    The io-stats xlator on top takes its options from the last volume.
     """
     parts: list[list[Block]] = []
     top_options: dict[str, str] = {}
@@ -385,16 +384,16 @@ def bit_rot_graph(graph: str, descriptions: Sequence[Description]) -> list[Block
 def _joined(
     parts: list[list[Block]], name: str, type_: str, options: dict[str, str]
 ) -> list[Block]:
-    """Several volumes under one top. glusterd puts each next volume before the ones that it has."""
+    """Join several volumes under one xlator. As in glusterd, later volumes are written first."""
     below = [block for part in reversed(parts) for block in part]
     return [*below, Block(name, type_, options, tuple(part[-1].name for part in parts))]
 
 
-# ---- xlators that an administrator puts in by name
+# ---- xlators that an administrator inserts with an option
 
 
 def _insert_by_name(maker: _Maker, blocks: list[Block]) -> list[Block]:
-    """Above each block that an option names by the last part of its type; the server stays on top."""
+    """Insert xlators above each block whose type an option names. The server stays on top."""
     out: list[Block] = []
     for block in blocks:
         below = (out[-1].name,) if out else ()
@@ -425,7 +424,7 @@ def _inserted(maker: _Maker, position: str, below: str) -> list[Block]:
 def _user_xlators(
     options: Mapping[str, str], position: str
 ) -> Iterator[tuple[str, dict[str, str]]]:
-    """`user.xlator.NAME = POSITION`, with `user.xlator.NAME.OPTION = VALUE` beside it."""
+    """Yield each `user.xlator.NAME` at this position, with its `user.xlator.NAME.OPTION` values."""
     for key, name in user_xlators(options).items():
         if options[key] == position:
             prefix = f"{key}."
@@ -440,7 +439,7 @@ def _user_xlators(
 
 
 def _insert_below_top(description: Description, blocks: list[Block]) -> list[Block]:
-    """In a client the only position is "client": right below io-stats."""
+    """Insert xlators at a client's only position, "client", which is just below io-stats."""
     maker = _Maker(description, "client")
     *rest, top = blocks
     inserted = (

@@ -1,8 +1,7 @@
-"""Graphs -> text: one function for each kind of volfile, and all the files of some volumes under
-glusterd's names.
+"""Render graphs as text, with one function for each kind of volfile.
 
-Same description, same bytes: options are sorted, and nothing but the description and the tables
-goes in.
+The output depends only on the description and the tables. Options are sorted, so the same
+description always gives the same bytes.
 """
 
 from __future__ import annotations
@@ -23,8 +22,8 @@ if TYPE_CHECKING:
 
 @cache
 def _template() -> jinja2.Template:
-    """Compiled once; a misspelt word in it is an error, and text is not for HTML."""
-    import jinja2  # here: a daemon that starts need not wait for it
+    """Compile the template, with undefined names as errors and without HTML escaping."""
+    import jinja2  # Imported late to shorten the daemon's start.
 
     source = (
         resources.files("gd2volgen").joinpath("templates/volfile.j2").read_text(encoding="utf-8")
@@ -39,37 +38,37 @@ def _template() -> jinja2.Template:
 
 
 def text_of(blocks: Sequence[graph.Block]) -> str:
-    """The volfile for a graph."""
+    """Return the volfile text of a graph."""
     return _template().render(blocks=blocks)
 
 
 def client_volfile(description: Description, trusted: bool) -> str:
-    """What a client gets for the key NAME.
+    """Render the volfile with the key NAME.
 
-    `trusted`: with the credentials, only for processes of the pool's peers.
+    A `trusted` volfile includes the credentials, and is only for the peers' own processes.
     """
     return text_of(graph.client_graph(description, trusted))
 
 
 def rebalance_volfile(description: Description) -> str:
-    """Key rebalance/NAME."""
+    """Render the volfile with the key rebalance/NAME."""
     return text_of(graph.rebalance_graph(description))
 
 
 def shd_volfile(description: Description) -> str:
-    """Key shd/NAME; see needs_shd."""
+    """Render the volfile with the key shd/NAME. See also needs_shd."""
     return text_of(graph.shd_graph(description))
 
 
 def snapd_volfile(description: Description) -> str:
-    """Key snapd/NAME; see needs_snapd."""
+    """Render the volfile with the key snapd/NAME. See also needs_snapd."""
     return text_of(graph.snapd_graph(description))
 
 
 def brick_volfile(description: Description, brick: int | BrickDescription) -> str:
-    """Key NAME.HOST.PATH (with - for /); the brick itself or its `index`.
+    """Render the volfile with the key NAME.HOST.PATH, where PATH has - in place of /.
 
-    Raises KeyError for a brick that isn't there.
+    `brick` is the brick or its `index`. Raises KeyError if the volume has no such brick.
     """
     for subvol, own in description.bricks:
         if own is brick or own == brick or own.index == brick:
@@ -78,32 +77,32 @@ def brick_volfile(description: Description, brick: int | BrickDescription) -> st
 
 
 def quota_client_volfile(description: Description, brick: BrickDescription) -> str:
-    """Key client_per_brick/NAME.client.HOST.PATH.vol: a client of one brick, for the quota crawl."""
+    """Render the quota crawl's volfile, with the key client_per_brick/NAME.client.HOST.PATH.vol."""
     return text_of(graph.quota_client_graph(description, brick))
 
 
 def quotad_volfile(descriptions: Sequence[Description]) -> str:
-    """Key gluster/quotad, for all volumes of the pool; those without quota are left out."""
+    """Render the volfile with the key gluster/quotad, for those volumes that have quota."""
     return text_of(graph.quotad_graph(_served(descriptions, needs_quotad)))
 
 
 def bitd_volfile(descriptions: Sequence[Description]) -> str:
-    """Key gluster/bitd, for all volumes of the pool; lists the bricks of the descriptions' peer."""
+    """Render the volfile with the key gluster/bitd, for the bricks of the descriptions' peer."""
     return text_of(graph.bit_rot_graph("bitd", _served(descriptions, needs_bitd)))
 
 
 def scrub_volfile(descriptions: Sequence[Description]) -> str:
-    """Key gluster/scrub, for all volumes of the pool; lists the bricks of the descriptions' peer."""
+    """Render the volfile with the key gluster/scrub, for the bricks of the descriptions' peer."""
     return text_of(graph.bit_rot_graph("scrub", _served(descriptions, needs_bitd)))
 
 
 def needs_shd(description: Description) -> bool:
-    """Whether the volume has anything to heal."""
+    """Return whether the volume has redundancy that self-heal can use."""
     return any(subvol.type != "distribute" for subvol in description.subvols)
 
 
 def needs_rebalance(description: Description) -> bool:
-    """Whether there is more than one subvolume to balance among."""
+    """Return whether files are distributed over more than one subvolume."""
     return (
         sum(
             len(subvol.bricks) if subvol.type == "distribute" else 1
@@ -114,7 +113,7 @@ def needs_rebalance(description: Description) -> bool:
 
 
 def needs_snapd(description: Description) -> bool:
-    """Whether snapshots are shown to users (USS); the file comes with the first start."""
+    """Return whether the volume shows snapshots to users (USS) and has ever been started."""
     return _on(description, "features.uss") and description.state != "Created"
 
 
@@ -123,15 +122,16 @@ def needs_quotad(description: Description) -> bool:
 
 
 def needs_bitd(description: Description) -> bool:
-    """Whether bricks of the volume are signed and scrubbed."""
+    """Return whether the volume's bricks are signed and scrubbed."""
     return _on(description, "features.bitrot") and description.state != "Created"
 
 
 def _served(
     descriptions: Sequence[Description], needs: Callable[[Description], bool]
 ) -> list[Description]:
-    """The started volumes that need a daemon; if none is started its file stays as it was when the
-    last ones were.
+    """Return the started volumes that need a service.
+
+    If none is started, return the stopped ones, because glusterd leaves the service's file as is.
     """
     needing = [description for description in descriptions if needs(description)]
     return [description for description in needing if description.state == "Started"] or needing
@@ -142,12 +142,12 @@ def _on(description: Description, option: str) -> bool:
 
 
 def brick_file_stem(host: str, path: str) -> str:
-    """HOST.PATH as file names and volfile keys have it, with - for /."""
+    """Return HOST.PATH as it appears in file names and volfile keys, with - in place of /."""
     return f"{host}.{path.strip('/').replace('/', '-')}"
 
 
 def volume_volfiles(description: Description) -> dict[str, str]:
-    """Every volfile that belongs to one volume, by file name."""
+    """Return the text of each of the volume's volfiles, by file name."""
     name = description.name
     files = {
         f"{name}.tcp-fuse.vol": client_volfile(description, False),
@@ -167,9 +167,7 @@ def volume_volfiles(description: Description) -> dict[str, str]:
 
 
 def all_volfiles(descriptions: Sequence[Description]) -> dict[str, str]:
-    """File name -> text of every volfile of these volumes, under the names that glusterd gives
-    them.
-    """
+    """Return the text of all volfiles of these volumes, by glusterd's file names."""
     files: dict[str, str] = {}
     for description in descriptions:
         files |= volume_volfiles(description)

@@ -1,8 +1,6 @@
-"""The tables that say what GlusterFS' volfiles look like: options, graphs and option groups, read
-once from TOML.
+"""Load and validate the TOML tables of options, graphs and option groups.
 
-It knows the layout of the tables and checks them as they are read; what they mean is graph.py's
-business.
+graph.py interprets the tables.
 """
 
 from __future__ import annotations
@@ -22,7 +20,7 @@ GRAPHS_BY_DEFAULT = ("brick", "client", "rebalance", "shd", "quotad")
 
 
 class Layer(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """One block of a stack; `leaf` puts it beside the stack instead of on it."""
+    """One block of a stack. A `leaf` is placed beside the stack instead of on top of it."""
 
     type: str
     name: str
@@ -31,7 +29,7 @@ class Layer(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Rule(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Options for blocks of some types; `after` makes them win over the option table."""
+    """Options for blocks of certain types. With `after`, they override the option table."""
 
     types: tuple[str, ...]
     set: dict[str, str]
@@ -41,7 +39,7 @@ class Rule(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Insert(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """An xlator that goes above the one that the option names."""
+    """An xlator that is inserted above the xlator that the option names."""
 
     option: str
     type: str
@@ -55,7 +53,7 @@ class GraphTable(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Target(NamedTuple):
-    """Where an option's value goes: this option of that xlator."""
+    """The xlator option that receives a volume option's value."""
 
     key: str
     option: str
@@ -68,7 +66,7 @@ def _read(name: str) -> dict[str, object]:
 
 @cache
 def option_table() -> OptionTable:
-    """Every option of GlusterFS 10.3 and 11.1 that a volume or a pool can have."""
+    """Return all volume and pool options of GlusterFS 10.3 and 11.1."""
     rows = msgspec.convert(_read("options.toml"), dict[str, dict[str, object]])
     return OptionTable(
         {name: msgspec.convert({"name": name} | row, Option) for name, row in rows.items()},
@@ -78,7 +76,7 @@ def option_table() -> OptionTable:
 
 @cache
 def option_table_of(op_version: int) -> OptionTable:
-    """With the defaults of the GlusterFS that goes up to this op-version."""
+    """Return the option table with the defaults of the GlusterFS that has this op-version."""
     return with_defaults_of_11(option_table()) if op_version >= GLUSTERFS_11 else option_table()
 
 
@@ -92,15 +90,13 @@ def graph_table() -> GraphTable:
 
 @cache
 def option_groups() -> dict[str, dict[str, str]]:
-    """Named sets of options (`volume set V group NAME`), in the order in which they are set."""
+    """Return the groups of `volume set V group NAME`, each with its options in order."""
     return msgspec.convert(_read("groups.toml"), dict[str, dict[str, str]])
 
 
 @cache
 def targets() -> dict[tuple[str, str], tuple[Target, ...]]:
-    """(graph, xlator type) -> the options that can end up there, in the order in which they are
-    applied.
-    """
+    """Return the options for each (graph, xlator type), in the order in which they are applied."""
     found: dict[tuple[str, str], list[Target]] = {}
     for option in option_table().options.values():
         for text in option.targets:
