@@ -40,10 +40,10 @@ def main(arguments: Sequence[str] | None = None) -> int:
 
 def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(
-        prog="gd2volgen", description="GlusterFS volfiles from descriptions of volumes."
+        prog="gd2volgen", description="Generate GlusterFS volfiles from volume descriptions."
     )
     commands = parser.add_subparsers(dest="command", required=True)
-    command = commands.add_parser("render", help="write every volfile of the volumes into a folder")
+    command = commands.add_parser("render", help="write all volfiles into a directory")
     command.add_argument("paths", nargs="+", type=Path, metavar="VOLUME.json ... OUT_DIR")
     command = commands.add_parser("options", help="list the options, or explain one")
     command.add_argument("key", nargs="?")
@@ -53,7 +53,7 @@ def _parser() -> argparse.ArgumentParser:
 def _render(paths: Sequence[Path]) -> int:
     *sources, folder = paths
     if not sources:
-        raise DescriptionError("give at least one VOLUME.json and, last, the folder to write to")
+        raise DescriptionError("give at least one VOLUME.json, followed by the output directory")
     files = render.all_volfiles(_read(sources))
     folder.mkdir(parents=True, exist_ok=True)
     for name, text in files.items():

@@ -151,12 +151,12 @@ def _problems(description: Description) -> Iterator[str]:
         yield f"type is {description.type}, but its subvolumes are of type {min(types)}"
     for name, value in description.options.items():
         if goes_into_volfiles(name) and (bad := unsafe_in_volfile(value)):
-            yield f"option {name}: the value has {bad}, which volfiles can't carry"
+            yield f"option {name}: the value contains {bad}, which is not allowed in a volfile"
     for number, subvol in enumerate(description.subvols):
         yield from (f"subvols[{number}]: {text}" for text in _subvol_problems(subvol))
         for brick in subvol.bricks:
             if brick.index in seen_indexes:
-                yield f"brick index {brick.index} is used twice; each brick has its own"
+                yield f"brick index {brick.index} is used twice; each brick needs its own index"
             if (brick.host, brick.path) in seen_places:
                 yield f"brick {brick.host}:{brick.path} is listed twice"
             seen_indexes.add(brick.index)
