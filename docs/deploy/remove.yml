@@ -1,7 +1,7 @@
 ---
-# Takes peers out of their pool (with --limit: those; without: all, and their volumes stop), and gd2raft from them. Bricks keep their files.
+# Detaches peers and uninstalls gd2raft. Without --limit, it stops all volumes and removes every peer. Files on bricks are kept.
 # -e gd2raft_remove_state=true removes state, configuration and logs too.
-- name: All peers answer
+- name: Check that all peers answer
   hosts: gd2raft_peers
   gather_facts: false
   become: true

@@ -1,6 +1,6 @@
 ---
-# A pool, its volumes, and clients: the inventory says which machines, and with which variables (roles/gd2raft/defaults/main.yml).
-# Run it as often as you like: what is as it shall be is left alone.
+# Sets up a pool, its volumes and its clients. The variables are listed in roles/gd2raft/defaults/main.yml.
+# You can run it repeatedly. It changes only what differs from the inventory.
 - name: Peers
   hosts: gd2raft_peers
   gather_facts: false

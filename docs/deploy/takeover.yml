@@ -1,6 +1,6 @@
 ---
-# A cluster of glusterd becomes one of gd2raft, one peer after the other; bricks and mounts go on (docs/from-glusterd.md).
-# Interrupted, or a peer refused: run it again. Back: `gd2 takeover undo` on each peer.
+# Converts a glusterd cluster to gd2raft, one peer at a time. Bricks and mounts keep running (docs/from-glusterd.md).
+# If it is interrupted or a peer is refused, run it again. To return to glusterd, run `gd2 takeover undo` on each peer.
 - name: See whether all peers can be taken over
   hosts: gd2raft_peers
   gather_facts: false
@@ -14,12 +14,12 @@
         name: gd2raft
         tasks_from: prepare_takeover
 
-    - name: Ask whose the peers are
+    - name: Check which daemon each peer runs
       ansible.builtin.command: /opt/gd2raft/bin/gd2 --json takeover status
       register: takeover_owner
       changed_when: false
 
-    - name: Look for what stands against it
+    - name: Check for obstacles
       ansible.builtin.command: /opt/gd2raft/bin/gd2 takeover check
       register: takeover_check
       changed_when: false
@@ -44,7 +44,7 @@
       failed_when: false
       no_log: true # it prints a token
 
-    - name: Say why it was refused
+    - name: Report why the takeover was refused
       ansible.builtin.fail:
         msg: "{{ takeover_run.stderr }}"
       when: takeover_run.rc != 0
@@ -54,7 +54,7 @@
         takeover_code: "{{ (takeover_run.stdout | from_json).code }}"
       no_log: true
 
-    - name: Start the daemon where that is not systemd's work
+    - name: Start the daemon on machines without systemd
       ansible.builtin.include_role:
         name: gd2raft
         tasks_from: service_{{ gd2raft_service_manager }}
@@ -70,7 +70,7 @@
       retries: 60
       delay: 1
 
-- name: See that all is well
+- name: Check the result
   hosts: gd2raft_peers
   gather_facts: false
   become: true

@@ -1,6 +1,6 @@
 ---
-# The file system is known by its label: names of disks change, and a disk with anything else on it is left alone.
-- name: Look what is on the disk for bricks
+# The file system is identified by its label, because disk names can change. A disk with other contents is left alone.
+- name: Inspect the disk for bricks
   ansible.builtin.command: blkid --probe --output value --match-tag LABEL --match-tag TYPE --match-tag PTTYPE {{ gd2raft_brick_disk }}
   register: gd2raft_blkid
   changed_when: false
@@ -18,7 +18,7 @@
   when: gd2raft_blkid.stdout | length == 0
   changed_when: true
 
-- name: Make the folder that it is mounted on
+- name: Create the mount point
   ansible.builtin.file:
     path: "{{ gd2raft_brick_folder }}"
     state: directory
@@ -31,7 +31,7 @@
     regexp: ^LABEL=gd2bricks\s
     line: LABEL=gd2bricks {{ gd2raft_brick_folder }} xfs noatime 0 0
 
-- name: Look whether it is mounted
+- name: Check whether the file system is mounted
   ansible.builtin.command: findmnt --noheadings {{ gd2raft_brick_folder }}
   register: gd2raft_findmnt
   changed_when: false

@@ -1,6 +1,6 @@
 ---
-# Into the virtual environment in place: a daemon that runs has its code in memory, and is restarted afterwards.
-- name: Make a folder for the bundle
+# Installs into the existing virtual environment. A running daemon has its code in memory, and is restarted afterwards.
+- name: Create a directory for the bundle
   ansible.builtin.file:
     path: "{{ gd2raft_unpacked }}"
     state: directory

@@ -1,5 +1,5 @@
 ---
-# A client: mounts volumes now and at every boot. It asks the first peer of the group for the volfile, and the others when that one is away.
+# Mounts volumes on a client, now and at every boot. The first peer is the volfile server, and the others are its backups.
 - name: Install the client of GlusterFS
   ansible.builtin.apt:
     name: "{{ gd2raft_client_packages }}"

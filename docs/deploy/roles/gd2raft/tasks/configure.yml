@@ -1,5 +1,5 @@
 ---
-- name: Make the folder of the configuration
+- name: Create the configuration directory
   ansible.builtin.file:
     path: "{{ gd2raft_configuration }}"
     state: directory

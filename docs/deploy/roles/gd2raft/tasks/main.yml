@@ -1,5 +1,5 @@
 ---
-# A peer: GlusterFS without glusterd, the daemon installed, configured and running. Which pool it is in is none of this file's business.
+# Installs GlusterFS and the daemon on a peer, and configures and starts the daemon. pool.yml joins it to a pool.
 - name: Prepare the file system for bricks
   ansible.builtin.include_tasks: bricks.yml
   when: gd2raft_brick_disk | length > 0
@@ -15,6 +15,6 @@
   vars:
     gd2raft_wanted: started
 
-# Now, and not when the play ends: what comes next talks to the daemon.
+# Restart now instead of at the end of the play, because the next tasks use the daemon.
 - name: Restart the daemon where that is due
   ansible.builtin.meta: flush_handlers

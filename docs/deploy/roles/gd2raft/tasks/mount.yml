@@ -1,5 +1,5 @@
 ---
-- name: Make the folder of the mount
+- name: Create the mount point
   ansible.builtin.file:
     path: "{{ gd2raft_mount.path }}"
     state: directory

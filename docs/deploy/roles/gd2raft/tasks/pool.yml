@@ -1,6 +1,6 @@
 ---
-# All peers of the group in one pool, each by its gd2raft_name. Run on all of them in one play; a peer that can't be reached is left out.
-# In check mode a daemon that isn't there yet says nothing, and nothing follows from that.
+# Joins all peers of the group into one pool, each under its gd2raft_name. Run it on all of them in one play. Unreachable peers are skipped.
+# In check mode, a daemon that is not installed yet gives no answer and is skipped.
 - name: Ask each peer which pool it is in
   ansible.builtin.command: "{{ gd2raft_gd2 }} --json cluster status"
   register: gd2raft_status

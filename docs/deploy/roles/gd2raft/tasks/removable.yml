@@ -1,5 +1,5 @@
 ---
-# Nothing is taken away before all peers of the play have answered: clients are unmounted before peers go.
+# Checks that all peers of the play answer, before any client is unmounted or any peer is removed.
 - name: See whether the daemon is installed
   ansible.builtin.slurp:
     src: "{{ gd2raft_marker }}"
@@ -7,7 +7,7 @@
   failed_when: false
   ignore_unreachable: true
 
-# A failure that ends everything, since Ansible would go on to the next play without a peer that is unreachable.
+# Abort the whole run, because Ansible would otherwise continue with the next play without the unreachable peer.
 - name: Refuse to begin without a peer
   any_errors_fatal: true
   ansible.builtin.assert:

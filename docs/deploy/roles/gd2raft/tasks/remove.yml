@@ -1,6 +1,6 @@
 ---
-# Peers leave the pool and lose the daemon. Some of the group (--limit): each must have no bricks, or is refused. All of it: volumes are
-# stopped, and the pool ends with its last peer. Files on bricks stay where they are in any case.
+# Detaches peers and uninstalls the daemon. With --limit, a peer that has bricks is refused. Without it, the volumes are
+# stopped and the whole pool is removed. Files on bricks are always kept.
 - name: See that the peers answer
   ansible.builtin.include_tasks: removable.yml
 
@@ -16,7 +16,7 @@
       changed_when: false
       check_mode: false
 
-    - name: Let the others forget this peer
+    - name: Detach this peer
       ansible.builtin.command: "{{ gd2raft_gd2 }} -y peer detach {{ gd2raft_own_id }}"
       delegate_to: "{{ (gd2raft_stay | select('in', gd2raft_up) + gd2raft_stay) | first | default(inventory_hostname) }}"
       throttle: 1
@@ -25,7 +25,7 @@
         - gd2raft_statuses[inventory_hostname].peers | length > 1
       changed_when: true
 
-    # By the first peer that has a daemon: some of the group may have lost theirs before.
+    # Use the first peer that still has a daemon, since an earlier run may have removed some.
     - name: Ask which volumes run
       ansible.builtin.command: "{{ gd2raft_gd2 }} --json volume info"
       register: gd2raft_info

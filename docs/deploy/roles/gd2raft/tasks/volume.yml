@@ -1,5 +1,5 @@
 ---
-# One volume: gd2raft_volume as it shall be, gd2raft_present as REST shows it ({} for none), gd2raft_unset: options that differ, name and value in turn.
+# Configures one volume. gd2raft_volume is the desired volume, gd2raft_present its REST form ({} if absent), and gd2raft_unset the differing option names and values.
 - name: Refuse an option that YAML has taken for yes or no
   ansible.builtin.assert:
     that: gd2raft_volume.options | default({}) | dict2items | map(attribute='value') | select('boolean') | length == 0

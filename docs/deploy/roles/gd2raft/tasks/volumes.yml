@@ -1,6 +1,6 @@
 ---
-# The volumes of gd2raft_volumes are there, started, with their options. After pool.yml, in the same play. What is there is never
-# taken away, and bricks of a volume that is there are not changed: that moves data, and is for a person to begin.
+# Creates, configures and starts the volumes in gd2raft_volumes. Run it after pool.yml in the same play. It never removes
+# anything and never changes the bricks of an existing volume, because that would move data.
 - name: Ask which volumes there are
   ansible.builtin.command: "{{ gd2raft_gd2 }} --json volume info"
   delegate_to: "{{ gd2raft_asked }}"
@@ -10,7 +10,7 @@
   check_mode: false
   when: gd2raft_pool_host | length > 0
 
-- name: Make volumes as they shall be
+- name: Configure the volumes
   ansible.builtin.include_tasks: volume.yml
   loop: "{{ gd2raft_volumes }}"
   loop_control:
@@ -36,5 +36,5 @@
   until: gd2raft_health.rc == 0
   retries: 60
   delay: 1
-  # With a peer that is known to be away it can't be.
+  # The pool cannot be healthy while a peer is offline.
   when: ansible_play_hosts | length == ansible_play_hosts_all | length
