@@ -50,6 +50,9 @@ Feature = Literal[
     "seed-keys",
     "replace-tokens",
     "live-keys",
+    "maintenance",
+    "second-copy",
+    "online-recovery",
 ]
 FEATURES: Mapping[Feature, int] = {
     # The log file records the level needed to read it, so that an older daemon leaves it alone.
@@ -76,6 +79,12 @@ FEATURES: Mapping[Feature, int] = {
     # Keys and TLS options of started volumes can change. An older daemon would cut off the volumes'
     # processes.
     "live-keys": 3,
+    # An older daemon would keep the bricks of a peer in maintenance running, and replace its vote.
+    "maintenance": 4,
+    # In a pool of two, the leader waits until the learner has stored a change.
+    "second-copy": 4,
+    # A survivor takes over while its daemon runs, and the other peers rejoin by themselves.
+    "online-recovery": 4,
 }
 assert set(FEATURES) == set(get_args(Feature)) and set(FEATURES.values()) <= set(LEVELS)
 
