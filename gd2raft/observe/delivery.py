@@ -19,7 +19,7 @@ from gd2raft.core.monitoring import webhooks
 from gd2raft.core.monitoring.webhooks import REACHED, Hook, Reached, Webhook, body_of, missed_event
 from gd2raft.core.security.volume_authority import pool_id
 from gd2raft.membership import Membership
-from gd2raft.rest.v1.webhooks import NotTaken, Sender, load_client
+from gd2raft.rest.v1.webhooks import NotTaken, Sender
 from gd2raft.store.interface import StoreError
 from gd2raft.tasks import Worker, wait_event
 
@@ -47,12 +47,6 @@ class Delivery(Worker):
     async def close(self) -> None:
         await super().close()
         await self._follow([])
-
-    def prepare(self) -> None:
-        """Preload the HTTP client on voters, which may have to report the leader's failure."""
-        pool = self._membership
-        if pool.peer_id in pool.store.status().voters and webhooks.hooks(pool.view()):
-            load_client()
 
     def wake(self) -> None:
         self._wake.set()

@@ -69,7 +69,6 @@ class Observer:
 
     def pool_changed(self) -> None:
         self._pool.changed()
-        self._delivery.prepare()
 
     def quorum_lost_at(self) -> float:
         """Return when the quorum was lost, in epoch seconds. 0 with a quorum or on a learner."""
@@ -94,8 +93,6 @@ class Observer:
             self.history.changed()
         if changes is None or (self._pool.leads and kinds & {model.EVENTS, webhooks.WEBHOOKS}):
             self._delivery.wake()
-        if changes is None or webhooks.WEBHOOKS in kinds:
-            self._delivery.prepare()
         if changes is None or (self._pool.leads and model.PEERS in kinds):
             self._pool.changed()
         if had_bricks and model.EVENTS in kinds:  # Every condition starts and ends with an event.

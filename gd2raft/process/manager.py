@@ -77,8 +77,6 @@ class ProcessManager:
         )
         self._log = log
         self._on_change = on_change
-        self.on_status: Callable[[], None] = lambda: None
-        """Called whenever keys() or a status() may have changed."""
         self._supervisors: dict[str, Supervisor] = {}
         self._unknown: set[str] = set()
         self._waiting: set[asyncio.Event] = set()
@@ -294,7 +292,6 @@ class ProcessManager:
     def _supervisor(self, key: str) -> Supervisor:
         if key not in self._supervisors:
             self._supervisors[key] = Supervisor(key, self._shared, told=self._told)
-            self.on_status()
         return self._supervisors[key]
 
     def _decided(self, key: str) -> bool:
@@ -309,7 +306,6 @@ class ProcessManager:
         }
 
     def _changed(self, key: str, visibly: bool) -> None:
-        self.on_status()
         for event in self._waiting:
             event.set()
         if visibly:

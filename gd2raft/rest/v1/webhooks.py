@@ -34,11 +34,6 @@ class NotTaken(Exception):
     """A receiver did not accept an event. The message gives the reason."""
 
 
-def load_client() -> type[aiohttp.ClientSession]:
-    """Load aiohttp's client. That takes 0.1 s, so it is deferred (see daemon/lean_imports.py)."""
-    return aiohttp.ClientSession
-
-
 class Sender:
     """Sends events to one webhook. Use it as `async with Sender(webhook) as sender`."""
 
@@ -46,7 +41,7 @@ class Sender:
         self._webhook = webhook
 
     async def __aenter__(self) -> Sender:
-        self._session = load_client()(timeout=aiohttp.ClientTimeout(total=SEND_S))
+        self._session = aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=SEND_S))
         return self
 
     async def __aexit__(self, *_: object) -> None:
