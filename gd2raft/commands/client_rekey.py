@@ -69,4 +69,5 @@ COMMAND = Command(
     plan=plan_rekey,
     route=Route("POST", "/v1/clients/rekey", 204, "none"),
     summary="Start or commit the replacement of all client certificates.",
+    audited=("action", "force"),
 )

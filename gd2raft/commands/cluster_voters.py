@@ -68,4 +68,5 @@ COMMAND = Command(
     plan=plan_voters,
     route=Route("POST", "/v1/cluster/voters", 200, "voters"),
     summary="Set the number of voters and the delay before a lost voter is replaced.",
+    audited=("voters", "replace_after_s"),
 )

@@ -133,4 +133,5 @@ COMMAND = Command(
     plan=plan_add,
     route=Route("POST", "/v1/devices/{peer}", 201, "device"),
     summary="Add a disk or directory of a peer as storage for volumes that are created by size.",
+    audited=("peer", "device", "size", "tags"),
 )

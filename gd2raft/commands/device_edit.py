@@ -43,4 +43,5 @@ COMMAND = Command(
     route=Route("POST", "/v1/devices/{peer}/{device}", 200, "device"),
     summary="Set a device to online, offline (no new bricks) or failed (its bricks are moved to "
     "other devices).",
+    audited=("peer", "device", "state"),
 )

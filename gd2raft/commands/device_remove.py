@@ -70,4 +70,5 @@ COMMAND = Command(
     plan=plan_remove,
     route=Route("DELETE", "/v1/devices/{peer}/{device}", 204, "none"),
     summary="Remove a device that has no bricks.",
+    audited=("peer", "device", "force"),
 )

@@ -53,4 +53,5 @@ COMMAND = Command(
     plan=plan_resync,
     route=Route("POST", "/v1/devices/{peer}/{device}/resync", 200, "device"),
     summary="Measure the size of a device again.",
+    audited=("peer", "device"),
 )

@@ -69,4 +69,5 @@ COMMAND = Command(
     plan=plan_tags,
     route=Route("POST", "/v1/devices/{peer}/{device}/tags", 200, "device"),
     summary="Change the tags of a device.",
+    audited=("peer", "device", "change_type", "tags"),
 )

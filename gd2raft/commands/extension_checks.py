@@ -24,12 +24,14 @@ TIMEOUT_S_MAX = 3600.0
 
 
 def check_command(command: Command[Any]) -> None:
-    """Raise BadExtension if the command's name, request type, plan or route is invalid."""
+    """Raise BadExtension if the command's name, request type, plan, event or route is invalid."""
     what, route = f"command {command.name!r:.200} (from {module_of(command.plan)})", command.route
     _check_name(what, command.name)
     _check_type(what, "request", command.request, Request)
     if not callable(command.plan) or inspect.iscoroutinefunction(command.plan):
         raise BadExtension(f"{what}: its plan is not a plain function")
+    if unknown := [f for f in command.audited if f not in command.request.__struct_fields__]:
+        raise BadExtension(f"{what}: its audited field {unknown[0]!r} is not in its request")
     if route.method not in METHODS:
         raise BadExtension(
             f"{what}: its route's method {route.method!r} is not one of {', '.join(METHODS)}"

@@ -41,4 +41,5 @@ COMMAND = Command(
     route=Route("POST", "/v1/health/mutes/{code}", 204, "none"),
     summary="Exclude a health code from the health status for a while. A volume that clients "
     "cannot use is never excluded.",
+    audited=("seconds",),
 )

@@ -92,4 +92,5 @@ COMMAND = Command(
     plan=plan_create,
     route=Route("POST", "/v1/volumes/options-group", 200, "none"),
     summary="Define a group of options.",
+    audited=("name",),
 )

@@ -34,4 +34,5 @@ COMMAND = Command(
     plan=plan_delete,
     route=Route("DELETE", "/v1/volumes/options-group/{group}", 204, "none"),
     summary="Delete a group of options.",
+    audited=("group",),
 )

@@ -202,4 +202,5 @@ COMMAND = Command(
     plan=plan_add,
     route=Route("POST", "/v1/peers", 201, "peer", internal=("found", "invitation")),
     summary="Add a peer to the pool.",
+    event="PEER_ATTACH",
 )

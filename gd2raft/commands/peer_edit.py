@@ -172,4 +172,5 @@ COMMAND = Command(
     plan=plan_edit,
     route=Route("POST", "/v1/peers/{peer}", 200, "peer", internal=("found", "trades")),
     summary="Change a peer's zone, metadata or address, or the state and tags of all its devices.",
+    audited=("zone", "address", "state", "tags"),
 )

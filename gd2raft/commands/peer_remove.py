@@ -101,4 +101,6 @@ COMMAND = Command(
     plan=plan_remove,
     route=Route("DELETE", "/v1/peers/{peer}", 204, "none"),
     summary="Detach a peer from the pool.",
+    event="PEER_DETACH",
+    audited=("force", "keep_secret"),
 )

@@ -293,4 +293,5 @@ COMMAND = Command(
     plan=plan_replace,
     route=Route("POST", "/v1/peers/{peer}/replace", 200, "peer", internal=("found", "invitation")),
     summary="Replace a lost peer with a newly installed daemon, which takes over its bricks.",
+    audited=("addresses", "force"),
 )

@@ -127,4 +127,5 @@ COMMAND = Command(
     plan=plan_add,
     route=Route("POST", "/v1/cluster/peers", 200, "peers", internal=("found",)),
     summary="Add several peers to the pool at once. Either all of them join or none does.",
+    event="PEER_ATTACH",
 )

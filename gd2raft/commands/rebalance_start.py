@@ -67,4 +67,6 @@ COMMAND = Command(
     plan=plan_rebalance,
     route=Route("POST", "/v1/volumes/{volume}/rebalance/start", 200, "job"),
     summary="Start moving files to the bricks that the volume's layout assigns them to.",
+    event="VOLUME_REBALANCE_START",
+    audited=("option",),
 )

@@ -47,4 +47,5 @@ COMMAND = Command(
     plan=plan_stop,
     route=Route("POST", "/v1/volumes/{volume}/rebalance/stop", 200, "job"),
     summary="Stop a rebalance. Files that were already moved stay in their new location.",
+    event="VOLUME_REBALANCE_STOP",
 )

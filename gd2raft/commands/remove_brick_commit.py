@@ -166,4 +166,6 @@ COMMAND = Command(
     route=Route("POST", "/v1/volumes/{volume}/remove-brick/commit", 200, "volume"),
     summary="Remove bricks from a volume after their files were migrated, or with force without "
     "migrating them.",
+    event="VOLUME_REMOVE_BRICK_COMMIT",
+    audited=("replica", "force"),
 )

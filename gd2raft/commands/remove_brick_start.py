@@ -72,4 +72,6 @@ COMMAND = Command(
     plan=plan_start,
     route=Route("POST", "/v1/volumes/{volume}/remove-brick/start", 202, "job"),
     summary="Start migrating files off some bricks so that they can be removed.",
+    event="VOLUME_REMOVE_BRICK_START",
+    audited=("bricks", "replica"),
 )

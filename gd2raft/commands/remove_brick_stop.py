@@ -55,4 +55,6 @@ COMMAND = Command(
     plan=plan_stop,
     route=Route("POST", "/v1/volumes/{volume}/remove-brick/stop", 200, "job"),
     summary="Cancel the removal of bricks and keep them in the volume.",
+    event="VOLUME_REMOVE_BRICK_STOP",
+    audited=("bricks",),
 )

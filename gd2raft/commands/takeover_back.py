@@ -43,4 +43,5 @@ COMMAND = Command(
     plan=plan_back,
     route=Route("POST", "/v1/takeover/back", 204, "none"),
     summary="Freeze the pool's state while peers return to glusterd.",
+    audited=("peer",),
 )

@@ -45,4 +45,5 @@ COMMAND = Command(
     route=Route("POST", "/v1/transactions/{transaction}/abort", 202, "transaction"),
     summary="Stop waiting for a command's peers, release its locks and leave any undo work to "
     "each peer.",
+    audited=("transaction",),
 )

@@ -37,4 +37,5 @@ COMMAND = Command(
     plan=plan_forget,
     route=Route("POST", "/v1/transactions/{transaction}/forget", 204, "none"),
     summary="Discard the undo work that a finished command left for peers.",
+    audited=("transaction",),
 )

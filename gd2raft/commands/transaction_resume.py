@@ -40,4 +40,5 @@ COMMAND = Command(
     plan=plan_resume,
     route=Route("POST", "/v1/transactions/{transaction}/resume", 202, "transaction"),
     summary="Retry the undo of a stuck command.",
+    audited=("transaction",),
 )

@@ -69,4 +69,5 @@ COMMAND = Command(
     plan=plan_add,
     route=Route("POST", "/v1/users", 201, "user", internal=("public_key", "wrapped")),
     summary="Create a user with a role. The user's secret is returned only in this response.",
+    audited=("volume",),
 )

@@ -218,4 +218,5 @@ COMMAND = Command(
     plan=plan_clone,
     route=Route("POST", "/v1/volumes/{volume}/clone", 201, "volume", internal=("identity",)),
     summary="Create a point-in-time copy of a volume whose bricks are on loop devices.",
+    audited=("volume",),
 )

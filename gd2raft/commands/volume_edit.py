@@ -34,4 +34,5 @@ COMMAND = Command(
     plan=plan_edit,
     route=Route("POST", "/v1/volumes/{volume}/edit", 200, "volume"),
     summary="Change the metadata of a volume.",
+    audited=("metadata", "delete_metadata"),
 )

@@ -401,4 +401,6 @@ COMMAND = Command(
     route=Route("POST", "/v1/volumes/{volume}/expand", 200, "volume"),
     summary="Add bricks to a volume, either as new subvolumes (by name or by size) or as "
     "additional replicas.",
+    event="VOLUME_ADD_BRICK",
+    audited=("replica", "arbiter", "size"),
 )

@@ -194,4 +194,5 @@ COMMAND = Command(
     plan=plan_replace,
     route=Route("POST", "/v1/volumes/{volume}/replacebrick", 200, "volume"),
     summary="Replace a brick with an empty one, which self-heal then fills.",
+    event="BRICK_REPLACE",
 )

@@ -106,4 +106,6 @@ COMMAND = Command(
     plan=plan_commit,
     route=Route("POST", "/v1/volumes/{volume}/resetbrick/commit", 200, "volume"),
     summary="Bring a reset brick back into service. Self-heal copies any data that it lacks.",
+    event="BRICK_RESET_COMMIT",
+    audited=("peerid", "path"),
 )

@@ -67,4 +67,6 @@ COMMAND = Command(
     plan=plan_start,
     route=Route("POST", "/v1/volumes/{volume}/resetbrick/start", 200, "volume"),
     summary="Stop a brick and keep it stopped, so that its disk can be serviced.",
+    event="BRICK_RESET_START",
+    audited=("peerid", "path"),
 )

@@ -61,4 +61,5 @@ COMMAND = Command(
     plan=plan_start,
     route=Route("POST", "/v1/volumes/{volume}/start", 200, "volume"),
     summary="Start the bricks of a volume.",
+    audited=("force_start_bricks",),
 )

@@ -164,4 +164,5 @@ COMMAND = Command(
     route=Route("POST", "/v1/volumes/{volume}/tls", 200, "volume"),
     summary="Switch TLS on or off for the next brick of each set. The final request switches the "
     "volume itself.",
+    audited=("tls",),
 )

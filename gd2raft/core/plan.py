@@ -248,6 +248,10 @@ class Command(msgspec.Struct, Generic[Q], frozen=True, kw_only=True):
     """The definition of a command. Each one has its own module in gd2raft/commands.
 
     `role` is the role required to run it, where None means admin. For `scope`, see core/users.py.
+
+    Every finished command is recorded as an event. `event` is its name, and defaults to the name of
+    the command in upper case. `audited` lists the fields of the request that the event shows. Never
+    list a field that can hold a secret.
     """
 
     name: str
@@ -257,6 +261,8 @@ class Command(msgspec.Struct, Generic[Q], frozen=True, kw_only=True):
     summary: str = ""
     role: Role | None = None
     scope: Scope = ""
+    event: str = ""
+    audited: tuple[str, ...] = ()
 
 
 class Request(

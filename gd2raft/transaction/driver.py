@@ -16,6 +16,7 @@ import structlog
 from gd2raft.core import events, model
 from gd2raft.core.kv import Commit, Put, TooLarge
 from gd2raft.core.plan import (
+    Command,
     OutcomeUnknown,
     Refused,
     Step,
@@ -51,11 +52,16 @@ class Driver:
     """Executes transactions. `driven` holds the ids of those being advanced, not just awaited."""
 
     def __init__(
-        self, membership: Membership, run_step: RunStep, step_kinds: Mapping[str, StepKind[Any]]
+        self,
+        membership: Membership,
+        run_step: RunStep,
+        commands: Mapping[str, Command[Any]],
+        step_kinds: Mapping[str, StepKind[Any]],
     ) -> None:
         self._membership = membership
         self._store = membership.store
         self._run_step = run_step
+        self._event_names = {name: command.event for name, command in commands.items()}
         self._step_kinds = step_kinds
         self._results = -1  # The number of stored results, or -1 if not counted yet.
         self.driven: set[str] = set()
@@ -122,7 +128,11 @@ class Driver:
         if machine.remembered is None:
             return commit
         event = command_events.event_of(
-            machine.record, machine.remembered, undone=machine.undone, now=time.time()
+            machine.record,
+            machine.remembered,
+            undone=machine.undone,
+            now=time.time(),
+            name=self._event_names.get(machine.record.command, ""),
         )
         # The revision keeps the key unique if an Idempotency-Key is reused while its first event is
         # still stored.

@@ -110,7 +110,7 @@ class Planner:
             request_id=call.request_id,
             user=call.user,
             digest=call.digest,
-            about=command_events.about(view.glance, plan, call.command, request),
+            about=command_events.about(view.glance, plan, command.audited, request),
         )
         owner = f"{call.command} of {call.request_id}"
         return TransactionMachine(

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import importlib
 from types import SimpleNamespace
 
 import pytest
@@ -10,8 +9,9 @@ import pytest
 from gd2raft.core import events, kv, model
 from gd2raft.core.events import Event, Place, place_of
 from gd2raft.core.plan import Change, Plan
-from gd2raft.core.transactions.command_events import ARGUMENTS, about, event_of
+from gd2raft.core.transactions.command_events import about, event_of
 from gd2raft.core.transactions.phases import Phase, Remembered, Transaction
+from gd2raft.daemon.registry import registry
 
 pytestmark = pytest.mark.fast
 
@@ -98,12 +98,22 @@ def test_the_end_of_a_command_says_who_did_it_and_how_it_went() -> None:
 
 
 def test_the_arguments_that_events_show_are_fields_of_the_requests() -> None:
-    for name, fields in ARGUMENTS.items():
-        command = importlib.import_module(f"gd2raft.commands.{name.replace('-', '_')}").COMMAND
-        assert set(fields.split()) <= set(command.request.__struct_fields__), name
+    audited = [command for command in registry().commands.values() if command.audited]
+    assert len(audited) > 25
+    for command in audited:
+        assert set(command.audited) <= set(command.request.__struct_fields__), command.name
+
+
+def test_a_command_can_name_its_event() -> None:
+    record = Transaction(
+        id="t", command="peer-add", phase=Phase.COMPLETING, initiator="p1", started=1.0
+    )
+    name = registry().commands["peer-add"].event
+    event = event_of(record, Remembered(command="peer-add"), undone=True, now=2.0, name=name)
+    assert event.name == "PEER_ATTACH_FAILED"
 
 
 @pytest.mark.parametrize(("percent", "shown"), [(-1, {}), (70, {"soft-percent": "70"})])
 def test_a_soft_limit_is_shown_only_when_it_was_given(percent: int, shown: dict[str, str]) -> None:
     request = SimpleNamespace(soft_percent=percent)
-    assert about(model.View(kv.KeyValueState()), Plan(), "quota-limit", request) == shown
+    assert about(model.View(kv.KeyValueState()), Plan(), ["soft_percent"], request) == shown

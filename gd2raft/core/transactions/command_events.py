@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from gd2raft.core import model
@@ -14,60 +14,7 @@ from gd2raft.core.transactions.phases import Remembered, Transaction
 from gd2raft.core.users import USERS
 from gd2raft.core.wording import listed
 
-NAMES: Mapping[str, str] = {
-    "peer-add": "PEER_ATTACH",
-    "peers-add": "PEER_ATTACH",
-    "peer-remove": "PEER_DETACH",
-    "volume-expand": "VOLUME_ADD_BRICK",
-    "volume-replace-brick": "BRICK_REPLACE",
-    "volume-reset-brick-start": "BRICK_RESET_START",
-    "volume-reset-brick-commit": "BRICK_RESET_COMMIT",
-    "remove-brick-start": "VOLUME_REMOVE_BRICK_START",
-    "remove-brick-commit": "VOLUME_REMOVE_BRICK_COMMIT",
-    "remove-brick-stop": "VOLUME_REMOVE_BRICK_STOP",
-    "rebalance-start": "VOLUME_REBALANCE_START",
-    "rebalance-stop": "VOLUME_REBALANCE_STOP",
-    "quota-limit": "QUOTA_SET_USAGE_LIMIT",
-    "quota-remove": "QUOTA_REMOVE_USAGE_LIMIT",
-}
-"""glustereventsd's event names, where they differ from the command's name in upper case."""
 BRICKS_NAMED = 20
-ARGUMENTS: Mapping[str, str] = {
-    "bitrot-edit": "signing_time signer_threads scrub_throttle scrub_frequency scrub",
-    "cluster-voters": "voters replace_after_s",
-    "device-add": "peer device size tags",
-    "device-edit": "peer device state",
-    "device-remove": "peer device force",
-    "device-resync": "peer device",
-    "device-tags": "peer device change_type tags",
-    "health-mute": "seconds",
-    "option-group-create": "name",
-    "option-group-delete": "group",
-    "client-rekey": "action force",
-    "peer-edit": "zone address state tags",
-    "peer-remove": "force keep_secret",
-    "peer-replace": "addresses force",
-    "quota-edit": "default_soft_limit soft_timeout hard_timeout alert_time",
-    "quota-limit": "path size objects soft_percent",
-    "quota-remove": "path objects",
-    "rebalance-start": "option",
-    "remove-brick-commit": "replica force",
-    "remove-brick-start": "bricks replica",
-    "remove-brick-stop": "bricks",
-    "takeover-back": "peer",
-    "transaction-abort": "transaction",
-    "transaction-forget": "transaction",
-    "transaction-resume": "transaction",
-    "user-add": "volume",
-    "volume-clone": "volume",
-    "volume-edit": "metadata delete_metadata",
-    "volume-expand": "replica arbiter size",
-    "volume-reset-brick-commit": "peerid path",
-    "volume-reset-brick-start": "peerid path",
-    "volume-start": "force_start_bricks",
-    "volume-tls": "tls",
-}
-"""The request fields that events show. This is an allowlist because other fields hold secrets."""
 LABELS: Mapping[str, str] = {"volume": "of-volume", "peerid": "peer"}
 """Request fields that events show under another name.
 
@@ -75,18 +22,13 @@ In event data, `volume` is reserved for the changed volume, whose users may see 
 """
 
 
-def name_of(command: str) -> str:
-    """
-    >>> name_of("peer-add"), name_of("volume-start")
-    ('PEER_ATTACH', 'VOLUME_START')
-    """
-    return NAMES.get(command) or command.upper().replace("-", "_")
-
-
 def about(
-    view: model.View, plan: Plan, command: str = "", request: object = None
+    view: model.View, plan: Plan, audited: Sequence[str] = (), request: object = None
 ) -> dict[str, str]:
-    """Describe what the plan will change, as data for its event. Secrets are never included."""
+    """Describe what the plan will change, as data for its event. Secrets are never included.
+
+    `audited` lists the fields of the request to include.
+    """
     found: dict[str, str] = {}
     for change in (*plan.changes, *plan.last):
         if change.key.startswith(model.VOLUMES):
@@ -103,18 +45,24 @@ def about(
         elif change.key == model.GLOBAL_OPTIONS:
             found["options"] = _options(view.global_options(), _dict(change.record, "options"))
     found |= _of_newcomers(view, plan)
-    found |= _arguments(view, command, request)
+    found |= _arguments(view, audited, request)
     for lock in plan.locks:
         if lock.startswith("volume/"):
             found.setdefault("volume", lock.removeprefix("volume/"))
     return {key: value for key, value in found.items() if value}
 
 
-def event_of(record: Transaction, ended: Remembered, *, undone: bool, now: float) -> Event:
-    """Build the event for a finished command. `undone` means that it was rolled back."""
+def event_of(
+    record: Transaction, ended: Remembered, *, undone: bool, now: float, name: str = ""
+) -> Event:
+    """Build the event for a finished command. `undone` means that it was rolled back.
+
+    `name` is the command's `event`.
+    """
+    name = name or record.command.upper().replace("-", "_")
     error = str((ended.error or {}).get("message", ""))
     return Event(
-        name=name_of(record.command) + ("_FAILED" if undone else ""),
+        name=name + ("_FAILED" if undone else ""),
         at=now,
         peer_id=record.initiator,
         data=record.about | ({"error": error} if error else {}),
@@ -125,9 +73,9 @@ def event_of(record: Transaction, ended: Remembered, *, undone: bool, now: float
     )
 
 
-def _arguments(view: model.View, command: str, request: object) -> dict[str, str]:
+def _arguments(view: model.View, audited: Sequence[str], request: object) -> dict[str, str]:
     found = {}
-    for field in ARGUMENTS.get(command, "").split():
+    for field in audited:
         label, value = LABELS.get(field, field.replace("_", "-")), getattr(request, field, None)
         if not value or value == -1:  # -1 stands for "use the default".
             continue

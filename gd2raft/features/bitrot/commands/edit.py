@@ -83,4 +83,5 @@ COMMAND = Command(
     plan=plan_edit,
     route=Route("POST", "/v1/volumes/{volume}/bitrot/settings", 200, "volume"),
     summary="Change how a volume is signed and scrubbed.",
+    audited=("signing_time", "signer_threads", "scrub_throttle", "scrub_frequency", "scrub"),
 )

@@ -49,4 +49,5 @@ COMMAND = Command(
     plan=plan_edit,
     route=Route("POST", "/v1/quota/{volume}/settings", 200, "volume"),
     summary="Change the quota settings of a volume.",
+    audited=("default_soft_limit", "soft_timeout", "hard_timeout", "alert_time"),
 )

@@ -86,4 +86,6 @@ COMMAND = Command(
     plan=plan_limit,
     route=Route("POST", "/v1/quota/{volume}/limit", 200, "volume", internal=("gfid",)),
     summary="Limit the size or the number of files of a directory tree.",
+    event="QUOTA_SET_USAGE_LIMIT",
+    audited=("path", "size", "objects", "soft_percent"),
 )
