@@ -17,7 +17,7 @@ import uuid
 from bench.commands import typed_commands as typed
 from bench.commands.answer_time import answer_time
 from bench.commands.orders import Order, Orders
-from bench.commands.run import INFOS, OPTION, PEERS, VALUES, Round
+from bench.commands.rounds import INFOS, OPTION, PEERS, VALUES, Round
 from bench.rig import ours, theirs
 from bench.rig.glusterd_rpc import GlusterdRefused
 from bench.rig.sides import BRICK, CLIENT, Brick, NotDone, Side, count, fresh_bricks, serving_ports

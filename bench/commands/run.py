@@ -14,7 +14,6 @@ from __future__ import annotations
 import argparse
 import contextlib
 import dataclasses
-import functools
 import http.client
 import json
 import os
@@ -23,23 +22,16 @@ import time
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
+from bench.commands import every_command
+from bench.commands.rounds import GONE, PEERS, SERVING, Round
 from bench.common import arguments, report
 from bench.common.report import Comparison, Samples
 from bench.rig import ours, theirs
 from bench.rig.namespaces import why_not as why_no_rig
 from bench.rig.sides import (
-    BRICK,
-    CLIENT,
-    NotDone,
     Side,
-    at_rest,
-    count,
-    fresh_bricks,
-    serving_ports,
-    wait_for,
 )
 
-PEERS = 3
 OPERATIONS = ("create", "start", "set", "info", "stop", "delete")
 # at most, of the opponent's median
 GOALS = {"create": 0.5, "start": 0.25, "set": 0.5, "stop": 0.1, "delete": 0.5}
@@ -49,103 +41,12 @@ IN_THE_MANUAL = (
     "heal V info summary, by gluster", "quota enable", "quota limit, after a pause",
 )  # fmt: skip
 """The commands that docs/benchmarks.md shows. The benchmark itself prints all of them."""
-SERVING, GONE = "start, until all bricks listen", "stop, until no brick runs"
 ROUNDS, ROUNDS_ALL = 20, 3
 REPEATS = 2
-SETS, INFOS = 5, 20  # of one volume: these are quick, and a percentile wants many
-OPTION, VALUES = "performance.cache-size", ("64MB", "96MB")
-CHECK_DEADLINE_S = 20.0
-PAUSE_S = 0.1  # between commands, so that one does not pay for what the one before left running
 # before a side's turn: the kernel is still taking the other side's processes, sockets and folders
 # apart
 TURN_S = 1.0
 DISK = Path("/var/tmp")  # a real disk, unlike /tmp on many machines
-
-
-class Round:
-    """One volume's life on one side, timed into `samples` and checked."""
-
-    def __init__(self, side: Side, samples: Samples, number: int, resting: list[set[int]]) -> None:
-        self.side = side
-        self.samples = samples
-        self.volume = f"bench{number}"
-        self.resting = resting
-
-    def run(self) -> None:
-        side, volume = self.side, self.volume
-        bricks = fresh_bricks(side.hosts, volume)
-        self._timed("create", lambda: side.create(volume, bricks))
-        self._check_state("Created")
-        self._start()
-        for turn in range(SETS):
-            value = VALUES[turn % 2]
-            self._timed("set", functools.partial(side.set, volume, OPTION, value))
-            self._check(
-                "the option is set on every peer", functools.partial(self._options_are, value)
-            )
-        for _ in range(INFOS):
-            self._timed("info", lambda: side.info(volume), settle=False)
-        self._stop()
-        self._timed("delete", lambda: side.delete(volume))
-        self._check(
-            "the volume is gone on every peer", lambda: all(seen is None for seen in self._seen())
-        )
-
-    def change_pool(self) -> None:
-        """What a kind of round does to peers: after all rounds, whose pool stays as it was formed."""
-
-    def _start(self) -> None:
-        began = self._timed("start", lambda: self.side.start(self.volume))
-        if (running := count(self.side.hosts, BRICK)) != PEERS:
-            raise NotDone(
-                f"{self.side.label}: start was acknowledged with {running} of {PEERS} bricks running"
-            )
-        self._check(
-            "every brick listens", lambda: all(serving_ports(host) for host in self.side.hosts)
-        )
-        self.samples.add(self.side.label, SERVING, time.perf_counter() - began)
-        self._check(
-            "a self-heal daemon runs on every peer", lambda: count(self.side.hosts, CLIENT) == PEERS
-        )
-        self._check_state("Started")
-
-    def _stop(self) -> None:
-        began = self._timed("stop", lambda: self.side.stop(self.volume))
-        self._check("no brick runs", lambda: count(self.side.hosts, BRICK) == 0)
-        self.samples.add(self.side.label, GONE, time.perf_counter() - began)
-        self._check("no self-heal daemon runs", lambda: count(self.side.hosts, CLIENT) == 0)
-        self._check_state("Stopped")
-
-    def _timed(self, operation: str, call: Callable[[], object], settle: bool = True) -> float:
-        """Times `call`; returns when it began."""
-        if settle:
-            self._settle()
-        began = time.perf_counter()
-        call()
-        self.samples.add(self.side.label, operation, time.perf_counter() - began)
-        return began
-
-    def _settle(self) -> None:
-        """Wait for what an earlier command left running beside its answer (glusterd's hook
-        scripts).
-        """
-        self._check("hook scripts end", lambda: at_rest(self.side.hosts, self.resting))
-        time.sleep(PAUSE_S)
-
-    def _check(self, what: str, condition: Callable[[], object]) -> None:
-        wait_for(f"{self.side.label}: {self.volume}: {what}", condition, CHECK_DEADLINE_S)
-
-    def _check_state(self, state: str) -> None:
-        self._check(
-            f"{state} on every peer",
-            lambda: all(seen is not None and seen[0] == state for seen in self._seen()),
-        )
-
-    def _options_are(self, value: str) -> bool:
-        return all(seen is not None and seen[1].get(OPTION) == value for seen in self._seen())
-
-    def _seen(self) -> list[tuple[str, dict[str, str]] | None]:
-        return [self.side.seen(self.volume, via) for via in range(len(self.side.hosts))]
 
 
 def measure(
@@ -269,8 +170,6 @@ def _plan(options: argparse.Namespace) -> tuple[type[Round], Sequence[str]]:
     """The kind of a round, and the commands that it times."""
     if not options.all:
         return Round, OPERATIONS
-    from bench.commands import every_command  # here: it builds on this file
-
     return every_command.EveryCommand, (*OPERATIONS, *every_command.NAMES)
 
 

@@ -7,16 +7,14 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, TypeVar
+from typing import TypeVar
 
 import msgspec
 
+from gd2raft.commands.create_request import SubvolRequest, VolumeCreate
 from gd2raft.core.model import Brick, Subvolume, SubvolumeType, ThinArbiter
 from gd2raft.core.plan import Refused
 from gd2raft.core.wording import counted
-
-if TYPE_CHECKING:
-    from gd2raft.commands.volume_create import SubvolRequest, VolumeCreate
 
 DISPERSE_DATA_MAX = 16
 BRICKS_MAX = 1024

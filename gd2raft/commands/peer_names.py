@@ -8,18 +8,15 @@ may be unable to reach that address. This module performs no I/O.
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import TYPE_CHECKING
 
 import msgspec
 
+from gd2raft.commands.found_peer import FoundPeer
 from gd2raft.commands.layout import check_host
 from gd2raft.core import model
 from gd2raft.core.addresses import canonical, given_names, identifies, ip_address, is_loopback
 from gd2raft.core.plan import Conflict, View
 from gd2raft.core.pool.feature_levels import enabled
-
-if TYPE_CHECKING:
-    from gd2raft.commands.peer_add import FoundPeer
 
 NAMES_MAX = 16
 

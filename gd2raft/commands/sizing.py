@@ -10,11 +10,11 @@ from __future__ import annotations
 import hashlib
 import itertools
 from collections.abc import Callable, Iterable, Sequence
-from typing import TYPE_CHECKING
 
 import msgspec
 
 from gd2raft.commands import layout, lookup
+from gd2raft.commands.create_request import VolumeCreate
 from gd2raft.commands.step_kinds import (
     FREE_STORAGE,
     MAKE_STORAGE,
@@ -26,9 +26,6 @@ from gd2raft.core import model, plan
 from gd2raft.core.plan import Ids, Refused, View
 from gd2raft.core.storage import devices, placement
 from gd2raft.core.storage.placement import Candidate, Spot, Wanted
-
-if TYPE_CHECKING:
-    from gd2raft.commands.volume_create import VolumeCreate
 
 FACTOR_MAX = 100.0
 PROVISIONERS = ("", "lvm", "loop")

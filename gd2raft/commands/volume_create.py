@@ -8,6 +8,9 @@ from __future__ import annotations
 import re
 
 from gd2raft.commands import layout, option_checks, sizing
+from gd2raft.commands.create_request import BrickRequest as BrickRequest
+from gd2raft.commands.create_request import SubvolRequest as SubvolRequest
+from gd2raft.commands.create_request import VolumeCreate as VolumeCreate
 from gd2raft.commands.hooked import around
 from gd2raft.commands.new_bricks import (
     Placed,
@@ -28,7 +31,7 @@ from gd2raft.core.addresses import (
     only_ipv6,
 )
 from gd2raft.core.kv import VALUE_BYTES_MAX
-from gd2raft.core.plan import Command, Conflict, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.plan import Command, Conflict, Ids, Plan, Refused, Route, View
 from gd2raft.core.storage.placement import Spot
 from gd2raft.core.volumes import options
 
@@ -52,74 +55,6 @@ RESERVED = frozenset(
     ]
 )
 METADATA_BYTES_MAX = 4096
-
-
-class BrickRequest(Request, frozen=True, kw_only=True):
-    """`peerid` is the id, name or address of a peer."""
-
-    peerid: str
-    path: str
-    type: str = ""
-
-
-class SubvolRequest(Request, frozen=True, kw_only=True):
-    type: str
-    bricks: list[BrickRequest]
-    replica: int = 0
-    arbiter: int = 0
-    disperse_count: int = 0
-    disperse_data: int = 0
-    disperse_redundancy: int = 0
-
-
-class VolumeCreate(Request, frozen=True, kw_only=True):
-    """Exactly one of `subvols`, `bricks` and `size` must be set.
-
-    `subvols` is GlusterD2's form. `bricks` holds PEER:/path entries in glusterd's order. `bricks`
-    and `size` are combined with the counts, such as `replica`.
-
-    With `size` (in bytes), bricks are placed on devices (see commands/sizing.py). `distribute` is
-    the number of sets, and 0 means as few as the brick size limit allows. The bricks of a set are
-    placed in different zones where possible, and `subvolume_zones_overlap` false makes that
-    mandatory. `snapshot` reserves `snapshot_reserve_factor` times the space. `device_tags`
-    restricts placement to devices with these tags.
-
-    Only the heketi endpoints can set `identity`, the UUID for the volume, and `gid`, the group that
-    may write to its root.
-    """
-
-    name: str
-    transport: str = "tcp"
-    subvols: list[SubvolRequest] = []
-    bricks: list[str] = []
-    replica: int = 0
-    arbiter: int = 0
-    thin_arbiter: int = 0
-    disperse: int = 0
-    disperse_data: int = 0
-    disperse_redundancy: int = 0
-    force: bool = False
-    metadata: dict[str, str] = {}
-    flags: dict[str, bool] = {}
-    options: dict[str, str] = {}
-    allow_advanced_options: bool = False
-    allow_experimental_options: bool = False
-    allow_deprecated_options: bool = False
-    size: int = 0
-    max_brick_size: int = 0
-    distribute: int = 0
-    average_file_size: int = 0
-    snapshot: bool = False
-    snapshot_reserve_factor: float = 1.0
-    limit_peers: list[str] = []
-    limit_zones: list[str] = []
-    exclude_peers: list[str] = []
-    exclude_zones: list[str] = []
-    subvolume_zones_overlap: bool | None = None
-    provisioner: str = ""
-    device_tags: dict[str, str] = {}
-    identity: str = ""
-    gid: int = 0
 
 
 def plan_create(view: View, request: VolumeCreate, ids: Ids) -> Plan:

@@ -11,10 +11,8 @@ import functools
 import ipaddress
 import re
 from collections.abc import Iterable, Mapping, Sequence
-from typing import TYPE_CHECKING
 
-if TYPE_CHECKING:
-    from gd2raft.core.model import Peer
+from gd2raft.core.records import Peer
 
 ANY_HOST = frozenset({"", "*", "0.0.0.0", "::"})
 """Listening on one of these means listening on every address of the machine."""

@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 import uuid
 from collections.abc import Mapping, Sequence
+from typing import Any, Protocol
 from urllib.parse import parse_qsl, urlencode
 
 from gd2raft.core import model
@@ -17,12 +18,22 @@ from gd2raft.core.users import EVERYTHING
 from gd2raft.rest.backend import Api, Limits
 from gd2raft.rest.body import Q, decode_object, to_request
 from gd2raft.rest.reply import Late
-from gd2raft.rest.routes import REVISION_MAX, Endpoint
 from gd2raft.tasks import loop_time
 
 _SANE_ID = re.compile(r"[A-Za-z0-9._:@/+=-]{1,128}")
 _SECONDS = re.compile(r"([0-9]{1,6})s?")
+REVISION_MAX = (1 << 63) - 1
 QUERY_FIELDS_MAX = 32
+
+
+class MatchedRoute(Protocol):
+    """The part of `routes.Endpoint` that a call uses."""
+
+    @property
+    def path(self) -> str: ...
+
+    @property
+    def parameters(self) -> Sequence[Any]: ...
 
 
 class Call:
@@ -58,7 +69,7 @@ class Call:
         self.token_key: object = None  # The key that verified the token.
         self.new_secret = ""  # A user's new secret, kept only for the response.
         self.refusal = ""  # Why access was denied, for the log.
-        self.endpoint: Endpoint | None = None
+        self.endpoint: MatchedRoute | None = None
         self.fields: dict[str, str] = {}
         self.query: dict[str, str] = {}
         self._revision: int | None = None
@@ -118,7 +129,7 @@ class Call:
 
     # The query string
 
-    def read_query(self, endpoint: Endpoint) -> None:
+    def read_query(self, endpoint: MatchedRoute) -> None:
         """Parse the query string. Refuse unknown parameters so that a typo is not silently ignored."""
         known = [p.name for p in endpoint.parameters]
         try:

@@ -14,9 +14,9 @@ from gd2raft.core.storage import devices as device_records
 from gd2raft.core.volumes import jobs as records
 from gd2raft.rest import body, schemas
 from gd2raft.rest.backend import Done, RequestContext
-from gd2raft.rest.call import Call
+from gd2raft.rest.call import REVISION_MAX, Call
 from gd2raft.rest.reply import Reply
-from gd2raft.rest.routes import REVISION_MAX, TIMEOUT, WAIT, Endpoint, fields_of
+from gd2raft.rest.routes import TIMEOUT, WAIT, Endpoint, fields_of
 from gd2raft.rest.v1 import accounts, devices, jobs, options, transactions
 
 COMMAND_ERRORS = (400, 403, 404, 409, 412, 422, 500, 503, 504)

@@ -9,7 +9,7 @@ import functools
 import re
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from types import MethodType
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import Any, TypeVar
 from urllib.parse import unquote_to_bytes
 
 import msgspec
@@ -17,12 +17,10 @@ from msgspec.structs import replace
 
 from gd2raft.core.plan import BadExtension, NotFound, Refused
 from gd2raft.core.users import Role, Scope
+from gd2raft.rest.call import REVISION_MAX, Call
 from gd2raft.rest.reply import NotAllowed, Reply
 
-if TYPE_CHECKING:
-    from gd2raft.rest.call import Call
-
-Handler = Callable[["Call"], Awaitable[Reply]]
+Handler = Callable[[Call], Awaitable[Reply]]
 H = TypeVar("H", bound=Callable[..., Awaitable[Reply]])
 
 _BAD_ESCAPE = re.compile(r"%(?![0-9A-Fa-f]{2})")
@@ -41,7 +39,6 @@ class Parameter(msgspec.Struct, frozen=True):
     bounds: Mapping[str, Any] = {}
 
 
-REVISION_MAX = (1 << 63) - 1
 _SECONDS_TO_600, _SECONDS_TO_300 = (
     r"^0{0,3}([1-9][0-9]?|[1-5][0-9]{2}|600)s?$",
     r"^0{0,3}([1-2]?[0-9]{1,2}|300)s?$",

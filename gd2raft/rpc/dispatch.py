@@ -17,28 +17,37 @@ import asyncio
 import inspect
 from collections.abc import Awaitable, Callable, Coroutine, Mapping
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import Any, Protocol
 
 import msgspec
 import structlog
 
 from gd2raft.rpc import errors, wire
 from gd2raft.rpc.errors import FrameError, FrameTooLarge, RpcRefusal
+from gd2raft.rpc.hello import HelloInfo
 from gd2raft.rpc.limits import RpcLimits
 from gd2raft.rpc.service import Method, ServiceTable
 from gd2raft.rpc.traffic import Traffic
 from gd2raft.tasks import Tasks
 
-if TYPE_CHECKING:
-    from gd2raft.rpc.connection import Connection
-
 log = structlog.get_logger("gd2raft.rpc")
 
 # A handler takes (connection, request), and returns a reply or raises RpcRefusal.
-Handler = Callable[["Connection", Any], Awaitable[Any] | Any]
+Handler = Callable[[Any, Any], Awaitable[Any] | Any]
 Handlers = Mapping[Method[Any, Any], Handler]
 Work = Coroutine[Any, Any, Any]
 Explain = Callable[[Exception], RpcRefusal | None]
+
+
+class Caller(Protocol):
+    """The part of `Connection` that dispatching uses. Handlers receive the whole connection."""
+
+    peer: HelloInfo
+    join_mode: bool
+
+    def send_frame(self, frame: wire.Frame, name: str) -> None: ...
+
+    async def writable(self) -> None: ...
 
 
 class Standing(Protocol):
@@ -47,15 +56,15 @@ class Standing(Protocol):
     A non-member may use only guest methods, and only if `admits_guest` allows it.
     """
 
-    def is_member(self, connection: Connection, /) -> bool:
+    def is_member(self, connection: Any, /) -> bool:
         """Return whether the other end is a member. It runs per message and must be quick."""
         ...
 
-    async def arrives(self, connection: Connection, /) -> bool:
+    async def arrives(self, connection: Any, /) -> bool:
         """Return whether a caller is a member, waiting briefly in case it has only just joined."""
         ...
 
-    def admits_guest(self, connection: Connection, method: Method[Any, Any], /) -> bool: ...
+    def admits_guest(self, connection: Any, method: Method[Any, Any], /) -> bool: ...
 
 
 class Deferred:
@@ -120,7 +129,7 @@ class Endpoint:
 class IncomingCalls:
     """The incoming calls in progress on one connection, limited to calls_in_max."""
 
-    def __init__(self, endpoint: Endpoint, connection: Connection) -> None:
+    def __init__(self, endpoint: Endpoint, connection: Caller) -> None:
         self._endpoint = endpoint
         self._served = endpoint.served
         self._connection = connection

@@ -6,7 +6,7 @@ from __future__ import annotations
 
 import pytest
 
-from bench.commands import run
+from bench.commands import rounds, run
 from bench.common.report import Samples
 from bench.rig.namespaces import Host
 from bench.rig.sides import Brick, NotDone
@@ -39,7 +39,7 @@ class PretendSide:
         self.journal.append(f"{self.label} create {volume}")
 
     def start(self, volume: str) -> None:
-        self.counted.running = 0 if self.lie == "start" else run.PEERS
+        self.counted.running = 0 if self.lie == "start" else rounds.PEERS
 
     def set(self, volume: str, key: str, value: str) -> None:
         self.journal.append(f"{self.label} set")
@@ -59,9 +59,9 @@ class PretendSide:
 
 @pytest.fixture(autouse=True)
 def quick(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(run, "PAUSE_S", 0.0)
-    monkeypatch.setattr(run, "CHECK_DEADLINE_S", 0.05)
-    monkeypatch.setattr(run, "count", lambda hosts, program: hosts.running)
+    monkeypatch.setattr(rounds, "PAUSE_S", 0.0)
+    monkeypatch.setattr(rounds, "CHECK_DEADLINE_S", 0.05)
+    monkeypatch.setattr(rounds, "count", lambda hosts, program: hosts.running)
 
 
 def test_sides_take_turns_in_going_first_and_the_first_round_does_not_count() -> None:
@@ -76,8 +76,8 @@ def test_sides_take_turns_in_going_first_and_the_first_round_does_not_count() ->
         for side in order
     ]
     assert {label: len(samples.of(label, "create")) for label in "ab"} == {"a": 2, "b": 2}
-    assert len(samples.of("a", "set")) == 2 * run.SETS
-    assert len(samples.of("a", "info")) == 2 * run.INFOS
+    assert len(samples.of("a", "set")) == 2 * rounds.SETS
+    assert len(samples.of("a", "info")) == 2 * rounds.INFOS
 
 
 @pytest.mark.parametrize(
@@ -89,4 +89,4 @@ def test_sides_take_turns_in_going_first_and_the_first_round_does_not_count() ->
 )
 def test_a_side_that_only_says_so_fails_the_benchmark(lie: str, complaint: str) -> None:
     with pytest.raises(NotDone, match=complaint):
-        run.Round(PretendSide("a", [], lie), Samples(), 0, []).run()
+        rounds.Round(PretendSide("a", [], lie), Samples(), 0, []).run()

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 from searches import long_only
 
-from bench.commands import every_command, run
+from bench.commands import every_command, rounds, run
 from bench.commands.every_command import completed
 from bench.commands.orders import Order, Orders
 from bench.common.report import Samples
@@ -100,7 +100,7 @@ def test_a_job_is_over_when_every_part_is_and_a_failed_one_fails_the_benchmark()
 @long_only
 def test_a_round_of_every_command_is_done_by_ours(tmp_path: Path) -> None:
     samples = Samples()
-    with ours.Gd2raft(run.PEERS, tmp_path) as side:
+    with ours.Gd2raft(rounds.PEERS, tmp_path) as side:
         resting = [set(host.processes()) for host in side.hosts]
         one = every_command.EveryCommand(side, samples, 0, resting)
         one.run()

@@ -5,6 +5,7 @@ and what pure code may not call.
 from __future__ import annotations
 
 import ast
+import graphlib
 import os
 import shutil
 import subprocess
@@ -12,6 +13,7 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
+import grimp
 import pytest
 
 pytestmark = pytest.mark.fast
@@ -127,6 +129,24 @@ def test_every_arrow_against_the_grain_is_found(tmp_path):
     assert "0 kept" in result.stdout, (
         "a contract that no planted import breaks is not shown to work"
     )
+
+
+def import_cycle(graph: grimp.ImportGraph) -> list[str]:
+    """Return the modules of one import cycle, or an empty list."""
+    imports = {module: graph.find_modules_directly_imported_by(module) for module in graph.modules}
+    try:
+        graphlib.TopologicalSorter(imports).prepare()
+    except graphlib.CycleError as error:
+        return list(error.args[1])
+    return []
+
+
+def test_no_modules_import_each_other():
+    """Imports inside functions and under TYPE_CHECKING count too."""
+    graph = grimp.build_graph("gd2raft", "gd2cli", "gd2volgen", "bench", cache_dir=None)
+    assert import_cycle(graph) == []
+    graph.add_import(importer="gd2raft.core.records", imported="gd2raft.core.model")
+    assert "gd2raft.core.records" in import_cycle(graph)
 
 
 def test_third_party_packages_are_imported_only_where_allowed():

@@ -21,9 +21,9 @@ from gd2raft.core.kv import Event
 from gd2raft.core.plan import CommandError, Refused
 from gd2raft.rest import auth, schemas
 from gd2raft.rest.backend import Watch
-from gd2raft.rest.call import Call
+from gd2raft.rest.call import REVISION_MAX, Call
 from gd2raft.rest.reply import Internal, Reply, Sink, error_body
-from gd2raft.rest.routes import READ, REVISION_MAX, Parameter, Routes
+from gd2raft.rest.routes import READ, Parameter, Routes
 from gd2raft.rest.ui import sessions
 from gd2raft.rest.v1 import accounts
 from gd2raft.tasks import cancel_tasks, loop_time
