@@ -16,7 +16,7 @@ commit. Python's default is 5 ms.
 
 
 def main(arguments: list[str] | None = None) -> int:
-    """Run the daemon, or delegate `offline` (recovery/cli.py) and `takeover` (takeover/cli.py).
+    """Run the daemon, or delegate `offline`, `takeover` and `stop-processes` to their modules.
 
     The exit status is 0 after a normal stop, 1 if the start or the disk failed, and 2 for a usage
     or configuration error.
@@ -30,6 +30,10 @@ def main(arguments: list[str] | None = None) -> int:
         from gd2raft.takeover.cli import main as takeover
 
         return takeover(arguments[1:])
+    if arguments[:1] == ["stop-processes"]:
+        from gd2raft.process.stop_all import main as stop_processes
+
+        return stop_processes(arguments[1:])
     try:
         config, warnings = load(arguments)
     except ConfigError as error:

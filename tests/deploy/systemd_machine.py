@@ -12,14 +12,15 @@ import contextlib
 import os
 import shutil
 import subprocess
+import sys
 from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
 
-from deploy_machines import PREPARE_S, make_root
+from deploy_machines import DEPLOY, PREPARE_S, make_root
 from kit.waiting import until
 
-from bench.rig.namespaces import Host, Process, Rig
+from bench.rig.namespaces import Process, Rig
 
 INIT = "/lib/systemd/systemd"
 BOOT_S = 60.0
@@ -78,8 +79,9 @@ class Said(NamedTuple):
 
 
 class SystemdMachine:
-    def __init__(self, host: Host, process: Process) -> None:
-        self.host = host
+    def __init__(self, rig: Rig, process: Process) -> None:
+        self.rig = rig
+        self.host = rig.hosts[0]
         self._process = process
 
     @property
@@ -135,6 +137,15 @@ class SystemdMachine:
         if os.environ.get("GD2_WITHOUT_GSYNCD"):
             self.done("rm -f /usr/lib/*/glusterfs/gsyncd")
 
+    def install_checkout(self) -> None:
+        """Install this checkout as /opt/gd2raft, with its units and an empty configuration."""
+        units = "/usr/local/lib/systemd/system"
+        self.done(
+            f"ln -s {sys.prefix} /opt/gd2raft && mkdir -p {units} /etc/gd2raft"
+            f" && cp {DEPLOY}/package/systemd/*.service {units} && systemctl daemon-reload"
+            " && touch /etc/gd2raft/gd2raft.toml"
+        )
+
     def booted(self) -> bool:
         assert self._process.poll() is None, self.log()
         with contextlib.suppress(ValueError):  # not forked yet
@@ -167,14 +178,17 @@ def _hierarchy() -> tuple[Path | None, str]:
 
 
 @contextlib.contextmanager
-def systemd_machine(disk_bytes: int, system: Path = Path("/")) -> Iterator[SystemdMachine]:
+def systemd_machine(
+    disk_bytes: int, system: Path = Path("/"), neighbours: int = 0
+) -> Iterator[SystemdMachine]:
     """With an empty disk of that size, /dev/sdb.
 
     `system`: the folder with the system that it has, which stays as it is; this machine's by default.
+    `neighbours` is the number of further hosts in its rig, which have no systemd.
     """
     base, version = _hierarchy()
     assert base is not None
-    with Rig(1) as rig:
+    with Rig(1 + neighbours) as rig:
         host, group = rig.hosts[0], base / f"gd2-test-{os.getpid()}"
         make_root(host, system)
         host.run(["mkdir", "-p", f"{host.folder}/root{HERE}"])
@@ -182,7 +196,7 @@ def systemd_machine(disk_bytes: int, system: Path = Path("/")) -> Iterator[Syste
             words = ["bash", "-c", _BOOT_SCRIPT, "boot", host.folder, group, version, *DEVICES]
             process = host.popen(["env", f"LOOP={loop}", *words], log="systemd.log")
             try:
-                machine = SystemdMachine(host, process)
+                machine = SystemdMachine(rig, process)
                 until(machine.booted, "systemd is process 1", BOOT_S)
                 yield machine
             finally:

@@ -196,11 +196,11 @@ def test_the_unit_spares_bricks_and_mounts() -> None:
     shutil.which("systemd-analyze") is None,
     reason="systemd-analyze is not installed (Debian: systemd)",
 )
-def test_systemd_finds_nothing_wrong_with_the_unit(tmp_path: Path) -> None:
-    here = tmp_path / UNIT.name
-    here.write_text(UNIT.read_text().replace(INSTALLED, str(DAEMON)))
+def test_systemd_finds_nothing_wrong_with_the_units(tmp_path: Path) -> None:
+    for file in UNIT.parent.iterdir():
+        (tmp_path / file.name).write_text(file.read_text().replace(INSTALLED, str(DAEMON)))
     done = subprocess.run(
-        ["systemd-analyze", "verify", "--man=no", here],
+        ["systemd-analyze", "verify", "--man=no", *tmp_path.iterdir()],
         capture_output=True,
         text=True,
         timeout=DEADLINE_S,

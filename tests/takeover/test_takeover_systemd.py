@@ -2,19 +2,15 @@
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Iterator
-from pathlib import Path
 
 import pytest
 from kit.waiting import until
 from systemd_machine import SystemdMachine, systemd_machine, why_not
 
-ROOT = Path(__file__).resolve().parents[2]
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
 DISK_BYTES, WAIT_S = 1 << 26, 60.0
-UNITS = "docs/deploy/package/systemd/*.service"
 BRICKS = "pgrep -x glusterfsd | sort | xargs"
 
 
@@ -25,11 +21,7 @@ def machine() -> Iterator[SystemdMachine]:
         pytest.skip(why)
     with systemd_machine(DISK_BYTES) as made:
         made.without_gsyncd()  # tests/deploy/test_package.py takes over a glusterd that has it
-        made.done(f"ln -s {Path(sys.prefix)} /opt/gd2raft")
-        made.done(
-            f"mkdir -p /usr/local/lib/systemd/system && cp {ROOT}/{UNITS} /usr/local/lib/systemd/system/ && systemctl daemon-reload"
-        )
-        made.done("mkdir -p /etc/gd2raft && touch /etc/gd2raft/gd2raft.toml")
+        made.install_checkout()
         yield made
 
 

@@ -104,7 +104,8 @@ def daemon_page() -> str:
     description = (
         "gd2raft is the management daemon of a GlusterFS pool. It runs in the foreground on "
         "every peer, in place of glusterd(8). SIGTERM and SIGINT stop it. Bricks and self-heal "
-        "daemons keep running, and the daemon adopts them when it starts again.\n\n"
+        "daemons keep running, and the daemon adopts them when it starts again. `gd2raft stop-processes` "
+        "stops them, and gd2raft-shutdown.service runs that command at shutdown.\n\n"
         "Each configuration key can be set in FILE, which is in TOML format, or as a "
         "command-line flag. A flag overrides the file."
     )
