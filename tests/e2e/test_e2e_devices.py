@@ -252,7 +252,7 @@ def test_a_device_is_removed_only_without_bricks_and_leaves_nothing_behind(equip
     equipped[0].must("POST", "/v1/volumes", {"name": "v3", "size": GIB, "replica": 3})
     place = f"{peer.address}:{disk_of(peer)}"
     refused = equipped[0].gd2("-y", "device", "remove", place)
-    assert refused.code == 1 and "has 1 brick (volumes: v3)" in refused.err
+    assert refused.code == 1 and "still has 1 brick, used by v3" in refused.err
     equipped[0].gd2_done("device", "set", place, "offline")
     assert (
         f"DEVICE_OFFLINE  device {place} still has 1 brick (volumes: v3)"
