@@ -12,6 +12,7 @@ import shutil
 import sys
 from typing import TYPE_CHECKING, NoReturn
 
+from gd2cli import online_recovery
 from gd2cli.problems import Problem
 from gd2cli.spec import Spec
 from gd2cli.words import Grammar, Parsed, Word, WordError, check_word
@@ -21,6 +22,8 @@ if TYPE_CHECKING:
 
 CONFIG, AS = Word("config", "text"), Word("as", "text")
 DAEMON = "gd2raft"
+ARGUMENTS = {"show": "", "begin": "", "keep": "PEER", "follow": "FILE"}
+"""The forms of `gd2 cluster recover`, each with the argument that it needs."""
 
 
 def export(session: Session, words: Parsed) -> None:
@@ -110,11 +113,26 @@ def restore(session: Session, words: Parsed) -> None:
 
 
 def recover(session: Session, words: Parsed) -> None:
-    work, file = words.name(0), words.name(1)
-    check_word(work, ("show", "begin", "follow"), "possible here: show, begin, follow FILE")
-    if (work == "follow") != bool(file):
-        raise WordError("follow needs a FILE" if work == "follow" else f"{work} takes no FILE")
-    become_daemon(session, words, ["offline", work, *([file] if file else [])])
+    work, argument = words.name(0), words.name(1)
+    check_word(work, tuple(ARGUMENTS), "possible here: show, begin, keep PEER, follow FILE")
+    online = words.flag("online")
+    if bool(ARGUMENTS[work]) != bool(argument):
+        needed = ARGUMENTS[work]
+        raise WordError(f"{work} needs a {needed}" if needed else f"{work} takes no FILE")
+    if work == "keep":
+        online_recovery.keep(session, argument)
+        return
+    if work != "follow" and (online or not words.text("config")):
+        with online_recovery.first_peer(session) as first:
+            try:
+                answer = online_recovery.assessment(first)
+            except Problem as problem:
+                if online or not online_recovery.needs_files(problem):
+                    raise
+            else:
+                (online_recovery.show if work == "show" else online_recovery.begin)(first, answer)
+                return
+    become_daemon(session, words, ["offline", work, *([argument] if argument else [])])
 
 
 def become_daemon(session: Session, words: Parsed, work: list[str]) -> NoReturn:
@@ -162,16 +180,21 @@ COMMANDS = {
     ),
     "recover": Spec(
         Grammar(
-            "show | begin | follow FILE [as PEER] [config FILE]",
-            names=("show|begin|follow",),
-            optional=("FILE",),
-            words=(AS, CONFIG),
+            "show | begin | keep PEER | follow FILE [as PEER] [online] [config FILE]",
+            names=("show|begin|keep|follow",),
+            optional=("PEER|FILE",),
+            words=(AS, Word("online"), CONFIG),
         ),
-        "Recover a pool after a majority of its voters is PERMANENTLY lost. The daemon must be "
-        "stopped.\n\n"
-        "Use show to see what this peer's log contains. Use begin on one peer to continue the "
-        "pool with that peer's state alone. Use follow on the other peers, with the file that "
-        "begin wrote, to join the recovered pool.",
+        "Regain control of a pool that has lost its quorum, or whose history has diverged.\n\n"
+        "Use begin on a surviving peer to make it the only voter. It reports whether an "
+        "acknowledged change could be missing, and the other peers rejoin when they return. Use "
+        "show to see the same report without changing anything. Both work on the files of this "
+        "machine's daemon if no daemon answers, unless you add online. Use config to name that "
+        "daemon's configuration file.\n\n"
+        "Use keep when `gd2 health` reports HISTORY_DIVERGED. The pool continues with the history "
+        "of PEER, and the command lists the changes that the other side gives up.\n\n"
+        "Use follow on a stopped peer that cannot rejoin on its own, with the file that restore or "
+        "an offline begin wrote.",
         recover,
     ),
 }

@@ -46,6 +46,17 @@ class Code(NamedTuple):
 
 CODES = (
     Code(
+        "HISTORY_DIVERGED",
+        Severity.ERROR,
+        "Two peers each have configuration changes that the other lacks. One of them accepted "
+        "changes after it was restored from a backup, or while the pool was recovered without it. "
+        "Both refuse further changes. A peer without which the pool was recovered also stops its "
+        "bricks. See [recovery](../operate/recovery.md#choose-between-two-histories).",
+        "Choose the side to keep with `gd2 cluster recover keep PEER`. The command lists what the "
+        "other side gives up, and asks before it changes anything.",
+        "gd2 cluster recover show",
+    ),
+    Code(
         "NO_QUORUM",
         Severity.ERROR,
         "No majority of the voters is reachable. Configuration changes are refused, but the "
@@ -178,9 +189,17 @@ CODES = (
         "voter up to date, but changes could have been lost if the leader had failed first. The "
         "leader also logs the problem. Only the leader that received the acknowledgements can "
         "detect this, so a later leader updates an old copy without a warning.",
-        "Never restore an old copy of a peer's state directory. Replace the peer instead, or "
-        "replace its disk if that is the cause. The finding clears when that daemon restarts or "
-        "the leader changes.",
+        "If the peer was not restored from a backup, replace its disk. The finding clears when "
+        "that daemon restarts or the leader changes.",
+        "gd2 cluster status",
+    ),
+    Code(
+        "SINGLE_COPY",
+        Severity.WARNING,
+        "In a pool of two, the learner is offline or does not store changes. Changes continue, but "
+        "only the voter has them, so they are lost if the voter is lost before the learner catches "
+        "up. See [two servers](../operate/two-servers.md).",
+        "Bring that peer back, or check the disk of its state directory. It catches up on its own.",
         "gd2 cluster status",
     ),
     Code(
@@ -374,6 +393,15 @@ CODES = (
         "gd2 volume info {volume}",
     ),
     Code(
+        "PEER_DETACHED",
+        Severity.INFO,
+        "This peer was detached while it was offline, and its pool was recovered without it. It "
+        "has stopped its bricks and now forms an empty pool of its own. Its brick directories "
+        "still hold their old files.",
+        "To use this machine again, run `gd2 peer probe` with its address on a peer of the pool. "
+        "The finding clears when it joins a pool or gets a volume.",
+    ),
+    Code(
         "HOOK_UNUSABLE",
         Severity.INFO,
         "A [hook script](../operate/hooks.md) on a peer is skipped or is likely to fail. It is not "
@@ -452,7 +480,8 @@ BY_NAME: Mapping[str, Code] = {code.name: code for code in CODES}
 ASKED_MAX = 50
 """If more peers than this are online, only the voters are queried for their notices."""
 ON_REQUEST = frozenset(
-    {"DISK_FULL", "ETCD_FULL", "PEER_STRANGER", "LOG_LOST", "CLIENT_NO_DAEMON", "JOB_FAILING"}
+    {"HISTORY_DIVERGED", "SINGLE_COPY", "PEER_DETACHED"}
+    | {"DISK_FULL", "ETCD_FULL", "PEER_STRANGER", "LOG_LOST", "CLIENT_NO_DAEMON", "JOB_FAILING"}
     | {"PEER_UNREACHABLE", "BRICK_UNREACHABLE", "CLIENT_CUT_OFF", "MOUNT_FAILED", "CLOCK_SKEW"}
 )
 """Codes that require querying other peers. A scrape never does that, so metrics omit them."""

@@ -123,6 +123,7 @@ class Daemon:
             )
         )
         await parts.mover.where()
+        await self.pool.history_checked()  # A peer that was detached must not start its bricks.
         await self._unless_it_runs_twice(parts)
         if self._stop.is_set():
             return

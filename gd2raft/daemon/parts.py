@@ -35,10 +35,12 @@ from gd2raft.daemon.controllers.device_evacuation import Evacuation
 from gd2raft.daemon.controllers.heal_after_restart import HealAfterRestart
 from gd2raft.daemon.controllers.runner import ControllerRunner
 from gd2raft.daemon.feature_context import DaemonFeatureContext
+from gd2raft.daemon.history_rpc import HistoryRpc
 from gd2raft.daemon.machine import Machine
 from gd2raft.daemon.metrics import DaemonMetrics
 from gd2raft.daemon.network_checks import NetworkChecks
 from gd2raft.daemon.peer_rpc import PeerRpc
+from gd2raft.daemon.recovery_api import RecoveryApi
 from gd2raft.daemon.registry import registry
 from gd2raft.daemon.rest_backend import DaemonApi
 from gd2raft.daemon.step_context import StepDependencies
@@ -67,6 +69,7 @@ from gd2raft.peers.pool_switch import PoolSwitch
 from gd2raft.peers.probe import Prober
 from gd2raft.peers.probed import Probed
 from gd2raft.peers.reach import Reach
+from gd2raft.peers.recovery_listener import RecoveryListener
 from gd2raft.peers.recovery_notice import RecoveryNotifier
 from gd2raft.peers.secret_change import SecretChange
 from gd2raft.peers.token_join import TokenJoin
@@ -229,7 +232,7 @@ class Parts:
             workdir=config.state,
             processes=self.processes,
             features=self.features,
-            misplaced=self.mover.misplaced,
+            misplaced=lambda: self.mover.misplaced() or pool.member.superseded,
             quorum=self.quorum,
             certificates=VolumeTls(config.state, pool),
         )
@@ -292,6 +295,7 @@ class Parts:
             spawn=self._spawn,
             stop=self._stop,
         )
+        self.recovery_listener = RecoveryListener(pool, self.switch, config.state, self._stop)
 
     def _make_servers(self, config: Config, pool: PoolMembership) -> None:
         """REST, ONC RPC of GlusterFS and its command, and the observer that they report from."""
@@ -315,6 +319,7 @@ class Parts:
             self.tokens,
             self.network,
             self.registry,
+            RecoveryApi(pool, self.recovery_listener),
         )
         self.rest = RestServer(
             self.api,
@@ -337,7 +342,11 @@ class Parts:
         )
         self.gluster.server = self.sunrpc
         self.stale = stale_volfiles.StaleVolfiles(
-            pool, self.peers, self.sunrpc, lambda: self.controllers.wake(stale_volfiles.NAME)
+            pool,
+            self.peers,
+            self.sunrpc,
+            lambda: self.controllers.wake(stale_volfiles.NAME),
+            lambda: pool.member.superseded,
         )
         self.sunrpc.withhold(self.stale.withholds)
         self.queries.add(Query(stale_volfiles.ASK, self.stale.answer))
@@ -377,7 +386,9 @@ class Parts:
     def _connect(self, config: Config, pool: PoolMembership) -> None:
         """Which parts answer peers, follow the state, have work of their own, and are closed."""
         for part in (
-            PeerRpc(pool, self.step_runner, config.state, self.machine, self._stop),
+            PeerRpc(pool, self.step_runner, self.machine),
+            HistoryRpc(pool),
+            self.recovery_listener,
             Probed(config, pool, self.switch, self.own_info, self.tokens.is_of_token),
             self.tokens,
             self.movers,

@@ -6,9 +6,7 @@ methods through `handlers()`, which parts.py registers. The client side is in pe
 
 from __future__ import annotations
 
-import asyncio
-from collections.abc import Awaitable, Callable
-from pathlib import Path
+from collections.abc import Awaitable
 
 import msgspec
 import structlog
@@ -16,7 +14,6 @@ import structlog
 from gd2raft.core.kv import Expect
 from gd2raft.daemon.machine import Machine
 from gd2raft.peers.pool_membership import PoolMembership
-from gd2raft.peers.recovery_notice import remember, told
 from gd2raft.replication.feed import BATCH_BYTES, message_of
 from gd2raft.replication.follower import UNKNOWN_WAIT_S
 from gd2raft.rpc import methods
@@ -25,6 +22,7 @@ from gd2raft.rpc.dispatch import Deferred, Handlers
 from gd2raft.rpc.errors import BUSY, RpcRefusal
 from gd2raft.rpc.fields import NOTICES_MAX, cut
 from gd2raft.store.raft.log import entries_of
+from gd2raft.store.raft.timelines import Position
 from gd2raft.store.raft.wal import unpack
 from gd2raft.transaction.messages import CommandCall, StepCall
 from gd2raft.transaction.step_runner import StepRunner
@@ -35,21 +33,17 @@ JOINING_S = 0.5
 
 
 class PeerRpc:
-    """Serves members. `state` is the state directory. `stop` stops the daemon with a reason."""
+    """Serves the other members of the pool."""
 
     def __init__(
         self,
         pool: PoolMembership,
         steps: StepRunner,
-        state: Path,
         machine: Machine,
-        stop: Callable[[str], None],
     ) -> None:
         self._pool = pool
         self._steps = steps
-        self._state = state
         self._machine = machine
-        self._stop = stop
 
     def handlers(self) -> Handlers:
         pool = self._pool
@@ -69,7 +63,6 @@ class PeerRpc:
             methods.COMMAND_RUN: self.on_command,
             methods.STEP_RUN: self.on_step,
             methods.PEER_STATE: self.on_state,
-            methods.PEER_RECOVERED: self.on_recovered,
         }
 
     def on_raft(self, connection: Connection, message: methods.RaftMessage) -> None:
@@ -79,7 +72,11 @@ class PeerRpc:
             member.log.receive(connection.peer.peer_id, message.payload)
 
     def on_missed(self, connection: Connection, request: methods.Missed) -> methods.Frames:
-        return message_of(self._pool.member.log.entries_after(request.index, BATCH_BYTES) or [])
+        position = Position(request.index, request.term, request.mark, request.checksum)
+        store = self._pool.member.log
+        if request.term and store.contradicts(position):
+            return message_of([])
+        return message_of(store.entries_after(request.index, BATCH_BYTES) or [])
 
     def on_forward(self, connection: Connection, request: methods.Forwarded) -> Deferred:
         later = Deferred()
@@ -119,15 +116,6 @@ class PeerRpc:
             else unknown
         )
 
-    async def on_recovered(self, connection: Connection, news: methods.Recovered) -> methods.Empty:
-        if news.former == self._pool.pool_id:
-            try:
-                await asyncio.to_thread(remember, self._state, news)
-            except OSError as error:  # Stop anyway. The leader will send the notice again.
-                log.warning("cannot save the notice that the pool was recovered", why=str(error))
-            self._stop(told(news))
-        return methods.Empty()
-
     async def on_command(
         self, connection: Connection, m: methods.CommandMessage
     ) -> methods.DoneMessage:
@@ -163,7 +151,8 @@ class PeerRpc:
             m.request_id,
             m.timeout_ms / 1000,
         )
-        self._pool.member.missed.offer(m.frames)
+        if self._pool.member.follower.following is not None:  # Or else the history is unverified.
+            self._pool.member.missed.offer(m.frames)
         outcome = await self._steps.run(call)
         if outcome.problem and outcome.problem.unreachable:  # The step was not attempted.
             raise RpcRefusal(BUSY, outcome.problem.error)

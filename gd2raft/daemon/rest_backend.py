@@ -45,6 +45,7 @@ from gd2raft.peers.token_join import TokenJoin
 from gd2raft.process import installed
 from gd2raft.replication.null_log import NoLog
 from gd2raft.rest.backend import BrickFacts, Compacted, RequestContext, SizeInfo, Watch
+from gd2raft.rest.recovery_backend import Recovery
 from gd2raft.store.interface import Compacted as StoreCompacted
 from gd2raft.store.interface import NoQuorum, StoreError
 from gd2raft.store.interface import OutcomeUnknown as StoreOutcomeUnknown
@@ -76,7 +77,9 @@ class DaemonApi:
         tokens: TokenJoin,
         network: NetworkChecks,
         registry: Registry,
+        recovery: Recovery,
     ) -> None:
+        self.recovery = recovery
         self._config = config
         self._pool = pool
         self._peers = peers
@@ -235,6 +238,7 @@ class DaemonApi:
     async def run(self, command: str, request: Request, context: RequestContext) -> Done:
         request.check_body()
         await self._pool.switched()
+        self._pool.member.require_one_history()
 
         async def execute(prepared: Request, resolved: Resolved) -> Done:
             left_s = context.timeout_s - (loop_time() - context.received)
@@ -254,6 +258,7 @@ class DaemonApi:
         )
 
     async def keep(self, key: str, record: model.Record | None, revision: int) -> None:
+        self._pool.member.require_one_history()
         store = self._pool.store
         old = store.get(key)
         put = (

@@ -44,12 +44,16 @@ class ExitCheck:
         for pause_s in PAUSES_S:
             await asyncio.sleep(pause_s)
             address = self._address_of(peer_id)
-            if address and await _refuses(address) and self._address_of(peer_id) == address:
+            if (
+                address
+                and await refuses_connections(address)
+                and self._address_of(peer_id) == address
+            ):
                 self._exited(peer_id)
                 return
 
 
-async def _refuses(address: str) -> bool:
+async def refuses_connections(address: str) -> bool:
     try:
         async with asyncio.timeout(CONNECT_S):
             _, writer = await asyncio.open_connection(host_of(address), port_of(address))

@@ -5,7 +5,9 @@ replication/feed.py decides what is sent to them.
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Callable, Sequence
+from functools import partial
 from typing import Protocol
 
 from gd2raft.core import model
@@ -22,6 +24,10 @@ from gd2raft.replication.null_log import NoLog
 from gd2raft.rpc import methods
 from gd2raft.rpc.connection import Connection
 from gd2raft.store.raft.raft_store import RaftStore
+from gd2raft.store.raft.timelines import Position
+
+VERIFY_S = 5.0
+"""How long this peer may take to reach the position of a follower that is ahead of it."""
 
 
 class Member(Membership, Protocol):
@@ -34,6 +40,7 @@ class Member(Membership, Protocol):
     def store(self) -> PoolStore: ...
     def members(self) -> frozenset[str]: ...
     def known_voters(self) -> Sequence[str]: ...
+    def suspect_history(self, peer_id: str, why: str) -> None: ...
 
 
 class Followers:
@@ -45,7 +52,7 @@ class Followers:
         self._went = went
         self._fed: Versioned | None = None  # The peers guard at the last check of the followers.
         self._fan_out = FanOut(member.feed, member)
-        self.exit_check = ExitCheck(self._address_unless_following, self._exited)
+        self.exit_check = ExitCheck(self._address_unless_following, self.note_exit)
 
     async def close(self) -> None:
         self._fan_out.close()
@@ -57,6 +64,9 @@ class Followers:
         member, peer_id = self._member, connection.peer.peer_id
         status, members = member.store.status(), member.members()
         leader = status.leader, member.address_of(status.leader) if status.leader else ""
+        position = Position(request.index, request.term, request.mark, request.checksum)
+        if self._has_other_history(peer_id, position):
+            return methods.FollowReply("history", *leader)
         if peer_id not in members:
             index, _ = member.store.last_applied
             knows = 0 < request.member_since <= index and status.quorum
@@ -66,12 +76,43 @@ class Followers:
             return methods.FollowReply("not-leader", *leader)
         if request.frames and member.log.entries_after(request.index, 1) is None:
             return methods.FollowReply("snapshot", *leader)
+        ahead = request.frames and position.index > status.applied
+        verify = partial(self._verify, peer_id, position) if ahead else None
         self._feed.subscribe(
-            connection, peer_id, request.index, entries=request.frames, runs=request.runs
+            connection,
+            peer_id,
+            request.index,
+            entries=request.frames,
+            runs=request.runs,
+            verify=verify,
         )
         member.follower.came()
         self._fan_out.follower_came()
         return methods.FollowReply("ok", *leader)
+
+    def _has_other_history(self, peer_id: str, position: Position) -> bool:
+        """Return whether the follower has applied something that this peer will never have."""
+        member, status = self._member, self._member.store.status()
+        if not isinstance(member.log, RaftStore):
+            return False
+        # An unknown peer that is ahead was not removed. This peer was restored to before its join.
+        unknown = peer_id not in member.members() and position.index > status.applied
+        beyond = status.role == "leader" and position.index > status.log_index
+        return unknown or beyond or member.log.contradicts(position)
+
+    async def _verify(self, peer_id: str, position: Position) -> bool:
+        """Wait until this peer has reached a follower's position, and compare the two entries."""
+        log = self._member.log
+        assert isinstance(log, RaftStore)
+        try:
+            async with asyncio.timeout(VERIFY_S):
+                await log.wait_applied(position.index)
+            if not log.contradicts(position):
+                return True
+        except TimeoutError:
+            pass
+        self._member.suspect_history(peer_id, "a follower has entries that this peer lacks")
+        return False
 
     def on_lease(self, connection: Connection, lease: methods.Lease) -> None:
         self._feed.lease(connection, lease)
@@ -100,7 +141,10 @@ class Followers:
     def _address_unless_following(self, peer_id: str) -> str:
         return "" if peer_id in self._feed.followers else self._member.address_of(peer_id)
 
-    def _exited(self, peer_id: str) -> None:
+    def note_exit(self, peer_id: str) -> None:
+        """Treat a peer as offline at once, without waiting for its lease to expire."""
+        if isinstance(self._member.log, RaftStore):
+            self._member.log.mirror.partner_exited()
         self._member.liveness.exited(peer_id)
         self._feed.tell_all()
         self._went()

@@ -24,6 +24,7 @@ from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.pool import ConnectionPool
 from gd2raft.store.raft.log import Entry
 from gd2raft.store.raft.raft_store import RaftStore
+from gd2raft.store.raft.timelines import Position
 from gd2raft.store.state_watch import StateWatch
 from gd2raft.tasks import loop_time
 
@@ -47,6 +48,8 @@ class Member(Membership, Protocol):
     def members(self) -> frozenset[str]: ...
     def votes(self) -> bool: ...
     def known_voters(self) -> Sequence[str]: ...
+    def suspect_history(self, peer_id: str, why: str) -> None: ...
+    def on_following(self) -> None: ...
 
 
 class Following:
@@ -69,6 +72,7 @@ class Following:
         self._chance = random.Random()
         self.leads = member.leads
         self.votes = member.votes
+        self.began = member.on_following
         self.accept_entries = member.log.accept_entries
         self.heard_again = member.online_peers.hear_again
         self.follower = Follower(self, self, self._dial, self._fetch_snapshot, chance=self._chance)
@@ -77,6 +81,8 @@ class Following:
 
     def candidates(self) -> list[Upstream]:
         member = self._member
+        if isinstance(member.log, RaftStore) and member.log.is_suspended:
+            return []
         chosen = self._of_voter() if self.votes() else self._of_learner()
         if chosen is None:
             return []
@@ -137,6 +143,11 @@ class Following:
     def last_applied(self) -> tuple[int, int]:
         return self._store.last_applied
 
+    @property
+    def position(self) -> Position:
+        log = self._member.log
+        return log.position if isinstance(log, RaftStore) else Position(*self.last_applied)
+
     def below(self) -> frozenset[str]:
         return self._online.liveness.below(loop_time())
 
@@ -164,3 +175,6 @@ class Following:
 
     def removed(self) -> None:
         self._detached("the pool reports that this peer is not a member")
+
+    def contradicted(self, upstream: str) -> None:
+        self._member.suspect_history(upstream, "the upstream peer lacks this peer's last entry")

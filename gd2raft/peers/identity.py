@@ -13,6 +13,7 @@ import os
 import secrets
 import shutil
 import stat
+import time
 import uuid
 from collections.abc import Iterable
 from pathlib import Path
@@ -25,6 +26,7 @@ from gd2raft.durable_files import write_durably
 
 FILE = "peer.json"
 AUTH = "auth"
+ARCHIVE = "left"
 SECRET_DIGITS = 64
 OTHERS = stat.S_IROTH | stat.S_IWOTH
 
@@ -178,6 +180,24 @@ def _write_line(path: Path, data: bytes) -> None:
 
 def raft_folder(directory: Path, pool_id: str) -> Path:
     return directory / "raft" / pool_id
+
+
+def archive_log(state: Path, pool_id: str, made: list[Path]) -> None:
+    """Archive a pool's log as hard links, and add the new directory to `made`.
+
+    The next start removes the logs of all pools that this peer has left.
+    """
+    source = raft_folder(state, pool_id)
+    if not source.is_dir():
+        return
+    target = state / ARCHIVE / f"{pool_id}-{time.strftime('%Y%m%d-%H%M%S')}"
+    if not target.exists():
+        made.append(target)
+    target.mkdir(parents=True, exist_ok=True, mode=0o700)
+    for entry in source.iterdir():
+        if entry.is_file():
+            with contextlib.suppress(FileExistsError):
+                os.link(entry, target / entry.name)
 
 
 def forget_other_pools(directory: Path, pool_id: str) -> None:

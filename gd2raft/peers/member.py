@@ -25,6 +25,7 @@ from gd2raft.core.transactions.phases import StepOutcome
 from gd2raft.core.volumes.options import OptionTable
 from gd2raft.gluster.hooks import Hooks
 from gd2raft.peers.autopilot import Autopilot
+from gd2raft.peers.continuity import Continuity
 from gd2raft.peers.followers import Followers
 from gd2raft.peers.following import Following
 from gd2raft.peers.health_notices import HealthNotices
@@ -36,6 +37,7 @@ from gd2raft.peers.online_peers import OnlinePeers
 from gd2raft.peers.peer_client import PeerClient
 from gd2raft.peers.probe import Prober
 from gd2raft.peers.relayed_reads import RelayedReads
+from gd2raft.peers.second_copy import SecondCopy
 from gd2raft.peers.standing import Standing
 from gd2raft.peers.store_backend import PoolStore
 from gd2raft.peers.upgrade import PoolUpgrade
@@ -164,6 +166,9 @@ class Member:
             expedite=self.expedite,
         )
         self._resumer = Resumer(store, self.engine.resume_all, self.feed.tell_all)
+        # PoolSwitch sets these two if there is a log.
+        self.continuity: Continuity | None = None
+        self.second_copy: SecondCopy | None = None
         self._tasks: list[asyncio.Task[None]] = []
 
     # Lifecycle
@@ -174,6 +179,8 @@ class Member:
         if self.replicates:
             self.autopilot.start()
         self._watch.start()
+        for guard in self._log_guards():
+            guard.start()
         self._tasks = [
             start_supervised("resumption of commands", self._resumer.run),
             start_supervised("update of this peer's record", self._become_current),
@@ -183,6 +190,8 @@ class Member:
 
     async def close(self) -> None:
         self._watch.close()
+        for guard in self._log_guards():
+            await guard.close()
         await self.followers.close()
         await cancel_tasks(*self._tasks)
         await self.autopilot.close()
@@ -192,6 +201,30 @@ class Member:
         await self.feed.close()
         await self.transport.close()
         await self.store.close()
+
+    def _log_guards(self) -> list[Continuity | SecondCopy]:
+        return [guard for guard in (self.continuity, self.second_copy) if guard is not None]
+
+    def _wake_log_guards(self) -> None:
+        for guard in self._log_guards():
+            guard.wake()
+
+    def suspect_history(self, peer_id: str, why: str) -> None:
+        if self.continuity is not None:
+            self.continuity.suspect(peer_id, why)
+
+    def on_following(self) -> None:
+        self._wake_log_guards()
+
+    def require_one_history(self) -> None:
+        """Raise Unavailable while this peer's history has diverged from another peer's."""
+        if self.continuity is not None:
+            self.continuity.require_one_history()
+
+    @property
+    def superseded(self) -> bool:
+        """Whether the pool was recovered without this peer, whose state is therefore stale."""
+        return self.continuity is not None and self.continuity.divergence.superseded
 
     # Replicated state
 
@@ -214,6 +247,7 @@ class Member:
         self._dependencies.changed(changes)
         if changes is None or changes.under(model.CLUSTER) or changes.under(model.PEERS):
             self.upgrade.wake()
+            self._wake_log_guards()
         if changes is None or changes.under(model.CLUSTER):
             self._note_feature_level()
         if changes is None:
@@ -355,6 +389,7 @@ class Member:
             self.follower.wake()
             self.autopilot.wake()
             self.upgrade.wake()
+            self._wake_log_guards()
             self.feed.tell_all()
             self._resumer.role_changed()
             self._dependencies.pool_changed()
@@ -368,8 +403,9 @@ class Member:
         )
 
     def notices(self) -> list[methods.Notice]:
-        """Return the health notices about other peers. Empty unless this peer leads."""
-        return self.health_notices.notices() if self.leads() else []
+        """Return the health notices about the log and, on the leader, those about other peers."""
+        found = [notice for guard in self._log_guards() for notice in guard.notices()]
+        return found + (self.health_notices.notices() if self.leads() else [])
 
     def wished(self) -> VotersWished:
         """Return the pool's configured voter settings."""
@@ -406,6 +442,10 @@ class Member:
     def on_connection_closed(self, connection: Connection) -> None:
         self.followers.on_connection_closed(connection)
         self.snapshots.forget(connection)
+        if self.continuity is not None:
+            self.continuity.states.forget(connection)
+        if self.second_copy is not None:
+            self.second_copy.wake()
         # Only the Raft connection matters. Others close routinely, for example after a single query
         # or after reaching a different peer than expected.
         if self.transport.came_by(connection):
@@ -415,7 +455,9 @@ class Member:
 
     def online(self) -> frozenset[str]:
         """Return the online peers as the leader sees them, always including this peer."""
-        return self.online_peers.online(loop_time(), leads=self.leads(), members=self.member_list)
+        online = self.online_peers.online(loop_time(), leads=self.leads(), members=self.member_list)
+        diverged = self.continuity.answering if self.continuity is not None else None
+        return online | (diverged & self.members()) if diverged else online
 
     def soft_state(self) -> State:
         status = self.store.status()

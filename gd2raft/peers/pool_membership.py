@@ -8,6 +8,7 @@ the peer joins a pool or is detached.
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import uuid
 from collections.abc import Sequence
 from pathlib import Path
@@ -26,6 +27,9 @@ from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.hello import HelloInfo, Verdict
 from gd2raft.rpc.link import Link
 from gd2raft.rpc.service import Method
+from gd2raft.tasks import wait_event
+
+HISTORY_CHECK_S = 5.0
 
 
 class OrphanedLog(Exception):
@@ -49,6 +53,17 @@ class PoolMembership:
         """Wait until any switch to another pool has finished."""
         async with self.switching:
             pass
+
+    async def history_checked(self) -> None:
+        """Wait until a starting peer knows whether its state is out of date, for a limited time."""
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(HISTORY_CHECK_S):
+                while True:
+                    await self.switched()
+                    continuity = self.member.continuity
+                    # Poll, because the check may end by replacing the member.
+                    if continuity is None or await wait_event(continuity.started, 0.05):
+                        return
 
     def load(self) -> None:
         """Load this peer's identity, or create one. Raises IdentityError or OrphanedLog."""

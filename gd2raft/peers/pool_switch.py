@@ -20,20 +20,26 @@ from gd2raft.core.kv import ABSENT, Commit, Event, Expect, Put
 from gd2raft.core.pool import feature_levels
 from gd2raft.peers import identity as identities
 from gd2raft.peers import store_backend, takeover_arrival
+from gd2raft.peers.continuity import Consequences, Continuity
+from gd2raft.peers.divergence import DETACHED_NOTE, Divergence
 from gd2raft.peers.duplicate_identity import DuplicateIdentity
+from gd2raft.peers.history_client import HistoryClient
 from gd2raft.peers.identity import Identity
 from gd2raft.peers.member import Member, MemberDependencies
 from gd2raft.peers.pool_membership import PoolMembership
+from gd2raft.peers.second_copy import SecondCopy
 from gd2raft.peers.store_backend import PoolStore
 from gd2raft.process import installed
 from gd2raft.replication.raft_transport import RaftTransport
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.server import RpcServer
 from gd2raft.store.interface import StoreError
+from gd2raft.store.raft.adoption import ADOPTED
 from gd2raft.store.raft.commit_index_file import CommitHint
 from gd2raft.store.raft.disk import RealDisk
 from gd2raft.store.raft.errors import WalCorrupt
 from gd2raft.store.raft.log import Entry
+from gd2raft.store.raft.mirror import Partner
 from gd2raft.store.raft.raft_store import Links, RaftStore
 from gd2raft.store.raft.storage import WAL
 from gd2raft.tasks import Tasks, loop_time
@@ -77,7 +83,9 @@ class PoolSwitch:
 
     async def open(self) -> None:
         """Open the log. From then on this peer can serve requests from other peers."""
-        self.pool.member = await self._open_member()
+        self.pool.member = member = await self._open_member()
+        if member.continuity is not None:
+            member.continuity.open()
 
     async def start(self) -> None:
         await self.pool.member.start()
@@ -104,7 +112,18 @@ class PoolSwitch:
             return self._member(in_etcd, None, nobody_votes)
         transport = RaftTransport(self._dial_voter, self.pool.address_of, self._muted)
         store = await self._open_raft(directory, transport)
-        return self._member(store, store, transport)
+        member = self._member(store, store, transport)
+        consequences = Consequences(
+            reopen=lambda secret: self._switches.spawn(self._adopt(member, secret), "adopt"),
+            detached=self.found_detached,
+            changed=lambda: self._dependencies.changed(None),
+            secret=lambda: self.pool.secret,
+        )
+        client = HistoryClient(self._dependencies.connections)
+        member.continuity = Continuity(member, store, client, Divergence(directory), consequences)
+        assert self._hint is not None
+        member.second_copy = SecondCopy(member, store, self._hint.sync)
+        return member
 
     def _member(self, store: PoolStore, log: RaftStore | None, transport: RaftTransport) -> Member:
         return Member(
@@ -133,6 +152,8 @@ class PoolSwitch:
                 "pool (its disk may have been replaced)",
             )
         directory.mkdir(parents=True, exist_ok=True)
+        if (directory / ADOPTED).exists():
+            (directory / "committed").unlink(missing_ok=True)  # It belongs to the old history.
         self._hint = hint = CommitHint(directory / "committed")
         self._hint_waits = False
         opened: list[RaftStore] = []  # Holds the store once it is open.
@@ -145,6 +166,8 @@ class PoolSwitch:
             on_fatal=lambda error: self._stop(str(error)),
             on_change=self._store_changed,
             on_forgetful=lambda *lost: self.pool.member.health_notices.lost_log(*lost),
+            on_conflict=lambda *conflict: self.pool.member.suspect_history(*conflict),
+            partner=self._partner,
         )
         store = await RaftStore.open(
             self.pool.peer_id,
@@ -152,6 +175,7 @@ class PoolSwitch:
             links,
             expect=expect,
             known_committed=hint.read,
+            suspended=True,
         )
         opened.append(store)
         if not store.pool:
@@ -177,7 +201,11 @@ class PoolSwitch:
                 unfinished = len(entries) == 1 and leaves_open(store.last_events)
                 if unfinished or len(entries) > 1:
                     store.flush_commit()
-                self.pool.member.feed.publish(entries, unfinished=unfinished)
+                self.pool.member.feed.publish(
+                    entries, unfinished=unfinished, awaited=store.mirror.is_waiting
+                )
+            if ours and (copy := self.pool.member.second_copy) is not None:
+                copy.applied()
             if not self._hint_waits:  # Otherwise `_kept` records it later.
                 self._note_committed(store, hint)
 
@@ -196,6 +224,10 @@ class PoolSwitch:
             for store in opened:
                 self._note_committed(store, hint)
 
+    def _partner(self) -> Partner:
+        copy = self.pool.member.second_copy if self.pool.is_open else None
+        return Partner.NONE if copy is None else copy.partner()
+
     def _store_changed(self) -> None:
         if self.pool.is_open:
             self.pool.member.on_store_change()
@@ -212,7 +244,8 @@ class PoolSwitch:
         ):
             return
         if store.get(model.CLUSTER) is not None:
-            if self.pool.member.replicates:  # Do not wait for etcd, which may be offline.
+            # Do not wait for etcd, which may be offline, or for the comparison of histories.
+            if self.pool.member.replicates and len(self.pool.member.members()) == 1:
                 with contextlib.suppress(StoreError):  # A full or read-only disk means no leader.
                     await store.linearizable(timeout_s=2.0)
             return
@@ -316,6 +349,29 @@ class PoolSwitch:
         self._switched()
         log.info("switched to another pool", pool=identity.pool_id, role=identity.role)
 
+    async def _adopt(self, member: Member, secret: str) -> None:
+        """Reopen the store, which then holds the state that was adopted from another peer."""
+        async with self.pool.switching:
+            if self.pool.member is not member:
+                return
+            try:
+                await self._close_member(member)
+                if secret != self.pool.secret:
+                    identities.save_secret(self._state, secret)
+                    self.pool.secret, self.pool.other_secrets = secret, ()
+                await self.open()
+                await self.pool.member.start()
+                self._switched()
+            except Exception as error:  # The next start completes the adoption.
+                log.exception("opening the adopted state failed")
+                self._stop(f"this peer could not open the state that it adopted: {error}")
+
+    def found_detached(self, why: str) -> None:
+        """Leave a pool that detached this peer while it was offline, and keep a note for health."""
+        with contextlib.suppress(OSError):
+            identities.archive_log(self._state, self.pool.pool_id, [])
+        self._detached(why, note=f"this peer has left the pool {self.pool.pool_id}, because {why}")
+
     def _joined(self, index: int) -> None:
         """Record permanently that this peer has seen its own record and is now a member."""
         role = "member" if self.pool.identity.role == "invited" else self.pool.identity.role
@@ -324,7 +380,7 @@ class PoolSwitch:
         )
         self.pool.member.identity = self.pool.identity
 
-    def _detached(self, why: str) -> None:
+    def _detached(self, why: str, note: str = "") -> None:
         log.warning(
             "this peer is no longer in its pool and is forming a single-peer pool",
             pool=self.pool.pool_id,
@@ -336,6 +392,10 @@ class PoolSwitch:
             await self.pool.switched()  # A dismissal may have started a switch already.
             if self.pool.member is member:
                 await self.leave()
+                if note:
+                    with contextlib.suppress(OSError):
+                        directory = identities.raft_folder(self._state, self.pool.pool_id)
+                        (directory / DETACHED_NOTE).write_text(note)
 
         self._spawn(leave())
 

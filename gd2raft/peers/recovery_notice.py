@@ -1,25 +1,26 @@
-"""After a recovery, notifies offline members that their old pool has been replaced.
+"""After a recovery on a stopped daemon, notify the peers of the old pool that it was replaced.
 
-Such members may still believe that they belong to the old pool. If they formed a majority of it,
-they could commit changes that the recovered pool never sees. The leader therefore contacts them
-with the old pool's key, and the notice makes their daemons exit. This module must not depend on how
-a recovery is performed.
+Such peers may still believe that they belong to the old pool. If they formed a majority of it, they
+could commit changes that the recovered pool never sees. The leader therefore contacts them with the
+old pool's key. It invites those that are still members, and tells the others that they were
+detached. recovery_listener.py is the receiving side.
 """
 
 from __future__ import annotations
 
 import asyncio
 import dataclasses
-from collections.abc import Iterable
 from pathlib import Path
 
 import msgspec
 import structlog
 
+from gd2raft.core.pool import recovered_pools
 from gd2raft.durable_files import write_durably
 from gd2raft.peers.identity import Former, Identity
 from gd2raft.peers.pool_membership import PoolMembership
 from gd2raft.rpc import methods
+from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.errors import RpcError
 from gd2raft.rpc.hello import HelloPolicy, key_id_of
 from gd2raft.rpc.pool import ConnectionPool
@@ -42,48 +43,72 @@ class RecoveryNotifier:
         self._pool = pool
         self._policy = policy
         self._local_address = local_address
+        self._dismissed: set[str] = set()
 
     async def run(self) -> None:
-        """Notify offline members for as long as this peer has a former pool.
-
-        A running daemon never gains a former pool, because recovery requires a stopped daemon.
-        """
-        while (identity := self._pool.identity).former:
+        """Notify the peers of former pools. This returns at once if there is no former pool."""
+        while self._pool.identity.former:
             await asyncio.sleep(EVERY_S)
-            if identity.former and (missing := self._pool.member.missing()):
-                for former in identity.former:
-                    await self._tell_all(former, identity, missing.items())
+            identity = self._pool.identity
+            for former in identity.former or ():
+                if missing := self._missing(former):
+                    await self._tell_all(former, identity, missing)
 
-    async def _tell_all(
-        self, former: Former, identity: Identity, missing: Iterable[tuple[str, str]]
-    ) -> None:
+    def _missing(self, former: Former) -> dict[str, str]:
+        """Return the addresses of offline members and of peers that were detached since."""
+        member = self._pool.member
+        record = recovered_pools.read(member.view(), former.pool_id) if member.leads() else None
+        gone = record.peers.keys() - member.members() - self._dismissed if record else ()
+        return member.missing() | {p: record.peers[p].address for p in gone if record}
+
+    def _news(self, former: Former, identity: Identity, to: Connection) -> methods.Recovered:
+        """Include the new pool's keys only for a member that has proven its old identity."""
+        pool, peer_id = self._pool, to.peer.peer_id
+        news = methods.Recovered(former.pool_id, identity.pool_id, identity.peer_id)
+        if peer_id not in pool.member.members():
+            return msgspec.structs.replace(news, detached=True)
+        record = recovered_pools.read(pool.view(), former.pool_id)
+        known = record.peers.get(peer_id) if record else None
+        if not (record and known and known.tls_key and known.tls_key == to.link.key):
+            return news
+        return msgspec.structs.replace(
+            news,
+            history=record.history,
+            pool_key=identity.key(),
+            secret=pool.secret.encode(),
+            address=pool.address_of(identity.peer_id),
+        )
+
+    async def _tell_all(self, former: Former, identity: Identity, missing: dict[str, str]) -> None:
         tls = await self._pool.tls_of(former.pool_id, former.pool_key)
         connections = ConnectionPool(
             self._as_member_of(former),
             {},
             local_address=self._local_address,
             tls=lambda: tls.dialer,
-            clear_text=lambda: True,  # The notice is not secret, and the old pool may predate TLS.
+            clear_text=lambda: True,  # The old pool may predate TLS. It then gets no keys.
         )
-        news = methods.Recovered(former.pool_id, identity.pool_id, identity.peer_id)
         seats = asyncio.Semaphore(AT_ONCE)
 
         async def tell(peer_id: str, address: str) -> None:
             async with seats:
                 try:
-                    await connections.call(
-                        address, methods.PEER_RECOVERED, news, TIMEOUT_S, expect_peer_id=peer_id
+                    to = await connections.dial(
+                        address, expect_peer_id=peer_id, timeout_s=TIMEOUT_S
                     )
+                    try:
+                        news = self._news(former, identity, to)
+                        await to.call(methods.PEER_RECOVERED, news, timeout_s=TIMEOUT_S)
+                    finally:
+                        to.drop("notified")
                 except (RpcError, OSError, TimeoutError):
-                    return  # The peer is down or has already joined the recovered pool.
-                log.warning(
-                    "notified a peer of the old pool about the recovery; its daemon will exit",
-                    peer=peer_id,
-                    pool=former.pool_id,
-                )
+                    return  # The peer is down, has diverged, or has already left the old pool.
+                if news.detached:
+                    self._dismissed.add(peer_id)
+                log.warning("notified a peer of the old pool", peer=peer_id, pool=former.pool_id)
 
         try:
-            await asyncio.gather(*(tell(peer_id, address) for peer_id, address in missing))
+            await asyncio.gather(*(tell(peer_id, address) for peer_id, address in missing.items()))
         finally:
             await connections.close()
 

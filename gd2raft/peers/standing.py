@@ -76,7 +76,8 @@ class Standing:
         view = self._own.view()
         if view.peer(connection.peer.peer_id) is not None:
             return False  # The guest connected with this id before the real peer joined.
-        if method in (methods.FOLLOW_OPEN, methods.JOIN_ASK) or connection.link.guest_key == key:
+        about_itself = (methods.FOLLOW_OPEN, methods.JOIN_ASK, methods.HISTORY_COMPARE)
+        if method in about_itself or connection.link.guest_key == key:
             return True
         return not secret_rotation.changed_at(view)
 

@@ -8,6 +8,8 @@ from __future__ import annotations
 import argparse
 import asyncio
 import json
+import os
+import shutil
 import sys
 import time
 from pathlib import Path
@@ -29,8 +31,8 @@ This peer will continue ALONE, as a new pool, with the contents of its log ({sum
 Any later changes that the lost peers acknowledged will be PERMANENTLY LOST. Before you continue:
  * Run `gd2 cluster recover show` on EVERY surviving peer. Begin only on the peer with the highest
    term, then the highest index.
- * Stop the daemons of all other peers. Keep each one stopped until you have run
-   `gd2 cluster recover follow` there.
+ * The other peers rejoin on their own when they can reach this one, unless they have changes
+   that it lacks.
  * If a majority of the voters still exists anywhere, do NOT continue. Bring those voters back.
 """
 
@@ -40,8 +42,14 @@ def main(arguments: list[str]) -> int:
     options = parser().parse_args(arguments)
     state = Path()
     try:
-        state = configuration.of_daemon(options.config).state
-        lines, data = _WORK[options.work](state, options)
+        config = configuration.of_daemon(options.config)
+        state = config.state
+        try:
+            lines, data = _WORK[options.work](state, options)
+        except recover.DaemonRuns:
+            if options.work in ("show", "begin"):
+                ask_daemon(config, options)
+            raise
     except configuration.ConfigError as error:
         print(f"gd2raft: {error}", file=sys.stderr)
         return 2
@@ -50,6 +58,18 @@ def main(arguments: list[str]) -> int:
         return 1
     print(json.dumps(data) if options.json else "\n".join(lines))
     return 0
+
+
+def ask_daemon(config: configuration.Config, options: argparse.Namespace) -> None:
+    """Replace this process with the online form of the command. Return if there is no `gd2`."""
+    beside = Path(sys.argv[0]).absolute().with_name("gd2")
+    if (program := str(beside) if beside.exists() else shutil.which("gd2")) is None:
+        return
+    host = "127.0.0.1" if config.client_host in ("", "0.0.0.0") else config.client_host
+    address = configuration.join_address("::1" if host == "::" else host, config.client_port)
+    line = ["gd2", "--endpoints", address, "--secret-file", str(config.state / identities.AUTH)]
+    line += [*(["--json"] if options.json else []), *(["-y"] if options.yes else [])]
+    os.execv(program, [*line, "cluster", "recover", options.work, "online"])
 
 
 def reason_of(error: Exception, state: Path) -> str:
@@ -212,8 +232,9 @@ def went_on(state: Path, invitation: recover.PoolInvitation, since: str = "") ->
         ),
         f"This peer now forms a single-peer pool ({invitation.pool_id}). Start its daemon. "
         "Volumes and bricks are unchanged.",
-        f"On every other peer: copy {file} there (keep it secret), stop the daemon, {following}, "
-        "and start the daemon.",
+        *(["The other peers rejoin on their own when they return."] if invitation.former else []),
+        f"On {'a peer that cannot rejoin' if invitation.former else 'every other peer'}: copy "
+        f"{file} there (keep it secret), stop the daemon, {following}, and start the daemon.",
         "For each permanently lost peer, replace its bricks and then run `gd2 peer detach PEER "
         "force`.",
     ]
@@ -244,7 +265,7 @@ def own_log(state: Path) -> list[str]:
         return []
     return [
         f"Its old log (term {found.term}, index {found.index}, revision {found.frozen.revision}) "
-        f"is kept in {state / recover.ARCHIVE}. Any changes in it that the recovered pool lacks "
+        f"is kept in {state / identities.ARCHIVE}. Any changes in it that the recovered pool lacks "
         "are given up."
     ]
 

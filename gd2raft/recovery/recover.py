@@ -17,7 +17,6 @@ import hashlib
 import os
 import secrets
 import shutil
-import time
 import uuid
 from collections.abc import Iterator
 from pathlib import Path
@@ -27,23 +26,28 @@ import msgspec
 from gd2raft.core import model
 from gd2raft.core.addresses import PeerIndex, hosts_of
 from gd2raft.core.kv import Commit, Frozen, Items, KeyValueState, Operation, Put
+from gd2raft.core.pool import recovered_pools
 from gd2raft.core.security import exposure, restored_access
 from gd2raft.durable_files import write_durably
 from gd2raft.peers import identity as identities
 from gd2raft.peers import recovery_notice
 from gd2raft.peers.identity import Former, Identity, IdentityError, raft_folder
-from gd2raft.store.raft import offline_log
+from gd2raft.store.raft import history, offline_log
 from gd2raft.store.raft.disk import FULL, DiskFull
 from gd2raft.store.raft.errors import StorageError
 from gd2raft.store.raft.offline_log import Salvaged
 
-INVITATION, ARCHIVE, IN_ETCD = "recovered-pool.json", "left", "in-etcd"
+INVITATION, IN_ETCD = "recovered-pool.json", "in-etcd"
 FORMER_MAX = 16
 FOLLOW_AS = "gd2 cluster recover follow FILE as PEER"
 
 
 class RecoveryRefused(Exception):
     """The directory or file does not allow the operation. The message says why and what to do."""
+
+
+class DaemonRuns(RecoveryRefused):
+    """A daemon is using the state directory."""
 
 
 class Known(msgspec.Struct, frozen=True, kw_only=True):
@@ -80,7 +84,7 @@ def stopped(state: Path) -> Iterator[None]:
         fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
         yield
     except BlockingIOError:
-        raise RecoveryRefused(
+        raise DaemonRuns(
             f"a daemon uses {state}: stop it first (its bricks keep running)"
         ) from None
     finally:
@@ -204,7 +208,9 @@ async def _go_on(
             "Run the recovery on another peer"
         )
     pool_id, key = str(uuid.uuid4()), secrets.token_hex(32)
-    frozen = offline_log.changed(found.frozen, lambda old: _renamed(old, pool_id))
+    frozen = offline_log.changed(
+        found.frozen, lambda old: _renamed(old, pool_id, found if former else None)
+    )
     member = Identity(
         peer_id=peer_id,
         pool_id=pool_id,
@@ -220,7 +226,7 @@ async def _go_on(
         await offline_log.plant(directory, pool_id, peer_id, found.index, found.term, frozen)
         invitation = _invite(state, member, secret or identities.new_secret(state), known)
         for one in former:
-            archive(state, one.pool_id, made)
+            identities.archive_log(state, one.pool_id, made)
         (directory / offline_log.UNFINISHED).unlink()
         identities.save(state, member)
     return invitation
@@ -288,7 +294,7 @@ def _gone_over(state: Path, pool_id: str) -> bool:
 def _take_back(state: Path, before: dict[Path, Path | None], made: list[Path]) -> None:
     for directory in made:
         shutil.rmtree(directory, ignore_errors=True)
-    for parent in ("raft", ARCHIVE):
+    for parent in ("raft", identities.ARCHIVE):
         with contextlib.suppress(OSError):
             (state / parent).rmdir()
     for file, kept in before.items():
@@ -342,7 +348,7 @@ def follow(state: Path, file: Path, text: str = "") -> str:
     with _all_or_nothing(state, invitation.pool_id) as made:
         identities.save_secret(state, invitation.secret)
         if identity is not None:
-            archive(state, identity.pool_id, made)
+            identities.archive_log(state, identity.pool_id, made)
         identities.save(state, joined)
     (state / recovery_notice.TOLD).unlink(missing_ok=True)
     return peer.id
@@ -372,24 +378,6 @@ def _check_follows(state: Path, identity: Identity, invitation: PoolInvitation, 
             f"give up this peer's state, move {state} away, start the daemon, and probe it from "
             "the recovered pool"
         )
-
-
-def archive(state: Path, pool_id: str, made: list[Path]) -> None:
-    """Archive a pool's log as hard links, and add the new directory to `made`.
-
-    The next start removes the logs of all pools that this peer has left.
-    """
-    source = raft_folder(state, pool_id)
-    if not source.is_dir():
-        return
-    target = state / ARCHIVE / f"{pool_id}-{time.strftime('%Y%m%d-%H%M%S')}"
-    if not target.exists():
-        made.append(target)
-    target.mkdir(parents=True, exist_ok=True, mode=0o700)
-    for entry in source.iterdir():
-        if entry.is_file():
-            with contextlib.suppress(FileExistsError):
-                os.link(entry, target / entry.name)
 
 
 def read_invitation(file: Path) -> PoolInvitation:
@@ -441,11 +429,12 @@ def _named(peers: tuple[Known, ...], text: str) -> Known:
     return found[0]
 
 
-def _renamed(state: KeyValueState, pool_id: str) -> Operation:
+def _renamed(state: KeyValueState, pool_id: str, old: Salvaged | None) -> Operation:
     """Return the operation that gives the pool its new id and clears the peers' keys.
 
     The peers rejoin with the new pool key, possibly from other machines. The first public key that
-    each one presents is recorded as its own.
+    each one presents is recorded as its own. The `old` pool is recorded too, so that its peers can
+    rejoin on their own.
     """
     item = state.get(model.CLUSTER)
     if item is None:
@@ -460,7 +449,11 @@ def _renamed(state: KeyValueState, pool_id: str) -> Operation:
         for key, value in peers
         if (peer := model.load(key, value, model.Peer)).tls_key
     ]
-    return Operation(commit=Commit(put=(renamed, *unknown)))
+    puts = [renamed, *unknown]
+    if old is not None:
+        record = recovered_pools.record(model.View(state), history.encode(old.summary))
+        puts.append(Put(recovered_pools.RECOVERED_FROM + old.pool, model.dump(record)))
+    return Operation(commit=Commit(put=tuple(puts)))
 
 
 def _sealed(invitation: PoolInvitation) -> PoolInvitation:

@@ -59,7 +59,7 @@ class Missed(Worker):
                 peer_id = self._membership.store.status().leader
                 if not (address := self._membership.address_of(peer_id)):
                     return
-                request = methods.Missed(self._sink.last_applied[0])
+                request = methods.Missed(*self._sink.position)
                 reply = await self._connections.call(
                     address, methods.FOLLOW_MISSED, request, ASK_S, expect_peer_id=peer_id
                 )

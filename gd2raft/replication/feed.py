@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 import math
 from collections import deque
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from functools import cached_property
 from typing import Protocol
 
@@ -91,6 +91,7 @@ class Subscriber(msgspec.Struct, kw_only=True, eq=False):
     """Position in the order of subscription, which determines the follower's group (see PARTS)."""
     index: int = 0
     live: bool = False
+    verified: bool = True
     told_online: frozenset[str] | None = None
     told: tuple[object, ...] = ()
     heard_at: float = 0.0
@@ -150,11 +151,19 @@ class Feed(Worker):
         return sorted({s.peer_id for s in self._subscribers.values()})
 
     def subscribe(
-        self, connection: Connection, peer_id: str, index: int, *, entries: bool, runs: bool = True
+        self,
+        connection: Connection,
+        peer_id: str,
+        index: int,
+        *,
+        entries: bool,
+        runs: bool = True,
+        verify: Callable[[], Awaitable[bool]] | None = None,
     ) -> None:
         """Register a follower and, if it wants entries, send it those after `index`.
 
-        `runs` is true if the follower accepts many entries packed into a run.
+        `runs` is true if the follower accepts many entries packed into a run. A follower that is
+        ahead of this peer gets no entries until `verify` has confirmed that it has the same history.
         """
         subscriber = Subscriber(
             connection=connection,
@@ -169,8 +178,16 @@ class Feed(Worker):
         self._followed.set()
         self._liveness.follows(peer_id, self._now())
         self.tell_all()
-        if entries:
+        if verify is not None:
+            subscriber.verified = False
+            self._tasks.spawn(self._catch_up_if(verify, subscriber))
+        elif entries:
             self._tasks.spawn(self._catch_up(subscriber))
+
+    def is_verified(self, connection: Connection) -> bool:
+        """Return whether a follower that has this peer's history is subscribed on the connection."""
+        subscriber = self._subscribers.get(connection)
+        return subscriber is not None and subscriber.verified
 
     def unsubscribe(self, connection: Connection) -> None:
         subscriber = self._subscribers.pop(connection, None)
@@ -205,7 +222,9 @@ class Feed(Worker):
 
     # Entries
 
-    def publish(self, entries: Sequence[Entry], *, unfinished: bool = False) -> None:
+    def publish(
+        self, entries: Sequence[Entry], *, unfinished: bool = False, awaited: bool = False
+    ) -> None:
         """Send newly applied entries to the followers that are up to date.
 
         The other followers receive them when they catch up.
@@ -213,13 +232,15 @@ class Feed(Worker):
         `unfinished` means that the entries belong to a running transaction and are of little use
         before it ends. They are held back so that each peer wakes up once per transaction instead
         of once per commit. They are held for at most HOLD_S and never delay a finished transaction.
+
+        `awaited` entries are sent at once, because their commit is answered only after they arrive.
         """
         # `any` is cheaper than counting. The leader runs this for every commit, and the first
         # follower is usually up to date.
         if not entries or not any(s.live for s in self._subscribers.values()):
             return
         self._gathered += entries
-        if unfinished:
+        if unfinished and not awaited:
             if self._timer is None:
                 self._held = True
                 self._timer = asyncio.get_running_loop().call_later(HOLD_S, self._publish_gathered)
@@ -228,7 +249,7 @@ class Feed(Worker):
         gathered_before = len(entries) > 1 and self._member.soft_state()[4] > 0
         # The rate includes batched publications. Otherwise ten would be sent immediately after
         # each pause.
-        if gathered_before or self._few(self._rate.note(self._now())):
+        if awaited or gathered_before or self._few(self._rate.note(self._now())):
             self._publish_gathered()
         elif self._timer is None or self._held:
             self._stop_timer()
@@ -335,6 +356,16 @@ class Feed(Worker):
         self.unsubscribe(subscriber.connection)
         self._tasks.spawn(subscriber.connection.close("too slow for the feed: reconnect to resume"))
         return False
+
+    async def _catch_up_if(
+        self, verify: Callable[[], Awaitable[bool]], subscriber: Subscriber
+    ) -> None:
+        if await verify():
+            subscriber.verified = True
+            await self._catch_up(subscriber)
+        else:
+            self.unsubscribe(subscriber.connection)
+            await subscriber.connection.close("the follower has entries that this peer lacks")
 
     async def _catch_up(self, subscriber: Subscriber) -> None:
         while not subscriber.connection.closed and subscriber.connection in self._subscribers:

@@ -23,6 +23,7 @@ from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.errors import RpcError
 from gd2raft.store.raft.errors import StorageError
 from gd2raft.store.raft.log import Entry
+from gd2raft.store.raft.timelines import Position
 from gd2raft.tasks import Worker, loop_time, wait_event
 
 LEASE_EVERY_S = 2.0
@@ -85,6 +86,9 @@ class Sink(Protocol):
     @property
     def last_applied(self) -> tuple[int, int]: ...
 
+    @property
+    def position(self) -> Position: ...
+
     def take_entries(self, entries: Sequence[Entry], /) -> bool: ...
 
     async def accept_entries(self, entries: Sequence[Entry], /) -> None: ...
@@ -108,6 +112,12 @@ class Guide(Protocol):
     def heard_again(self, now: float) -> None: ...
 
     def removed(self) -> None: ...
+
+    def contradicted(self, upstream: str) -> None:
+        """Handle an upstream whose history does not contain this peer's last entry."""
+
+    def began(self) -> None:
+        """Note that an upstream has accepted this peer."""
 
 
 class Follower(Worker):
@@ -158,6 +168,18 @@ class Follower(Worker):
         before the reply.
         """
         return self._connection
+
+    @property
+    def following(self) -> Connection | None:
+        """The connection to the upstream, once the upstream has accepted this peer."""
+        connection = self._connection
+        return connection if self._held and connection and not connection.closed else None
+
+    def suggest(self, leader: Upstream) -> None:
+        """Try this peer next, unless there is an upstream already."""
+        if not self._held:
+            self._leader_hint = leader
+            self.wake()
 
     def wake(self) -> None:
         """Re-evaluate the upstream after a change of role, leader, membership or connection."""
@@ -318,11 +340,11 @@ class Follower(Worker):
         self._connection = connection
         self.upstream = connection.peer.peer_id
         self._heard_at = loop_time()
-        index, term = self._sink.last_applied
+        index, term, mark, checksum = self._sink.position
         self._given = index
         self._ignored_since = None
         request = methods.FollowRequest(
-            index, term, not self._guide.votes(), self._guide.member_since(), runs=True
+            index, term, not self._guide.votes(), self._guide.member_since(), True, mark, checksum
         )
         reply = await connection.call(methods.FOLLOW_OPEN, request, timeout_s=OPEN_TIMEOUT_S)
         if reply.verdict == "snapshot":
@@ -333,6 +355,7 @@ class Follower(Worker):
             return False
         self._unknown_since = None
         self._held = True
+        self._guide.began()
         votes = not request.frames  # A voter requests no log entries.
         log.info(
             "following an upstream peer", upstream=self.upstream, entries=not votes, index=index
@@ -347,6 +370,8 @@ class Follower(Worker):
         now = loop_time()
         if reply.verdict == "removed":
             self._guide.removed()
+        elif reply.verdict == "history":
+            self._guide.contradicted(self.upstream)
         elif reply.verdict == "unknown":
             self._unknown_since = self._unknown_since or now
             if now - self._unknown_since > UNKNOWN_MAX_S and not self._guide.member_since():

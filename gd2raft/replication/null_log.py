@@ -22,6 +22,9 @@ class NoLog:
     def entries_after(self, index: int, bytes_max: int) -> None:
         return None
 
+    def contradicts(self, position: object) -> bool:
+        return False
+
     def take_entries(self, entries: Sequence[object]) -> bool:
         raise StoreError(WHY)
 

@@ -13,6 +13,7 @@ import structlog
 from gd2raft.rpc import methods
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.errors import RpcRefusal
+from gd2raft.rpc.service import Method
 
 CHUNK_TIMEOUT_S = 20.0
 AT_ONCE_MAX = 8
@@ -59,14 +60,16 @@ class SnapshotServer:
         self._open.pop(connection, None)
 
 
-async def fetch_snapshot(connection: Connection, sink: SnapshotSink) -> None:
+async def fetch_snapshot(
+    connection: Connection,
+    sink: SnapshotSink,
+    method: Method[methods.SnapshotRequest, methods.SnapshotChunk] = methods.FOLLOW_SNAPSHOT,
+) -> None:
     """Fetch a log snapshot over the connection and install it.
 
     Raises RpcError, or the store's error if the store rejects the snapshot.
     """
-    first = await connection.call(
-        methods.FOLLOW_SNAPSHOT, methods.SnapshotRequest(0), timeout_s=CHUNK_TIMEOUT_S
-    )
+    first = await connection.call(method, methods.SnapshotRequest(0), timeout_s=CHUNK_TIMEOUT_S)
 
     async def chunks() -> AsyncIterator[bytes]:
         chunk, number = first, 0
@@ -74,7 +77,7 @@ async def fetch_snapshot(connection: Connection, sink: SnapshotSink) -> None:
             yield chunk.data
             number += 1
             chunk = await connection.call(
-                methods.FOLLOW_SNAPSHOT, methods.SnapshotRequest(number), timeout_s=CHUNK_TIMEOUT_S
+                method, methods.SnapshotRequest(number), timeout_s=CHUNK_TIMEOUT_S
             )
 
     log.info("fetching a log snapshot", upstream=connection.peer.peer_id)

@@ -19,8 +19,10 @@ from gd2raft.core.security.volume_authority import Authority
 from gd2raft.core.volumes import jobs
 from gd2raft.core.volumes.options import OptionTable
 from gd2raft.core.volumes.volume_services import VolumeService
+from gd2raft.rest.recovery_backend import Recovery
 
 T = TypeVar("T")
+
 Builtins = Mapping[str, Any]
 
 
@@ -152,6 +154,9 @@ class Api(Protocol):
     async def option_group_files(self) -> Mapping[str, Mapping[str, str]]:
         """Return the option groups in this machine's group files by name. Skip unreadable files."""
         ...
+
+    @property
+    def recovery(self) -> Recovery: ...
 
     def cluster_id(self) -> str: ...
 

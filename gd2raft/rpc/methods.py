@@ -57,6 +57,9 @@ class FollowRequest(Message, frozen=True, array_like=True):
     `member_since` is the index of an entry after which the follower saw itself in the pool, or 0 if
     it has not yet. Only a peer whose state is at least that new, and does not list the follower,
     can know that it was removed. `runs` is true if the follower supports follow.run.
+
+    `mark` and `checksum` identify the history to which the last applied entry belongs. 0 means
+    unknown.
     """
 
     index: Index
@@ -64,11 +67,14 @@ class FollowRequest(Message, frozen=True, array_like=True):
     frames: bool
     member_since: Index
     runs: bool = False
+    mark: Index = 0
+    checksum: Count = 0
 
 
 class FollowReply(Message, frozen=True, array_like=True):
     """Answers a follow request. `verdict` is ok, snapshot (the follower is too far behind and must
-    fetch a log snapshot first), not-leader, removed or unknown.
+    fetch a log snapshot first), not-leader, removed, unknown, or history (the follower's last
+    entry is not part of this peer's history).
     """
 
     verdict: Name
@@ -106,9 +112,52 @@ class Run(Message, frozen=True, array_like=True):
 
 
 class Missed(Message, frozen=True, array_like=True):
-    """Requests the log entries after `index`, which is the last one that the caller has."""
+    """Requests the log entries after `index`, which is the last one that the caller has.
+
+    The other fields identify that entry, as in follow.open. A `term` of 0 means unknown.
+    """
 
     index: Index
+    term: Index = 0
+    mark: Index = 0
+    checksum: Count = 0
+
+
+class Stored(Message, frozen=True, array_like=True):
+    """The learner of a pool of two has the entries up to `index` on its disk."""
+
+    index: Index
+
+
+class StoredReply(Message, frozen=True, array_like=True):
+    """`complete` is true if the learner has every change that the voter has acknowledged."""
+
+    complete: bool
+
+
+class HistoryQuery(Message, frozen=True, array_like=True):
+    """Exchanges summaries of two peers' histories, encoded as MessagePack.
+
+    `address` is the caller's. `leads` is true if the caller leads or is about to.
+    """
+
+    history: Payload
+    address: Name
+    leads: bool
+
+
+class HistoryAnswer(Message, frozen=True, array_like=True):
+    """`member` is true if the caller is a member in the answering peer's state."""
+
+    history: Payload
+    member: bool
+
+
+class HistoryChoice(Message, frozen=True, array_like=True):
+    """An administrator has chosen to keep the history of this peer."""
+
+    peer_id: Name
+    address: Name
 
 
 class SnapshotRequest(Message, frozen=True, array_like=True):
@@ -281,11 +330,19 @@ class TokenShown(Message, frozen=True, array_like=True):
 class Recovered(Message, frozen=True, array_like=True):
     """Announces that the peer `by` recovered the pool `former` after it lost its quorum. The pool
     continues as `pool_id`.
+
+    `detached` is true if the receiver has since been detached. Otherwise the remaining fields, if
+    they are given, let it rejoin at `address`. `history` summarizes the log that was recovered.
     """
 
     former: Name
     pool_id: Name
     by: Name
+    detached: bool = False
+    history: Payload = b""
+    pool_key: Secret = b""
+    secret: Secret = b""
+    address: Name = ""
 
 
 class Moved(Message, frozen=True, array_like=True):
@@ -397,6 +454,7 @@ FOLLOW_STATE = notification(13, "follow.state", PoolState)
 FOLLOW_LEASE = notification(14, "follow.lease", Lease)
 FOLLOW_MISSED = Method(16, "follow.missed", Missed, Frames)
 FOLLOW_RUN = notification(17, "follow.run", Run)
+FOLLOW_STORED = Method(18, "follow.stored", Stored, StoredReply)
 COMMAND_RUN = Method(20, "command.run", CommandMessage, DoneMessage)
 STEP_RUN = Method(21, "step.run", StepMessage, StepReply)
 JOIN_ASK = Method(30, "join.ask", Empty, AskReply, join=True, guest=True)
@@ -415,4 +473,7 @@ VOLUME_VOLFILE = Method(42, "volume.volfile", VolfileQuery, Volfile, guest=True)
 JOB_PROGRESS = Method(50, "job.progress", JobQuery, Answer, guest=True)
 PEER_REACH = Method(60, "peer.reach", ReachQuery, ReachAnswer)
 VOLUME_CLIENTS = Method(61, "volume.clients", VolumeQuery, Answer)
+HISTORY_COMPARE = Method(70, "history.compare", HistoryQuery, HistoryAnswer, guest=True)
+HISTORY_STATE = Method(71, "history.state", SnapshotRequest, SnapshotChunk)
+HISTORY_KEEP = Method(72, "history.keep", HistoryChoice, Empty)
 PartMethod = Method[Revocation, Empty]

@@ -45,7 +45,7 @@ def all_bricks(pool: Pool) -> set[tuple[Path, int]]:
 
 
 @pytest.mark.timeout(300)
-def test_a_pool_of_five_that_lost_three_goes_on_and_the_three_can_not_come_back_by_themselves(
+def test_a_pool_of_five_that_lost_three_is_recovered_offline_and_the_others_rejoin(
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(5).start().form()
@@ -67,9 +67,7 @@ def test_a_pool_of_five_that_lost_three_goes_on_and_the_three_can_not_come_back_
         == 503
     )
 
-    ran = recover(alone, "show")
-    assert ran.code == 1
-    assert "stop it first" in ran.err
+    assert "Recovery:  possible" in done(recover(alone, "show")).out, "the daemon is asked"
     alone.kill(signal.SIGTERM)
     found = shown(alone)
     assert (found["volumes"], len(found["peers"]), len(found["voters"])) == (["precious"], 5, 3)
@@ -89,20 +87,15 @@ def test_a_pool_of_five_that_lost_three_goes_on_and_the_three_can_not_come_back_
     assert alone.volumes()["precious"]["state"] == "Started"
     alone.must("POST", "/v1/cluster/options", {"options": {"cluster.server-quorum-ratio": "61%"}})
 
-    # The peer that lived on is told, ends, and follows; so do those that come back as a majority of
-    # the old pool.
+    # One peer follows with the file. The others rejoin on their own, although two of them return
+    # as a majority of the old pool.
+    assert "follows the recovered pool" in done(recover(lost[0], "follow", invitation)).out
+    assert recover(lost[0], "follow", invitation).code == 1, "twice is refused"
     for peer in lost:
         peer.start()
-    for peer in (follows, *lost):
-        assert peer.ended() == 1
-        assert "recovered from a loss of quorum" in peer.log_tail()
-        if peer in (follows, lost[0]):  # the other two are as the second
-            assert alone.id in recover(peer, "begin").err, "a second recovery is refused"
-        assert "are given up" in done(recover(peer, "follow", invitation)).out
-        if peer is follows:
-            assert recover(peer, "follow", invitation).code == 1, "twice is refused"
-        peer.start().ready()
     pool.whole()
+    assert {peer.status["cluster-id"] for peer in pool} == {alone.status["cluster-id"]}
+    assert list((follows.state / "left").iterdir()), "its old log is archived"
     assert set(pool.settled()) == {"precious"}
     pool.online("precious")
     assert all_bricks(pool) == bricks, "a brick was started anew"

@@ -12,13 +12,22 @@ import pytest
 
 from gd2raft.core.kv import KeyValueState
 from gd2raft.recovery import cli, recover
+from gd2raft.store.raft.history import History
 from gd2raft.store.raft.offline_log import Salvaged
 
 pytestmark = pytest.mark.fast
 
 
 def found(index: int, committed: int) -> Salvaged:
-    return Salvaged("pool", index, 3, committed, ("a", "b", "c"), KeyValueState().freeze())
+    return Salvaged(
+        "pool",
+        index,
+        3,
+        committed,
+        ("a", "b", "c"),
+        KeyValueState().freeze(),
+        History(index, 0, ()),
+    )
 
 
 def test_a_log_that_lacks_committed_entries_is_called_damaged() -> None:

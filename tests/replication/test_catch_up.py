@@ -17,6 +17,7 @@ from gd2raft.replication.catch_up import Missed
 from gd2raft.rpc import methods
 from gd2raft.rpc.errors import DialFailed
 from gd2raft.store.raft.log import Entry
+from gd2raft.store.raft.timelines import Position
 
 pytestmark = pytest.mark.fast
 
@@ -42,6 +43,10 @@ class Peer:
     @property
     def last_applied(self) -> tuple[int, int]:
         return self.have, 1
+
+    @property
+    def position(self) -> Position:
+        return Position(*self.last_applied)
 
     def take_entries(self, entries: Sequence[Entry]) -> bool:
         if entries[0].index > self.have + 1:

@@ -20,6 +20,7 @@ from gd2raft.replication.follower import DEPTH_MAX, Follower, Upstream
 from gd2raft.rpc import methods
 from gd2raft.store.raft.local_log import Diverged
 from gd2raft.store.raft.log import Entry
+from gd2raft.store.raft.timelines import Position
 
 pytestmark = pytest.mark.fast
 DEADLINE_S = 10.0
@@ -71,6 +72,10 @@ class Peer:
     async def fetch(self, connection: object) -> None:
         raise AssertionError("no snapshot is needed")
 
+    @property
+    def position(self) -> Position:
+        return Position(*self.last_applied)
+
     def take_entries(self, entries: Sequence[Entry]) -> bool:
         self.offered += len(entries)
         if self.breaks:
@@ -104,6 +109,9 @@ class Peer:
 
     def heard_again(self, now: float) -> None:
         self.heard_entries += 1
+
+    def began(self) -> None:
+        pass
 
     def removed(self) -> None:
         raise AssertionError("nobody removed it")

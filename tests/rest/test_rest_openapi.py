@@ -200,6 +200,13 @@ DEVICES = (
 """And these: test_rest_devices.py."""
 LATER = ("user-add", "user-renew", "user-remove", "volume-tls", "volume-rekey", "client-rekey")
 """Not before all peers know them: test_rest_users.py, test_commands_volume_tls.py."""
+RECOVERY = (
+    "cluster-recovery-get",
+    "cluster-recover",
+    "cluster-history-get",
+    "cluster-history-keep",
+)
+"""These need real daemons: test_e2e_survivor.py, test_e2e_restored.py."""
 LAST = ("volume-stop", "volume-delete", "peer-remove")
 
 
@@ -242,7 +249,8 @@ def test_every_route_answers_as_its_description_says(rest: Rest) -> None:
         rest.do(lambda: rest.api.put(model.leftovers_prefix(OTHER) + "t1", left))
         if (
             endpoint.name in ("watch", "cluster-export")
-            or endpoint.name in (*LAST, *JOBS, *REPAIRS, *QUOTA, *BITROT, *DEVICES, *LATER)
+            or endpoint.name
+            in (*LAST, *JOBS, *REPAIRS, *QUOTA, *BITROT, *DEVICES, *LATER, *RECOVERY)
             or endpoint.name == "volume-start"
         ):
             continue

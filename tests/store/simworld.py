@@ -234,7 +234,15 @@ class World:
             elif alive():
                 self.fatal.append(f"{me.name}: {error}")
 
-        return Links(send, forward, forward_read, committed, fatal, changed)
+        def conflict(other: str, why: str) -> None:
+            if alive():
+                self.on_conflict(me, other, why)
+
+        return Links(send, forward, forward_read, committed, fatal, changed, on_conflict=conflict)
+
+    def on_conflict(self, peer: Peer, other: str, why: str) -> None:
+        """Histories cannot conflict unless a peer was restored. See simrestores.py."""
+        self.fatal.append(f"{peer.name}: {why}")
 
     def deliver(self, sender: str, to: str, data: bytes) -> None:
         if (frozen := self.peers[sender].frozen) is not None:

@@ -14,6 +14,7 @@ import pytest
 
 from gd2raft.store.raft import messages as m
 from gd2raft.store.raft.errors import BadMessage
+from gd2raft.store.raft.instructions import Conflict
 from gd2raft.store.raft.log import OPERATIONS, Config, Entry, HardState, Log, command
 from gd2raft.store.raft.raft_core import BUSY_COMMITS, RaftCore
 from gd2raft.store.raft.settings import Settings
@@ -158,10 +159,13 @@ def test_a_commit_index_counts_only_as_far_as_the_message_has_compared_the_logs(
     assert scene.core.commit_index == 2
 
 
-def test_an_attempt_to_replace_a_committed_entry_stops_the_peer() -> None:
+def test_an_attempt_to_replace_a_committed_entry_is_reported_and_changes_nothing() -> None:
     scene = Scene(entries=tuple(entry(i, 1) for i in range(1, 6)), commit=4)
-    with pytest.raises(AssertionError, match="committed"):
-        scene.say("b", append(2, (2, 1), entry(3, 2)))
+    scene.say("b", append(2, (2, 1), entry(3, 2)))
+    assert scene.core.take_instructions() == [
+        Conflict("b", "b wants to replace the committed entry 3")
+    ]
+    assert (scene.core.log.last_index, scene.core.log.last_term, scene.core.leader) == (5, 1, "")
 
 
 def test_d3_an_acknowledgement_of_an_older_leadership_counts_for_nothing() -> None:

@@ -187,10 +187,22 @@ size_t gd2_write_answer(uint8_t *out, size_t room, struct gd2_answer *message)
 static bool complete_follow_request(struct gd2_follow_request *m, bool strict)
 {
 	if (!m->runs_present) {
-		if (strict && (m->unknown_count))
+		if (strict && (m->mark_present || m->checksum_present || m->unknown_count))
 			return false;
 		m->runs = false;
 		m->runs_present = true;
+	}
+	if (!m->mark_present) {
+		if (strict && (m->checksum_present || m->unknown_count))
+			return false;
+		m->mark = 0;
+		m->mark_present = true;
+	}
+	if (!m->checksum_present) {
+		if (strict && (m->unknown_count))
+			return false;
+		m->checksum = 0;
+		m->checksum_present = true;
 	}
 	(void)strict;
 	m->unknown_count = 0;
@@ -474,6 +486,24 @@ size_t gd2_write_lease(uint8_t *out, size_t room, struct gd2_lease *message)
 /* Check text limits and set omitted fields to their defaults. With `strict`, no field may follow an omitted one. */
 static bool complete_missed(struct gd2_missed *m, bool strict)
 {
+	if (!m->term_present) {
+		if (strict && (m->mark_present || m->checksum_present || m->unknown_count))
+			return false;
+		m->term = 0;
+		m->term_present = true;
+	}
+	if (!m->mark_present) {
+		if (strict && (m->checksum_present || m->unknown_count))
+			return false;
+		m->mark = 0;
+		m->mark_present = true;
+	}
+	if (!m->checksum_present) {
+		if (strict && (m->unknown_count))
+			return false;
+		m->checksum = 0;
+		m->checksum_present = true;
+	}
 	(void)strict;
 	m->unknown_count = 0;
 	return true;
@@ -517,6 +547,56 @@ size_t gd2_write_run(uint8_t *out, size_t room, struct gd2_run *message)
 	size_t made = 0;
 
 	if (!complete_run(message, false) || cbor_encode_gd2_run(out, room, message, &made))
+		return 0;
+	return made;
+}
+
+/* Check text limits and set omitted fields to their defaults. With `strict`, no field may follow an omitted one. */
+static bool complete_stored(struct gd2_stored *m, bool strict)
+{
+	(void)strict;
+	m->unknown_count = 0;
+	return true;
+}
+
+bool gd2_read_stored(const uint8_t *data, size_t bytes, struct gd2_stored *message)
+{
+	size_t taken = 0;
+
+	return gd2_sound(data, bytes, GD2_DEPTH_MAX) && !cbor_decode_gd2_stored(data, bytes, message, &taken) && taken == bytes &&
+	       complete_stored(message, true);
+}
+
+size_t gd2_write_stored(uint8_t *out, size_t room, struct gd2_stored *message)
+{
+	size_t made = 0;
+
+	if (!complete_stored(message, false) || cbor_encode_gd2_stored(out, room, message, &made))
+		return 0;
+	return made;
+}
+
+/* Check text limits and set omitted fields to their defaults. With `strict`, no field may follow an omitted one. */
+static bool complete_stored_reply(struct gd2_stored_reply *m, bool strict)
+{
+	(void)strict;
+	m->unknown_count = 0;
+	return true;
+}
+
+bool gd2_read_stored_reply(const uint8_t *data, size_t bytes, struct gd2_stored_reply *message)
+{
+	size_t taken = 0;
+
+	return gd2_sound(data, bytes, GD2_DEPTH_MAX) && !cbor_decode_gd2_stored_reply(data, bytes, message, &taken) && taken == bytes &&
+	       complete_stored_reply(message, true);
+}
+
+size_t gd2_write_stored_reply(uint8_t *out, size_t room, struct gd2_stored_reply *message)
+{
+	size_t made = 0;
+
+	if (!complete_stored_reply(message, false) || cbor_encode_gd2_stored_reply(out, room, message, &made))
 		return 0;
 	return made;
 }
@@ -992,6 +1072,38 @@ static bool complete_recovered(struct gd2_recovered *m, bool strict)
 		return false;
 	if (gd2_characters(&m->by) > 255)
 		return false;
+	if (!m->detached_present) {
+		if (strict && (m->history_present || m->pool_key_present || m->secret_present || m->address_present || m->unknown_count))
+			return false;
+		m->detached = false;
+		m->detached_present = true;
+	}
+	if (!m->history_present) {
+		if (strict && (m->pool_key_present || m->secret_present || m->address_present || m->unknown_count))
+			return false;
+		m->history = (struct zcbor_string){.value = (const uint8_t *)"", .len = 0};
+		m->history_present = true;
+	}
+	if (!m->pool_key_present) {
+		if (strict && (m->secret_present || m->address_present || m->unknown_count))
+			return false;
+		m->pool_key = (struct zcbor_string){.value = (const uint8_t *)"", .len = 0};
+		m->pool_key_present = true;
+	}
+	if (!m->secret_present) {
+		if (strict && (m->address_present || m->unknown_count))
+			return false;
+		m->secret = (struct zcbor_string){.value = (const uint8_t *)"", .len = 0};
+		m->secret_present = true;
+	}
+	if (!m->address_present) {
+		if (strict && (m->unknown_count))
+			return false;
+		m->address = gd2_text("");
+		m->address_present = true;
+	} else if (gd2_characters(&m->address) > 255) {
+		return false;
+	}
 	(void)strict;
 	m->unknown_count = 0;
 	return true;
@@ -1340,6 +1452,87 @@ size_t gd2_write_reach_answer(uint8_t *out, size_t room, struct gd2_reach_answer
 	return made;
 }
 
+/* Check text limits and set omitted fields to their defaults. With `strict`, no field may follow an omitted one. */
+static bool complete_history_query(struct gd2_history_query *m, bool strict)
+{
+	if (gd2_characters(&m->address) > 255)
+		return false;
+	(void)strict;
+	m->unknown_count = 0;
+	return true;
+}
+
+bool gd2_read_history_query(const uint8_t *data, size_t bytes, struct gd2_history_query *message)
+{
+	size_t taken = 0;
+
+	return gd2_sound(data, bytes, GD2_DEPTH_MAX) && !cbor_decode_gd2_history_query(data, bytes, message, &taken) && taken == bytes &&
+	       complete_history_query(message, true);
+}
+
+size_t gd2_write_history_query(uint8_t *out, size_t room, struct gd2_history_query *message)
+{
+	size_t made = 0;
+
+	if (!complete_history_query(message, false) || cbor_encode_gd2_history_query(out, room, message, &made))
+		return 0;
+	return made;
+}
+
+/* Check text limits and set omitted fields to their defaults. With `strict`, no field may follow an omitted one. */
+static bool complete_history_answer(struct gd2_history_answer *m, bool strict)
+{
+	(void)strict;
+	m->unknown_count = 0;
+	return true;
+}
+
+bool gd2_read_history_answer(const uint8_t *data, size_t bytes, struct gd2_history_answer *message)
+{
+	size_t taken = 0;
+
+	return gd2_sound(data, bytes, GD2_DEPTH_MAX) && !cbor_decode_gd2_history_answer(data, bytes, message, &taken) && taken == bytes &&
+	       complete_history_answer(message, true);
+}
+
+size_t gd2_write_history_answer(uint8_t *out, size_t room, struct gd2_history_answer *message)
+{
+	size_t made = 0;
+
+	if (!complete_history_answer(message, false) || cbor_encode_gd2_history_answer(out, room, message, &made))
+		return 0;
+	return made;
+}
+
+/* Check text limits and set omitted fields to their defaults. With `strict`, no field may follow an omitted one. */
+static bool complete_history_choice(struct gd2_history_choice *m, bool strict)
+{
+	if (gd2_characters(&m->peer_id) > 255)
+		return false;
+	if (gd2_characters(&m->address) > 255)
+		return false;
+	(void)strict;
+	m->unknown_count = 0;
+	return true;
+}
+
+bool gd2_read_history_choice(const uint8_t *data, size_t bytes, struct gd2_history_choice *message)
+{
+	size_t taken = 0;
+
+	return gd2_sound(data, bytes, GD2_DEPTH_MAX) && !cbor_decode_gd2_history_choice(data, bytes, message, &taken) && taken == bytes &&
+	       complete_history_choice(message, true);
+}
+
+size_t gd2_write_history_choice(uint8_t *out, size_t room, struct gd2_history_choice *message)
+{
+	size_t made = 0;
+
+	if (!complete_history_choice(message, false) || cbor_encode_gd2_history_choice(out, room, message, &made))
+		return 0;
+	return made;
+}
+
 /* Wrappers with the generic signatures that the table needs. */
 static bool read_hello_info(const uint8_t *data, size_t bytes, void *message)
 {
@@ -1489,6 +1682,26 @@ static bool read_run(const uint8_t *data, size_t bytes, void *message)
 static size_t write_run(uint8_t *out, size_t room, void *message)
 {
 	return gd2_write_run(out, room, message);
+}
+
+static bool read_stored(const uint8_t *data, size_t bytes, void *message)
+{
+	return gd2_read_stored(data, bytes, message);
+}
+
+static size_t write_stored(uint8_t *out, size_t room, void *message)
+{
+	return gd2_write_stored(out, room, message);
+}
+
+static bool read_stored_reply(const uint8_t *data, size_t bytes, void *message)
+{
+	return gd2_read_stored_reply(data, bytes, message);
+}
+
+static size_t write_stored_reply(uint8_t *out, size_t room, void *message)
+{
+	return gd2_write_stored_reply(out, room, message);
 }
 
 static bool read_expect_message(const uint8_t *data, size_t bytes, void *message)
@@ -1731,6 +1944,36 @@ static size_t write_reach_answer(uint8_t *out, size_t room, void *message)
 	return gd2_write_reach_answer(out, room, message);
 }
 
+static bool read_history_query(const uint8_t *data, size_t bytes, void *message)
+{
+	return gd2_read_history_query(data, bytes, message);
+}
+
+static size_t write_history_query(uint8_t *out, size_t room, void *message)
+{
+	return gd2_write_history_query(out, room, message);
+}
+
+static bool read_history_answer(const uint8_t *data, size_t bytes, void *message)
+{
+	return gd2_read_history_answer(data, bytes, message);
+}
+
+static size_t write_history_answer(uint8_t *out, size_t room, void *message)
+{
+	return gd2_write_history_answer(out, room, message);
+}
+
+static bool read_history_choice(const uint8_t *data, size_t bytes, void *message)
+{
+	return gd2_read_history_choice(data, bytes, message);
+}
+
+static size_t write_history_choice(uint8_t *out, size_t room, void *message)
+{
+	return gd2_write_history_choice(out, room, message);
+}
+
 const struct gd2_message gd2_messages[GD2_MESSAGES] = {
 	{"hello-info", sizeof(struct gd2_hello_info), read_hello_info, write_hello_info},
 	{"raft-message", sizeof(struct gd2_raft_message), read_raft_message, write_raft_message},
@@ -1747,6 +1990,8 @@ const struct gd2_message gd2_messages[GD2_MESSAGES] = {
 	{"lease", sizeof(struct gd2_lease), read_lease, write_lease},
 	{"missed", sizeof(struct gd2_missed), read_missed, write_missed},
 	{"run", sizeof(struct gd2_run), read_run, write_run},
+	{"stored", sizeof(struct gd2_stored), read_stored, write_stored},
+	{"stored-reply", sizeof(struct gd2_stored_reply), read_stored_reply, write_stored_reply},
 	{"expect-message", sizeof(struct gd2_expect_message), read_expect_message, write_expect_message},
 	{"host-message", sizeof(struct gd2_host_message), read_host_message, write_host_message},
 	{"command-message", sizeof(struct gd2_command_message), read_command_message, write_command_message},
@@ -1771,4 +2016,7 @@ const struct gd2_message gd2_messages[GD2_MESSAGES] = {
 	{"reach-check", sizeof(struct gd2_reach_check), read_reach_check, write_reach_check},
 	{"reach-query", sizeof(struct gd2_reach_query), read_reach_query, write_reach_query},
 	{"reach-answer", sizeof(struct gd2_reach_answer), read_reach_answer, write_reach_answer},
+	{"history-query", sizeof(struct gd2_history_query), read_history_query, write_history_query},
+	{"history-answer", sizeof(struct gd2_history_answer), read_history_answer, write_history_answer},
+	{"history-choice", sizeof(struct gd2_history_choice), read_history_choice, write_history_choice},
 };

@@ -45,6 +45,10 @@ bool gd2_read_missed(const uint8_t *data, size_t bytes, struct gd2_missed *messa
 size_t gd2_write_missed(uint8_t *out, size_t room, struct gd2_missed *message);
 bool gd2_read_run(const uint8_t *data, size_t bytes, struct gd2_run *message);
 size_t gd2_write_run(uint8_t *out, size_t room, struct gd2_run *message);
+bool gd2_read_stored(const uint8_t *data, size_t bytes, struct gd2_stored *message);
+size_t gd2_write_stored(uint8_t *out, size_t room, struct gd2_stored *message);
+bool gd2_read_stored_reply(const uint8_t *data, size_t bytes, struct gd2_stored_reply *message);
+size_t gd2_write_stored_reply(uint8_t *out, size_t room, struct gd2_stored_reply *message);
 bool gd2_read_expect_message(const uint8_t *data, size_t bytes, struct gd2_expect_message *message);
 size_t gd2_write_expect_message(uint8_t *out, size_t room, struct gd2_expect_message *message);
 bool gd2_read_host_message(const uint8_t *data, size_t bytes, struct gd2_host_message *message);
@@ -93,6 +97,12 @@ bool gd2_read_reach_query(const uint8_t *data, size_t bytes, struct gd2_reach_qu
 size_t gd2_write_reach_query(uint8_t *out, size_t room, struct gd2_reach_query *message);
 bool gd2_read_reach_answer(const uint8_t *data, size_t bytes, struct gd2_reach_answer *message);
 size_t gd2_write_reach_answer(uint8_t *out, size_t room, struct gd2_reach_answer *message);
+bool gd2_read_history_query(const uint8_t *data, size_t bytes, struct gd2_history_query *message);
+size_t gd2_write_history_query(uint8_t *out, size_t room, struct gd2_history_query *message);
+bool gd2_read_history_answer(const uint8_t *data, size_t bytes, struct gd2_history_answer *message);
+size_t gd2_write_history_answer(uint8_t *out, size_t room, struct gd2_history_answer *message);
+bool gd2_read_history_choice(const uint8_t *data, size_t bytes, struct gd2_history_choice *message);
+size_t gd2_write_history_choice(uint8_t *out, size_t room, struct gd2_history_choice *message);
 
 typedef bool (*gd2_reader)(const uint8_t *data, size_t bytes, void *message);
 typedef size_t (*gd2_writer)(uint8_t *out, size_t room, void *message);
@@ -121,6 +131,8 @@ enum gd2_message_number {
 	GD2_N_LEASE,
 	GD2_N_MISSED,
 	GD2_N_RUN,
+	GD2_N_STORED,
+	GD2_N_STORED_REPLY,
 	GD2_N_EXPECT_MESSAGE,
 	GD2_N_HOST_MESSAGE,
 	GD2_N_COMMAND_MESSAGE,
@@ -145,9 +157,12 @@ enum gd2_message_number {
 	GD2_N_REACH_CHECK,
 	GD2_N_REACH_QUERY,
 	GD2_N_REACH_ANSWER,
+	GD2_N_HISTORY_QUERY,
+	GD2_N_HISTORY_ANSWER,
+	GD2_N_HISTORY_CHOICE,
 };
 
-#define GD2_MESSAGES 39
+#define GD2_MESSAGES 44
 extern const struct gd2_message gd2_messages[GD2_MESSAGES];
 
 /* A union that can hold any message. */
@@ -167,6 +182,8 @@ union gd2_any_message {
 	struct gd2_lease lease_message;
 	struct gd2_missed missed_message;
 	struct gd2_run run_message;
+	struct gd2_stored stored_message;
+	struct gd2_stored_reply stored_reply_message;
 	struct gd2_expect_message expect_message_message;
 	struct gd2_host_message host_message_message;
 	struct gd2_command_message command_message_message;
@@ -191,6 +208,9 @@ union gd2_any_message {
 	struct gd2_reach_check reach_check_message;
 	struct gd2_reach_query reach_query_message;
 	struct gd2_reach_answer reach_answer_message;
+	struct gd2_history_query history_query_message;
+	struct gd2_history_answer history_answer_message;
+	struct gd2_history_choice history_choice_message;
 };
 
 #endif

@@ -32,9 +32,18 @@ static bool decode_repeated_gd2_hello_info_address(zcbor_state_t *state, struct 
 static bool decode_repeated_gd2_hello_info_op_version_max(zcbor_state_t *state, uint64_t *result);
 static bool decode_repeated_gd2_hello_info_instance(zcbor_state_t *state, struct zcbor_string *result);
 static bool decode_repeated_gd2_hello_info_feature_level(zcbor_state_t *state, uint64_t *result);
+static bool decode_repeated_gd2_follow_request_mark(zcbor_state_t *state, uint64_t *result);
+static bool decode_repeated_gd2_follow_request_checksum(zcbor_state_t *state, uint64_t *result);
 static bool decode_repeated_gd2_follow_reply_leader(zcbor_state_t *state, struct zcbor_string *result);
 static bool decode_repeated_gd2_follow_reply_leader_address(zcbor_state_t *state, struct zcbor_string *result);
 static bool decode_repeated_gd2_snapshot_chunk_meta(zcbor_state_t *state, struct zcbor_string *result);
+static bool decode_repeated_gd2_missed_term(zcbor_state_t *state, uint64_t *result);
+static bool decode_repeated_gd2_missed_mark(zcbor_state_t *state, uint64_t *result);
+static bool decode_repeated_gd2_missed_checksum(zcbor_state_t *state, uint64_t *result);
+static bool decode_repeated_gd2_recovered_history(zcbor_state_t *state, struct zcbor_string *result);
+static bool decode_repeated_gd2_recovered_pool_key(zcbor_state_t *state, struct zcbor_string *result);
+static bool decode_repeated_gd2_recovered_secret(zcbor_state_t *state, struct zcbor_string *result);
+static bool decode_repeated_gd2_recovered_address(zcbor_state_t *state, struct zcbor_string *result);
 static bool decode_repeated_gd2_volfile_query_known(zcbor_state_t *state, struct zcbor_string *result);
 static bool decode_repeated_gd2_volfile_query_wait_ms(zcbor_state_t *state, uint64_t *result);
 static bool decode_repeated_gd2_pool_state_voters_items(zcbor_state_t *state, struct zcbor_string *result);
@@ -79,6 +88,9 @@ static bool decode_gd2_peer_state_notices(zcbor_state_t *state, struct gd2_peer_
 static bool decode_gd2_command_message_expect(zcbor_state_t *state, struct gd2_command_message_expect *result);
 static bool decode_gd2_command_message_resolved(zcbor_state_t *state, struct gd2_command_message_resolved *result);
 static bool decode_gd2_reach_query_checks(zcbor_state_t *state, struct gd2_reach_query_checks *result);
+static bool decode_gd2_history_choice(zcbor_state_t *state, struct gd2_history_choice *result);
+static bool decode_gd2_history_answer(zcbor_state_t *state, struct gd2_history_answer *result);
+static bool decode_gd2_history_query(zcbor_state_t *state, struct gd2_history_query *result);
 static bool decode_gd2_reach_answer(zcbor_state_t *state, struct gd2_reach_answer *result);
 static bool decode_gd2_reach_query(zcbor_state_t *state, struct gd2_reach_query *result);
 static bool decode_gd2_reach_check(zcbor_state_t *state, struct gd2_reach_check *result);
@@ -103,6 +115,8 @@ static bool decode_gd2_done_message(zcbor_state_t *state, struct gd2_done_messag
 static bool decode_gd2_command_message(zcbor_state_t *state, struct gd2_command_message *result);
 static bool decode_gd2_host_message(zcbor_state_t *state, struct gd2_host_message *result);
 static bool decode_gd2_expect_message(zcbor_state_t *state, struct gd2_expect_message *result);
+static bool decode_gd2_stored_reply(zcbor_state_t *state, struct gd2_stored_reply *result);
+static bool decode_gd2_stored(zcbor_state_t *state, struct gd2_stored *result);
 static bool decode_gd2_run(zcbor_state_t *state, struct gd2_run *result);
 static bool decode_gd2_missed(zcbor_state_t *state, struct gd2_missed *result);
 static bool decode_gd2_lease(zcbor_state_t *state, struct gd2_lease *result);
@@ -207,6 +221,30 @@ static bool decode_repeated_gd2_hello_info_feature_level(
 	return res;
 }
 
+static bool decode_repeated_gd2_follow_request_mark(
+		zcbor_state_t *state, uint64_t *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_uint64_decode(state, (&(*result))))
+	&& ((((*result) <= INT64_MAX)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool decode_repeated_gd2_follow_request_checksum(
+		zcbor_state_t *state, uint64_t *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_uint64_decode(state, (&(*result))))
+	&& ((((*result) <= UINT32_MAX)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
 static bool decode_repeated_gd2_follow_reply_leader(
 		zcbor_state_t *state, struct zcbor_string *result)
 {
@@ -241,6 +279,94 @@ static bool decode_repeated_gd2_snapshot_chunk_meta(
 	bool res = (((zcbor_bstr_decode(state, (&(*result))))
 	&& ((((*result).len >= 0)
 	&& ((*result).len <= 65536)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool decode_repeated_gd2_missed_term(
+		zcbor_state_t *state, uint64_t *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_uint64_decode(state, (&(*result))))
+	&& ((((*result) <= INT64_MAX)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool decode_repeated_gd2_missed_mark(
+		zcbor_state_t *state, uint64_t *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_uint64_decode(state, (&(*result))))
+	&& ((((*result) <= INT64_MAX)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool decode_repeated_gd2_missed_checksum(
+		zcbor_state_t *state, uint64_t *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_uint64_decode(state, (&(*result))))
+	&& ((((*result) <= UINT32_MAX)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool decode_repeated_gd2_recovered_history(
+		zcbor_state_t *state, struct zcbor_string *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_bstr_decode(state, (&(*result))))
+	&& ((((*result).len >= 0)
+	&& ((*result).len <= 3932160)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool decode_repeated_gd2_recovered_pool_key(
+		zcbor_state_t *state, struct zcbor_string *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_bstr_decode(state, (&(*result))))
+	&& ((((*result).len >= 0)
+	&& ((*result).len <= 1024)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool decode_repeated_gd2_recovered_secret(
+		zcbor_state_t *state, struct zcbor_string *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_bstr_decode(state, (&(*result))))
+	&& ((((*result).len >= 0)
+	&& ((*result).len <= 1024)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool decode_repeated_gd2_recovered_address(
+		zcbor_state_t *state, struct zcbor_string *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_tstr_decode(state, (&(*result))))
+	&& ((((*result).len >= 0)
+	&& ((*result).len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))));
 
 	log_result(state, res, __func__);
 	return res;
@@ -919,6 +1045,77 @@ static bool decode_gd2_reach_query_checks(
 	return res;
 }
 
+static bool decode_gd2_history_choice(
+		zcbor_state_t *state, struct gd2_history_choice *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_list_start_decode(state) && ((((zcbor_tstr_decode(state, (&(*result).peer_id)))
+	&& ((((*result).peer_id.len >= 0)
+	&& ((*result).peer_id.len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false)))
+	&& ((zcbor_tstr_decode(state, (&(*result).address)))
+	&& ((((*result).address.len >= 0)
+	&& ((*result).address.len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false)))
+	&& zcbor_multi_decode(0, 64, &(*result).unknown_count, (zcbor_decoder_t *)zcbor_any_skip, state, NULL, 0)) || (zcbor_list_map_end_force_decode(state), false)) && zcbor_list_end_decode(state))));
+
+	if (false) {
+		/* For testing that the types of the arguments are correct.
+		 * A compiler error here means a bug in zcbor.
+		 */
+		zcbor_any_skip(state, NULL);
+	}
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool decode_gd2_history_answer(
+		zcbor_state_t *state, struct gd2_history_answer *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_list_start_decode(state) && ((((zcbor_bstr_decode(state, (&(*result).history)))
+	&& ((((*result).history.len >= 0)
+	&& ((*result).history.len <= 3932160)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false)))
+	&& ((zcbor_bool_decode(state, (&(*result).member))))
+	&& zcbor_multi_decode(0, 64, &(*result).unknown_count, (zcbor_decoder_t *)zcbor_any_skip, state, NULL, 0)) || (zcbor_list_map_end_force_decode(state), false)) && zcbor_list_end_decode(state))));
+
+	if (false) {
+		/* For testing that the types of the arguments are correct.
+		 * A compiler error here means a bug in zcbor.
+		 */
+		zcbor_any_skip(state, NULL);
+	}
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool decode_gd2_history_query(
+		zcbor_state_t *state, struct gd2_history_query *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_list_start_decode(state) && ((((zcbor_bstr_decode(state, (&(*result).history)))
+	&& ((((*result).history.len >= 0)
+	&& ((*result).history.len <= 3932160)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false)))
+	&& ((zcbor_tstr_decode(state, (&(*result).address)))
+	&& ((((*result).address.len >= 0)
+	&& ((*result).address.len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false)))
+	&& ((zcbor_bool_decode(state, (&(*result).leads))))
+	&& zcbor_multi_decode(0, 64, &(*result).unknown_count, (zcbor_decoder_t *)zcbor_any_skip, state, NULL, 0)) || (zcbor_list_map_end_force_decode(state), false)) && zcbor_list_end_decode(state))));
+
+	if (false) {
+		/* For testing that the types of the arguments are correct.
+		 * A compiler error here means a bug in zcbor.
+		 */
+		zcbor_any_skip(state, NULL);
+	}
+
+	log_result(state, res, __func__);
+	return res;
+}
+
 static bool decode_gd2_reach_answer(
 		zcbor_state_t *state, struct gd2_reach_answer *result)
 {
@@ -1186,6 +1383,11 @@ static bool decode_gd2_recovered(
 	&& ((zcbor_tstr_decode(state, (&(*result).by)))
 	&& ((((*result).by.len >= 0)
 	&& ((*result).by.len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false)))
+	&& ((*result).detached_present = ((zcbor_bool_decode(state, (&(*result).detached)))), 1)
+	&& zcbor_present_decode(&((*result).history_present), (zcbor_decoder_t *)decode_repeated_gd2_recovered_history, state, (&(*result).history))
+	&& zcbor_present_decode(&((*result).pool_key_present), (zcbor_decoder_t *)decode_repeated_gd2_recovered_pool_key, state, (&(*result).pool_key))
+	&& zcbor_present_decode(&((*result).secret_present), (zcbor_decoder_t *)decode_repeated_gd2_recovered_secret, state, (&(*result).secret))
+	&& zcbor_present_decode(&((*result).address_present), (zcbor_decoder_t *)decode_repeated_gd2_recovered_address, state, (&(*result).address))
 	&& zcbor_multi_decode(0, 64, &(*result).unknown_count, (zcbor_decoder_t *)zcbor_any_skip, state, NULL, 0)) || (zcbor_list_map_end_force_decode(state), false)) && zcbor_list_end_decode(state))));
 
 	if (false) {
@@ -1193,6 +1395,10 @@ static bool decode_gd2_recovered(
 		 * A compiler error here means a bug in zcbor.
 		 */
 		zcbor_any_skip(state, NULL);
+		decode_repeated_gd2_recovered_history(state, (&(*result).history));
+		decode_repeated_gd2_recovered_pool_key(state, (&(*result).pool_key));
+		decode_repeated_gd2_recovered_secret(state, (&(*result).secret));
+		decode_repeated_gd2_recovered_address(state, (&(*result).address));
 	}
 
 	log_result(state, res, __func__);
@@ -1557,6 +1763,45 @@ static bool decode_gd2_expect_message(
 	return res;
 }
 
+static bool decode_gd2_stored_reply(
+		zcbor_state_t *state, struct gd2_stored_reply *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_list_start_decode(state) && ((((zcbor_bool_decode(state, (&(*result).complete))))
+	&& zcbor_multi_decode(0, 64, &(*result).unknown_count, (zcbor_decoder_t *)zcbor_any_skip, state, NULL, 0)) || (zcbor_list_map_end_force_decode(state), false)) && zcbor_list_end_decode(state))));
+
+	if (false) {
+		/* For testing that the types of the arguments are correct.
+		 * A compiler error here means a bug in zcbor.
+		 */
+		zcbor_any_skip(state, NULL);
+	}
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool decode_gd2_stored(
+		zcbor_state_t *state, struct gd2_stored *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_list_start_decode(state) && ((((zcbor_uint64_decode(state, (&(*result).index)))
+	&& ((((*result).index <= INT64_MAX)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false)))
+	&& zcbor_multi_decode(0, 64, &(*result).unknown_count, (zcbor_decoder_t *)zcbor_any_skip, state, NULL, 0)) || (zcbor_list_map_end_force_decode(state), false)) && zcbor_list_end_decode(state))));
+
+	if (false) {
+		/* For testing that the types of the arguments are correct.
+		 * A compiler error here means a bug in zcbor.
+		 */
+		zcbor_any_skip(state, NULL);
+	}
+
+	log_result(state, res, __func__);
+	return res;
+}
+
 static bool decode_gd2_run(
 		zcbor_state_t *state, struct gd2_run *result)
 {
@@ -1585,6 +1830,9 @@ static bool decode_gd2_missed(
 
 	bool res = (((zcbor_list_start_decode(state) && ((((zcbor_uint64_decode(state, (&(*result).index)))
 	&& ((((*result).index <= INT64_MAX)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false)))
+	&& zcbor_present_decode(&((*result).term_present), (zcbor_decoder_t *)decode_repeated_gd2_missed_term, state, (&(*result).term))
+	&& zcbor_present_decode(&((*result).mark_present), (zcbor_decoder_t *)decode_repeated_gd2_missed_mark, state, (&(*result).mark))
+	&& zcbor_present_decode(&((*result).checksum_present), (zcbor_decoder_t *)decode_repeated_gd2_missed_checksum, state, (&(*result).checksum))
 	&& zcbor_multi_decode(0, 64, &(*result).unknown_count, (zcbor_decoder_t *)zcbor_any_skip, state, NULL, 0)) || (zcbor_list_map_end_force_decode(state), false)) && zcbor_list_end_decode(state))));
 
 	if (false) {
@@ -1592,6 +1840,9 @@ static bool decode_gd2_missed(
 		 * A compiler error here means a bug in zcbor.
 		 */
 		zcbor_any_skip(state, NULL);
+		decode_repeated_gd2_missed_term(state, (&(*result).term));
+		decode_repeated_gd2_missed_mark(state, (&(*result).mark));
+		decode_repeated_gd2_missed_checksum(state, (&(*result).checksum));
 	}
 
 	log_result(state, res, __func__);
@@ -1781,6 +2032,8 @@ static bool decode_gd2_follow_request(
 	&& ((zcbor_uint64_decode(state, (&(*result).member_since)))
 	&& ((((*result).member_since <= INT64_MAX)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false)))
 	&& ((*result).runs_present = ((zcbor_bool_decode(state, (&(*result).runs)))), 1)
+	&& zcbor_present_decode(&((*result).mark_present), (zcbor_decoder_t *)decode_repeated_gd2_follow_request_mark, state, (&(*result).mark))
+	&& zcbor_present_decode(&((*result).checksum_present), (zcbor_decoder_t *)decode_repeated_gd2_follow_request_checksum, state, (&(*result).checksum))
 	&& zcbor_multi_decode(0, 64, &(*result).unknown_count, (zcbor_decoder_t *)zcbor_any_skip, state, NULL, 0)) || (zcbor_list_map_end_force_decode(state), false)) && zcbor_list_end_decode(state))));
 
 	if (false) {
@@ -1788,6 +2041,8 @@ static bool decode_gd2_follow_request(
 		 * A compiler error here means a bug in zcbor.
 		 */
 		zcbor_any_skip(state, NULL);
+		decode_repeated_gd2_follow_request_mark(state, (&(*result).mark));
+		decode_repeated_gd2_follow_request_checksum(state, (&(*result).checksum));
 	}
 
 	log_result(state, res, __func__);
@@ -2097,6 +2352,30 @@ int cbor_decode_gd2_run(
 }
 
 
+int cbor_decode_gd2_stored(
+		const uint8_t *payload, size_t payload_len,
+		struct gd2_stored *result,
+		size_t *payload_len_out)
+{
+	zcbor_state_t states[3];
+
+	return zcbor_entry_function(payload, payload_len, (void *)result, payload_len_out, states,
+		(zcbor_decoder_t *)decode_gd2_stored, sizeof(states) / sizeof(zcbor_state_t), 1);
+}
+
+
+int cbor_decode_gd2_stored_reply(
+		const uint8_t *payload, size_t payload_len,
+		struct gd2_stored_reply *result,
+		size_t *payload_len_out)
+{
+	zcbor_state_t states[3];
+
+	return zcbor_entry_function(payload, payload_len, (void *)result, payload_len_out, states,
+		(zcbor_decoder_t *)decode_gd2_stored_reply, sizeof(states) / sizeof(zcbor_state_t), 1);
+}
+
+
 int cbor_decode_gd2_expect_message(
 		const uint8_t *payload, size_t payload_len,
 		struct gd2_expect_message *result,
@@ -2382,4 +2661,40 @@ int cbor_decode_gd2_reach_answer(
 
 	return zcbor_entry_function(payload, payload_len, (void *)result, payload_len_out, states,
 		(zcbor_decoder_t *)decode_gd2_reach_answer, sizeof(states) / sizeof(zcbor_state_t), 1);
+}
+
+
+int cbor_decode_gd2_history_query(
+		const uint8_t *payload, size_t payload_len,
+		struct gd2_history_query *result,
+		size_t *payload_len_out)
+{
+	zcbor_state_t states[3];
+
+	return zcbor_entry_function(payload, payload_len, (void *)result, payload_len_out, states,
+		(zcbor_decoder_t *)decode_gd2_history_query, sizeof(states) / sizeof(zcbor_state_t), 1);
+}
+
+
+int cbor_decode_gd2_history_answer(
+		const uint8_t *payload, size_t payload_len,
+		struct gd2_history_answer *result,
+		size_t *payload_len_out)
+{
+	zcbor_state_t states[3];
+
+	return zcbor_entry_function(payload, payload_len, (void *)result, payload_len_out, states,
+		(zcbor_decoder_t *)decode_gd2_history_answer, sizeof(states) / sizeof(zcbor_state_t), 1);
+}
+
+
+int cbor_decode_gd2_history_choice(
+		const uint8_t *payload, size_t payload_len,
+		struct gd2_history_choice *result,
+		size_t *payload_len_out)
+{
+	zcbor_state_t states[3];
+
+	return zcbor_entry_function(payload, payload_len, (void *)result, payload_len_out, states,
+		(zcbor_decoder_t *)decode_gd2_history_choice, sizeof(states) / sizeof(zcbor_state_t), 1);
 }

@@ -112,6 +112,18 @@ int cbor_decode_gd2_run(
 		size_t *payload_len_out);
 
 
+int cbor_decode_gd2_stored(
+		const uint8_t *payload, size_t payload_len,
+		struct gd2_stored *result,
+		size_t *payload_len_out);
+
+
+int cbor_decode_gd2_stored_reply(
+		const uint8_t *payload, size_t payload_len,
+		struct gd2_stored_reply *result,
+		size_t *payload_len_out);
+
+
 int cbor_decode_gd2_expect_message(
 		const uint8_t *payload, size_t payload_len,
 		struct gd2_expect_message *result,
@@ -253,6 +265,24 @@ int cbor_decode_gd2_reach_query(
 int cbor_decode_gd2_reach_answer(
 		const uint8_t *payload, size_t payload_len,
 		struct gd2_reach_answer *result,
+		size_t *payload_len_out);
+
+
+int cbor_decode_gd2_history_query(
+		const uint8_t *payload, size_t payload_len,
+		struct gd2_history_query *result,
+		size_t *payload_len_out);
+
+
+int cbor_decode_gd2_history_answer(
+		const uint8_t *payload, size_t payload_len,
+		struct gd2_history_answer *result,
+		size_t *payload_len_out);
+
+
+int cbor_decode_gd2_history_choice(
+		const uint8_t *payload, size_t payload_len,
+		struct gd2_history_choice *result,
 		size_t *payload_len_out);
 
 

@@ -32,9 +32,18 @@ static bool encode_repeated_gd2_hello_info_address(zcbor_state_t *state, const s
 static bool encode_repeated_gd2_hello_info_op_version_max(zcbor_state_t *state, const uint64_t *input);
 static bool encode_repeated_gd2_hello_info_instance(zcbor_state_t *state, const struct zcbor_string *input);
 static bool encode_repeated_gd2_hello_info_feature_level(zcbor_state_t *state, const uint64_t *input);
+static bool encode_repeated_gd2_follow_request_mark(zcbor_state_t *state, const uint64_t *input);
+static bool encode_repeated_gd2_follow_request_checksum(zcbor_state_t *state, const uint64_t *input);
 static bool encode_repeated_gd2_follow_reply_leader(zcbor_state_t *state, const struct zcbor_string *input);
 static bool encode_repeated_gd2_follow_reply_leader_address(zcbor_state_t *state, const struct zcbor_string *input);
 static bool encode_repeated_gd2_snapshot_chunk_meta(zcbor_state_t *state, const struct zcbor_string *input);
+static bool encode_repeated_gd2_missed_term(zcbor_state_t *state, const uint64_t *input);
+static bool encode_repeated_gd2_missed_mark(zcbor_state_t *state, const uint64_t *input);
+static bool encode_repeated_gd2_missed_checksum(zcbor_state_t *state, const uint64_t *input);
+static bool encode_repeated_gd2_recovered_history(zcbor_state_t *state, const struct zcbor_string *input);
+static bool encode_repeated_gd2_recovered_pool_key(zcbor_state_t *state, const struct zcbor_string *input);
+static bool encode_repeated_gd2_recovered_secret(zcbor_state_t *state, const struct zcbor_string *input);
+static bool encode_repeated_gd2_recovered_address(zcbor_state_t *state, const struct zcbor_string *input);
 static bool encode_repeated_gd2_volfile_query_known(zcbor_state_t *state, const struct zcbor_string *input);
 static bool encode_repeated_gd2_volfile_query_wait_ms(zcbor_state_t *state, const uint64_t *input);
 static bool encode_repeated_gd2_pool_state_voters_items(zcbor_state_t *state, const struct zcbor_string *input);
@@ -79,6 +88,9 @@ static bool encode_gd2_peer_state_notices(zcbor_state_t *state, const struct gd2
 static bool encode_gd2_command_message_expect(zcbor_state_t *state, const struct gd2_command_message_expect *input);
 static bool encode_gd2_command_message_resolved(zcbor_state_t *state, const struct gd2_command_message_resolved *input);
 static bool encode_gd2_reach_query_checks(zcbor_state_t *state, const struct gd2_reach_query_checks *input);
+static bool encode_gd2_history_choice(zcbor_state_t *state, const struct gd2_history_choice *input);
+static bool encode_gd2_history_answer(zcbor_state_t *state, const struct gd2_history_answer *input);
+static bool encode_gd2_history_query(zcbor_state_t *state, const struct gd2_history_query *input);
 static bool encode_gd2_reach_answer(zcbor_state_t *state, const struct gd2_reach_answer *input);
 static bool encode_gd2_reach_query(zcbor_state_t *state, const struct gd2_reach_query *input);
 static bool encode_gd2_reach_check(zcbor_state_t *state, const struct gd2_reach_check *input);
@@ -103,6 +115,8 @@ static bool encode_gd2_done_message(zcbor_state_t *state, const struct gd2_done_
 static bool encode_gd2_command_message(zcbor_state_t *state, const struct gd2_command_message *input);
 static bool encode_gd2_host_message(zcbor_state_t *state, const struct gd2_host_message *input);
 static bool encode_gd2_expect_message(zcbor_state_t *state, const struct gd2_expect_message *input);
+static bool encode_gd2_stored_reply(zcbor_state_t *state, const struct gd2_stored_reply *input);
+static bool encode_gd2_stored(zcbor_state_t *state, const struct gd2_stored *input);
 static bool encode_gd2_run(zcbor_state_t *state, const struct gd2_run *input);
 static bool encode_gd2_missed(zcbor_state_t *state, const struct gd2_missed *input);
 static bool encode_gd2_lease(zcbor_state_t *state, const struct gd2_lease *input);
@@ -207,6 +221,30 @@ static bool encode_repeated_gd2_hello_info_feature_level(
 	return res;
 }
 
+static bool encode_repeated_gd2_follow_request_mark(
+		zcbor_state_t *state, const uint64_t *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = ((((((*input) <= INT64_MAX)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
+	&& (zcbor_uint64_encode(state, (&(*input))))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool encode_repeated_gd2_follow_request_checksum(
+		zcbor_state_t *state, const uint64_t *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = ((((((*input) <= UINT32_MAX)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
+	&& (zcbor_uint64_encode(state, (&(*input))))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
 static bool encode_repeated_gd2_follow_reply_leader(
 		zcbor_state_t *state, const struct zcbor_string *input)
 {
@@ -241,6 +279,94 @@ static bool encode_repeated_gd2_snapshot_chunk_meta(
 	bool res = ((((((*input).len >= 0)
 	&& ((*input).len <= 65536)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
 	&& (zcbor_bstr_encode(state, (&(*input))))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool encode_repeated_gd2_missed_term(
+		zcbor_state_t *state, const uint64_t *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = ((((((*input) <= INT64_MAX)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
+	&& (zcbor_uint64_encode(state, (&(*input))))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool encode_repeated_gd2_missed_mark(
+		zcbor_state_t *state, const uint64_t *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = ((((((*input) <= INT64_MAX)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
+	&& (zcbor_uint64_encode(state, (&(*input))))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool encode_repeated_gd2_missed_checksum(
+		zcbor_state_t *state, const uint64_t *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = ((((((*input) <= UINT32_MAX)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
+	&& (zcbor_uint64_encode(state, (&(*input))))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool encode_repeated_gd2_recovered_history(
+		zcbor_state_t *state, const struct zcbor_string *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = ((((((*input).len >= 0)
+	&& ((*input).len <= 3932160)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
+	&& (zcbor_bstr_encode(state, (&(*input))))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool encode_repeated_gd2_recovered_pool_key(
+		zcbor_state_t *state, const struct zcbor_string *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = ((((((*input).len >= 0)
+	&& ((*input).len <= 1024)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
+	&& (zcbor_bstr_encode(state, (&(*input))))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool encode_repeated_gd2_recovered_secret(
+		zcbor_state_t *state, const struct zcbor_string *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = ((((((*input).len >= 0)
+	&& ((*input).len <= 1024)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
+	&& (zcbor_bstr_encode(state, (&(*input))))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool encode_repeated_gd2_recovered_address(
+		zcbor_state_t *state, const struct zcbor_string *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = ((((((*input).len >= 0)
+	&& ((*input).len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
+	&& (zcbor_tstr_encode(state, (&(*input))))));
 
 	log_result(state, res, __func__);
 	return res;
@@ -772,6 +898,56 @@ static bool encode_gd2_reach_query_checks(
 	return res;
 }
 
+static bool encode_gd2_history_choice(
+		zcbor_state_t *state, const struct gd2_history_choice *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_list_start_encode(state, 66) && (((((((*input).peer_id.len >= 0)
+	&& ((*input).peer_id.len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
+	&& (zcbor_tstr_encode(state, (&(*input).peer_id))))
+	&& (((((*input).address.len >= 0)
+	&& ((*input).address.len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
+	&& (zcbor_tstr_encode(state, (&(*input).address))))
+	&& zcbor_multi_encode_minmax(0, 64, &(*input).unknown_count, (zcbor_encoder_t *)zcbor_nil_put, state, NULL, 0)) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 66))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool encode_gd2_history_answer(
+		zcbor_state_t *state, const struct gd2_history_answer *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_list_start_encode(state, 66) && (((((((*input).history.len >= 0)
+	&& ((*input).history.len <= 3932160)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
+	&& (zcbor_bstr_encode(state, (&(*input).history))))
+	&& ((zcbor_bool_encode(state, (&(*input).member))))
+	&& zcbor_multi_encode_minmax(0, 64, &(*input).unknown_count, (zcbor_encoder_t *)zcbor_nil_put, state, NULL, 0)) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 66))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool encode_gd2_history_query(
+		zcbor_state_t *state, const struct gd2_history_query *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_list_start_encode(state, 67) && (((((((*input).history.len >= 0)
+	&& ((*input).history.len <= 3932160)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
+	&& (zcbor_bstr_encode(state, (&(*input).history))))
+	&& (((((*input).address.len >= 0)
+	&& ((*input).address.len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
+	&& (zcbor_tstr_encode(state, (&(*input).address))))
+	&& ((zcbor_bool_encode(state, (&(*input).leads))))
+	&& zcbor_multi_encode_minmax(0, 64, &(*input).unknown_count, (zcbor_encoder_t *)zcbor_nil_put, state, NULL, 0)) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 67))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
 static bool encode_gd2_reach_answer(
 		zcbor_state_t *state, const struct gd2_reach_answer *input)
 {
@@ -950,7 +1126,7 @@ static bool encode_gd2_recovered(
 {
 	zcbor_log("%s\r\n", __func__);
 
-	bool res = (((zcbor_list_start_encode(state, 67) && (((((((*input).former.len >= 0)
+	bool res = (((zcbor_list_start_encode(state, 72) && (((((((*input).former.len >= 0)
 	&& ((*input).former.len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
 	&& (zcbor_tstr_encode(state, (&(*input).former))))
 	&& (((((*input).pool_id.len >= 0)
@@ -959,7 +1135,12 @@ static bool encode_gd2_recovered(
 	&& (((((*input).by.len >= 0)
 	&& ((*input).by.len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
 	&& (zcbor_tstr_encode(state, (&(*input).by))))
-	&& zcbor_multi_encode_minmax(0, 64, &(*input).unknown_count, (zcbor_encoder_t *)zcbor_nil_put, state, NULL, 0)) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 67))));
+	&& (!(*input).detached_present || zcbor_bool_encode(state, (&(*input).detached)))
+	&& (!(*input).history_present || encode_repeated_gd2_recovered_history(state, (&(*input).history)))
+	&& (!(*input).pool_key_present || encode_repeated_gd2_recovered_pool_key(state, (&(*input).pool_key)))
+	&& (!(*input).secret_present || encode_repeated_gd2_recovered_secret(state, (&(*input).secret)))
+	&& (!(*input).address_present || encode_repeated_gd2_recovered_address(state, (&(*input).address)))
+	&& zcbor_multi_encode_minmax(0, 64, &(*input).unknown_count, (zcbor_encoder_t *)zcbor_nil_put, state, NULL, 0)) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 72))));
 
 	log_result(state, res, __func__);
 	return res;
@@ -1235,6 +1416,31 @@ static bool encode_gd2_expect_message(
 	return res;
 }
 
+static bool encode_gd2_stored_reply(
+		zcbor_state_t *state, const struct gd2_stored_reply *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_list_start_encode(state, 65) && ((((zcbor_bool_encode(state, (&(*input).complete))))
+	&& zcbor_multi_encode_minmax(0, 64, &(*input).unknown_count, (zcbor_encoder_t *)zcbor_nil_put, state, NULL, 0)) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 65))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool encode_gd2_stored(
+		zcbor_state_t *state, const struct gd2_stored *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_list_start_encode(state, 65) && (((((((*input).index <= INT64_MAX)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
+	&& (zcbor_uint64_encode(state, (&(*input).index))))
+	&& zcbor_multi_encode_minmax(0, 64, &(*input).unknown_count, (zcbor_encoder_t *)zcbor_nil_put, state, NULL, 0)) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 65))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
 static bool encode_gd2_run(
 		zcbor_state_t *state, const struct gd2_run *input)
 {
@@ -1254,9 +1460,12 @@ static bool encode_gd2_missed(
 {
 	zcbor_log("%s\r\n", __func__);
 
-	bool res = (((zcbor_list_start_encode(state, 65) && (((((((*input).index <= INT64_MAX)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
+	bool res = (((zcbor_list_start_encode(state, 68) && (((((((*input).index <= INT64_MAX)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
 	&& (zcbor_uint64_encode(state, (&(*input).index))))
-	&& zcbor_multi_encode_minmax(0, 64, &(*input).unknown_count, (zcbor_encoder_t *)zcbor_nil_put, state, NULL, 0)) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 65))));
+	&& (!(*input).term_present || encode_repeated_gd2_missed_term(state, (&(*input).term)))
+	&& (!(*input).mark_present || encode_repeated_gd2_missed_mark(state, (&(*input).mark)))
+	&& (!(*input).checksum_present || encode_repeated_gd2_missed_checksum(state, (&(*input).checksum)))
+	&& zcbor_multi_encode_minmax(0, 64, &(*input).unknown_count, (zcbor_encoder_t *)zcbor_nil_put, state, NULL, 0)) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 68))));
 
 	log_result(state, res, __func__);
 	return res;
@@ -1384,7 +1593,7 @@ static bool encode_gd2_follow_request(
 {
 	zcbor_log("%s\r\n", __func__);
 
-	bool res = (((zcbor_list_start_encode(state, 69) && (((((((*input).index <= INT64_MAX)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
+	bool res = (((zcbor_list_start_encode(state, 71) && (((((((*input).index <= INT64_MAX)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
 	&& (zcbor_uint64_encode(state, (&(*input).index))))
 	&& (((((*input).term <= INT64_MAX)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
 	&& (zcbor_uint64_encode(state, (&(*input).term))))
@@ -1392,7 +1601,9 @@ static bool encode_gd2_follow_request(
 	&& (((((*input).member_since <= INT64_MAX)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
 	&& (zcbor_uint64_encode(state, (&(*input).member_since))))
 	&& (!(*input).runs_present || zcbor_bool_encode(state, (&(*input).runs)))
-	&& zcbor_multi_encode_minmax(0, 64, &(*input).unknown_count, (zcbor_encoder_t *)zcbor_nil_put, state, NULL, 0)) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 69))));
+	&& (!(*input).mark_present || encode_repeated_gd2_follow_request_mark(state, (&(*input).mark)))
+	&& (!(*input).checksum_present || encode_repeated_gd2_follow_request_checksum(state, (&(*input).checksum)))
+	&& zcbor_multi_encode_minmax(0, 64, &(*input).unknown_count, (zcbor_encoder_t *)zcbor_nil_put, state, NULL, 0)) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 71))));
 
 	log_result(state, res, __func__);
 	return res;
@@ -1656,6 +1867,30 @@ int cbor_encode_gd2_run(
 
 	return zcbor_entry_function(payload, payload_len, (void *)input, payload_len_out, states,
 		(zcbor_decoder_t *)encode_gd2_run, sizeof(states) / sizeof(zcbor_state_t), 1);
+}
+
+
+int cbor_encode_gd2_stored(
+		uint8_t *payload, size_t payload_len,
+		const struct gd2_stored *input,
+		size_t *payload_len_out)
+{
+	zcbor_state_t states[3];
+
+	return zcbor_entry_function(payload, payload_len, (void *)input, payload_len_out, states,
+		(zcbor_decoder_t *)encode_gd2_stored, sizeof(states) / sizeof(zcbor_state_t), 1);
+}
+
+
+int cbor_encode_gd2_stored_reply(
+		uint8_t *payload, size_t payload_len,
+		const struct gd2_stored_reply *input,
+		size_t *payload_len_out)
+{
+	zcbor_state_t states[3];
+
+	return zcbor_entry_function(payload, payload_len, (void *)input, payload_len_out, states,
+		(zcbor_decoder_t *)encode_gd2_stored_reply, sizeof(states) / sizeof(zcbor_state_t), 1);
 }
 
 
@@ -1944,4 +2179,40 @@ int cbor_encode_gd2_reach_answer(
 
 	return zcbor_entry_function(payload, payload_len, (void *)input, payload_len_out, states,
 		(zcbor_decoder_t *)encode_gd2_reach_answer, sizeof(states) / sizeof(zcbor_state_t), 1);
+}
+
+
+int cbor_encode_gd2_history_query(
+		uint8_t *payload, size_t payload_len,
+		const struct gd2_history_query *input,
+		size_t *payload_len_out)
+{
+	zcbor_state_t states[3];
+
+	return zcbor_entry_function(payload, payload_len, (void *)input, payload_len_out, states,
+		(zcbor_decoder_t *)encode_gd2_history_query, sizeof(states) / sizeof(zcbor_state_t), 1);
+}
+
+
+int cbor_encode_gd2_history_answer(
+		uint8_t *payload, size_t payload_len,
+		const struct gd2_history_answer *input,
+		size_t *payload_len_out)
+{
+	zcbor_state_t states[3];
+
+	return zcbor_entry_function(payload, payload_len, (void *)input, payload_len_out, states,
+		(zcbor_decoder_t *)encode_gd2_history_answer, sizeof(states) / sizeof(zcbor_state_t), 1);
+}
+
+
+int cbor_encode_gd2_history_choice(
+		uint8_t *payload, size_t payload_len,
+		const struct gd2_history_choice *input,
+		size_t *payload_len_out)
+{
+	zcbor_state_t states[3];
+
+	return zcbor_entry_function(payload, payload_len, (void *)input, payload_len_out, states,
+		(zcbor_decoder_t *)encode_gd2_history_choice, sizeof(states) / sizeof(zcbor_state_t), 1);
 }

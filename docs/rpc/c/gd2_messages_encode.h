@@ -112,6 +112,18 @@ int cbor_encode_gd2_run(
 		size_t *payload_len_out);
 
 
+int cbor_encode_gd2_stored(
+		uint8_t *payload, size_t payload_len,
+		const struct gd2_stored *input,
+		size_t *payload_len_out);
+
+
+int cbor_encode_gd2_stored_reply(
+		uint8_t *payload, size_t payload_len,
+		const struct gd2_stored_reply *input,
+		size_t *payload_len_out);
+
+
 int cbor_encode_gd2_expect_message(
 		uint8_t *payload, size_t payload_len,
 		const struct gd2_expect_message *input,
@@ -253,6 +265,24 @@ int cbor_encode_gd2_reach_query(
 int cbor_encode_gd2_reach_answer(
 		uint8_t *payload, size_t payload_len,
 		const struct gd2_reach_answer *input,
+		size_t *payload_len_out);
+
+
+int cbor_encode_gd2_history_query(
+		uint8_t *payload, size_t payload_len,
+		const struct gd2_history_query *input,
+		size_t *payload_len_out);
+
+
+int cbor_encode_gd2_history_answer(
+		uint8_t *payload, size_t payload_len,
+		const struct gd2_history_answer *input,
+		size_t *payload_len_out);
+
+
+int cbor_encode_gd2_history_choice(
+		uint8_t *payload, size_t payload_len,
+		const struct gd2_history_choice *input,
 		size_t *payload_len_out);
 
 

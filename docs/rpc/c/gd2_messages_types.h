@@ -72,6 +72,10 @@ struct gd2_follow_request {
 	uint64_t member_since;
 	bool runs;
 	bool runs_present;
+	uint64_t mark;
+	bool mark_present;
+	uint64_t checksum;
+	bool checksum_present;
 	size_t unknown_count;
 };
 
@@ -106,11 +110,27 @@ struct gd2_snapshot_chunk {
 
 struct gd2_missed {
 	uint64_t index;
+	uint64_t term;
+	bool term_present;
+	uint64_t mark;
+	bool mark_present;
+	uint64_t checksum;
+	bool checksum_present;
 	size_t unknown_count;
 };
 
 struct gd2_run {
 	struct zcbor_string payload;
+	size_t unknown_count;
+};
+
+struct gd2_stored {
+	uint64_t index;
+	size_t unknown_count;
+};
+
+struct gd2_stored_reply {
+	bool complete;
 	size_t unknown_count;
 };
 
@@ -151,6 +171,16 @@ struct gd2_recovered {
 	struct zcbor_string former;
 	struct zcbor_string pool_id;
 	struct zcbor_string by;
+	bool detached;
+	bool detached_present;
+	struct zcbor_string history;
+	bool history_present;
+	struct zcbor_string pool_key;
+	bool pool_key_present;
+	struct zcbor_string secret;
+	bool secret_present;
+	struct zcbor_string address;
+	bool address_present;
 	size_t unknown_count;
 };
 
@@ -200,6 +230,25 @@ struct gd2_volfile {
 
 struct gd2_job_query {
 	struct zcbor_string job;
+	size_t unknown_count;
+};
+
+struct gd2_history_query {
+	struct zcbor_string history;
+	struct zcbor_string address;
+	bool leads;
+	size_t unknown_count;
+};
+
+struct gd2_history_answer {
+	struct zcbor_string history;
+	bool member;
+	size_t unknown_count;
+};
+
+struct gd2_history_choice {
+	struct zcbor_string peer_id;
+	struct zcbor_string address;
 	size_t unknown_count;
 };
 

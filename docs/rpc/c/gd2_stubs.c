@@ -59,6 +59,12 @@ enum gd2_status gd2_notify_follow_run(struct gd2_conn *conn, struct gd2_run *mes
 	return gd2_notify(conn, GD2_M_FOLLOW_RUN, timeout_ms, gd2_messages[GD2_N_RUN].write, message, error);
 }
 
+enum gd2_status gd2_call_follow_stored(struct gd2_conn *conn, struct gd2_stored *request, struct gd2_stored_reply *reply,
+                                   int deadline_ms, struct gd2_error *error)
+{
+	return gd2_call(conn, GD2_M_FOLLOW_STORED, deadline_ms, gd2_messages[GD2_N_STORED].write, request, gd2_messages[GD2_N_STORED_REPLY].read, reply, error);
+}
+
 enum gd2_status gd2_call_command_run(struct gd2_conn *conn, struct gd2_command_message *request, struct gd2_done_message *reply,
                                    int deadline_ms, struct gd2_error *error)
 {
@@ -165,6 +171,24 @@ enum gd2_status gd2_call_volume_clients(struct gd2_conn *conn, struct gd2_volume
                                    int deadline_ms, struct gd2_error *error)
 {
 	return gd2_call(conn, GD2_M_VOLUME_CLIENTS, deadline_ms, gd2_messages[GD2_N_VOLUME_QUERY].write, request, gd2_messages[GD2_N_ANSWER].read, reply, error);
+}
+
+enum gd2_status gd2_call_history_compare(struct gd2_conn *conn, struct gd2_history_query *request, struct gd2_history_answer *reply,
+                                   int deadline_ms, struct gd2_error *error)
+{
+	return gd2_call(conn, GD2_M_HISTORY_COMPARE, deadline_ms, gd2_messages[GD2_N_HISTORY_QUERY].write, request, gd2_messages[GD2_N_HISTORY_ANSWER].read, reply, error);
+}
+
+enum gd2_status gd2_call_history_state(struct gd2_conn *conn, struct gd2_snapshot_request *request, struct gd2_snapshot_chunk *reply,
+                                   int deadline_ms, struct gd2_error *error)
+{
+	return gd2_call(conn, GD2_M_HISTORY_STATE, deadline_ms, gd2_messages[GD2_N_SNAPSHOT_REQUEST].write, request, gd2_messages[GD2_N_SNAPSHOT_CHUNK].read, reply, error);
+}
+
+enum gd2_status gd2_call_history_keep(struct gd2_conn *conn, struct gd2_history_choice *request, struct gd2_empty *reply,
+                                   int deadline_ms, struct gd2_error *error)
+{
+	return gd2_call(conn, GD2_M_HISTORY_KEEP, deadline_ms, gd2_messages[GD2_N_HISTORY_CHOICE].write, request, gd2_messages[GD2_N_EMPTY].read, reply, error);
 }
 
 static enum gd2_status refuse(struct gd2_conn *conn, const struct gd2_frame *frame, const char *code, const char *why, struct gd2_error *error)
@@ -341,6 +365,26 @@ static enum gd2_status serve_follow_run(struct gd2_conn *conn, const struct gd2_
 	if (handlers->follow_run && gd2_read_run(frame->body.value, frame->body.len, request))
 		handlers->follow_run(user, request);
 	return GD2_OK;
+}
+
+static enum gd2_status serve_follow_stored(struct gd2_conn *conn, const struct gd2_frame *frame, const struct gd2_handlers *handlers, void *user,
+                                       struct gd2_error *error)
+{
+	struct gd2_stored *request = &conn->asked->stored_message;
+	struct gd2_stored_reply *reply = &conn->answered->stored_reply_message;
+	struct gd2_error said = {0};
+	int64_t deadline = gd2_now_ms() + frame->deadline_ms;
+	int no;
+
+	if (!handlers->follow_stored)
+		return unknown(conn, frame, error);
+	if (conn->mode == GD2_MODE_JOIN)
+		return refuse(conn, frame, GD2_E_JOIN_ONLY, "follow.stored can't be used before the peer is a member of the pool", error);
+	if (!gd2_read_stored(frame->body.value, frame->body.len, request))
+		return refuse(conn, frame, GD2_E_BAD_REQUEST, "follow.stored: the body is not a valid request", error);
+	memset(reply, 0, sizeof(*reply));
+	no = handlers->follow_stored(user, deadline, request, reply, &said);
+	return answer(conn, frame, no, deadline, gd2_messages[GD2_N_STORED_REPLY].write, reply, &said, error);
 }
 
 static enum gd2_status serve_command_run(struct gd2_conn *conn, const struct gd2_frame *frame, const struct gd2_handlers *handlers, void *user,
@@ -693,6 +737,66 @@ static enum gd2_status serve_volume_clients(struct gd2_conn *conn, const struct 
 	return answer(conn, frame, no, deadline, gd2_messages[GD2_N_ANSWER].write, reply, &said, error);
 }
 
+static enum gd2_status serve_history_compare(struct gd2_conn *conn, const struct gd2_frame *frame, const struct gd2_handlers *handlers, void *user,
+                                       struct gd2_error *error)
+{
+	struct gd2_history_query *request = &conn->asked->history_query_message;
+	struct gd2_history_answer *reply = &conn->answered->history_answer_message;
+	struct gd2_error said = {0};
+	int64_t deadline = gd2_now_ms() + frame->deadline_ms;
+	int no;
+
+	if (!handlers->history_compare)
+		return unknown(conn, frame, error);
+	if (conn->mode == GD2_MODE_JOIN)
+		return refuse(conn, frame, GD2_E_JOIN_ONLY, "history.compare can't be used before the peer is a member of the pool", error);
+	if (!gd2_read_history_query(frame->body.value, frame->body.len, request))
+		return refuse(conn, frame, GD2_E_BAD_REQUEST, "history.compare: the body is not a valid request", error);
+	memset(reply, 0, sizeof(*reply));
+	no = handlers->history_compare(user, deadline, request, reply, &said);
+	return answer(conn, frame, no, deadline, gd2_messages[GD2_N_HISTORY_ANSWER].write, reply, &said, error);
+}
+
+static enum gd2_status serve_history_state(struct gd2_conn *conn, const struct gd2_frame *frame, const struct gd2_handlers *handlers, void *user,
+                                       struct gd2_error *error)
+{
+	struct gd2_snapshot_request *request = &conn->asked->snapshot_request_message;
+	struct gd2_snapshot_chunk *reply = &conn->answered->snapshot_chunk_message;
+	struct gd2_error said = {0};
+	int64_t deadline = gd2_now_ms() + frame->deadline_ms;
+	int no;
+
+	if (!handlers->history_state)
+		return unknown(conn, frame, error);
+	if (conn->mode == GD2_MODE_JOIN)
+		return refuse(conn, frame, GD2_E_JOIN_ONLY, "history.state can't be used before the peer is a member of the pool", error);
+	if (!gd2_read_snapshot_request(frame->body.value, frame->body.len, request))
+		return refuse(conn, frame, GD2_E_BAD_REQUEST, "history.state: the body is not a valid request", error);
+	memset(reply, 0, sizeof(*reply));
+	no = handlers->history_state(user, deadline, request, reply, &said);
+	return answer(conn, frame, no, deadline, gd2_messages[GD2_N_SNAPSHOT_CHUNK].write, reply, &said, error);
+}
+
+static enum gd2_status serve_history_keep(struct gd2_conn *conn, const struct gd2_frame *frame, const struct gd2_handlers *handlers, void *user,
+                                       struct gd2_error *error)
+{
+	struct gd2_history_choice *request = &conn->asked->history_choice_message;
+	struct gd2_empty *reply = &conn->answered->empty_message;
+	struct gd2_error said = {0};
+	int64_t deadline = gd2_now_ms() + frame->deadline_ms;
+	int no;
+
+	if (!handlers->history_keep)
+		return unknown(conn, frame, error);
+	if (conn->mode == GD2_MODE_JOIN)
+		return refuse(conn, frame, GD2_E_JOIN_ONLY, "history.keep can't be used before the peer is a member of the pool", error);
+	if (!gd2_read_history_choice(frame->body.value, frame->body.len, request))
+		return refuse(conn, frame, GD2_E_BAD_REQUEST, "history.keep: the body is not a valid request", error);
+	memset(reply, 0, sizeof(*reply));
+	no = handlers->history_keep(user, deadline, request, reply, &said);
+	return answer(conn, frame, no, deadline, gd2_messages[GD2_N_EMPTY].write, reply, &said, error);
+}
+
 enum gd2_status gd2_dispatch(struct gd2_conn *conn, const struct gd2_frame *frame, const struct gd2_handlers *handlers, void *user,
                              struct gd2_error *error)
 {
@@ -749,6 +853,10 @@ enum gd2_status gd2_dispatch(struct gd2_conn *conn, const struct gd2_frame *fram
 		case GD2_M_FOLLOW_RUN:
 			if (frame->kind == GD2_NOTIFY)
 				return serve_follow_run(conn, frame, handlers, user, error);
+			break;
+		case GD2_M_FOLLOW_STORED:
+			if (frame->kind == GD2_CALL)
+				return serve_follow_stored(conn, frame, handlers, user, error);
 			break;
 		case GD2_M_COMMAND_RUN:
 			if (frame->kind == GD2_CALL)
@@ -821,6 +929,18 @@ enum gd2_status gd2_dispatch(struct gd2_conn *conn, const struct gd2_frame *fram
 		case GD2_M_VOLUME_CLIENTS:
 			if (frame->kind == GD2_CALL)
 				return serve_volume_clients(conn, frame, handlers, user, error);
+			break;
+		case GD2_M_HISTORY_COMPARE:
+			if (frame->kind == GD2_CALL)
+				return serve_history_compare(conn, frame, handlers, user, error);
+			break;
+		case GD2_M_HISTORY_STATE:
+			if (frame->kind == GD2_CALL)
+				return serve_history_state(conn, frame, handlers, user, error);
+			break;
+		case GD2_M_HISTORY_KEEP:
+			if (frame->kind == GD2_CALL)
+				return serve_history_keep(conn, frame, handlers, user, error);
 			break;
 		default:
 			break;

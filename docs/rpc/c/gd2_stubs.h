@@ -19,6 +19,7 @@ enum gd2_method {
 	GD2_M_FOLLOW_LEASE = 14,
 	GD2_M_FOLLOW_MISSED = 16,
 	GD2_M_FOLLOW_RUN = 17,
+	GD2_M_FOLLOW_STORED = 18,
 	GD2_M_COMMAND_RUN = 20,
 	GD2_M_STEP_RUN = 21,
 	GD2_M_JOIN_TAKEOVER = 29,
@@ -37,6 +38,9 @@ enum gd2_method {
 	GD2_M_JOB_PROGRESS = 50,
 	GD2_M_PEER_REACH = 60,
 	GD2_M_VOLUME_CLIENTS = 61,
+	GD2_M_HISTORY_COMPARE = 70,
+	GD2_M_HISTORY_STATE = 71,
+	GD2_M_HISTORY_KEEP = 72,
 };
 
 enum gd2_status gd2_notify_raft_message(struct gd2_conn *conn, struct gd2_raft_message *message, int timeout_ms, struct gd2_error *error);
@@ -54,6 +58,8 @@ enum gd2_status gd2_notify_follow_lease(struct gd2_conn *conn, struct gd2_lease 
 enum gd2_status gd2_call_follow_missed(struct gd2_conn *conn, struct gd2_missed *request, struct gd2_frames *reply,
                                    int deadline_ms, struct gd2_error *error);
 enum gd2_status gd2_notify_follow_run(struct gd2_conn *conn, struct gd2_run *message, int timeout_ms, struct gd2_error *error);
+enum gd2_status gd2_call_follow_stored(struct gd2_conn *conn, struct gd2_stored *request, struct gd2_stored_reply *reply,
+                                   int deadline_ms, struct gd2_error *error);
 enum gd2_status gd2_call_command_run(struct gd2_conn *conn, struct gd2_command_message *request, struct gd2_done_message *reply,
                                    int deadline_ms, struct gd2_error *error);
 enum gd2_status gd2_call_step_run(struct gd2_conn *conn, struct gd2_step_message *request, struct gd2_step_reply *reply,
@@ -90,6 +96,12 @@ enum gd2_status gd2_call_peer_reach(struct gd2_conn *conn, struct gd2_reach_quer
                                    int deadline_ms, struct gd2_error *error);
 enum gd2_status gd2_call_volume_clients(struct gd2_conn *conn, struct gd2_volume_query *request, struct gd2_answer *reply,
                                    int deadline_ms, struct gd2_error *error);
+enum gd2_status gd2_call_history_compare(struct gd2_conn *conn, struct gd2_history_query *request, struct gd2_history_answer *reply,
+                                   int deadline_ms, struct gd2_error *error);
+enum gd2_status gd2_call_history_state(struct gd2_conn *conn, struct gd2_snapshot_request *request, struct gd2_snapshot_chunk *reply,
+                                   int deadline_ms, struct gd2_error *error);
+enum gd2_status gd2_call_history_keep(struct gd2_conn *conn, struct gd2_history_choice *request, struct gd2_empty *reply,
+                                   int deadline_ms, struct gd2_error *error);
 
 /* The handlers of the methods. A NULL handler answers with unknown-method.
  *
@@ -112,6 +124,8 @@ struct gd2_handlers {
 	int (*follow_missed)(void *user, int64_t deadline, const struct gd2_missed *request, struct gd2_frames *reply,
 	                 struct gd2_error *error);
 	void (*follow_run)(void *user, const struct gd2_run *message);
+	int (*follow_stored)(void *user, int64_t deadline, const struct gd2_stored *request, struct gd2_stored_reply *reply,
+	                 struct gd2_error *error);
 	int (*command_run)(void *user, int64_t deadline, const struct gd2_command_message *request, struct gd2_done_message *reply,
 	                 struct gd2_error *error);
 	int (*step_run)(void *user, int64_t deadline, const struct gd2_step_message *request, struct gd2_step_reply *reply,
@@ -147,6 +161,12 @@ struct gd2_handlers {
 	int (*peer_reach)(void *user, int64_t deadline, const struct gd2_reach_query *request, struct gd2_reach_answer *reply,
 	                 struct gd2_error *error);
 	int (*volume_clients)(void *user, int64_t deadline, const struct gd2_volume_query *request, struct gd2_answer *reply,
+	                 struct gd2_error *error);
+	int (*history_compare)(void *user, int64_t deadline, const struct gd2_history_query *request, struct gd2_history_answer *reply,
+	                 struct gd2_error *error);
+	int (*history_state)(void *user, int64_t deadline, const struct gd2_snapshot_request *request, struct gd2_snapshot_chunk *reply,
+	                 struct gd2_error *error);
+	int (*history_keep)(void *user, int64_t deadline, const struct gd2_history_choice *request, struct gd2_empty *reply,
 	                 struct gd2_error *error);
 };
 

@@ -173,6 +173,8 @@ def _of_pool(view: model.View, seen: Seen) -> Iterator[Finding]:
         else:
             name = _name(view, notice.peer_id)
             yield Finding(notice.code, notice.what, About.PEER, name, notice.peer_id)
+    if any(notice.code == "HISTORY_DIVERGED" for notice in seen.notices):
+        return  # That finding explains why nobody leads, and the advice below would not help.
     if not seen.quorum:
         what = (
             f"most of the {seen.voters} voters can't be reached"

@@ -30,7 +30,11 @@ log = structlog.get_logger("gluster")
 
 
 class StaleVolfiles:
-    """`wake` schedules a call of this controller."""
+    """`wake` schedules a call of this controller.
+
+    `superseded` returns whether the pool was recovered without this peer. All its volfiles are
+    stale then.
+    """
 
     def __init__(
         self,
@@ -38,8 +42,10 @@ class StaleVolfiles:
         peers: PeerClient,
         server: SunRpcServer,
         wake: Callable[[], None],
+        superseded: Callable[[], bool],
     ) -> None:
         self._wake = wake
+        self._superseded = superseded
         self._membership = membership
         self._peers = peers
         self._server = server
@@ -66,7 +72,7 @@ class StaleVolfiles:
     async def _reconcile(self, context: FeatureContext) -> float | None:
         """Poll only while clients are connected, so that an idle peer is not woken."""
         self._polling = bool(self._server.connected)
-        if self._polling and context.store.status().disk_full:
+        if self._polling and (context.store.status().disk_full or self._superseded()):
             await self._hang_up()
         return LOOK_EVERY_S if self._polling else None
 
@@ -77,6 +83,8 @@ class StaleVolfiles:
         self._server.hang_up(lambda key: volume_of(key) in stale)
 
     async def _is_stale(self, name: str) -> bool:
+        if self._superseded():
+            return True
         status = self._membership.store.status()
         if not status.disk_full or status.leader in ("", self._membership.peer_id):
             self._logged.clear()

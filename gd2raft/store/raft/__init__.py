@@ -92,7 +92,7 @@ the work to b.
     L3  send each voter what it lacks, note     Sender.replicate; RaftCore._on_append_reply ->
         what it acknowledges                    Progress.acknowledged, SyncObj on next_node_idx
     L4  after a refusal, send from further back RaftCore._on_append_reply -> Progress.reset; the
-                                                follower suggests the index (_first_suspect)
+                                                follower suggests the index (first_suspect)
     L5  commit the highest entry that is of its SyncObj._onTick; RaftCore._settle limits it to what
         own term and that a majority has        is on our own disk
 
@@ -108,6 +108,9 @@ The protocol, without I/O:
     raft_core.py          replication, commit, reads, voter changes     Raft 5.3, 5.4.2;
                                                                         thesis 3.10, 4, 6.4
     progress.py           each follower's progress; Sender, pipelining  Raft 5.3; thesis 10.2.1
+    log_matching.py       where a follower's log differs                Raft 5.3
+    timelines.py          random marks that identify a history
+    history.py            compares two peers' histories after a restore
     instructions.py       Outbox and the core's other output
 
 The shell that performs the I/O:
@@ -116,6 +119,7 @@ The shell that performs the I/O:
     local_log.py          a peer's log: applying, compacting, feeding   Raft 7
     state_machine.py      the state and the applied index
     voter_changes.py      lets a peer catch up before it votes          thesis 4.2.1
+    mirror.py             a pool of two answers when both have an entry
     raft_store.py         RaftStore: the store of a voter or learner
 
 From a client to the log:
@@ -133,6 +137,7 @@ On disk:
     wal.py                the log's file format (docs/design/wal.md)
     snapshot.py           log snapshots, which replace old entries      Raft 7; thesis 5
     commit_index_file.py  saves the commit index for the next start
+    adoption.py           replaces the log with another peer's state
     offline_log.py        opens a log without a daemon, for recovery
 
 A RaftStore's dependencies are defined in disk.py, clock.py, callbacks.py and settings.py. Its

@@ -8,6 +8,7 @@ import msgspec
 
 from gd2raft.store.raft.errors import StorageError
 from gd2raft.store.raft.log import Entry
+from gd2raft.store.raft.mirror import Partner
 
 Forward = Callable[[str, bytes, float], Awaitable[bytes]]
 
@@ -22,6 +23,11 @@ class Links(msgspec.Struct):
 
     `on_forgetful(peer, had, has)` is called on the leader when a voter has lost entries. The voter
     had acknowledged the entries up to index `had`, but now has them only up to `has`.
+
+    `on_conflict(peer, why)` is called when a leader contradicts what is committed here. One of the
+    two was restored from a backup or recovered by force. See history.py.
+
+    `partner` returns the state of the other peer in a pool of two. See mirror.py.
     """
 
     send: Callable[[str, bytes], None]
@@ -32,3 +38,5 @@ class Links(msgspec.Struct):
     on_change: Callable[[], None] = lambda: None
     on_forgetful: Callable[[str, int, int], None] = lambda _peer, _had, _has: None
     on_kept: Callable[[], None] = lambda: None
+    on_conflict: Callable[[str, str], None] = lambda _peer, _why: None
+    partner: Callable[[], Partner] = lambda: Partner.NONE

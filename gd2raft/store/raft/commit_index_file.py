@@ -10,6 +10,7 @@ to another pool. This module does not interpret entries.
 
 from __future__ import annotations
 
+import contextlib
 import os
 import struct
 import zlib
@@ -55,6 +56,12 @@ class CommitHint:
             os.pwrite(self._descriptor, data + struct.pack("<I", _crc(data, pool)), 0)
         except OSError:
             return
+
+    def sync(self) -> None:
+        """Make the hint durable, as far as the disk allows."""
+        if (descriptor := self._descriptor) >= 0:
+            with contextlib.suppress(OSError):
+                os.fdatasync(descriptor)
 
     def close(self) -> None:
         self.closed = True

@@ -74,3 +74,7 @@ def _trouble(offset: int, why: str) -> str:
 
 class BadMessage(ValueError):
     """A message does not follow the protocol or exceeds its limits."""
+
+
+class OtherHistory(BadMessage):
+    """A log snapshot does not continue the history that this peer has applied."""

@@ -79,4 +79,11 @@ class Install(NamedTuple):
     data: bytes
 
 
-Instruction = ReadDone | WantSnapshot | Forgetful | Install
+class Conflict(NamedTuple):
+    """A message that was dropped, because it cannot belong to the history that this peer has."""
+
+    peer: str
+    why: str
+
+
+Instruction = ReadDone | WantSnapshot | Forgetful | Install | Conflict

@@ -17,15 +17,16 @@ from typing import Protocol
 
 import msgspec
 
-from gd2raft.core.kv import Result
-from gd2raft.store.raft import snapshot
+from gd2raft.core.kv import Frozen, Result
+from gd2raft.store.raft import adoption, history, snapshot, timelines
 from gd2raft.store.raft.callbacks import Links
 from gd2raft.store.raft.disk import Disk, DiskFull
-from gd2raft.store.raft.errors import BadMessage, SnapshotCorrupt, StorageError
+from gd2raft.store.raft.errors import BadMessage, OtherHistory, SnapshotCorrupt, StorageError
 from gd2raft.store.raft.log import KERNEL_PREFIX, Entry, HardState, Log, Run
 from gd2raft.store.raft.settings import Settings
 from gd2raft.store.raft.state_machine import StateMachine
 from gd2raft.store.raft.storage import SNAPSHOT, Storage
+from gd2raft.store.raft.timelines import Position
 
 logger = logging.getLogger(__name__)
 
@@ -42,6 +43,10 @@ class Owner(Protocol):
     @property
     def is_voter(self) -> bool:
         """Return whether a Raft core is running on this peer."""
+
+    @property
+    def is_suspended(self) -> bool:
+        """Whether the peer takes no part in replication."""
 
     def follow_mode(self) -> None:
         """Switch between voter and learner according to the configuration in the log."""
@@ -145,12 +150,58 @@ class LocalLog:
     def export(self) -> Iterator[bytes]:
         """Encode the current state as a log snapshot file, in small pieces that allow pauses."""
         self._owner.require_running()
+        return snapshot.encode(*self._freeze())
+
+    def _freeze(self) -> tuple[snapshot.Meta, Frozen]:
         assert self.log is not None
+        (index, term), frozen = self.state_machine.applied, self.state_machine.state.freeze()
+        config, past = self.log.config_at(index), timelines.until(self.log.timelines, index)
+        changed = self.state_machine.changed
+        return snapshot.make_meta(self.pool, index, term, config, frozen, past, changed), frozen
+
+    @property
+    def position(self) -> Position:
+        """The last applied entry."""
         index, term = self.state_machine.applied
-        frozen = self.state_machine.state.freeze()
-        return snapshot.encode(
-            snapshot.make_meta(self.pool, index, term, self.log.config_at(index), frozen), frozen
+        if self.log is None:
+            return Position(index, term)
+        return Position(index, term, self.log.mark_at(index), self.log.checksum_at(index))
+
+    def contradicts(self, position: Position) -> bool:
+        """Return whether this peer has applied a different entry at that position."""
+        applied = position.index <= self.state_machine.applied[0]
+        return applied and self.log is not None and self.log.contradicts(position)
+
+    def history(self) -> history.History:
+        """Summarize what this peer has applied, for a comparison with another peer."""
+        self._owner.require_running()
+        assert self.log is not None
+        return history.summarize(
+            self.log, self.state_machine.applied[0], self.state_machine.changed
         )
+
+    async def stage_adoption(self, data: bytes, *, founder: bool) -> None:
+        """Store a log snapshot that replaces the log when the store is next opened.
+
+        The store must be suspended. `founder` is true if this peer created the pool. Raises
+        OSError or DiskFull.
+        """
+        assert self._owner.is_suspended and self.storage is not None
+        first_voter = self.storage.identity.peer if founder else ""
+        await adoption.stage(self._disk, data, first_voter, self._rng)
+
+    async def make_durable(self) -> int:
+        """Write every entry with an fsync from now on. Return the last durable, applied index."""
+        self._owner.require_running()
+        assert self.storage is not None
+        self.storage.lazy_s = None
+        await self.storage.flush()
+        return min(self.storage.log.durable_index, self.state_machine.applied[0])
+
+    def write_lazily(self) -> None:
+        """Undo make_durable() on a learner."""
+        if self.storage is not None and not self._owner.is_voter and not self.lock.locked():
+            self.storage.lazy_s = self.settings.learner_write_s
 
     async def read_snapshot(self) -> tuple[int, int, bytes]:
         self._owner.require_running()
@@ -188,7 +239,7 @@ class LocalLog:
         if len(data) != size:
             raise BadMessage("a log snapshot is shorter than announced")
         async with self.lock:
-            if not self._owner.is_voter and index > self.state_machine.applied[0]:
+            if self._learns_into() is not None and index > self.state_machine.applied[0]:
                 await self._install_or_fail(index, term, bytes(data))
 
     async def _install_or_fail(self, index: int, term: int, data: bytes) -> None:
@@ -222,16 +273,21 @@ class LocalLog:
             # snapshot, may be newer by now.
             if index <= self.state_machine.applied[0]:
                 return
+            if timelines.contradict(meta.timelines, *self.position[:3]):
+                raise OtherHistory(
+                    f"the log snapshot replaces the applied entry {self.position[0]}"
+                )
             await self.storage.save_snapshot_bytes(data)
             self.snapshot_meta = meta
             if index <= self.state_machine.applied[0]:
                 return  # The log begins before this snapshot and continues after it.
             log = self.storage.log
-            if log.term_at(index) == term:
+            if log.has(index, term, meta.mark):
                 log.compact(index)
             else:
                 log.reset(index, term, meta.config)
-            self.state_machine.replace(frozen, (index, term))
+            log.inherit(meta.timelines, index)
+            self.state_machine.replace(frozen, (index, term), meta.last_change)
             self.storage.rewrite()
             await self.storage.flush()
         self._owner.follow_mode()
@@ -273,7 +329,8 @@ class LocalLog:
 
     def _learns_into(self) -> Storage | None:
         """Return the storage for entries from the feed, or None if they must be ignored now."""
-        return None if self._owner.is_voter or self.failed is not None else self.storage
+        idle = self._owner.is_voter or self._owner.is_suspended or self.failed is not None
+        return None if idle else self.storage
 
     def _append_entries(self, storage: Storage, entries: Sequence[Entry]) -> None:
         log, applied = storage.log, self.state_machine.applied[0]
@@ -298,7 +355,7 @@ class LocalLog:
         storage.kick()
 
     def _apply_entries(self, storage: Storage, entries: Sequence[Entry]) -> None:
-        if not self._owner.is_voter and entries:
+        if self._learns_into() is not None and entries:
             self.apply_until(min(entries[-1].index, storage.log.last_index))
             self._forget_old(storage)
 
@@ -323,9 +380,8 @@ class LocalLog:
                 log.forget(base)
 
     def _accept(self, log: Log, entry: Entry) -> None:
-        if (
-            entry.index <= max(self.state_machine.applied[0], log.base_index)
-            or log.term_at(entry.index) == entry.term
+        if entry.index <= max(self.state_machine.applied[0], log.base_index) or log.has(
+            entry.index, entry.term, entry.mark
         ):
             if log.term_at(entry.index) not in (None, entry.term):
                 raise Diverged(
@@ -387,9 +443,8 @@ class LocalLog:
         assert storage is not None
         # Without the lock, an older snapshot could overwrite one that was installed meanwhile.
         async with self._snapshotting:
-            index, term = self.state_machine.applied
-            frozen = self.state_machine.state.freeze()
-            meta = snapshot.make_meta(self.pool, index, term, storage.log.config_at(index), frozen)
+            meta, frozen = self._freeze()
+            index = meta.index
             await storage.save_snapshot(meta, frozen)
             self.snapshot_meta = meta
             log = storage.log

@@ -12,11 +12,15 @@ This module does not depend on disks, time or messages.
 
 from __future__ import annotations
 
+import zlib
 from collections import deque
 from collections.abc import Iterable, Sequence
 from typing import Any, NamedTuple
 
 import msgspec
+
+from gd2raft.store.raft import timelines
+from gd2raft.store.raft.timelines import UNKNOWN, Position, Timeline
 
 NOOP, OPERATIONS, CONFIG = 0, 1, 2
 """Kinds of entries: a new leader's first entry, a batch of operations, a set of voters."""
@@ -44,6 +48,11 @@ class Entry(NamedTuple):
     @property
     def payload(self) -> bytes:
         return self.command[2:]
+
+    @property
+    def mark(self) -> int:
+        """The mark of the timeline that this entry starts, or UNKNOWN."""
+        return timelines.decode_mark(self.payload)[0] if self.kind == NOOP else UNKNOWN
 
 
 def entries_of(messages: Iterable[Any]) -> list[Entry]:
@@ -101,6 +110,16 @@ def config_command(voters: Sequence[str]) -> bytes:
     return command(CONFIG, msgspec.msgpack.encode(sorted(voters)))
 
 
+def first_command(mark: int, *, recovery: bool = False) -> bytes:
+    """Return the command of a term's first entry, which starts a timeline."""
+    return command(NOOP, timelines.encode_mark(mark, recovery=recovery))
+
+
+def _timeline_of(entry: Entry) -> Timeline:
+    payload = entry.payload if entry.kind == NOOP else b""
+    return Timeline(entry.index, entry.term, *timelines.decode_mark(payload))
+
+
 class Log:
     """The log in memory.
 
@@ -124,6 +143,8 @@ class Log:
         """Size of the entries that remain only in the file. See forget()."""
         self._configs = [base_config]
         self.config = base_config
+        self.timelines = [Timeline(base_index, base_term)] if base_index else []
+        """One for each term in the log, including the terms that were compacted."""
         self.changes: list[Change] = []
         self.changes_bytes = 0  # The size of the entries in `changes`.
         self.change_number = 0
@@ -155,6 +176,27 @@ class Log:
         position = index - self.base_index
         return self.entries[position].term if 0 <= position < len(self.entries) else None
 
+    def mark_at(self, index: int) -> int:
+        timeline = timelines.timeline_at(self.timelines, index)
+        return UNKNOWN if timeline is None else timeline.mark
+
+    def checksum_at(self, index: int) -> int:
+        if not self.base_index < index <= self.last_index:
+            return UNKNOWN
+        return zlib.crc32(self.entries[index - self.base_index].command)
+
+    def has(self, index: int, term: int, mark: int) -> bool:
+        """Return whether the log has that entry, as its base or later."""
+        return self.term_at(index) == term and not timelines.differ(self.mark_at(index), mark)
+
+    def contradicts(self, position: Position) -> bool:
+        """Return whether the log is known to have had a different entry at that position."""
+        index, term, mark, checksum = position
+        return index <= self.last_index and (
+            timelines.contradict(self.timelines, index, term, mark)
+            or timelines.differ(self.checksum_at(index), checksum)
+        )
+
     def between(self, index: int, last: int) -> list[Entry]:
         """Return the entries after `index`, up to and including `last`."""
         position = index + 1 - self.base_index
@@ -184,7 +226,9 @@ class Log:
         assert entry.index == self.last_index + 1 and entry.term >= self.last_term, (
             f"{entry[1:]} after {self.entries[-1][1:]}"
         )
-        command, index, _ = entry
+        command, index, term = entry
+        if term != self.last_term:
+            self.timelines.append(_timeline_of(entry))
         self.entries.append(entry)
         self.last_index = index
         self.bytes += len(command)
@@ -202,7 +246,9 @@ class Log:
             command, number, of_term = entry
             index += 1
             assert number == index and of_term >= term, f"{entry[1:]} after {index - 1, term}"
-            term = of_term
+            if of_term != term:
+                self.timelines.append(_timeline_of(entry))
+                term = of_term
             size += len(command)
             if command[1:2] == CONFIG_KIND:
                 configs.append(Config(index, voters_of(entry)))
@@ -228,6 +274,7 @@ class Log:
         self.bytes -= sum(len(entry.command) for entry in self.entries[position:])
         del self.entries[position:]
         self.last_index = index - 1
+        self.timelines = [timeline for timeline in self.timelines if timeline.index < index]
         self._set_configs([self._configs[0], *(c for c in self._configs[1:] if c.index < index)])
         self.durable_index = min(self.durable_index, index - 1)
         while self._marks and self._marks[-1][1] >= index:
@@ -277,6 +324,7 @@ class Log:
         self.entries[:] = [Entry(KERNEL_PREFIX, base_index, base_term)]
         self.base_index = self.last_index = base_index
         self.bytes = self.forgotten_bytes = 0
+        self.timelines = [Timeline(base_index, base_term)] if base_index else []
         self._set_configs([config])
         if base_term > self.hard.term:
             self.hard = HardState(base_term, "")
@@ -285,6 +333,11 @@ class Log:
         self.hard_number = self.change_number
         self.durable_index = 0
         self._marks = deque([(self.change_number, base_index)])
+
+    def inherit(self, earlier: Sequence[Timeline], index: int) -> None:
+        """Take the timelines up to `index` from a log snapshot. An older daemon stored none."""
+        if earlier:
+            self.timelines = [*earlier, *(t for t in self.timelines if t.index > index)]
 
     def synced(self, number: int) -> None:
         """Record that the changes up to `number` are on disk."""

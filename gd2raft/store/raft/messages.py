@@ -69,6 +69,7 @@ class Append(Message, frozen=True, array_like=True):
     """Carries the entries after `prev_index`. Without entries, it is a heartbeat.
 
     The reply echoes `round`. `quorum` is true if the leader is in contact with a majority.
+    `prev_mark` identifies the timeline of the entry at `prev_index`. Older daemons do not send it.
     """
 
     prev_index: Number
@@ -77,6 +78,7 @@ class Append(Message, frozen=True, array_like=True):
     commit: Number
     round: Number
     quorum: bool
+    prev_mark: Number = 0
 
 
 class AppendReply(Message, frozen=True, array_like=True):

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from gd2raft.core.kv import Frozen, KeyValueState, Operation
-from gd2raft.store.raft import snapshot, wal
+from gd2raft.store.raft import history, snapshot, wal
 from gd2raft.store.raft.commit_index_file import CommitHint
 from gd2raft.store.raft.disk import RealDisk
 from gd2raft.store.raft.errors import StorageError
@@ -43,6 +43,7 @@ class Salvaged(NamedTuple):
     committed: int
     voters: tuple[str, ...]
     frozen: Frozen
+    summary: history.History
 
 
 def read_folder(directory: Path, peer: str) -> Salvaged:
@@ -59,21 +60,31 @@ def read_folder(directory: Path, peer: str) -> Salvaged:
     finally:
         disk.close()
     meta, log = loaded.meta, loaded.log
-    replica = StateMachine(Settings(), loaded.frozen, (meta.index, meta.term) if meta else (0, 0))
+    applied, last_change = ((meta.index, meta.term), meta.last_change) if meta else ((0, 0), 0)
+    replica = StateMachine(Settings(), loaded.frozen, applied, last_change)
     replica.apply(log.between(replica.applied[0], log.last_index), None)
     hint = CommitHint(directory / HINT)
     committed = max(hint.read(loaded.identity.pool)[0], meta.index if meta else 0)
     hint.close()
     index, term = replica.applied
     return Salvaged(
-        loaded.identity.pool, index, term, committed, log.config.voters, replica.state.freeze()
+        loaded.identity.pool,
+        index,
+        term,
+        committed,
+        log.config.voters,
+        replica.state.freeze(),
+        history.summarize(log, index, replica.changed),
     )
 
 
 def read_file(path: Path) -> Salvaged:
     """Read an exported log snapshot. Raises OSError or SnapshotCorrupt."""
     meta, frozen = snapshot.decode(str(path), path.read_bytes())
-    return Salvaged(meta.pool, meta.index, meta.term, meta.index, meta.config.voters, frozen)
+    summary = history.History(meta.index, meta.last_change, meta.timelines)
+    return Salvaged(
+        meta.pool, meta.index, meta.term, meta.index, meta.config.voters, frozen, summary
+    )
 
 
 def changed(frozen: Frozen, change: Callable[[KeyValueState], Operation]) -> Frozen:

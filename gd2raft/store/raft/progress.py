@@ -197,7 +197,16 @@ class Sender:
             )
             self._made = (
                 key,
-                Append(self.term, prev, prev_term, entries, self.commit, self.round, self.quorum),
+                Append(
+                    self.term,
+                    prev,
+                    prev_term,
+                    entries,
+                    self.commit,
+                    self.round,
+                    self.quorum,
+                    self._log.mark_at(prev),
+                ),
             )
         return self._made[1]
 

@@ -16,7 +16,7 @@ pickles.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Any
 
@@ -24,7 +24,7 @@ import pysyncobj.syncobj
 from pysyncobj.transport import Transport
 from pysyncobj.version import VERSION
 
-from gd2raft.store.raft.log import KERNEL_PREFIX, Entry, HardState, Log
+from gd2raft.store.raft.log import KERNEL_PREFIX, Entry, HardState, Log, first_command
 
 module: Any = pysyncobj.syncobj  # The library is untyped. This file types the parts in use.
 SyncObj: Any = module.SyncObj
@@ -81,12 +81,17 @@ module.createJournal = _no_journal
 class _Journal:
     """Presents our `Log` as the kernel's journal. Positions are relative to the log's base."""
 
-    def __init__(self, log: Log, commit_index: int) -> None:
+    def __init__(
+        self, log: Log, commit_index: int, first_command: Callable[[], bytes | None]
+    ) -> None:
+        self._first_command = first_command
         self._log = log
         self._commit_index = commit_index
 
     def add(self, command: bytes, index: int, term: int) -> None:
         assert command[:1] == KERNEL_PREFIX, "an entry that the kernel would interpret"
+        if term != self._log.last_term:
+            command = self._first_command() or command
         self._log.append(Entry(command, index, term))
 
     def deleteEntriesFrom(self, position: int) -> None:
@@ -156,7 +161,13 @@ class Kernel:
     which counts this peer's entries even before they are on its disk.
     """
 
-    def __init__(self, peer: str, log: Log, commit_index: int, now: float) -> None:
+    def __init__(
+        self, peer: str, log: Log, commit_index: int, now: float, new_mark: Callable[[], int]
+    ) -> None:
+        def marked() -> bytes | None:
+            """Replace the empty entry with which the kernel starts its own term."""
+            return first_command(new_mark()) if self.leads else None
+
         self.peer = peer
         self.term = log.hard.term
         self.leader = ""
@@ -167,7 +178,7 @@ class Kernel:
         self.state = FOLLOWER
         self.leads = False
         _clock[0] = now
-        module.createJournal = lambda _name: _Journal(log, commit_index)
+        module.createJournal = lambda _name: _Journal(log, commit_index, marked)
         try:
             self._raft = SyncObj(
                 _Peer(peer), [], conf=self._configuration(), transport=self._transport

@@ -21,8 +21,10 @@ from collections.abc import Callable, Iterable
 from typing import Any
 
 from gd2raft.store.raft import messages as m
+from gd2raft.store.raft import timelines
 from gd2raft.store.raft.election import Election
 from gd2raft.store.raft.instructions import (
+    Conflict,
     Forgetful,
     Install,
     Instruction,
@@ -32,6 +34,7 @@ from gd2raft.store.raft.instructions import (
     WantSnapshot,
 )
 from gd2raft.store.raft.log import Config, Entry, Log, config_command
+from gd2raft.store.raft.log_matching import first_suspect, new_entries, replaced_commit
 from gd2raft.store.raft.messages import Message
 from gd2raft.store.raft.progress import Incoming, Progress, Sender, State
 from gd2raft.store.raft.pysyncobj_kernel import FOLLOWER, LEADER, Kernel
@@ -65,7 +68,9 @@ class RaftCore:
         self.log = log
         self.settings = settings
         self.commit_index = commit_index
-        self.kernel = Kernel(peer, log, commit_index, now)
+        self.kernel = Kernel(
+            peer, log, commit_index, now, lambda: rng.getrandbits(timelines.MARK_BITS)
+        )
         self.outbox = Outbox(log)
         self.instructions: list[Instruction] = []
         self.election = Election(peer, log, self.kernel, settings, rng, self.outbox, now)
@@ -268,14 +273,26 @@ class RaftCore:
         if message.term < self.term:
             self.outbox.send(peer, m.Stale(self.term))
             return
-        assert not (self.is_leader and message.term == self.term), (
-            f"{peer} leads in term {message.term}, and so do we"
-        )
+        first = (message.prev_index, message.prev_term, message.prev_mark)
+        replaced = replaced_commit(self.log, self.commit_index, first, message.entries)
+        if self._conflicts(peer, message.term, replaced):
+            return
         self._hear_leader(peer, message.term, message.quorum, now)
         if self._installing is not None:
             self.outbox.send(peer, m.AppendReply(self.term, message.round, 0, 0))
             return
         self._match(peer, message, now)
+
+    def _conflicts(self, peer: str, term: int, replaced: int) -> bool:
+        """Report a leader that Raft alone cannot produce, and return whether `peer` is one."""
+        if replaced:
+            why = f"{peer} wants to replace the committed entry {replaced}"
+        elif self.is_leader and term == self.term:
+            why = f"{peer} also leads in term {term}"
+        else:
+            return False
+        self.instructions.append(Conflict(peer, why))
+        return True
 
     def _hear_leader(self, peer: str, term: int, quorum: bool, now: float) -> None:
         """Follow the sender, which is the leader of the current or a newer term (Raft 5.2)."""
@@ -291,19 +308,11 @@ class RaftCore:
         The kernel receives only the new entries. On its own it truncates the log after every
         message, even a delayed one with fewer entries, which would lose acknowledged entries (D2).
         """
-        prev, prev_term, entries = message.prev_index, message.prev_term, m.entries_of(message)
-        if prev < self.log.base_index:  # Compacted entries were committed, so they match.
-            entries = entries[self.log.base_index - prev :]
-            prev, prev_term = (
-                min(self.log.base_index, prev + len(message.entries)),
-                self.log.base_term,
-            )
-        elif self.log.term_at(prev) != prev_term:
-            self._reply_append(peer, message.round, 0, self._first_suspect(prev))
+        if (found := new_entries(self.log, message)) is None:
+            resend_from = first_suspect(self.log, self.commit_index, message.prev_index)
+            self._reply_append(peer, message.round, 0, resend_from)
             return
-        while entries and self.log.term_at(entries[0].index) == entries[0].term:
-            prev, prev_term = entries[0].index, entries[0].term
-            entries.pop(0)
+        prev, prev_term, entries = found
         last = entries[-1].index if entries else prev
         commit = min(message.commit, last)
         if entries:
@@ -314,18 +323,6 @@ class RaftCore:
         self.kernel.append(peer, message.term, None, [], commit, now)
         if message.entries or not self._has_agreed(peer, message.round, last):
             self._reply_append(peer, message.round, min(last, self.log.durable_index), 0)
-
-    def _first_suspect(self, prev: int) -> int:
-        """Return the index from which the leader should resend when the logs differ at `prev`.
-
-        The search skips a whole term at a time (Raft 5.3).
-        """
-        if prev > self.log.last_index:
-            return self.log.last_index + 1
-        term, index = self.log.term_at(prev), prev
-        while index - 1 > self.commit_index and self.log.term_at(index - 1) == term:
-            index -= 1
-        return max(index, 1)
 
     def _take_entries(
         self,
@@ -680,9 +677,9 @@ class RaftCore:
         if chunk.term < self.term:
             self.outbox.send(peer, m.Stale(self.term))
             return
-        assert not (self.is_leader and chunk.term == self.term), (
-            f"{peer} leads in term {chunk.term}, and so do we"
-        )
+        last = (chunk.index, chunk.last_term, timelines.UNKNOWN)
+        if self._conflicts(peer, chunk.term, replaced_commit(self.log, self.commit_index, last)):
+            return
         self._hear_leader(peer, chunk.term, True, now)
         if self._installing is not None or chunk.total > self.settings.snapshot_bytes_max:
             self._reply_append(peer, chunk.round, 0, 0)

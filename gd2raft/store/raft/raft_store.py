@@ -15,26 +15,29 @@ import logging
 import os
 import random
 from collections.abc import Callable, Sequence
+from functools import partial
 
 from gd2raft.core.kv import Commit, Event, Result, Versioned
 from gd2raft.store.interface import NoLeader, StoreError, StoreStatus
-from gd2raft.store.raft import forwarding, messages, wal
+from gd2raft.store.raft import adoption, forwarding, messages, wal
 from gd2raft.store.raft import read_index as reads
 from gd2raft.store.raft.callbacks import Links
 from gd2raft.store.raft.client import Answer, Client
 from gd2raft.store.raft.clock import Clock, LoopClock
 from gd2raft.store.raft.disk import Disk
 from gd2raft.store.raft.election import MISSED_HEARTBEATS_MAX
-from gd2raft.store.raft.errors import BadMessage, StorageError, WalCorrupt
+from gd2raft.store.raft.errors import BadMessage, OtherHistory, StorageError, WalCorrupt
 from gd2raft.store.raft.forward_batches import ForwardBatches
 from gd2raft.store.raft.instructions import Install
 from gd2raft.store.raft.local_log import Diverged, LocalLog
-from gd2raft.store.raft.log import Config, HardState, Log
+from gd2raft.store.raft.log import Config, Entry, HardState, Log, config_command, first_command
+from gd2raft.store.raft.mirror import Mirror
 from gd2raft.store.raft.proposer import Proposer, Waiting
 from gd2raft.store.raft.raft_core import RaftCore
 from gd2raft.store.raft.settings import Settings
 from gd2raft.store.raft.state_machine import StateMachine
 from gd2raft.store.raft.storage import SNAPSHOT, WAL, Loaded, Storage, load
+from gd2raft.store.raft.timelines import MARK_BITS, Position
 from gd2raft.store.raft.voter import Voter
 from gd2raft.store.raft.voter_changes import VoterChanges
 from gd2raft.store.watch import HistoryWatch
@@ -76,6 +79,13 @@ class RaftStore:
         self.export = local.export
         self.compact = local.compact
         self.raise_format = local.raise_format
+        self.history = local.history
+        self.contradicts = local.contradicts
+        self.stage_adoption = local.stage_adoption
+        self.make_durable = local.make_durable
+        self.write_lazily = local.write_lazily
+        self.mirror = Mirror(lambda: self._links.partner(), self.now)
+        self.is_suspended = False
         self.peer = peer
         self._voter: Voter | None = None
         self._proposer = Proposer(settings)
@@ -115,12 +125,15 @@ class RaftStore:
         *,
         expect: bool = False,
         known_committed: Callable[[str], tuple[int, int]] = lambda _pool: (0, 0),
+        suspended: bool = False,
     ) -> RaftStore:
         """Load the store from its directory.
 
         An empty directory yields a store without a pool (`pool` is ""), or raises WalCorrupt if
         `expect` is true. The entries up to `known_committed(pool)` are applied immediately. That
         value is a hint saved by the last run (see commit_index_file.py).
+
+        A `suspended` store takes no part in replication until resume() is called.
         """
         store = cls(
             peer,
@@ -130,6 +143,8 @@ class RaftStore:
             rng or random.Random(os.urandom(16)),
             clock or LoopClock(),
         )
+        store.is_suspended = suspended
+        await adoption.finish(disk, peer, store._rng)
         loaded = load(disk, peer)
         if loaded is not None:
             await store._start(loaded, known_committed(loaded.identity.pool))
@@ -153,7 +168,10 @@ class RaftStore:
         if loaded.meta is not None and loaded.frozen is not None:
             self._local.snapshot_meta = loaded.meta
             self._local.state_machine = StateMachine(
-                self.settings, loaded.frozen, (loaded.meta.index, loaded.meta.term)
+                self.settings,
+                loaded.frozen,
+                (loaded.meta.index, loaded.meta.term),
+                loaded.meta.last_change,
             )
         if loaded.reset:
             await storage.create()
@@ -163,6 +181,9 @@ class RaftStore:
         # If that exact entry is in the log, so is every earlier one (log matching).
         if loaded.log.term_at(index) == term:
             self._local.apply_until(index)
+        if self.is_suspended and loaded.log.config.voters == (self.peer,):
+            # A sole voter may have answered every entry of its log, whatever the hint says.
+            self._local.apply_until(loaded.log.last_index)
         self.follow_mode()
 
     def _check_committed(self, loaded: Loaded, index: int) -> None:
@@ -221,6 +242,16 @@ class RaftStore:
     @property
     def last_applied(self) -> tuple[int, int]:
         return self._local.state_machine.applied
+
+    @property
+    def was_recovered(self) -> bool:
+        """Whether become_sole_voter() was ever used in this history."""
+        log = self._local.log
+        return log is not None and any(timeline.recovery for timeline in log.timelines)
+
+    @property
+    def position(self) -> Position:
+        return self._local.position
 
     @property
     def pool(self) -> str:
@@ -336,7 +367,7 @@ class RaftStore:
 
     def _pump_proposals(self) -> None:
         if self._voter is None or not self._voter.core.can_propose:
-            self._proposer.fail("this peer is no longer the leader")
+            self._fail_proposals("this peer is no longer the leader")
         else:
             self._voter.do(lambda core, now: self._proposer.pump(core, now))
 
@@ -393,6 +424,7 @@ class RaftStore:
             or envelope.pool != self._local.storage.identity.pool
             or envelope.to != self.peer
             or peer == self.peer
+            or self.is_suspended
         ):
             return
         if self._voter is not None:
@@ -457,10 +489,50 @@ class RaftStore:
         self._local.attach(storage)
         self.follow_mode()
 
+    def suspend(self, *, quorum: bool = False) -> None:
+        """Stop voting, leading and learning. Commits wait if `quorum` is true, or else they fail."""
+        self.is_suspended = True
+        self._hint = ("", self.term, quorum)
+        if self._voter is not None:
+            self._voter.stop()
+            self._voter = None
+        self._fail_proposals("this peer has suspended replication")
+        self._wake()
+
+    def resume(self) -> None:
+        if self.is_suspended:
+            self.is_suspended = False
+            self._hint = ("", self.term, True)
+            if self._local.storage is not None:
+                self.follow_mode()
+            self._wake()
+
+    async def become_sole_voter(self) -> None:
+        """Commit the whole log and continue as the only voter, without asking the other voters.
+
+        This starts a new timeline, so a peer that committed something else is detected later.
+        """
+        async with self._local.lock:
+            self.require_running()
+            self.suspend(quorum=True)
+            assert self._local.storage is not None
+            log, mark = self._local.storage.log, self._rng.getrandbits(MARK_BITS)
+            log.set_hard(HardState(log.hard.term + 1, self.peer))
+            for command in (first_command(mark, recovery=True), config_command([self.peer])):
+                log.append(Entry(command, log.last_index + 1, log.hard.term))
+            await self._local.make_durable()
+        self.resume()
+
+    def _fail_proposals(self, why: str) -> None:
+        self.mirror.close()
+        self._proposer.fail(why)
+
     def follow_mode(self) -> None:
         """Switch between voter and learner according to the configuration in the local log."""
         assert self._local.storage is not None
         log = self._local.storage.log
+        if self.is_suspended:
+            return
         if self._voter is None and self.peer in log.config.voters:
             if log.durable_index == log.last_index:
                 self._start_voter()
@@ -490,7 +562,7 @@ class RaftStore:
             async with self._local.lock:
                 self._local.storage.lazy_s = None
                 await self._local.storage.flush()
-                if self._voter is None and not self._closed:
+                if self._voter is None and not self._closed and not self.is_suspended:
                     self._start_voter()
         except StorageError:
             pass  # It has already been reported to on_fatal.
@@ -521,6 +593,7 @@ class RaftStore:
             self._install_from_leader,
             self.fail,
             self._links.on_forgetful,
+            self._links.on_conflict,
         )
         self._on_progress()
 
@@ -532,7 +605,7 @@ class RaftStore:
         self._voter.stop()
         self._voter = None
         self._local.storage.lazy_s = self.settings.learner_write_s
-        self._proposer.fail("this peer is no longer a voter")
+        self._fail_proposals("this peer is no longer a voter")
         self._wake()
 
     # The voter's progress
@@ -555,7 +628,7 @@ class RaftStore:
 
     def _follow_role(self, core: RaftCore) -> None:
         if self._was_leader and not core.is_leader:
-            self._proposer.fail("this peer is no longer the leader")
+            self._fail_proposals("this peer is no longer the leader")
         self._was_leader = core.is_leader
         self._wake()
 
@@ -575,12 +648,16 @@ class RaftStore:
     async def _install_from_leader(self, install: Install) -> bool:
         async with self._local.lock:
             if install.index > self._local.state_machine.applied[0]:
-                await self._local.install(install.index, install.last_term, install.data)
+                try:
+                    await self._local.install(install.index, install.last_term, install.data)
+                except OtherHistory as error:
+                    self._links.on_conflict(self.leader(), str(error))
+                    raise
             return True
 
     def note_leader(self, leader: str, term: int, quorum: bool) -> None:
         """Record the leader, term and quorum that the feed reports to a learner."""
-        if (leader, term, quorum) != self._hint:
+        if (leader, term, quorum) != self._hint and not self.is_suspended:
             self._hint = (leader, term, quorum)
             self._wake()
 
@@ -598,7 +675,7 @@ class RaftStore:
             logger.critical("stopping the store: %s", error)
             if self._voter is not None:
                 self._voter.stop()
-            self._proposer.fail(str(error))
+            self._fail_proposals(str(error))
             self._wake()
             self._links.on_fatal(error)
 
@@ -606,7 +683,7 @@ class RaftStore:
         if self._voter is not None:
             self._voter.stop()
             self._voter = None
-        self._proposer.fail("the store is closed")
+        self._fail_proposals("the store is closed")
         await self._local.stop_compacting()
         if self._local.storage is not None:
             await self._local.storage.close()
@@ -637,7 +714,10 @@ class RaftStore:
         return self._proposer.awaits
 
     def take_results(self, index: int, term: int, results: Sequence[Result]) -> None:
-        self._proposer.applied(index, term, list(results))
+        if self.mirror.is_waiting:
+            self.mirror.hold(index, partial(self._proposer.applied, index, term, list(results)))
+        else:
+            self._proposer.applied(index, term, list(results))
 
     def log_compacted(self) -> None:
         if self._voter is not None:

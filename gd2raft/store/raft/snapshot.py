@@ -24,6 +24,7 @@ import msgspec
 from gd2raft.core.kv import Frozen, Result, Versioned
 from gd2raft.store.raft.errors import SnapshotCorrupt, newer_format
 from gd2raft.store.raft.log import Config
+from gd2raft.store.raft.timelines import UNKNOWN, Timeline
 
 FORMAT = 2
 FORMAT_ROWS = 1
@@ -40,7 +41,11 @@ _Session = tuple[str, int, int, list[tuple[int, Result]]]
 
 
 class Meta(msgspec.Struct, frozen=True, array_like=True):
-    """Describes a log snapshot, which holds the pool's state after the entry (index, term)."""
+    """Describes a log snapshot, which holds the pool's state after the entry (index, term).
+
+    `changed` is the index of the last configuration change. Older daemons ignore `timelines` and
+    `changed`, and do not write them.
+    """
 
     format: int
     pool: str
@@ -51,9 +56,27 @@ class Meta(msgspec.Struct, frozen=True, array_like=True):
     applied: int
     items: int
     sessions: int
+    timelines: tuple[Timeline, ...] = ()
+    changed: int | None = None
+
+    @property
+    def mark(self) -> int:
+        return self.timelines[-1].mark if self.timelines else UNKNOWN
+
+    @property
+    def last_change(self) -> int:
+        return self.index if self.changed is None else self.changed
 
 
-def make_meta(pool: str, index: int, term: int, config: Config, frozen: Frozen) -> Meta:
+def make_meta(
+    pool: str,
+    index: int,
+    term: int,
+    config: Config,
+    frozen: Frozen,
+    timelines: tuple[Timeline, ...] = (),
+    changed: int | None = None,
+) -> Meta:
     return Meta(
         FORMAT,
         pool,
@@ -64,6 +87,8 @@ def make_meta(pool: str, index: int, term: int, config: Config, frozen: Frozen) 
         frozen.applied,
         len(frozen.items),
         len(frozen.sessions),
+        timelines,
+        changed,
     )
 
 

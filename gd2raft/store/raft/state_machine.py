@@ -9,6 +9,7 @@ import asyncio
 from collections.abc import Callable, Sequence
 
 from gd2raft.core.kv import Event, Frozen, KeyValueState, Result
+from gd2raft.core.pool.housekeeping import HOUSEKEEPING
 from gd2raft.store.interface import BATCH_MAX
 from gd2raft.store.raft import batch
 from gd2raft.store.raft.log import OPERATIONS_KIND, Entry
@@ -17,13 +18,21 @@ from gd2raft.store.watch import History
 
 
 class StateMachine:
-    """One peer's state. `applied` is the (index, term) of the last applied entry."""
+    """One peer's state. `applied` is the (index, term) of the last applied entry.
+
+    `changed` is the index of the last entry that wrote anything other than housekeeping.
+    """
 
     def __init__(
-        self, settings: Settings, frozen: Frozen | None = None, applied: tuple[int, int] = (0, 0)
+        self,
+        settings: Settings,
+        frozen: Frozen | None = None,
+        applied: tuple[int, int] = (0, 0),
+        changed: int = 0,
     ) -> None:
         self.state = KeyValueState() if frozen is None else KeyValueState.thaw(frozen)
         self.applied = applied
+        self.changed = changed
         self.history = History(self.state.revision, settings.events_max, settings.events_bytes_max)
         self._waiters: list[tuple[int, asyncio.Future[None]]] = []
 
@@ -42,8 +51,13 @@ class StateMachine:
                 assert index == last + 1, f"entry {index} after {last}"
                 results: list[Result] = []
                 if command[1:2] == OPERATIONS_KIND:
+                    seen = len(events)
                     results = [apply(events, operation) for operation in decode(command[2:])]
                     size += len(command)
+                    for event in events[seen:]:
+                        if not event.key.startswith(HOUSEKEEPING):
+                            self.changed = index
+                            break
                 last, of_term = index, term
                 if on_results is not None:
                     on_results(index, term, results)
@@ -55,10 +69,11 @@ class StateMachine:
             self.history.add(self.state.revision, events, size)
         self.wake()
 
-    def replace(self, frozen: Frozen, applied: tuple[int, int]) -> None:
+    def replace(self, frozen: Frozen, applied: tuple[int, int], changed: int = 0) -> None:
         """Replace the whole state with that of a log snapshot."""
         self.state = KeyValueState.thaw(frozen)
         self.applied = applied
+        self.changed = changed
         self.history.restart(self.state.revision)
         self.wake()
 

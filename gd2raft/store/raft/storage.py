@@ -72,6 +72,8 @@ def load(disk: Disk, peer: str) -> Loaded | None:
     reset = _fit(disk, identity, log, meta)
     if meta is not None and meta.pool != identity.pool:
         meta = frozen = None
+    if meta is not None:
+        log.inherit(meta.timelines, meta.index)
     return Loaded(identity, header.nonce, log, size, meta, frozen, reset, torn)
 
 
@@ -100,7 +102,7 @@ def _fit(disk: Disk, identity: wal.Identity, log: Log, meta: snapshot.Meta | Non
             0,
             f"it ends at entry {meta.index}, but the log begins after entry {log.base_index}",
         )
-    if log.term_at(meta.index) == meta.term:
+    if log.has(meta.index, meta.term, meta.mark):
         return False
     log.reset(meta.index, meta.term, meta.config)
     return True

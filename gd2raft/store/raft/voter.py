@@ -21,6 +21,7 @@ from gd2raft.store.raft.clock import Clock
 from gd2raft.store.raft.disk import DiskFull
 from gd2raft.store.raft.errors import BadMessage, StorageError
 from gd2raft.store.raft.instructions import (
+    Conflict,
     Forgetful,
     Install,
     Instruction,
@@ -55,6 +56,7 @@ class Voter:
     install(Install)               installs a log snapshot and returns whether it succeeded
     on_fatal(error)                is called when the voter has stopped because of an error
     on_forgetful(peer, had, has)   see Links
+    on_conflict(peer, why)         see Links
     """
 
     def __init__(
@@ -68,6 +70,7 @@ class Voter:
         install: Callable[[Install], Awaitable[bool]],
         on_fatal: Callable[[StorageError], None],
         on_forgetful: Callable[[str, int, int], None],
+        on_conflict: Callable[[str, str], None],
     ) -> None:
         self.core = core
         self._storage = storage
@@ -77,6 +80,7 @@ class Voter:
         self._install = install
         self._on_fatal = on_fatal
         self._on_forgetful = on_forgetful
+        self._on_conflict = on_conflict
         self._encoder = messages.Encoder(storage.identity.pool)
         self._clock = clock
         self.now = clock.now
@@ -201,6 +205,8 @@ class Voter:
                 self._tasks.spawn(self._take_snapshot(instruction))
             case Forgetful():
                 self._report(instruction)
+            case Conflict():
+                self._on_conflict(*instruction)
 
     def _report(self, one: Forgetful) -> None:
         logger.critical(

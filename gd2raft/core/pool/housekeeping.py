@@ -1,0 +1,23 @@
+"""The keys that daemons write on their own, without anyone asking for a change. Pure.
+
+When two histories have forked, a side that only wrote these keys can be discarded without losing a
+change (store/raft/history.py). A key that is missing here only makes that decision more cautious.
+"""
+
+from __future__ import annotations
+
+from gd2raft.core import model
+from gd2raft.core.monitoring import conditions, webhooks
+from gd2raft.core.volumes import jobs
+
+HOUSEKEEPING = (
+    model.EVENTS,
+    model.LOCKS,
+    model.TRANSACTIONS,
+    model.RESULTS,
+    model.LEFTOVERS,
+    conditions.FOUND,
+    webhooks.REACHED,
+    jobs.RESULTS,
+)
+"""Key prefixes."""

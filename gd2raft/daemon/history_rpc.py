@@ -1,0 +1,46 @@
+"""The methods of the peer RPC that compare histories and confirm the second copy."""
+
+from __future__ import annotations
+
+from gd2raft.peers.continuity import Continuity
+from gd2raft.peers.history_client import Other
+from gd2raft.peers.pool_membership import PoolMembership
+from gd2raft.replication.null_log import WHY
+from gd2raft.rpc import methods
+from gd2raft.rpc.connection import Connection
+from gd2raft.rpc.dispatch import Handlers
+from gd2raft.rpc.errors import RpcRefusal
+
+
+class HistoryRpc:
+    def __init__(self, pool: PoolMembership) -> None:
+        self._pool = pool
+
+    def handlers(self) -> Handlers:
+        return {
+            methods.HISTORY_COMPARE: self.on_compare,
+            methods.HISTORY_STATE: lambda c, m: self._continuity().states.on_request(c, m),
+            methods.HISTORY_KEEP: self.on_keep,
+            methods.FOLLOW_STORED: self.on_stored,
+        }
+
+    def on_compare(
+        self, connection: Connection, query: methods.HistoryQuery
+    ) -> methods.HistoryAnswer:
+        return self._continuity().on_compare(
+            connection, query, trusted=self._pool.is_member(connection)
+        )
+
+    async def on_keep(self, connection: Connection, choice: methods.HistoryChoice) -> methods.Empty:
+        await self._pool.switched()
+        await self._continuity().keep(Other(choice.peer_id, choice.address))
+        return methods.Empty()
+
+    def on_stored(self, connection: Connection, stored: methods.Stored) -> methods.StoredReply:
+        copy = self._pool.member.second_copy
+        return copy.on_stored(connection, stored) if copy else methods.StoredReply(False)
+
+    def _continuity(self) -> Continuity:
+        if (continuity := self._pool.member.continuity) is None:
+            raise RpcRefusal("in-etcd", WHY)
+        return continuity

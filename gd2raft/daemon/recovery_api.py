@@ -1,0 +1,15 @@
+"""The daemon's side of the REST routes for recovery (`Recovery` in rest/recovery_backend.py)."""
+
+from __future__ import annotations
+
+from gd2raft.peers.history_choice import HistoryChoice
+from gd2raft.peers.last_survivor import LastSurvivor
+from gd2raft.peers.pool_membership import PoolMembership
+from gd2raft.peers.recovery_listener import RecoveryListener
+
+
+class RecoveryApi:
+    def __init__(self, pool: PoolMembership, listener: RecoveryListener) -> None:
+        survivor, choice = LastSurvivor(pool), HistoryChoice(pool, listener)
+        self.assess, self.begin = survivor.assess, survivor.begin
+        self.preview, self.keep = choice.preview, choice.keep
