@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+from gd2cli.maintenance_commands import confirm_outage
 from gd2cli.problems import Problem
 from gd2cli.repair_commands import ACCEPT_LOSS
 from gd2cli.sizes import parse_size
@@ -94,6 +95,8 @@ def remove_brick(session: Session, words: Parsed) -> None:
             "Files that exist only on these bricks will disappear from the volume (they stay in "
             "the brick directories)."
         )
+        if words.count("replica"):
+            confirm_outage(session, name, bricks, words.count("replica"))
         body |= {"force": True, **words.given("accept-loss")}
     elif action == "commit":
         session.confirm(f"The bricks will be removed from volume {name}.")

@@ -242,7 +242,7 @@ def peer_table(peers: list[dict[str, Any]], paint: Paint, *, stale: bool = False
             p["id"],
             p["name"],
             ",".join(p["peer-addresses"]),
-            online_cell(p["online"], stale=stale),
+            state_cell(p, stale=stale),
             zone_of(p),
         ]
         for p in peers
@@ -253,6 +253,11 @@ def peer_table(peers: list[dict[str, Any]], paint: Paint, *, stale: bool = False
 def by_name(peer: dict[str, Any]) -> list[str | int]:
     """Return a natural sort key, which puts node9 before node10."""
     return [int(part) if part.isdecimal() else part for part in re.split(r"([0-9]+)", peer["name"])]
+
+
+def state_cell(peer: dict[str, Any], *, stale: bool) -> Cell:
+    cell = online_cell(peer["online"], stale=stale)
+    return Cell(f"{cell} (maintenance)", "warn") if peer.get("in-maintenance") else cell
 
 
 def online_cell(online: bool, *, stale: bool = False) -> Cell:

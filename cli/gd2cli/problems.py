@@ -25,10 +25,11 @@ class Problem(Exception):
     """An error to report to the user.
 
     `lines` and `trail` hold (label, text) pairs, shown before and after the hint. `what` is the
-    name of the command, once it is known.
+    name of the command, once it is known. `code` is the daemon's error code, if it sent one.
     """
 
     what = ""
+    code = ""
 
     def __init__(
         self,
@@ -93,7 +94,9 @@ def of_answer(
     message = "; ".join(_text(item.get("message")) or f"HTTP {status}" for item in items)
     exit_with = exit_code(status, _field(items, "code"), write)
     hint = OLDER_DAEMON if _field(items, "code") == "no-such-route" else _field(items, "hint")
-    return Problem(message, exit_code=exit_with, hint=hint, lines=_details(items), trail=trail)
+    problem = Problem(message, exit_code=exit_with, hint=hint, lines=_details(items), trail=trail)
+    problem.code = _field(items, "code")
+    return problem
 
 
 def exit_code(status: int, code: str, write: bool) -> int:

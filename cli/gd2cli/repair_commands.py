@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from gd2cli.maintenance_commands import confirm_outage
 from gd2cli.spec import Spec
 from gd2cli.volume_words import brick_problem
 from gd2cli.words import Grammar, Parsed, Word, WordError
@@ -45,6 +46,7 @@ def replace_brick(session: Session, words: Parsed) -> None:
         "flags": {"create-brick-dir": True},
         **words.given("accept-loss"),
     }
+    confirm_outage(session, name, [words.name(1)])
     answer = session.write("POST", "volumes", name, "replacebrick", body=body)
     session.show(
         answer,
@@ -69,6 +71,7 @@ def reset_brick(session: Session, words: Parsed) -> None:
             "reset-brick cannot move a brick, so both bricks must have the same path",
             "use replace-brick to move it",
         )
+    confirm_outage(session, name, [words.name(1)])
     if words.flag("start"):
         answer = session.write(
             "POST",

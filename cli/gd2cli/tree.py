@@ -52,6 +52,12 @@ TREE = {
                 "peer_commands:replace", "Replace a lost peer with a newly installed daemon."
             ),
             "edit": Leaf("peer_commands:edit", "Change the address or zone of a peer."),
+            "ok-to-stop": Leaf(
+                "maintenance_commands:ok-to-stop", "Check whether peers can be stopped now."
+            ),
+            "maintenance": Leaf(
+                "maintenance_commands:maintenance", "Take a peer out of service, or bring it back."
+            ),
             "status": Leaf("peer_commands:status", "Show which peers are online and offline."),
             "list": Leaf("peer_commands:list", "List all peers."),
         },

@@ -228,6 +228,9 @@ class Reconciler(Worker):
         async with self._follow_lock:
             bricks, built_in = self._desired.look()
             services = [*built_in, *self._features.specs()]
+            own = self._membership.view().peer(self._membership.peer_id)
+            if own is not None and own.bricks_suspended:
+                bricks, services = [], []
             self._remember(bricks, services)
             # A stale state may lack a volume or show it as stopped, so it must not stop anything.
             await self._processes.follow(

@@ -1,6 +1,7 @@
 """The autopilot, which runs on the leader and adds or removes one voter at a time.
 
-`next_voter_change` in the core decides which change to make.
+`next_voter_change` in the core decides which change to make. A leader that is in maintenance first
+hands over its leadership. If it was the only voter, its successor then removes its vote.
 """
 
 from __future__ import annotations
@@ -51,6 +52,8 @@ class Lead(Protocol):
 
     async def lag(self, peer_id: str) -> int: ...
 
+    async def hand_over(self, peer_id: str) -> None: ...
+
 
 class Autopilot(Worker):
     task_name = "choice of voters"
@@ -96,6 +99,11 @@ class Autopilot(Worker):
         if online is self._settled:
             return  # Avoid examining every peer of a large pool each second.
         candidates = [c for c in self._lead.candidates_for_vote() if c.id not in self._leaving]
+        resigning = any(c.id == self._peer_id and c.in_maintenance for c in candidates)
+        if resigning and (successor := await self._successor()):
+            log.info("handing over the leadership for maintenance", to=successor)
+            await self._lead.hand_over(successor)
+            return
         wished = self._lead.wished()
         change = next_voter_change(
             candidates,
@@ -106,7 +114,7 @@ class Autopilot(Worker):
         )
         if change is None:
             voters = self._lead.voters()  # A learner that stays offline causes no change.
-            if all(
+            if not resigning and all(
                 c.seen_s >= STABLE_S or (c.gone_s > 0 and c.id not in voters) for c in candidates
             ):
                 self._settled = online
@@ -145,13 +153,18 @@ class Autopilot(Worker):
         A learner is promoted if no other voter is online.
         """
         async with self._busy:
-            living = {c.id for c in self._lead.candidates_for_vote() if c.gone_s <= 0} - {
-                self._peer_id
-            }
-            if ready := sorted(living & self._lead.voters()):
-                return ready[0]
-            for peer_id in sorted(living):
-                if await self._lead.lag(peer_id) <= LAG_MAX:
-                    await self._voting.add_voter(peer_id, timeout_s=CHANGE_TIMEOUT_S)
-                    return peer_id
+            return await self._successor()
+
+    async def _successor(self) -> str:
+        able = {
+            c.id
+            for c in self._lead.candidates_for_vote()
+            if c.gone_s <= 0 and not c.in_maintenance and c.id != self._peer_id
+        }
+        if ready := sorted(able & self._lead.voters()):
+            return ready[0]
+        for peer_id in sorted(able):
+            if await self._lead.lag(peer_id) <= LAG_MAX:
+                await self._voting.add_voter(peer_id, timeout_s=CHANGE_TIMEOUT_S)
+                return peer_id
         return ""

@@ -11,6 +11,7 @@ from gd2raft.core.pool.membership import VOTERS_MAX, Candidate, VotersWished, vo
 from gd2raft.membership import Membership
 from gd2raft.peers.member_list import MemberList
 from gd2raft.peers.peer_client import PeerClient
+from gd2raft.peers.store_backend import PoolStore
 from gd2raft.replication.feed import LARGE_POOL
 from gd2raft.tasks import loop_time
 
@@ -21,6 +22,8 @@ class Member(Membership, Protocol):
     liveness: Liveness
     member_list: MemberList
 
+    @property
+    def store(self) -> PoolStore: ...
     def voters(self) -> frozenset[str]: ...
     def wished(self) -> VotersWished: ...
 
@@ -44,6 +47,7 @@ class VoteCandidates:
                 else liveness.gone_s(peer.id, now, since.get(peer.id, now)),
                 seen_s=liveness.seen_s(peer.id, now),
                 unbroken=liveness.unbroken(peer.id),
+                in_maintenance=peer.in_maintenance,
             )
             for peer in self._peers_to_weigh()
         ]
@@ -60,6 +64,9 @@ class VoteCandidates:
                 if len(others) == VOTERS_MAX:
                     return [*voting, *filter(None, map(view.peer, others))]
         return view.peers()
+
+    async def hand_over(self, peer_id: str) -> None:
+        await self._member.store.transfer_leadership(peer_id)
 
     async def lag(self, peer_id: str) -> int:
         """Return how many entries the peer is behind, or UNKNOWN_LAG if it does not answer."""

@@ -74,6 +74,7 @@ class PeerInfo(Shape, frozen=True, kw_only=True):
     state: devices.State = devices.State.ONLINE
     tags: dict[str, str] = {}
     fingerprint: str = ""
+    in_maintenance: bool = False
 
 
 class BrickInfo(Shape, frozen=True, kw_only=True):
@@ -283,6 +284,7 @@ def peer_info(peer: model.Peer, online: Mapping[str, int]) -> PeerInfo:
         state=devices.State(peer.state),
         tags=peer.tags,
         fingerprint=peer.tls_key,
+        in_maintenance=peer.in_maintenance,
     )
 
 

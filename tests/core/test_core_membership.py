@@ -381,3 +381,14 @@ def test_every_peer_computes_the_same_tree_whatever_order_it_knows_them_in(
     assert all(
         upstreams(p, voters, order) == upstreams(p, sorted(voters), names(40)) for p in order[:5]
     )
+
+
+def test_a_peer_in_maintenance_keeps_its_vote_and_is_not_given_one() -> None:
+    voters = frozenset("abc")
+    away = Candidate(id="c", zone="", gone_s=10 * DEAD_S, in_maintenance=True)
+    assert next_voter_change([up("a"), up("b"), away, up("d")], voters, "a") is None
+    dead = Candidate(id="c", zone="", gone_s=10 * DEAD_S)
+    resting = Candidate(id="d", zone="", seen_s=1000.0, in_maintenance=True)
+    assert next_voter_change([up("a"), up("b"), dead, resting], voters, "a") is None
+    change = next_voter_change([up("a"), up("b"), dead, up("d")], voters, "a")
+    assert change is not None and (change.action, change.peer_id) == ("add", "d")

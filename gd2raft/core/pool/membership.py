@@ -43,6 +43,7 @@ class Candidate(msgspec.Struct, frozen=True, kw_only=True):
     gone_s: float = 0.0
     seen_s: float = 0.0  # How long the peer has been online.
     unbroken: bool = False  # This leader has seen the peer online ever since it joined.
+    in_maintenance: bool = False  # The peer is neither replaced as a voter nor promoted.
 
 
 STABLE_S = 10.0
@@ -86,7 +87,7 @@ def next_voter_change(
     wanted, members = voters_wanted(len(known), configured), voters & known.keys()
     silent = sorted(
         (v for v in members if known[v].gone_s > 0 and v != leader),
-        key=lambda v: (-known[v].gone_s, v),
+        key=lambda v: (known[v].in_maintenance, -known[v].gone_s, v),
     )
     for voter in sorted(voters - members - {leader}):
         if silent and 2 * (len(voters) - len(silent) - 1) <= len(voters) - 1:
@@ -106,12 +107,13 @@ def next_voter_change(
         )
     if len(members) > wanted:
         leaving = silent or sorted(
-            members - {leader}, key=lambda v: (-_crowd(known, members, v), v)
+            members - {leader},
+            key=lambda v: (not known[v].in_maintenance, -_crowd(known, members, v), v),
         )
         return VoterChange(
             "remove", leaving[0], f"the pool needs {wanted} voters and has {len(members)}"
         )
-    dead = [v for v in silent if known[v].gone_s >= dead_s]
+    dead = [v for v in silent if known[v].gone_s >= dead_s and not known[v].in_maintenance]
     if dead and (chosen := _best(candidates, voters - {dead[0]})) is not None:
         return VoterChange(
             "add", chosen.id, f"voter {dead[0]} has been offline for {known[dead[0]].gone_s:.0f} s"
@@ -158,7 +160,7 @@ def _sparsest(
     able: Iterable[Candidate], candidates: Iterable[Candidate], voters: frozenset[str]
 ) -> Candidate | None:
     zones = Counter(c.zone for c in candidates if c.id in voters)
-    learners = [c for c in able if c.id not in voters and c.gone_s <= 0]
+    learners = [c for c in able if c.id not in voters and c.gone_s <= 0 and not c.in_maintenance]
     return min(learners, key=lambda c: (zones[c.zone], c.id), default=None)
 
 

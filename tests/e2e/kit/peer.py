@@ -248,13 +248,13 @@ class Peer:
         )
         return answer.body
 
-    def gd2(self, *words: object, timeout_s: float = 90.0) -> Ran:
+    def gd2(self, *words: object, timeout_s: float = 90.0, yes: bool = True) -> Ran:
         options = [
             "--endpoints",
             f"http://{self.address}:{REST_PORT}",
             "--secret-file",
             str(self.state / "auth"),
-            "-y",
+            *(["-y"] if yes else []),
         ]
         done = self.machine.run([str(BIN / "gd2"), *options, *map(str, words)], timeout_s)
         return Ran(done.returncode, done.stdout, done.stderr)

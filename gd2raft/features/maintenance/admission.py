@@ -1,0 +1,93 @@
+"""Surveys the bricks before maintenance begins, and warns about commands that take a brick away."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Callable, Sequence
+from typing import Any
+
+import msgspec
+
+from gd2raft.commands import brick_change, lookup, shrink
+from gd2raft.commands.remove_brick_commit import RemoveBrickCommit
+from gd2raft.commands.volume_replace_brick import VolumeReplaceBrick
+from gd2raft.commands.volume_reset_brick_commit import VolumeResetBrickCommit
+from gd2raft.commands.volume_reset_brick_start import VolumeResetBrickStart
+from gd2raft.commands.volume_start import VolumeStart
+from gd2raft.core import model
+from gd2raft.core.plan import Refused, Request
+from gd2raft.extension.admission import Admission
+from gd2raft.feature_context import FeatureContext
+from gd2raft.features.maintenance.commands import PeerMaintenanceEnter
+from gd2raft.features.maintenance.guard import judge_bricks
+from gd2raft.features.maintenance.survey import Surveyor
+from gd2raft.store.interface import StoreError
+
+CATCH_UP_S = 2.0
+
+Taken = Callable[[model.View, model.Volume, Any], tuple[Sequence[model.Brick], int]]
+"""Returns the bricks that a request takes away, and the new replica count or 0."""
+
+
+async def _with_survey(
+    context: FeatureContext, request: PeerMaintenanceEnter
+) -> PeerMaintenanceEnter:
+    with contextlib.suppress(StoreError):  # Without a quorum, the command itself is refused.
+        await context.store.linearizable(timeout_s=CATCH_UP_S)
+    # A name that only DNS can resolve matches no peer here, and its bricks then count as unknown.
+    peers = (
+        set() if request.keep_bricks else {p.id for p in context.view().find_peers(request.peer)}
+    )
+    survey = await Surveyor.of_daemon(context).around_peers(peers)
+    return msgspec.structs.replace(request, survey=survey)
+
+
+def _guard(requests: tuple[type[Request], ...], taken: Taken) -> Admission:
+    async def warn(context: FeatureContext, request: Any, timeout_s: float) -> list[str]:
+        view = context.view()
+        try:
+            volume = lookup.volume(view, request.volume)
+            bricks, replica = taken(view, volume, request)
+            verdict = await judge_bricks(Surveyor.of_daemon(context), volume, bricks, replica)
+        except Refused:
+            return []  # The plan refuses the request with the proper message.
+        return [f"clients may lose access: {obstacle.what}" for obstacle in verdict.obstacles]
+
+    return Admission(requests=requests, wait=warn)
+
+
+def _reset(view: model.View, volume: model.Volume, request: Any) -> tuple[list[model.Brick], int]:
+    return [brick_change.find(view, volume, request.peerid, request.path).brick], 0
+
+
+def _replaced(
+    view: model.View, volume: model.Volume, request: VolumeReplaceBrick
+) -> tuple[list[model.Brick], int]:
+    return [brick_change.find(view, volume, request.src_peerid, request.src_brickpath).brick], 0
+
+
+def _removed(
+    view: model.View, volume: model.Volume, request: RemoveBrickCommit
+) -> tuple[list[model.Brick], int]:
+    if not shrink.reduces(volume, request.replica):
+        return [], 0  # Removing whole sets leaves the other sets as they are.
+    return shrink.chosen(view, volume, request.bricks), request.replica
+
+
+async def _after_start(context: FeatureContext, request: VolumeStart) -> list[str]:
+    view = context.view()
+    peers = filter(None, map(view.peer, lookup.volume(view, request.volume).peer_ids()))
+    return [
+        f"the bricks on {peer.name} stay stopped until `gd2 peer maintenance {peer.name} exit`"
+        for peer in peers
+        if peer.bricks_suspended
+    ]
+
+
+ENTRIES = (
+    Admission(requests=(PeerMaintenanceEnter,), prepare=_with_survey),
+    _guard((VolumeResetBrickStart, VolumeResetBrickCommit), _reset),
+    _guard((VolumeReplaceBrick,), _replaced),
+    _guard((RemoveBrickCommit,), _removed),
+    Admission(requests=(VolumeStart,), warnings=_after_start),
+)

@@ -1,0 +1,16 @@
+"""Lists what maintenance adds to the daemon."""
+
+from __future__ import annotations
+
+from gd2raft.extension.feature import Feature
+from gd2raft.features.maintenance import admission, commands, healing, queries, rest
+
+FEATURE = Feature(
+    name="maintenance",
+    commands=(commands.ENTER, commands.EXIT),
+    amend=dict.fromkeys(commands.NEED_BRICKS, commands.check_peers_in_service),
+    admission=admission.ENTRIES,
+    routes=rest.ROUTES,
+    queries=(queries.BRICK_COPIES,),
+    controllers=(healing.CONTROLLER,),
+)

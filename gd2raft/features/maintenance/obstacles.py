@@ -1,0 +1,136 @@
+"""Turns the shortages of the availability model into messages for an administrator."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from collections.abc import Set as AbstractSet
+
+import msgspec
+
+from gd2raft.core import model
+from gd2raft.core.findings import brick_name
+from gd2raft.core.monitoring import conditions
+from gd2raft.core.volumes import availability
+from gd2raft.core.volumes.availability import Copy, Reason, Shortage
+from gd2raft.core.volumes.option_values import truth
+from gd2raft.core.wording import counted
+from gd2raft.features.maintenance.facts import Fault, copies_of
+
+SELF_HEAL_OPTIONS = {
+    "replicate": "cluster.self-heal-daemon",
+    "disperse": "cluster.disperse-self-heal-daemon",
+}
+CONSEQUENCES: Mapping[Reason, str] = {
+    Reason.CLIENT_QUORUM: "is needed for client quorum",
+    Reason.DISPERSE_REDUNDANCY: "is needed, because the redundancy of its set is used up",
+    Reason.HEAL_SOURCE: "is the source of pending heals that the other bricks cannot provide",
+    Reason.HEAL_PENDING: "is needed until self-heal has finished",
+    Reason.RECONNECTING: "is needed for a few more seconds",
+    Reason.UNKNOWN: "may be needed",
+}
+
+
+class Obstacle(msgspec.Struct, frozen=True, kw_only=True, rename="kebab"):
+    """One reason for a "no".
+
+    `reason` is no-redundancy, client-quorum, disperse-redundancy, heal-source, heal-pending,
+    clients-reconnecting, server-quorum, voters, job or unknown. `volume` and `brick` (PEER:/path)
+    are empty if the reason concerns the whole pool. `do` describes what an administrator can do.
+
+    If `waiting-helps` is true, the obstacle is expected to go away without further action. If
+    `acceptable` is true, it follows from the volume's layout, and `accept` can waive it.
+    """
+
+    reason: str
+    what: str
+    do: str
+    volume: str = ""
+    brick: str = ""
+    waiting_helps: bool = False
+    acceptable: bool = False
+
+
+def of_bricks(
+    view: model.View, volume: model.Volume, faults: Mapping[str, Fault], leaving: AbstractSet[str]
+) -> Iterator[Obstacle]:
+    """Yield an obstacle for each of the `leaving` bricks that the volume cannot spare."""
+    for shortage in availability.shortages(volume, copies_of(faults), leaving):
+        structural = shortage.reason is Reason.NO_REDUNDANCY
+        helps, do = (
+            (False, "Stop the applications that use the volume.")
+            if structural
+            else _prospect(view, volume, shortage, faults, leaving)
+        )
+        for brick in shortage.leaving:
+            name = brick_name(view, brick)
+            why = _layout(volume, shortage) if structural else _causes(view, shortage, faults)
+            yield Obstacle(
+                reason=shortage.reason.value,
+                what=f"volume {volume.name}: brick {name} {why}",
+                do=do,
+                volume=volume.name,
+                brick=name,
+                waiting_helps=helps,
+                acceptable=structural,
+            )
+
+
+def described(view: model.View, brick: model.Brick, fault: Fault) -> str:
+    left = f" ({counted(fault.entries, 'item')} left)" if fault.entries else ""
+    return f"brick {brick_name(view, brick)} {fault.why}{left}"
+
+
+def heal_blocker(view: model.View, volume: model.Volume) -> str:
+    """Return what an administrator must do before self-heal can finish, or "" if nothing."""
+    option = SELF_HEAL_OPTIONS.get(volume.kind, "")
+    if not truth(volume.options.get(option, "on")):
+        return f"Self-heal is disabled. Run `gd2 volume set {volume.name} {option} on`."
+    for peer_id in volume.peer_ids():
+        for found in conditions.stored(view, peer_id).found:
+            if (found.code, found.volume) == ("SPLIT_BRAIN", volume.name):
+                listing = f"gd2 volume heal {volume.name} info split-brain"
+                return f"Resolve the files that `{listing}` lists."
+    return ""
+
+
+def _layout(volume: model.Volume, shortage: Shortage) -> str:
+    if volume.kind == "distribute":
+        return "has the only copy of its files, because the volume has no redundancy"
+    count = len(shortage.subvol.bricks)
+    return (
+        "has no redundancy to cover it: clients cannot use its set without "
+        f"{len(shortage.leaving)} of the {count} bricks"
+    )
+
+
+def _causes(view: model.View, shortage: Shortage, faults: Mapping[str, Fault]) -> str:
+    causes = "; ".join(described(view, brick, faults[brick.id]) for brick in shortage.lacking)
+    return f"{CONSEQUENCES[shortage.reason]}: {causes}"
+
+
+def _prospect(
+    view: model.View,
+    volume: model.Volume,
+    shortage: Shortage,
+    faults: Mapping[str, Fault],
+    leaving: AbstractSet[str],
+) -> tuple[bool, str]:
+    """Return whether waiting helps, and the advice. It helps if the lasting faults are tolerable."""
+    blocker = heal_blocker(view, volume)
+    lasting = {
+        brick: fault
+        for brick, fault in faults.items()
+        if not fault.passing or (blocker and fault.copy is Copy.STALE)
+    }
+    alone = msgspec.structs.replace(volume, subvols=(shortage.subvol,))
+    remaining = next(availability.shortages(alone, copies_of(lasting), leaving), None)
+    if remaining is not None:
+        if remaining.reason in (Reason.HEAL_SOURCE, Reason.HEAL_PENDING):
+            return False, blocker
+        return False, "Bring the other bricks and their peers back first. See `gd2 health`."
+    for brick in shortage.lacking:
+        if (peer := view.peer(brick.peer_id)) is not None and peer.in_maintenance:
+            return True, f"Wait until `gd2 peer maintenance {peer.name} exit --wait` has returned."
+    if shortage.reason in (Reason.HEAL_SOURCE, Reason.HEAL_PENDING):
+        return True, f"Wait for self-heal. `gd2 volume heal {volume.name}` starts it at once."
+    return True, "Try again in a few seconds."

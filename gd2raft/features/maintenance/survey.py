@@ -1,0 +1,137 @@
+"""Queries the peers for the state of bricks. A peer that does not answer leaves its bricks unknown."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Set as AbstractSet
+from typing import Any, NamedTuple, Protocol
+
+import msgspec
+
+from gd2raft.core import model
+from gd2raft.core.volumes.availability import Copy
+from gd2raft.core.volumes.heal_sources import Found, Marks
+from gd2raft.feature_context import FeatureContext
+from gd2raft.features.maintenance import facts
+from gd2raft.features.maintenance.facts import BrickReport, Fault, Survey
+from gd2raft.features.maintenance.queries import BRICK_COPIES
+from gd2raft.rest.backend import Answered
+from gd2raft.rest.call import Call
+
+QUERY_S = 12.0
+SURVEY_S = 20.0
+"""Volumes that have not been examined after this time count as unknown."""
+VOLUMES_AT_ONCE = 8
+IN_FLIGHT_S = 0.2
+"""The time that a write gets to reach all bricks of a disperse set."""
+
+
+class QueryPeers(Protocol):
+    async def __call__(
+        self,
+        volume: model.Volume,
+        query: str,
+        arguments: Mapping[str, Any],
+        /,
+        *,
+        peers: Sequence[str],
+        timeout_s: float,
+    ) -> Mapping[str, Answered]: ...
+
+
+class Surveyor(NamedTuple):
+    """Surveys the pool on behalf of a REST request or of the daemon itself."""
+
+    view: Callable[[], model.View]
+    online: Callable[[], Collection[str]]
+    query: QueryPeers
+    voters: Sequence[str]
+
+    @classmethod
+    def of_call(cls, call: Call) -> Surveyor:
+        return cls(call.view, call.api.online, call.api.ask, call.api.cluster_status()["voters"])
+
+    @classmethod
+    def of_daemon(cls, context: FeatureContext) -> Surveyor:
+        status = context.store.status()
+        # A learner's log names the voters only once they have changed. In etcd, none is a peer.
+        voters = [v for v in status.voters or (status.leader,) if context.view().peer(v)]
+        return cls(context.view, context.online, context.query_peers, voters)
+
+    async def around_peers(self, peer_ids: AbstractSet[str]) -> Survey:
+        """Examine every subvolume of a started volume that has a brick on one of the peers."""
+        volumes = facts.started_volumes(self.view(), peer_ids)
+        bricks = {b.id for volume in volumes for b in volume.bricks() if b.peer_id in peer_ids}
+        return await self.around_bricks(volumes, bricks)
+
+    async def around_bricks(
+        self, volumes: Iterable[model.Volume], brick_ids: AbstractSet[str]
+    ) -> Survey:
+        """Examine the subvolumes that contain one of the bricks."""
+        survey, slots = Survey(voters=tuple(self.voters)), asyncio.Semaphore(VOLUMES_AT_ONCE)
+
+        async def examine(volume: model.Volume, revision: int) -> None:
+            async with slots:
+                survey.faults.update(await self._faults(volume, sets_with(volume, brick_ids)))
+                survey.volumes[volume.name] = revision
+
+        view = self.view()
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(SURVEY_S):
+                await asyncio.gather(*(examine(v, facts.revision_of(view, v)) for v in volumes))
+        return survey
+
+    async def reports(
+        self, volume: model.Volume, numbers: list[int], peers: Sequence[str]
+    ) -> tuple[dict[str, BrickReport], dict[str, Fault]]:
+        """Return the reports by brick id, and by peer id why the other bricks have none."""
+        answers = await self.query(
+            volume, BRICK_COPIES.name, {"numbers": numbers}, peers=peers, timeout_s=QUERY_S
+        )
+        reports: dict[str, BrickReport] = {}
+        for answer in answers.values():
+            if not answer.error:
+                reports |= msgspec.convert(answer.value, dict[str, BrickReport])
+        return reports, {peer: self._silence(peer, answers[peer].error) for peer in peers}
+
+    def _silence(self, peer_id: str, error: str) -> Fault:
+        peer = self.view().peer(peer_id)
+        name = peer.name if peer else peer_id
+        if peer_id in self.online():
+            why = f"cannot be examined, because peer {name} reports: {error or 'no such brick'}"
+            return Fault(Copy.UNKNOWN, why, passing=True)
+        expected_back = peer is not None and peer.maintenance is not None
+        why = f"cannot be examined, because peer {name} is offline"
+        return Fault(Copy.UNKNOWN, why, passing=expected_back)
+
+    async def _faults(self, volume: model.Volume, numbers: list[int]) -> dict[str, Fault]:
+        peers = sorted({b.peer_id for number in numbers for b in volume.subvols[number].bricks})
+        reports, silent = await self.reports(volume, numbers, peers)
+
+        async def of_set(number: int) -> dict[str, Fault]:
+            subvol = volume.subvols[number]
+            own = {b.id: reports[b.id] for b in subvol.bricks if b.id in reports}
+            later = await self._marks_again(volume, number, facts.marks_of(own))
+            return facts.subvolume_faults(volume, subvol, own, silent, later)
+
+        parts = await asyncio.gather(*map(of_set, numbers))
+        return {brick: fault for part in parts for brick, fault in part.items()}
+
+    async def _marks_again(self, volume: model.Volume, number: int, first: Found) -> Found:
+        """Read from every brick of a disperse set the fragments that any of them has listed."""
+        gfids = sorted({gfid for marks in first.values() for gfid in marks.versions})
+        if not gfids:
+            return first
+        await asyncio.sleep(IN_FLIGHT_S)
+        peers = sorted({b.peer_id for b in volume.subvols[number].bricks if b.id in first})
+        arguments = {"set": number, "gfids": gfids}
+        answers = await self.query(volume, "heal-marks", arguments, peers=peers, timeout_s=QUERY_S)
+        values = {b: m for a in answers.values() if not a.error for b, m in a.value.items()}
+        return msgspec.convert(values, dict[str, Marks])
+
+
+def sets_with(volume: model.Volume, brick_ids: AbstractSet[str]) -> list[int]:
+    """Return the numbers of the subvolumes that contain one of the bricks."""
+    return [n for n, s in enumerate(volume.subvols) if any(b.id in brick_ids for b in s.bricks)]

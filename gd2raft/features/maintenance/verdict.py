@@ -1,0 +1,216 @@
+"""Decides whether peers can be stopped now. This module performs no I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from collections.abc import Set as AbstractSet
+from typing import NamedTuple
+
+import msgspec
+
+from gd2raft.commands import lookup
+from gd2raft.core import model
+from gd2raft.core.findings import brick_name
+from gd2raft.core.pool import server_quorum
+from gd2raft.core.pool.membership import voters_wanted
+from gd2raft.core.volumes import availability, jobs
+from gd2raft.core.wording import some
+from gd2raft.features.maintenance import obstacles
+from gd2raft.features.maintenance.facts import Survey, started_volumes
+from gd2raft.features.maintenance.obstacles import Obstacle
+
+NO_QUORUM = Obstacle(
+    reason="unknown",
+    what="this peer sees no quorum of voters, so it cannot know the state of the pool",
+    do="Bring the offline voters back. `gd2 cluster status` lists them.",
+)
+
+
+class Verdict(msgspec.Struct, frozen=True, kw_only=True, rename="kebab"):
+    """Whether the peers or bricks can be stopped now.
+
+    `ok` is true if there are no `obstacles`. `waiting-helps` is true if there are obstacles and all
+    of them are expected to go away. `warnings` do not affect the answer. They include the obstacles
+    of accepted volumes.
+    """
+
+    ok: bool
+    waiting_helps: bool
+    obstacles: list[Obstacle]
+    warnings: list[Obstacle]
+
+
+def verdict_of(found: Sequence[Obstacle], warnings: Sequence[Obstacle] = ()) -> Verdict:
+    helps = bool(found) and all(obstacle.waiting_helps for obstacle in found)
+    return Verdict(ok=not found, waiting_helps=helps, obstacles=[*found], warnings=[*warnings])
+
+
+class Stop(NamedTuple):
+    """The question: can the peers with these ids stop, given the peers that are online?
+
+    With `keep_bricks`, only their daemons stop. `accept` names the volumes that may go offline.
+    """
+
+    peers: AbstractSet[str]
+    online: AbstractSet[str]
+    keep_bricks: bool = False
+    accept: Sequence[str] = ()
+
+
+def judge(view: model.View, survey: Survey, stop: Stop) -> Verdict:
+    """Run all checks. Raises NotFound if an accepted volume does not exist."""
+    accepted = {lookup.volume(view, name).name for name in stop.accept}
+    staying = {p.id for p in view.peers() if p.id in stop.online and not p.in_maintenance}
+    staying -= stop.peers
+    found = [
+        *(() if stop.keep_bricks else _of_volumes(view, survey, stop, staying)),
+        *_of_server_quorum(view, stop, staying),
+        *_of_voters(view, survey.voters, stop, staying),
+    ]
+    waived = [o for o in found if o.acceptable and o.volume in accepted]
+    found = [_with_accept(obstacle) for obstacle in found if obstacle not in waived]
+    return verdict_of(found, [*waived, *_sole_voter(view, survey.voters, stop, staying)])
+
+
+def has_one_voter(view: model.View) -> bool:
+    """Return whether the pool is meant to have one voter, whose vote can be handed over."""
+    cluster = view.cluster()
+    return voters_wanted(len(view.peers()), cluster.voters if cluster else 0) == 1
+
+
+def _with_accept(obstacle: Obstacle) -> Obstacle:
+    if not obstacle.acceptable:
+        return obstacle
+    do = f"{obstacle.do} To accept the outage, add `accept {obstacle.volume}`."
+    return msgspec.structs.replace(obstacle, do=do)
+
+
+def _of_volumes(
+    view: model.View, survey: Survey, stop: Stop, staying: AbstractSet[str]
+) -> Iterator[Obstacle]:
+    for volume in started_volumes(view, stop.peers):
+        own = [brick for brick in volume.bricks() if brick.peer_id in stop.peers]
+        faults = survey.faults_of(view, volume)
+        yield from obstacles.of_bricks(view, volume, faults, {brick.id for brick in own})
+        yield from _of_work(view, volume, brick_name(view, own[0]) if own else "")
+    for volume in view.volumes():
+        if volume.state is model.VolumeState.STARTED:
+            yield from _of_thin_arbiters(view, volume, stop, staying)
+
+
+def _of_work(view: model.View, volume: model.Volume, brick: str) -> Iterator[Obstacle]:
+    if (job := jobs.under_way(view, volume)) is not None:
+        what, do = f"a running {job.kind.value}", f"See `gd2 job show {job.id}`."
+    elif (lock := view.lock(f"volume/{volume.name}")) is not None:
+        what, do = f"the running command {lock.command}", "See `gd2 transaction list`."
+    else:
+        return
+    yield Obstacle(
+        reason="job",
+        what=f"volume {volume.name}: brick {brick} is needed by {what}",
+        do=f"Wait until it has finished. {do}",
+        volume=volume.name,
+        brick=brick,
+        waiting_helps=True,
+    )
+
+
+def _of_thin_arbiters(
+    view: model.View, volume: model.Volume, stop: Stop, staying: AbstractSet[str]
+) -> Iterator[Obstacle]:
+    """Check that no replica set loses a brick and its thin arbiter at the same time."""
+    for subvol in volume.subvols:
+        thin = subvol.thin_arbiter
+        if thin is None or not thin.peer_id or thin.peer_id in staying:
+            continue
+        away = [b for b in subvol.bricks if b.reset or b.peer_id not in staying]
+        if away and stop.peers & {thin.peer_id, *(brick.peer_id for brick in away)}:
+            name = brick_name(view, away[0])
+            yield Obstacle(
+                reason=availability.Reason.CLIENT_QUORUM.value,
+                what=f"volume {volume.name}: clients need either brick {name} or the thin arbiter "
+                f"on {thin.host}",
+                do="Keep one of the two online.",
+                volume=volume.name,
+                brick=name,
+                acceptable={thin.peer_id, away[0].peer_id} <= stop.peers,
+            )
+
+
+def _of_server_quorum(
+    view: model.View, stop: Stop, staying: AbstractSet[str]
+) -> Iterator[Obstacle]:
+    count = len(view.peers())
+    needed = server_quorum.needed(count, view.global_options().get(server_quorum.RATIO))
+    if len(staying) >= needed:
+        return
+    structural = count - len(stop.peers) < needed
+    for volume in view.volumes():
+        running = [b for b in volume.bricks() if b.peer_id in staying]
+        if volume.state is model.VolumeState.STARTED and server_quorum.asks(volume) and running:
+            name = brick_name(view, running[0])
+            yield Obstacle(
+                reason="server-quorum",
+                what=f"volume {volume.name}: brick {name} would be stopped, because server quorum "
+                f"needs {needed} of {count} peers and {len(staying)} would remain"
+                + _absent(view, stop, staying),
+                do="Add a peer to the pool, or disable server quorum for the volume."
+                if structural
+                else "Bring the other peers back first.",
+                volume=volume.name,
+                brick=name,
+                waiting_helps=not structural and len(_expected(view, stop)) >= needed,
+                acceptable=structural,
+            )
+
+
+def _of_voters(
+    view: model.View, voters: Sequence[str], stop: Stop, staying: AbstractSet[str]
+) -> Iterator[Obstacle]:
+    if not voters or len(view.peers()) == 1:
+        return
+    if has_one_voter(view):
+        if not staying:
+            yield Obstacle(
+                reason="voters",
+                what="no other peer could hold the vote" + _absent(view, stop, staying),
+                do="Keep one peer in service.",
+                waiting_helps=bool(_expected(view, stop)),
+            )
+        return
+    needed, left = len(voters) // 2 + 1, len(staying & {*voters})
+    if stop.peers & {*voters} and left < needed:
+        yield Obstacle(
+            reason="voters",
+            what=f"the pool needs {needed} of its {len(voters)} voters, and {left} would remain"
+            + _absent(view, stop, staying),
+            do="Bring the other voters back first, or stop fewer peers at a time.",
+            waiting_helps=len(_expected(view, stop) & {*voters}) >= needed,
+        )
+
+
+def _sole_voter(
+    view: model.View, voters: Sequence[str], stop: Stop, staying: AbstractSet[str]
+) -> Iterator[Obstacle]:
+    if staying and has_one_voter(view):
+        for peer in filter(None, map(view.peer, sorted(stop.peers & {*voters}))):
+            yield Obstacle(
+                reason="voters",
+                what=f"peer {peer.name} holds the pool's only vote, so configuration changes would "
+                "be refused while it is down",
+                do=f"`gd2 peer maintenance {peer.name} enter` hands the vote over first.",
+            )
+
+
+def _expected(view: model.View, stop: Stop) -> set[str]:
+    """Return the peers that would remain once all current maintenance is over."""
+    return {p.id for p in view.peers() if p.id in stop.online or p.maintenance} - stop.peers
+
+
+def _absent(view: model.View, stop: Stop, staying: AbstractSet[str]) -> str:
+    absent = [
+        f"{peer.name} is {'in maintenance' if peer.in_maintenance else 'offline'}"
+        for peer in view.peers()
+        if peer.id not in staying and peer.id not in stop.peers
+    ]
+    return f" ({some(absent, 5)})" if absent else ""
