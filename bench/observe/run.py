@@ -239,7 +239,7 @@ def offline_hosts() -> Iterator[tuple[str, dict[str, float]]]:
 def write_docs(found: dict[str, Any]) -> None:
     names = {
         "cores_without": "cores of all daemons, unwatched",
-        "more_percent": f"watched: more, % (goal: below {GOAL_PERCENT:g})",
+        "more_percent": "watched: more, %",
         "dashboard_percent": "of that the dashboard",
         "bare_percent": "of that what bare servers would need (wake up, read, write)",
         "scrape_ms": "a scrape costs a peer, ms",

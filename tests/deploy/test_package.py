@@ -1,8 +1,8 @@
-"""The .deb on a machine with systemd as process 1: installed, upgraded, removed and purged, with a
-volume that is mounted all the while; then beside a glusterd that is in use.
+"""The .deb on a machine with systemd as process 1.
 
-It takes minutes, so it runs when what only the package has was changed, or with GD2_LONG=1. In every
-run test_manual.py looks into the wheel, and test_takeover_systemd.py takes over with the unit.
+Every run builds and installs the package, and does the main job with it. The test of upgrade,
+removal, purge and takeover takes minutes, so it runs only when the packaging files have changed, or
+with GD2_LONG=1.
 """
 
 from __future__ import annotations
@@ -20,15 +20,13 @@ from systemd_machine import SystemdMachine, systemd_machine, why_not
 from test_playbook import INSTALL_S
 
 PARTS = ("debian.py", "debian/*", "bundle.py", "systemd/*")
-pytestmark = [
-    pytest.mark.real,
-    pytest.mark.timeout(600),
-    when_changed(
-        "e4d5a9b1ede7a1b5", "requirements.lock", *(f"docs/deploy/package/{part}" for part in PARTS)
-    ),
-]
+pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
+when_packaging_changed = when_changed(
+    "16b50d3fa4c6c4e1", "requirements.lock", *(f"docs/deploy/package/{part}" for part in PARTS)
+)
 
 DISK_BYTES, WAIT_S = 1 << 30, 60.0
+PEERS = ("127.0.0.11", "127.0.0.12", "127.0.0.13")
 NEWER = "9.0.0"
 INSTALL = "apt-get install --yes --no-install-recommends"
 """Without a terminal, so a question would end it."""
@@ -36,18 +34,24 @@ BRICKS = "pgrep -x glusterfsd"
 
 
 @pytest.fixture
-def packages(tmp_path: Path) -> Path:
-    """A folder with this version and a newer one."""
-    folder = tmp_path
-    run("env", "DPKG_DEB_COMPRESSOR_TYPE=none", ROOT / "dev", "package", folder / "now.deb")
-    run("dpkg-deb", "--raw-extract", folder / "now.deb", folder / "tree")
-    control = folder / "tree/DEBIAN/control"
+def package(tmp_path: Path) -> Path:
+    file = tmp_path / "now.deb"
+    run("env", "DPKG_DEB_COMPRESSOR_TYPE=none", ROOT / "dev", "package", file)
+    return file
+
+
+def add_newer_package(package: Path, machine: SystemdMachine) -> None:
+    """Put a copy of the package with a higher version on the machine, as new.deb."""
+    tree = package.with_name("tree")
+    run("dpkg-deb", "--raw-extract", package, tree)
+    control = tree / "DEBIAN/control"
     lines = control.read_text().splitlines()
     lines = [f"Version: {NEWER}" if line.startswith("Version:") else line for line in lines]
     control.write_text("\n".join(lines) + "\n")
-    run("dpkg-deb", "-Znone", "--root-owner-group", "--build", folder / "tree", folder / "new.deb")
-    shutil.rmtree(folder / "tree")
-    return folder
+    newer = package.with_name("new.deb")
+    run("dpkg-deb", "-Znone", "--root-owner-group", "--build", tree, newer)
+    shutil.copyfile(newer, machine.path("/root/here") / newer.name)
+    shutil.rmtree(tree)
 
 
 def run(*words: str | Path) -> None:
@@ -56,12 +60,11 @@ def run(*words: str | Path) -> None:
 
 
 @pytest.fixture
-def machine(packages: Path) -> Iterator[SystemdMachine]:
+def machine(package: Path) -> Iterator[SystemdMachine]:
     if why := why_not():
         pytest.skip(why)
     with systemd_machine(DISK_BYTES) as made:
-        for file in packages.iterdir():
-            shutil.copyfile(file, made.path("/root/here") / file.name)
+        shutil.copyfile(package, made.path("/root/here") / package.name)
         made.done("rm -f /usr/sbin/policy-rc.d")  # in containers it forbids to start services
         made.done("rm -f /var/lib/man-db/auto-update")  # an index of all pages, three times
         made.done("rm -f /etc/apt/apt.conf.d/70debconf")  # unpacks each package once more
@@ -69,7 +72,45 @@ def machine(packages: Path) -> Iterator[SystemdMachine]:
         yield made
 
 
-def test_the_package_spares_its_own_volumes_and_those_of_glusterd(machine: SystemdMachine) -> None:
+def test_the_installed_package_serves_a_replicated_volume(machine: SystemdMachine) -> None:
+    """The package's own unit runs the first peer. Two more peers use its programs."""
+    machine.done("mkdir -m 750 /etc/gd2raft")
+    machine.path("/etc/gd2raft/gd2raft.toml").write_text(
+        f'peeraddress = "{PEERS[0]}:24008"\nclientaddress = "{PEERS[0]}:24007"\n'
+    )
+    machine.done("dpkg --install ./now.deb")
+    gd2 = f"gd2 --endpoints {PEERS[0]} --mode=script"
+    for host in PEERS[1:]:
+        machine.done(
+            f"systemd-run --service-type=notify /usr/bin/gd2raft --logfile - "
+            f"--peeraddress {host}:24008 --clientaddress {host}:24007 "
+            f"--localstatedir /var/lib/{host} --rundir /run/{host} --logdir /var/log/{host}"
+        )
+        machine.done(f"{gd2} peer probe {host}")
+    bricks = " ".join(f"{host}:/bricks/{host}" for host in PEERS)
+    machine.done(f"{gd2} volume create v replica 3 {bricks} force && {gd2} volume start v")
+    machine.done(f"mkdir /srv/v && mount -t glusterfs {PEERS[0]}:/v /srv/v")
+    machine.done("echo one > /srv/v/file")
+    assert machine.done("cat /bricks/*/file").split() == ["one"] * 3
+
+    pids = machine.done(BRICKS)
+    machine.done("systemctl kill --kill-who=main --signal=KILL gd2raft")
+    machine.done("echo two > /srv/v/file && systemctl restart gd2raft")
+    assert machine.done("cat /bricks/*/file").split() == ["two"] * 3
+    until(lambda: machine.type(f"{gd2} health").code == 0, "the pool is healthy again", WAIT_S)
+    assert machine.done(BRICKS) == pids, "the bricks were restarted with the daemon"
+
+    machine.done(f"{gd2} volume quota v enable")  # The features are found in the installed tree.
+    machine.done("umount /srv/v")
+    machine.done(f"{gd2} volume stop v && {gd2} volume delete v")
+    assert machine.type(BRICKS).out == ""
+
+
+@when_packaging_changed
+def test_the_package_spares_its_own_volumes_and_those_of_glusterd(
+    package: Path, machine: SystemdMachine
+) -> None:
+    add_newer_package(package, machine)
     upgrade_removal_and_purge(machine)
     machine.done("umount /srv/v && kill $(pgrep -x glusterfsd)")
     beside_glusterd(machine)

@@ -80,6 +80,7 @@ class Pool:
     def __init__(self, machines: Sequence[Machine], spare: Sequence[Machine] = ()) -> None:
         self.peers = [Peer(machine) for machine in machines]
         self.spare = spare
+        self.tasks_may_fail = False  # Otherwise a background task that raises fails the test.
         self.mounts: list[Mount] = []
 
     def __getitem__(self, number: int) -> Peer:
@@ -250,6 +251,13 @@ class Pool:
             if f" {self[0].folder.parent}/" in line
         ]
         assert not mounted, f"still mounted: {mounted}"
+        assert self.tasks_may_fail or not (failed := self._failed_tasks()), failed
+
+    def _failed_tasks(self) -> list[str]:
+        """Return the log lines of background tasks that raised, which a restart would hide."""
+        logs = [peer.log for peer in self.peers if peer.log.exists()]
+        lines = (line for log in logs for line in log.read_text(errors="replace").splitlines())
+        return [line for line in lines if "failed and restarts in" in line][:3]
 
     def _unmount_bricks(self) -> None:
         """Those on devices: they outlive a daemon, and a test that failed."""
