@@ -217,8 +217,8 @@ CODES = (
         Severity.WARNING,
         "The run directory was emptied while a brick or service was running. Clients keep working, "
         "but the profile, top, client status and heal commands cannot reach that process.",
-        "Run `kill PID` on that peer, and the process is restarted at once. Restart one brick at a "
-        "time, and wait until `gd2 volume heal VOLUME info` is empty before the next.",
+        "Run `kill PID` on that peer, and then `gd2 volume start VOLUME force`. Restart one brick "
+        "at a time, and wait until `gd2 volume heal VOLUME info` is empty before the next.",
         "gd2 volume status",
     ),
     Code(
@@ -240,10 +240,20 @@ CODES = (
         "If the cause is not a problem of that machine, report the traceback as a bug.",
     ),
     Code(
+        "SERVER_QUORUM_LOST",
+        Severity.WARNING,
+        "A peer reaches too few other peers, and has stopped its bricks of the volumes that have "
+        "`cluster.server-quorum-type server`.",
+        "Bring the offline peers back, or repair the network. The bricks then start automatically. "
+        "To run without those peers, run `gd2 volume set VOLUME cluster.server-quorum-type none`.",
+        "gd2 peer list",
+    ),
+    Code(
         "BRICK_OFFLINE",
         Severity.WARNING,
         "A brick of a started volume is not running. The finding shows how the process exited and "
-        "the first errors in its log.",
+        "the first errors in its log. A brick that crashed is restarted automatically. A brick "
+        "that an administrator stopped stays offline until `gd2 volume start VOLUME force`.",
         "If the brick's disk is not mounted, mount it, and the brick starts automatically. If the "
         "disk was replaced with an empty one, run `gd2 volume reset-brick VOLUME PEER:/path start` "
         "and then `commit` (in a distribute volume, use remove-brick with force). Otherwise, read "
@@ -413,7 +423,7 @@ CODES = (
         "PROCESS_OUTDATED",
         Severity.INFO,
         "GlusterFS was upgraded on a peer, but bricks or services there still run the old version.",
-        "Restart gd2raft on that peer. Then run `kill PID`, and the process is restarted at once. "
+        "Restart gd2raft on that peer. Then run `kill PID` and `gd2 volume start VOLUME force`. "
         "Restart one brick at a time, and wait until `gd2 volume heal VOLUME info` is empty before "
         "the next.",
         "gd2 volume status",

@@ -96,7 +96,9 @@ class Daemon:
         listeners = listen(self.config)
         self.pool.load()
         await self.pool.open_tls()
-        parts = Parts(self.config, self.pool, self._spawn, self.stop)
+        # `systemctl start glusterd` sends this signal (see gd2raft-as-glusterd.service).
+        loop.add_signal_handler(signal.SIGUSR2, lambda: parts.processes.resume())
+        parts: Parts = Parts(self.config, self.pool, self._spawn, self.stop)
         self._to_close = parts.to_close
         prepare_decoding()
         await parts.processes.start()

@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import os
 import socket
-import struct
 from pathlib import Path
 
 import structlog
@@ -16,10 +15,10 @@ from gd2raft.core.glusterd.workdir import WORKDIR
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster_cli.glusterd_info import GlusterdInfo
 from gd2raft.port_mux import Handoff, PortMux
+from gd2raft.sunrpc.addresses import CREDENTIALS
 
 QUIET_S = 86_400.0
 """Idle timeout. An interactive `gluster` connects first and then waits for input."""
-CREDENTIALS = struct.Struct("3i")  # The client's pid, uid and gid.
 
 log = structlog.get_logger("glusterd-socket")
 

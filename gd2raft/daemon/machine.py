@@ -10,6 +10,7 @@ from pathlib import Path
 from gd2raft import tasks
 from gd2raft.config import Config
 from gd2raft.gluster import machine_notices as machine
+from gd2raft.gluster.server_quorum import ServerQuorum
 from gd2raft.peers.pool_membership import PoolMembership
 from gd2raft.process import ProcessManager
 from gd2raft.rpc import methods
@@ -17,12 +18,15 @@ from gd2raft.rpc.fields import cut
 
 LOOK_S = 0.5
 TASK_FAILING = "TASK_FAILING"
+SERVER_QUORUM_LOST = "SERVER_QUORUM_LOST"
 
 
 class Machine:
     """Collects this peer's health notices about itself."""
 
-    def __init__(self, config: Config, pool: PoolMembership, processes: ProcessManager) -> None:
+    def __init__(
+        self, config: Config, pool: PoolMembership, processes: ProcessManager, quorum: ServerQuorum
+    ) -> None:
         self._folders = {
             "logs (logdir)": config.logdir,
             "run directory (rundir)": config.rundir,
@@ -32,6 +36,7 @@ class Machine:
         self._hooksdir = Path(config.hooksdir)
         self._pool = pool
         self._processes = processes
+        self._quorum = quorum
 
     async def notices(self) -> list[methods.Notice]:
         view, me = self._pool.view(), self._pool.peer_id
@@ -48,6 +53,9 @@ class Machine:
             )
             found = [machine.MachineNotice(machine.FOLDER_UNWRITABLE, text)]
         found = [*found, *_failing_tasks(peer.name if peer else me)]
+        if problem := self._quorum.problem():
+            text = f"peer {peer.name if peer else me} {problem}"
+            found.append(machine.MachineNotice(SERVER_QUORUM_LOST, text))
         return [methods.Notice(notice.code, me, cut(notice.what)) for notice in found]
 
     def _serving(self) -> list[machine.Serving]:

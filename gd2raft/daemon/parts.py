@@ -46,7 +46,8 @@ from gd2raft.daemon.rest_backend import DaemonApi
 from gd2raft.daemon.step_context import StepDependencies
 from gd2raft.daemon.volume_queries import VolumeQueries
 from gd2raft.devices.manager import MOUNTS, Storage
-from gd2raft.gluster import tls_files
+from gd2raft.extension.controller import Controller
+from gd2raft.gluster import glusterd_files, tls_files
 from gd2raft.gluster.diagnostics.query import Query
 from gd2raft.gluster.heal_trigger import HealTrigger
 from gd2raft.gluster.hooks import Hooks
@@ -213,6 +214,7 @@ class Parts:
         self.quorum = ServerQuorum(
             membership=pool,
             running=lambda path: self.processes.status(path).online,
+            ping=self.peers.ping,
             on_change=lambda: self.gluster.changed(None),
         )
         registry = self.registry
@@ -299,7 +301,7 @@ class Parts:
 
     def _make_servers(self, config: Config, pool: PoolMembership) -> None:
         """REST, ONC RPC of GlusterFS and its command, and the observer that they report from."""
-        self.machine = Machine(config, pool, self.processes)
+        self.machine = Machine(config, pool, self.processes, self.quorum)
         reach = Reach(pool, self.connections, self.names)
         self.network = NetworkChecks(
             pool,
@@ -380,6 +382,11 @@ class Parts:
             key_rotation.PasswordRotation().controller(),
             key_rotation.certificate_renewal(self.gluster.certificates),
             self.stale.controller(),
+            Controller(
+                name=glusterd_files.NAME,
+                reconcile=glusterd_files.reconcile,
+                needs_current_state=False,
+            ),
         )
         self.controllers = ControllerRunner(self.context, (*own, *self.registry.controllers))
 
@@ -442,6 +449,7 @@ class Parts:
     def _process_changed(self, key: str) -> None:
         self.gluster.rebalances.process_changed(key)
         self.observer.process_changed()
+        self.controllers.wake(glusterd_files.NAME)
 
     def _accept_peer(self, hello: HelloInfo) -> Refusal | None:
         """A daemon that proved the pool's key: neither a second one of its peer, nor too old. (A

@@ -200,7 +200,10 @@ class DesiredProcesses:
         if holder is not None and view.reader.get(model.TRANSACTIONS + holder) is None:
             del self.held[brick.path]
             holder = None
-        return holder is None and not brick.reset and self._quorum.lets(volume, brick)
+        if holder is not None or brick.reset:
+            return False
+        # A manually stopped brick stays listed, or the return of the quorum would start it.
+        return self._quorum.lets(volume, brick) or self._processes.status(brick.path).stopped
 
     def _leaving(self, view: model.View) -> dict[str, list[str]]:
         """Return, by volume, removed bricks that still run for clients with the old graph.

@@ -115,6 +115,7 @@ class Reconciler(Worker):
             wake=self._wake,
         )
         self.started_volumes = self._desired.started
+        self._starts: dict[str, int] = {}  # How often each started volume has been started.
         self._volume_of: dict[str, str] = {}  # The volume of each desired process, by key.
 
     # Reconciliation
@@ -226,6 +227,7 @@ class Reconciler(Worker):
     async def follow(self) -> None:
         """Start and stop this peer's processes according to the state."""
         async with self._follow_lock:
+            self._resume_started()
             bricks, built_in = self._desired.look()
             services = [*built_in, *self._features.specs()]
             own = self._membership.view().peer(self._membership.peer_id)
@@ -238,6 +240,16 @@ class Reconciler(Worker):
                 services,
                 stop_others=self._membership.current or self._misplaced(),
                 stop=self._quorum.stopped,
+            )
+
+    def _resume_started(self) -> None:
+        """Undo manual stops after `volume start`, for the volume's bricks and for all services."""
+        starts = {v.name: v.starts for v in self._desired.started()}
+        again = {name for name, count in starts.items() if count != self._starts.get(name, count)}
+        self._starts = starts
+        if again:
+            self._processes.resume(
+                lambda key: not key.startswith("/") or self._volume_of.get(key) in again
             )
 
     async def follow_volume(

@@ -2,12 +2,17 @@
 
 The core's `Judge` makes the decision, and reconciler.py starts and stops the bricks. Nothing runs
 here while no volume enables server quorum.
+
+The leader's leases normally show enough online peers, so monitoring sends no messages. If they do
+not, or if there is no leader, this peer pings the others until enough of them have answered.
 """
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Sequence
+import contextlib
+import random
+from collections.abc import Awaitable, Callable, Sequence
 
 import structlog
 
@@ -18,6 +23,11 @@ from gd2raft.membership import Membership
 from gd2raft.tasks import Worker, loop_time
 
 LOOK_EVERY_S = 1.0
+PINGS_AT_ONCE, PINGS_PER_S = 32, 50
+ROUND_S = 8.0
+"""Time limit for one round of pings. It must be shorter than the grace period."""
+ELECTION_S = 4.0
+"""A pool of more than PINGS_AT_ONCE peers first waits this long for a new leader."""
 
 log = structlog.get_logger("quorum")
 
@@ -25,8 +35,8 @@ log = structlog.get_logger("quorum")
 class ServerQuorum(Worker):
     """Tracks server quorum for this peer's bricks.
 
-    `running` returns whether the local brick at a path is online. `on_change` is called when bricks
-    may have to stop or start.
+    `running` returns whether the local brick at a path is online, and `ping` whether a peer's
+    daemon answers. `on_change` is called when bricks may have to stop or start.
     """
 
     task_name = "server quorum"
@@ -36,11 +46,16 @@ class ServerQuorum(Worker):
         *,
         membership: Membership,
         running: Callable[[str], bool],
+        ping: Callable[[str], Awaitable[bool]],
         on_change: Callable[[], None],
     ) -> None:
         self._membership = membership
         self._running = running
         self._on_change = on_change
+        self._ping = ping
+        self._answered: frozenset[str] = frozenset()  # In the last round of pings.
+        self._short_since: float | None = None  # Since when the leases have not been enough.
+        self._volumes: list[str] = []
         self._judge = Judge()
         self._asked = asyncio.Event()
         self._standing: Standing | None = None  # None while no volume enables it.
@@ -55,9 +70,11 @@ class ServerQuorum(Worker):
         if not (asking := [volume for volume in volumes if asks(volume)]):
             self._asked.clear()
             self._standing = None
+            self._answered = frozenset()
             self.stopped = frozenset()
             return
         self._asked.set()
+        self._volumes = [volume.name for volume in asking]
         lost = self._look() is Standing.LOST
         bricks = (
             b
@@ -73,21 +90,37 @@ class ServerQuorum(Worker):
             return True
         return self._standing is Standing.UNKNOWN and self._running(brick.path)
 
-    def _live(self) -> frozenset[str]:
+    def problem(self) -> str:
+        """Describe which bricks are stopped and why, or return "" if there are none."""
+        if self._standing is not Standing.LOST:
+            return ""
+        members, least = self._members()
+        return (
+            f"reaches {len(self._live() & members)} of {len(members)} peers and needs {least} for "
+            f"server quorum, so it has stopped its bricks of {', '.join(self._volumes)}"
+        )
+
+    def _members(self) -> tuple[set[str], int]:
+        """Return the ids of all peers, and how many of them must be online."""
+        view = self._membership.view()
+        members = {peer.id for peer in view.peers()}
+        return members, needed(len(members), view.global_options().get(RATIO))
+
+    def _leased(self) -> frozenset[str]:
         """Return the online peers if there is a leader with a quorum, or else only this peer."""
         if self._membership.store.status().quorum:
             return self._membership.online()
         return frozenset({self._membership.peer_id})
 
+    def _live(self) -> frozenset[str]:
+        return self._leased() | self._answered
+
     def _look(self) -> Standing:
         """Evaluate the quorum. It is assumed to hold while any peer still runs glusterd."""
         going = takeover.of(self._membership.view().reader)
         uncounted = going is not None and going.under_way
-        members = {peer.id for peer in self._membership.view().peers()}
-        live, least = (
-            len(self._live() & members),
-            needed(len(members), self._membership.view().global_options().get(RATIO)),
-        )
+        members, least = self._members()
+        live = len(self._live() & members)
         standing = self._judge.note(uncounted or live >= least, loop_time())
         if standing is not self._standing:
             self._standing = standing
@@ -101,10 +134,45 @@ class ServerQuorum(Worker):
             )
         return standing
 
+    async def _ping_missing(self) -> frozenset[str]:
+        """Ping peers without a lease until there is a quorum, and return those that answered."""
+        members, least = self._members()
+        leased = self._leased() & members
+        if len(leased) >= least:
+            self._short_since = None
+            return frozenset()
+        self._short_since = self._short_since or loop_time()
+        if len(members) > PINGS_AT_ONCE and loop_time() - self._short_since < ELECTION_S:
+            return frozenset()
+        # Peers that answered before come first. The rest are shuffled, so that each gets its turn.
+        order = sorted(members - leased, key=lambda p: (p not in self._answered, random.random()))
+        return await first_answers(order, least - len(leased), self._ping)
+
     async def _run(self) -> None:
         while True:
             await self._asked.wait()
+            self._answered = await self._ping_missing()
             before = self._standing
-            if self._look() is not before:
+            if self._asked.is_set() and self._look() is not before:
                 self._on_change()
-            await asyncio.sleep(LOOK_EVERY_S)
+            await asyncio.sleep(max(LOOK_EVERY_S, len(self._answered) / PINGS_PER_S))
+
+
+async def first_answers(
+    peers: Sequence[str], wanted: int, ping: Callable[[str], Awaitable[bool]]
+) -> frozenset[str]:
+    """Ping the peers in order until `wanted` of them have answered, and return those that did."""
+    answered: set[str] = set()
+    waiting = iter(peers)
+
+    async def ping_next() -> None:
+        for peer_id in waiting:
+            if len(answered) >= wanted:
+                return
+            if await ping(peer_id):
+                answered.add(peer_id)
+
+    with contextlib.suppress(TimeoutError):
+        async with asyncio.timeout(ROUND_S):
+            await asyncio.gather(*(ping_next() for _ in range(min(len(peers), PINGS_AT_ONCE))))
+    return frozenset(answered)

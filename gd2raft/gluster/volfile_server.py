@@ -21,7 +21,7 @@ import gd2volgen
 from gd2raft.certificates import volume_tls
 from gd2raft.certificates.issuing import CannotIssue
 from gd2raft.core import model
-from gd2raft.core.addresses import port_of
+from gd2raft.core.addresses import is_loopback, port_of
 from gd2raft.core.security import peer_access, removed_acls
 from gd2raft.gluster import caller_version
 from gd2raft.gluster.former_connections import FormerConnections
@@ -36,6 +36,8 @@ from gd2raft.sunrpc.backend import CLIENT_GROUP, ConnectionInfo, GetspecReply, G
 
 SERVERS_LISTED_MAX = 16
 SIGN_IN_S = 2.0
+ADMINISTRATION_TOOLS = ("glfsheal", "gluster")
+"""These programs fetch a mount's volfile to report on the volume, so they never wait for bricks."""
 HIDDEN = "hidden"
 """The placeholder that is shown instead of credentials."""
 CERTIFICATES = re.compile(rf"{volume_tls.FOLDER}/([0-9a-f]+)/")
@@ -69,8 +71,8 @@ class VolfileServer:
         self._wake = wake
         self._mount_readiness = MountReadiness(membership)
 
-    async def await_bricks(self, key: str) -> None:
-        if is_of_mount(key):
+    async def await_bricks(self, key: str, connection: ConnectionInfo) -> None:
+        if is_of_mount(key) and connection.program not in ADMINISTRATION_TOOLS:
             await self._mount_readiness.wait(volume_of(key))
 
     async def getspec(self, request: GetspecRequest) -> GetspecReply | None:
@@ -140,7 +142,10 @@ class VolfileServer:
         if trusted and volume.tls:
             # Only this daemon supplies the mount's certificate, so the mount must not fail over.
             return GetspecReply(spec, {}, subject)
-        return GetspecReply(spec, {"cluster.brick-vol-servers": self._servers(volume)}, subject)
+        servers = self._servers(volume, request.connection)
+        return GetspecReply(
+            spec, {"cluster.brick-vol-servers": servers} if servers else {}, subject
+        )
 
     def description(self, volume: model.Volume) -> dict[str, Any]:
         """Return this peer's VOLUME.json for gd2volgen, with the credentials hidden."""
@@ -195,12 +200,19 @@ class VolfileServer:
         self._processes.volfile_served(rebalance_key(name))
         return GetspecReply(spec, {}, f"rebalance/{name}")
 
-    def _servers(self, volume: model.Volume) -> str:
+    def _servers(self, volume: model.Volume, connection: ConnectionInfo) -> str:
         """List up to 16 online peers as backup volfile servers, the volume's own peers first.
 
         Peers are listed under their bricks' host names, which clients can reach. GlusterFS does not
         accept brackets around IPv6 addresses.
+
+        A client tries the list once and never returns to its first server. It also keeps the source
+        address of its first connection. A client that came through a loopback address or the unix
+        socket therefore cannot reach another machine, and must not be sent to one.
         """
+        if connection.is_unix:
+            return ""
+        stays_local = is_loopback(connection.peer_host)
         view, online = self._membership.view(), self._membership.online()
         owners = [p for p in volume.peer_ids() if p in online]
         others = heapq.nsmallest(SERVERS_LISTED_MAX - len(owners), online - set(owners))
@@ -210,7 +222,8 @@ class VolfileServer:
         for peer in filter(None, peers):
             own = peer.client_addresses[0]
             host = view.told_host(peer.id, chosen.get(peer.id) or model.host_of(own))
-            listed += f"{host}:{port_of(own)} "
+            if is_loopback(host) or not stays_local:
+                listed += f"{host}:{port_of(own)} "
         return listed
 
     def _describer(self) -> Describer:

@@ -259,6 +259,10 @@ class PeerClient:
         reply = await self._try(peer_id, methods.VOLUME_CLIENTS, query, ALIVE_S)
         return msgspec.json.decode(reply.payload, type=VolumeClients) if reply else VolumeClients()
 
+    async def ping(self, peer_id: str) -> bool:
+        """Return whether the peer's daemon answers over the shared connection."""
+        return await self._try(peer_id, methods.JOIN_ASK, methods.Empty(), ALIVE_S) is not None
+
     async def is_alive(self, peer: model.Peer) -> bool:
         """Check the peer like `answers`, but try an inbound connection first to save a handshake."""
         for connection in self._server.connections_from(peer.id)[:1]:

@@ -6,8 +6,11 @@ on the log format.
 
 from __future__ import annotations
 
+import contextlib
 import os
 import re
+import time
+from datetime import datetime
 from pathlib import Path
 
 _BYTES_MAX = 64 * 1024
@@ -44,9 +47,22 @@ def errors_since(path: str, offset: int) -> str:
 
 def last_line_since(path: str, offset: int) -> str:
     """Return the last line after `offset` of a log whose format is unknown."""
+    return _tail_since(path, offset).strip().rpartition("\n")[2][:_TEXT_MAX]
+
+
+def ages_of(pattern: str, path: str, offset: int) -> list[float]:
+    """Return the age in seconds of each matching line after `offset`, near the end of the log."""
+    ages = []
+    for stamp in re.findall(rf"^\[([^]]+)\] .*{pattern}", _tail_since(path, offset), re.MULTILINE):
+        with contextlib.suppress(ValueError):
+            written = datetime.strptime(stamp, "%Y-%m-%d %H:%M:%S.%f %z")
+            ages.append(time.time() - written.timestamp())
+    return ages
+
+
+def _tail_since(path: str, offset: int) -> str:
     size = size_of(path)
-    text = _text_since(path, max(offset if offset <= size else 0, size - _BYTES_MAX))
-    return text.strip().rpartition("\n")[2][:_TEXT_MAX]
+    return _text_since(path, max(offset if offset <= size else 0, size - _BYTES_MAX))
 
 
 def _text_since(path: str, offset: int) -> str:

@@ -185,6 +185,12 @@ class ProcessManager:
             if supervisor := self._supervisors.get(key):
                 supervisor.retry()
 
+    def resume(self, selects: Callable[[str], bool] = lambda key: True) -> None:
+        """Start the processes that an administrator stopped, if `selects` accepts their key."""
+        for key, supervisor in list(self._supervisors.items()):
+            if selects(key) and supervisor.status().stopped:
+                supervisor.retry()
+
     def signal(self, key: str, number: signal.Signals) -> bool:
         """Send a non-fatal signal, such as SIGUSR1. Return False if the process is not running."""
         supervisor = self._supervisors.get(key)

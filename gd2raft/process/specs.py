@@ -87,6 +87,8 @@ class ProcessStatus(msgspec.Struct, frozen=True, kw_only=True):
     last_error: str = ""
     finished: bool = False
     """True for a `once` service that exited with code 0."""
+    stopped: bool = False
+    """True if an administrator stopped the process. It is not restarted until it is resumed."""
 
 
 class Problem(msgspec.Struct, frozen=True):

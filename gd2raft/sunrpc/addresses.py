@@ -7,14 +7,19 @@ local clients receive the trusted volfile.
 
 from __future__ import annotations
 
+import os
 import socket
+import struct
 from collections.abc import Callable
+from pathlib import Path
 
 from gd2raft.core.addresses import canonical, ip_address
 from gd2raft.sunrpc.backend import ConnectionInfo
 
 KEEPALIVE_IDLE_S, KEEPALIVE_INTERVAL_S, KEEPALIVE_PROBES = 20, 2, 9
 """GlusterFS's own defaults, which detect a vanished machine within 40 s."""
+CREDENTIALS = struct.Struct("3i")
+"""The pid, uid and gid that SO_PEERCRED returns."""
 
 
 def is_local_address(host: str) -> bool:
@@ -41,7 +46,10 @@ def describe(
 ) -> ConnectionInfo:
     """Describe the two ends of a socket. Raise OSError if the remote end is already gone."""
     if sock.family == socket.AF_UNIX:
-        return ConnectionInfo(connection_id, "", 0, "", is_local=True, is_unix=True)
+        program = _program_behind(sock)
+        return ConnectionInfo(
+            connection_id, "", 0, "", is_local=True, is_unix=True, program=program
+        )
     peer, local = sock.getpeername(), sock.getsockname()
     host, here = canonical(peer[0]), canonical(local[0])
     return ConnectionInfo(
@@ -52,6 +60,16 @@ def describe(
         is_local=host == here or is_local(host),
         local_port=local[1],
     )
+
+
+def _program_behind(sock: socket.socket) -> str:
+    """Return the name of the process at the other end of a unix socket, or "" if it is unknown."""
+    credentials = sock.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, CREDENTIALS.size)
+    try:
+        name = Path(f"/proc/{CREDENTIALS.unpack(credentials)[0]}/comm").read_bytes()
+    except OSError:
+        return ""
+    return os.fsdecode(name).strip()
 
 
 def keep_alive(sock: socket.socket) -> None:

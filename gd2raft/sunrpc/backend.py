@@ -35,6 +35,7 @@ class ConnectionInfo(msgspec.Struct, frozen=True):
     """Describes the remote end of a connection.
 
     `id` is unique for the lifetime of the server. A unix socket has no addresses and is local.
+    `program` is the name of the process behind a unix socket, or "" if it is unknown.
     """
 
     id: int
@@ -44,6 +45,7 @@ class ConnectionInfo(msgspec.Struct, frozen=True):
     is_local: bool
     is_unix: bool = False
     local_port: int = 0
+    program: str = ""
 
 
 class GetspecRequest(msgspec.Struct, frozen=True):
@@ -92,7 +94,7 @@ class ClientInfo(msgspec.Struct, frozen=True):
 class Backend(Protocol):
     """The daemon's side. If a method raises, the client gets an error and stays connected."""
 
-    async def await_bricks(self, key: str) -> None:
+    async def await_bricks(self, key: str, connection: ConnectionInfo) -> None:
         """Wait before serving a connection's first volfile. `backend_s` does not apply."""
 
     async def await_port(self, brick: str) -> None:

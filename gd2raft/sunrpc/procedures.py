@@ -118,7 +118,7 @@ class Procedures:
                     connection.abort()
                     return b""
                 if connection.watch is None:
-                    await self.backend.await_bricks(args.key)
+                    await self.backend.await_bricks(args.key, connection.info)
             async with asyncio.timeout(self._limits.backend_s):
                 return encode_success(call.xid, await procedure.perform(self, connection, args))
         except Exception as error:  # The connection survives any backend error.

@@ -13,6 +13,7 @@ from pathlib import Path
 
 import xxhash
 
+from gd2raft.gluster import glusterd_files
 from gd2raft.process import procfs
 from gd2raft.process.command_line import GLUSTER_RUN, CommandLine
 from gd2raft.takeover.folder import Values, parse, text_of
@@ -22,6 +23,7 @@ SERVICES = ("shd/", "gluster/")
 
 def hand_over(workdir: Path, rundir: Path) -> None:
     """Hand gd2raft's bricks to glusterd, and stop gd2raft's services so glusterd starts its own."""
+    glusterd_files.remove_pid_links()
     ours = {
         pid: line
         for pid, line in procfs.running()
@@ -49,7 +51,7 @@ def hand_over(workdir: Path, rundir: Path) -> None:
 
 def _give(file: Path, values: Values, pid: int, line: CommandLine) -> None:
     volume = file.parents[1].name
-    pid_file = Path(pid_file_of(volume, values["hostname"], values["path"]))
+    pid_file = glusterd_files.brick_pid_file(volume, values["hostname"], values["path"])
     pid_file.parent.mkdir(parents=True, exist_ok=True)
     pid_file.write_text(f"{pid}\n")
     socket = Path(socket_of(volume, values["hostname"], values["path"]))
@@ -61,23 +63,12 @@ def _give(file: Path, values: Values, pid: int, line: CommandLine) -> None:
         draft.replace(file)
 
 
-def pid_file_of(volume: str, host: str, path: str) -> str:
-    """
-    >>> pid_file_of("v1", "node1", "/bricks/b1")
-    '/var/run/gluster/vols/v1/node1-bricks-b1.pid'
-    """
-    return f"{GLUSTER_RUN}/vols/{volume}/{_name(host, path)}.pid"
-
-
 def socket_of(volume: str, host: str, path: str) -> str:
     """Return the path of a brick's socket, whose name is the hash of a nonexistent path.
 
     >>> socket_of("v1", "node1", "/bricks/b1")
     '/var/run/gluster/a9d3dae8657111dd.socket'
     """
-    place = f"{GLUSTER_RUN}/vols/{volume}/run/{_name(host, path)}"
+    name = glusterd_files.brick_pid_file(volume, host, path).stem
+    place = f"{GLUSTER_RUN}/vols/{volume}/run/{name}"
     return f"{GLUSTER_RUN}/{xxhash.xxh64(place.encode(), seed=0).hexdigest()}.socket"
-
-
-def _name(host: str, path: str) -> str:
-    return f"{host}-{path.strip('/').replace('/', '-')}"

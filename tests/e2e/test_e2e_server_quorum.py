@@ -5,9 +5,11 @@ and never for a change of the leader.
 from __future__ import annotations
 
 import os
+import signal
 import time
 
 import pytest
+from kit.network import health_says
 from kit.peer import Peer
 from kit.pool import MakePool, Pool
 from kit.waiting import pause, until
@@ -72,6 +74,7 @@ def test_without_a_majority_only_bricks_of_volumes_that_ask_stop_and_come_back_w
     )
     assert time.monotonic() - killed_at > GRACE_S, "it was stopped within the grace"
     assert serving(alone) == {"other": before["other"]}
+    health_says(alone, "SERVER_QUORUM_LOST", "1 of 3 peers", "bricks of asks")
     (mount.path / "file").write_text("I/O goes on")
     assert all("asks" in serving(peer) for peer in lost), "without a daemon nobody stops a brick"
     for peer in lost:
@@ -155,3 +158,45 @@ def test_commands_are_refused_below_the_ratio_and_the_way_out_is_open(pool: Pool
     )
     left[0].gd2_done("volume", "set", "asks", TYPE, "none")
     until(lambda: all("asks" in serving(p) for p in left), "the bricks are back")
+
+
+def test_three_of_five_servers_are_a_quorum_without_a_leader_and_after_a_reboot(
+    make_pool: MakePool,
+) -> None:
+    pool = make_pool(5)
+    for peer in pool.peers:
+        peer.altered(
+            f"from gd2raft.core.pool import server_quorum; server_quorum.GRACE_S = {SHORT_S}",
+            after_imports=True,
+        )
+    pool.start().form()
+    voters = [p for p in pool.peers if p.id in pool[0].status["voters"]]
+    gone = voters[:2]
+    left = [p for p in pool.peers if p not in gone]
+    places = [pool.peers.index(p) for p in left]
+    pool.made("asks", peers=places, replica=3, options={TYPE: "server"})
+    pool.settled()
+    mount = pool.mount("asks", places[0])
+    before = [serving(p) for p in left]
+
+    for peer in gone:
+        peer.kill()
+    until(lambda: not any(p.status["quorum"] for p in left), "the voters have no quorum")
+    pause(2 * SHORT_S)
+    assert [serving(p) for p in left] == before
+    (mount.path / "file").write_text("written without a leader")
+
+    mount.detach()
+    for peer in left:
+        peer.kill(signal.SIGTERM)
+        peer.kill_process(serving(peer)["asks"])
+    for peer in left[:2]:
+        peer.start().ready()
+    for peer in left[:2]:
+        health_says(peer, "SERVER_QUORUM_LOST", "2 of 5 peers")
+        assert serving(peer) == {}
+    left[2].start()
+    until(lambda: all("asks" in serving(p) for p in left), "all three bricks have started")
+    again = pool.mount("asks", places[0])
+    assert (again.path / "file").read_text() == "written without a leader"
+    (again.path / "other").write_text("written after the reboot")

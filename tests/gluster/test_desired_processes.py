@@ -6,6 +6,7 @@ import random
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
+from unittest.mock import AsyncMock
 
 import msgspec
 import pytest
@@ -59,7 +60,9 @@ def known_to(pool: Pool) -> KnownPool:
 def desired_of(known: KnownPool, rebalances: Any) -> DesiredProcesses:
     """Peer 1's."""
     processes: Any = Processes()
-    quorum = ServerQuorum(membership=known, running=lambda path: False, on_change=lambda: None)
+    quorum = ServerQuorum(
+        membership=known, running=lambda path: False, ping=AsyncMock(), on_change=lambda: None
+    )
     return DesiredProcesses(
         membership=known, host="h", port=1, bind_address="", workdir=Path("/w"),
         processes=processes, rebalances=rebalances, misplaced=lambda: False, quorum=quorum,

@@ -43,7 +43,7 @@ class Backend:
     async def await_port(self, brick: str) -> None:
         pass
 
-    async def await_bricks(self, key: str) -> None:
+    async def await_bricks(self, key: str, connection: ConnectionInfo) -> None:
         pass
 
     async def getspec(self, request: GetspecRequest) -> GetspecReply | None:

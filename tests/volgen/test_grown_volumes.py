@@ -14,6 +14,7 @@ from collections.abc import Callable
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
+from unittest.mock import AsyncMock
 
 import msgspec
 import pytest
@@ -72,7 +73,7 @@ def gluster_of(pool: Pool, number: int) -> Reconciler:
         processes=processes,
         features=FeatureServices(context, (), registry().volfiles),
         misplaced=lambda: False, certificates=VolumeTls(Path("/nowhere"), known),
-        quorum=ServerQuorum(membership=known, running=lambda path: False, on_change=lambda: None),
+        quorum=ServerQuorum(membership=known, running=lambda path: False, ping=AsyncMock(), on_change=lambda: None),
     )  # fmt: skip
     return gluster
 

@@ -5,8 +5,8 @@ stops the volume's bricks, so that clients cannot write to an isolated part of t
 that change the volume are refused. Other volumes are not affected. As in glusterd, quorum is more
 than half of all peers, or the percentage `cluster.server-quorum-ratio`, rounded up.
 
-Online peers are counted from the leader's leases. A peer that sees no leader with a quorum of
-voters counts only itself. `now` is always in seconds on a monotonic clock.
+A peer counts as online if its daemon is reachable, whether or not it votes and whether or not there
+is a leader (see gluster/server_quorum.py). `now` is always in seconds on a monotonic clock.
 """
 
 from __future__ import annotations
