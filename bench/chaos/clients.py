@@ -319,7 +319,7 @@ def create_registers(pool: Pool, generations: int) -> None:
     for generation in range(generations):
         for number in range(REGISTERS):
             daemon, name = (
-                pool.daemons[(generation + number) % 3],
+                pool.daemons[(generation + number) % min(3, pool.size)],
                 register_name(generation, number),
             )
             brick = {"peerid": daemon.id, "path": str(daemon.host.folder / "bricks" / name)}

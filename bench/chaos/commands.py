@@ -51,7 +51,9 @@ class Commander:
     def _create(self) -> None:
         self._number += 1
         name = f"x{self._number}"
-        daemons = self._dice.sample(self._pool.daemons[:3], self._dice.choice((1, 2, 3)))
+        daemons = self._dice.sample(
+            self._pool.daemons[:3], self._dice.choice((1, 2, 3)[: self._pool.size])
+        )
         bricks = [
             {"peerid": daemon.id, "path": str(daemon.host.folder / "bricks" / name)}
             for daemon in daemons

@@ -33,7 +33,7 @@ class Fault(NamedTuple):
     do: Do
     weight: int
     seconds: tuple[float, float]
-    peers_min: int = 3
+    peers_min: int = 2
 
     @property
     def name(self) -> str:
@@ -260,6 +260,39 @@ def slow_disk(pool: Pool, dice: random.Random) -> Iterator[str]:
     daemon.mend_disk()
 
 
+# restores
+
+
+@contextlib.contextmanager
+def rolled_back(pool: Pool, number: int) -> Iterator[str]:
+    """Back a peer up, let it run, and then restore it.
+
+    The other peers first get every acknowledged change. A restore would otherwise destroy the only
+    copy of some, which no protocol can prevent.
+    """
+    daemon = pool.daemons[number]
+    backup = daemon.back_up()
+    yield daemon.host.name
+    pool.wait_caught_up(pool.daemons)
+    voters = len((daemon.status() or {}).get("voters", ()))
+    if pool.size > 2 and voters < 3:
+        return  # The learners of a larger pool's sole voter do not confirm what they have.
+    daemon.kill()
+    if pool.size > 2:
+        pool.wait_caught_up([other for other in pool.daemons if other is not daemon])
+    daemon.restore(backup)
+    daemon.start()
+    pool.wait_caught_up(pool.daemons)
+
+
+def restore_one(pool: Pool, dice: random.Random) -> AbstractContextManager[str]:
+    return rolled_back(pool, some(pool, dice)[0])
+
+
+def restore_the_leader(pool: Pool, dice: random.Random) -> AbstractContextManager[str]:
+    return rolled_back(pool, leader_or_any(pool, dice))
+
+
 # voters
 
 
@@ -312,6 +345,8 @@ FAULTS = (
     Fault(fail_an_fsync_of_the_leader, 2, (0.5, 3.0)),
     Fault(fail_a_write, 1, (0.5, 3.0)),
     Fault(slow_disk, 2, (2.0, 8.0)),
+    Fault(restore_one, 2, (1.0, 8.0)),
+    Fault(restore_the_leader, 2, (1.0, 8.0)),
     Fault(other_number_of_voters, 2, (3.0, 15.0), peers_min=5),
     Fault(detach_and_join, 3, (0.0, 5.0), peers_min=5),
 )

@@ -143,6 +143,22 @@ class Daemon(ours.Peer):
     def free_disk(self) -> None:
         (self.state / BALLAST).unlink(missing_ok=True)
 
+    def back_up(self) -> Path:
+        """Copy the state at one instant, as a snapshot of a virtual machine does."""
+        backup = self.host.folder / "backup"
+        shutil.rmtree(backup, ignore_errors=True)
+        self.pause()
+        try:
+            return Path(shutil.copytree(self.state, backup, symlinks=True))
+        finally:
+            self.go_on()
+
+    def restore(self, backup: Path) -> None:
+        """Replace the state of a daemon that is not running. The directory may be a mount point."""
+        for entry in self.state.iterdir():
+            shutil.rmtree(entry) if entry.is_dir() else entry.unlink()
+        shutil.copytree(backup, self.state, symlinks=True, dirs_exist_ok=True)
+
     def mend(self) -> None:
         """Whatever was done to it."""
         self.mend_disk()
@@ -246,6 +262,24 @@ class Pool:
         ids = [daemon.id for daemon in self.daemons]
         known = [leader for leader in said if leader in ids]
         return ids.index(max(known, key=known.count)) if known else None
+
+    def wait_caught_up(self, daemons: list[Daemon]) -> None:
+        """Wait until these daemons have a leader among them, and all that any of them has now."""
+        ids = {daemon.id for daemon in daemons}
+
+        def statuses() -> list[dict[str, Any]]:
+            found = [daemon.status() for daemon in daemons]
+            led = [s for s in found if s is not None and s["quorum"] and s["leader"] in ids]
+            return led if len(led) == len(daemons) else []
+
+        wait_for("they have a leader", lambda: bool(statuses()), READY_S, every=0.1)
+        newest = max((s["log-index"] for s in statuses()), default=0)
+        wait_for(
+            f"they have applied entry {newest}",
+            lambda: min((s["applied"] for s in statuses()), default=-1) >= newest,
+            READY_S,
+            every=0.1,
+        )
 
     def ailments(self) -> str:
         return ours.ailments(self.daemons)

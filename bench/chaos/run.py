@@ -94,7 +94,7 @@ def _options(words: list[str]) -> argparse.Namespace:
         "--minutes", type=arguments.positive, default=1.0, help="of faults (default %(default)s)"
     )
     parser.add_argument(
-        "--peers", type=int, choices=(3, 5), default=3, help="daemons (default %(default)s)"
+        "--peers", type=int, choices=(2, 3, 5), default=3, help="daemons (default %(default)s)"
     )
     arguments.seed(parser, "of the faults and of what clients do")
     parser.add_argument(

@@ -20,7 +20,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from bench.common import arguments, report
-from tests.store import planted, sim, simtransactions
+from tests.store import planted, sim, simrestores, simtransactions
 
 PLANTED = {
     "acknowledge_before_fsync": "a follower acknowledges before its fsync",
@@ -40,6 +40,7 @@ PLANTED_SEEDS_MAX = 1000
 PROGRESS_EVERY_S = 5.0
 CHUNK = 4
 TRANSACTIONS_EVERY = 4
+RESTORES_EVERY = 8
 
 
 class Life(NamedTuple):
@@ -54,14 +55,17 @@ class Life(NamedTuple):
 
 
 def kind_of(seed: int) -> Any:
-    """Every fourth life has transactions, with their own checks, beside the clients of the store."""
+    """Every fourth run has transactions and every eighth has restores, each with its own checks."""
+    if seed % RESTORES_EVERY == RESTORES_EVERY - 1:
+        return simrestores
     return simtransactions if seed % TRANSACTIONS_EVERY == 0 else sim
 
 
 def live(seed: int) -> Life:
     logging.disable(logging.CRITICAL)
     try:
-        one = kind_of(seed).run(seed, peers=sim.peers_of(seed))
+        kind = kind_of(seed)
+        one = kind.run(seed, peers=(kind if kind is simrestores else sim).peers_of(seed))
     except Exception as error:  # whatever it is: the seed counts
         return Life(seed, f"{type(error).__name__}: {error}")
     return Life(seed, "", len(one.writes), one.reads, len(one.committed), len(one.leaders))
@@ -237,7 +241,8 @@ def _write_docs(
         "## Simulated pools",
         "",
         f"- Commit {report.commit()}; {report.machine()}.",
-        f"- Seeds {options.seed} to {options.seed + options.runs - 1}. Odd seeds have 3 peers, and even seeds have 5.",
+        f"- Seeds {options.seed} to {options.seed + options.runs - 1}. Odd seeds have 3 peers, and even seeds have 5. "
+        "Every eighth seed restores peers from backups, in a pool of 2, 3 or 5 (`python -m tests.store.simrestores SEED`).",
         f"- Repeat: `./dev bench sim --runs {options.runs} --seed {options.seed} --write-docs`; "
         "to trace one seed, run `python -m tests.store.sim SEED`, or `python -m tests.store.simtransactions SEED` if it is a multiple of 4.",
         "",

@@ -37,13 +37,12 @@ from gd2raft.store.raft.disk import DiskFull
 from gd2raft.store.raft.errors import StorageError
 from gd2raft.store.raft.history import History, Verdict
 from gd2raft.store.raft.raft_store import RaftStore
-from gd2raft.tasks import Tasks, Worker, cancel_tasks, loop_time
+from gd2raft.tasks import Tasks, Worker, cancel_tasks
 
 START_WAIT_S = 1.5
 EVERY_S = 2.0
 AGAIN_S = 0.5
 """Minimum interval between two comparisons with one peer that replication asks for."""
-STRANDED_S = 5.0
 ASKED_MAX = 16
 SMALL_POOL = 50
 """The leader of a larger pool looks for its offline members only after a forced recovery."""
@@ -100,7 +99,6 @@ class Continuity(Worker):
         self._acting = asyncio.Lock()
         self._leaving = False  # This member is about to be replaced.
         self._wake = asyncio.Event()
-        self._had_leader_at = loop_time()
 
     def open(self) -> None:
         """Resume the store, unless this peer has to hear from the others first."""
@@ -189,15 +187,10 @@ class Continuity(Worker):
             small = len(member.members()) <= SMALL_POOL
             missing = member.missing() if small or self._store.was_recovered else {}
             return [Other(*found) for found in missing.items()]
+        # A voter that reaches a peer but has no leader may belong to the time before a recovery.
         upstream = member.follower.upstream
-        return [Other(upstream, member.address_of(upstream))] if self._is_stranded() else []
-
-    def _is_stranded(self) -> bool:
-        """Return whether this peer is a voter that reaches another peer, but no leader."""
-        status = self._store.status()
-        if status.leader or status.role == "learner" or not self._member.follower.upstream:
-            self._had_leader_at = loop_time()
-        return loop_time() - self._had_leader_at > STRANDED_S
+        stranded = upstream and status.role != "learner" and not status.leader
+        return [Other(upstream, member.address_of(upstream))] if stranded else []
 
     def others(self) -> list[Other]:
         """Return the other peers, beginning with those that are diverged and those that vote."""
@@ -265,8 +258,7 @@ class Continuity(Worker):
             self._forget(other.id)
 
     def _judge(self, theirs: History) -> Verdict:
-        ours = self._store.history()
-        return history.judge(self._member.peer_id, ours, theirs, stranded=self._is_stranded())
+        return history.judge(self._member.peer_id, self._store.history(), theirs)
 
     def _was_detached(self, report: Report) -> bool:
         """A peer that was restored to a time before this one joined does not know it either."""

@@ -164,6 +164,8 @@ class Write:
 class World:
     """Peers, what connects them, and what is checked while they run."""
 
+    starts_suspended = False
+
     def __init__(
         self, seed: int, *, peers: int = 3, duration_s: float = 12.0, trace: bool = False
     ) -> None:
@@ -379,6 +381,7 @@ class World:
                 self.settings,
                 random.Random(self.rng.random()),
                 clock,
+                suspended=self.starts_suspended,
             )
         except StorageError as error:
             assert peer.disk.fail_sync and peer.life == life, f"{peer.name} does not start: {error}"

@@ -5,13 +5,16 @@ replays one with a trace.
 from __future__ import annotations
 
 import os
+from collections import Counter
 
 import pytest
 from searches import LONG, long_only
 
+from gd2raft.store.raft import history, timelines
+from gd2raft.store.raft.mirror import Mirror
 from gd2raft.store.raft.raft_core import RaftCore
 from gd2raft.transaction.leader import LeaderEngine
-from tests.store import planted, sim, simtransactions
+from tests.store import planted, sim, simrestores, simtransactions
 
 REPLAYED_S = 12.0 if LONG else 4.0
 
@@ -24,6 +27,33 @@ def test_three_simulated_peers_keep_every_promise_under_faults(seed: int) -> Non
 @pytest.mark.parametrize("seed", range(10_000, 10_048) if LONG else [10_002])
 def test_five_simulated_peers_keep_every_promise_under_faults(seed: int) -> None:
     sim.run(seed, peers=5)
+
+
+@pytest.mark.parametrize("peers", [2, 3, 5])
+def test_restored_and_recovered_peers_end_with_one_history(peers: int) -> None:
+    seen: Counter[str] = Counter()
+    for seed in range(40 if LONG else 5):
+        seen += simrestores.run(seed, peers=peers).seen
+    assert seen["restore"] and seen["adopt"] + seen["choice"], seen
+    assert bool(seen["mirrored"]) == (peers == 2)
+
+
+@pytest.mark.parametrize(
+    ("owner", "name", "bug"),
+    [
+        (history, "find_fork", lambda ours, theirs: None),
+        (timelines.Timeline, "matches", lambda self, term, mark: True),
+        (Mirror, "hold", lambda self, index, answer: answer()),
+    ],
+    ids=["no fork is found", "timelines are not compared", "the voter does not wait"],
+)
+def test_a_planted_bug_in_the_handling_of_restores_is_found(
+    monkeypatch: pytest.MonkeyPatch, owner: object, name: str, bug: object
+) -> None:
+    monkeypatch.setattr(owner, name, bug)
+    with pytest.raises(AssertionError):
+        for seed in range(40):
+            simrestores.run(seed, peers=2)
 
 
 def test_a_seed_replays_exactly() -> None:

@@ -72,14 +72,11 @@ def decode(data: bytes) -> History:
     return msgspec.msgpack.decode(data, type=History)
 
 
-def judge(peer: str, ours: History, theirs: History, *, stranded: bool = False) -> Verdict:
-    """Decide what `peer`, whose history is `ours`, must do. `ours` must be the newer summary.
-
-    `stranded` means that `peer` has had no leader for a while.
-    """
+def judge(peer: str, ours: History, theirs: History) -> Verdict:
+    """Decide what `peer`, whose history is `ours`, must do. `ours` must be the newer summary."""
     fork = find_fork(ours, theirs)
     if fork is None:
-        return Verdict.ADOPT if _is_left_behind(peer, ours, theirs, stranded) else Verdict.CONTINUE
+        return Verdict.ADOPT if _is_left_behind(peer, ours, theirs) else Verdict.CONTINUE
     we_changed, they_changed = ours.changed > fork, theirs.changed > fork
     if we_changed and they_changed:
         return Verdict.DIVERGED
@@ -129,12 +126,15 @@ def _shared_by_checksums(ours: History, theirs: History, shared: int) -> int:
     return shared
 
 
-def _is_left_behind(peer: str, ours: History, theirs: History, stranded: bool) -> bool:
-    """Return whether `peer` is a voter that lacks entries which no leader will ever send to it."""
-    if theirs.index <= ours.index or theirs.index < ours.log_index:
+def _is_left_behind(peer: str, ours: History, theirs: History) -> bool:
+    """Return whether `peer` is a voter that lacks entries which no leader of its own will send."""
+    if theirs.index <= ours.index or peer not in ours.voters:
         return False
-    removed = stranded and peer in ours.voters and peer not in theirs.voters
-    return ours.voters == (peer,) or removed
+    recoveries = [t for t in theirs.timelines if t.recovery and t.index > ours.index]
+    if recoveries and ours.log_term < recoveries[-1].term:
+        return True
+    # Otherwise the end of the log may hold entries that a leader is counting on.
+    return theirs.index >= ours.log_index and (ours.voters == (peer,) or bool(recoveries))
 
 
 def _rank(history: History, index: int) -> tuple[int, int, int]:
