@@ -143,8 +143,9 @@ class Daemon:
         self.stop()
 
     async def _unless_it_runs_twice(self, parts: Parts) -> None:
-        """A second process of this peer (its state folder was copied) must not start its bricks:
-        others are given a moment to say whether this peer runs already.
+        """Give the other peers a moment to report whether this peer is already running.
+
+        A second process, started from a copy of the state directory, must not start the bricks.
         """
         await wait_event(self.pool.member.became_current, ALONE_S)
         while parts.duplicates.suspected(loop_time()) and not (

@@ -36,9 +36,9 @@ from gd2raft.daemon.controllers.heal_after_restart import HealAfterRestart
 from gd2raft.daemon.controllers.runner import ControllerRunner
 from gd2raft.daemon.feature_context import DaemonFeatureContext
 from gd2raft.daemon.history_rpc import HistoryRpc
-from gd2raft.daemon.machine import Machine
-from gd2raft.daemon.metrics import DaemonMetrics
-from gd2raft.daemon.network_checks import NetworkChecks
+from gd2raft.daemon.monitoring.machine import Machine
+from gd2raft.daemon.monitoring.metrics import DaemonMetrics
+from gd2raft.daemon.monitoring.network_checks import NetworkChecks
 from gd2raft.daemon.peer_rpc import PeerRpc
 from gd2raft.daemon.recovery_api import RecoveryApi
 from gd2raft.daemon.registry import registry

@@ -12,7 +12,7 @@ import msgspec
 import structlog
 
 from gd2raft.core.kv import Expect
-from gd2raft.daemon.machine import Machine
+from gd2raft.daemon.monitoring.machine import Machine
 from gd2raft.peers.pool_membership import PoolMembership
 from gd2raft.replication.feed import BATCH_BYTES, message_of
 from gd2raft.replication.follower import UNKNOWN_WAIT_S

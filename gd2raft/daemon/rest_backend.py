@@ -30,8 +30,8 @@ from gd2raft.core.security import export_secrets
 from gd2raft.core.security.volume_authority import Authority
 from gd2raft.core.volumes.options import OptionTable
 from gd2raft.daemon.admission.runner import AdmissionRunner, Resolved
-from gd2raft.daemon.machine import Machine
-from gd2raft.daemon.network_checks import NetworkChecks
+from gd2raft.daemon.monitoring.machine import Machine
+from gd2raft.daemon.monitoring.network_checks import NetworkChecks
 from gd2raft.daemon.registry import Registry
 from gd2raft.daemon.volume_queries import VolumeQueries
 from gd2raft.gluster import option_groups

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
-from gd2raft.daemon.usage_metrics import usage
+from gd2raft.daemon.monitoring.usage_metrics import usage
 from gd2raft.rpc.traffic import Traffic
 
 pytestmark = pytest.mark.fast

@@ -14,7 +14,7 @@ from gd2raft.daemon.admission import (
 from gd2raft.daemon.admission.connectivity import Connectivity
 from gd2raft.daemon.admission.peer_lookup import PeerLookup
 from gd2raft.daemon.admission.replica_reachability import NewCopies
-from gd2raft.daemon.network_checks import NetworkChecks
+from gd2raft.daemon.monitoring.network_checks import NetworkChecks
 from gd2raft.extension.admission import Admission
 from gd2raft.feature_context import FeatureContext
 from gd2raft.peers.peer_client import PeerClient

@@ -1,6 +1,6 @@
 """Checks that peers and clients can reach what a command adds or changes.
 
-daemon/network_checks.py runs the checks. This module chooses them for each command.
+daemon/monitoring/network_checks.py runs the checks. This module chooses them for each command.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from gd2raft.commands.volume_tls import VolumeTls, has_own_certificates, next_br
 from gd2raft.core.plan import Failed, Refused
 from gd2raft.core.volumes.options import ADDRESS_FAMILY
 from gd2raft.daemon.admission.volume_options import has_option
-from gd2raft.daemon.network_checks import NetworkChecks
+from gd2raft.daemon.monitoring.network_checks import NetworkChecks
 from gd2raft.extension.admission import Admission
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster import tls_files

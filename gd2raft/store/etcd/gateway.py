@@ -153,8 +153,8 @@ class Gateway:
     ) -> AsyncIterator[aiohttp.ClientResponse]:
         """Send a POST request, and call `on_send` just before its first byte is written.
 
-        A network error becomes NotSent before that point and Lost after it. aiohttp never repeats
-        a POST request by itself.
+        A network error becomes NotSent before that point and Lost after it. aiohttp never retries
+        a POST request.
         """
         self._session = self._session or _new_session(self._tls)
         progress, name = SimpleNamespace(sent=False, on_send=on_send), self._name(number)

@@ -14,7 +14,7 @@ import structlog
 from gd2raft.store.etcd.errors import EtcdError, Rejected
 from gd2raft.store.etcd.gateway import GRANT, KEEP_ALIVE, REVOKE, Gateway
 from gd2raft.store.etcd.messages import KeepAliveAnswer, LeaseAnswer
-from gd2raft.tasks import cancel_tasks, loop_time
+from gd2raft.tasks import cancel_tasks, loop_time, start_supervised
 
 MARGIN = 0.15
 """Unused fraction of the time to live, which allows for clock drift and scheduling delays."""
@@ -31,7 +31,7 @@ class Lease:
         self._ttl_s = ttl_s
         self._renewed = since
         self._gone = False
-        self._task = asyncio.create_task(self._renew(), name="etcd lease")
+        self._task = start_supervised("etcd lease renewal", self._renew)
 
     @classmethod
     async def grant(cls, gateway: Gateway, ttl_s: int, *, timeout_s: float) -> Lease:

@@ -16,7 +16,7 @@ from gd2raft.core.monitoring import mutes
 from gd2raft.core.monitoring.exposition import gauge, head, sample
 from gd2raft.core.monitoring.health_checks import Seen, findings
 from gd2raft.core.transactions.phases import Phase, Transaction
-from gd2raft.daemon.usage_metrics import usage
+from gd2raft.daemon.monitoring.usage_metrics import usage
 from gd2raft.peers.pool_membership import PoolMembership
 from gd2raft.process import ProcessManager
 from gd2raft.rpc.traffic import Traffic

@@ -18,8 +18,8 @@ from gd2raft.core import model
 from gd2raft.core.findings import ASKED_MAX, Finding, brick_name
 from gd2raft.core.monitoring import reachability
 from gd2raft.core.monitoring.reachability import Check, VolumeClients
-from gd2raft.daemon.machine import Machine
-from gd2raft.daemon.peer_clocks import PeerClocks
+from gd2raft.daemon.monitoring.machine import Machine
+from gd2raft.daemon.monitoring.peer_clocks import PeerClocks
 from gd2raft.gluster.machine_notices import READ_ONLY_BRICK
 from gd2raft.peers.peer_client import PeerClient
 from gd2raft.peers.pool_membership import PoolMembership

@@ -1,0 +1,1 @@
+"""What this peer measures and checks for `gd2 health` and for Prometheus."""
