@@ -20,7 +20,6 @@ HEALED_S = 3600.0
 STARTS_S = 60.0
 CLIENTS_S = 60.0
 LOOK_EVERY_S = 1.0
-SERVICES = ("glustershd", "quotad", "bitd", "scrubber", "rebalance", "glfsheal")
 
 
 def tls(session: Session, words: Parsed) -> None:
@@ -113,9 +112,7 @@ def clients(session: Session, volume: str) -> list[set[str]]:
     """Return, for each brick, the set of client machines that are connected to it."""
     found = []
     for brick in session.get("volumes", volume, "status", "clients").data:
-        using = (
-            c for c in (brick.get("details") or {}).get("client", []) if c["name"] not in SERVICES
-        )
+        using = (c for c in (brick.get("details") or {}).get("client", []) if not c.get("service"))
         found.append({c["hostname"].rpartition(":")[0] for c in using})
     return found
 

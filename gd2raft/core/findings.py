@@ -11,7 +11,6 @@ from __future__ import annotations
 
 import enum
 import shlex
-from collections.abc import Mapping
 from typing import NamedTuple
 
 from gd2raft.core import model
@@ -486,7 +485,8 @@ CODES = (
         "gd2 cluster set rest.plain-http local",
     ),
 )
-BY_NAME: Mapping[str, Code] = {code.name: code for code in CODES}
+BY_NAME: dict[str, Code] = {code.name: code for code in CODES}
+"""All codes. Those of features are added at startup (monitoring/feature_checks.py)."""
 ASKED_MAX = 50
 """If more peers than this are online, only the voters are queried for their notices."""
 ON_REQUEST = frozenset(

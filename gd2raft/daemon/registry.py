@@ -18,6 +18,7 @@ import gd2raft.steps
 from gd2raft import __version__
 from gd2raft.core.amend import amended
 from gd2raft.core.extensions import load_all
+from gd2raft.core.monitoring import feature_checks
 from gd2raft.core.plan import BadExtension, Command
 from gd2raft.core.pool import feature_levels
 from gd2raft.core.volumes.volume_services import VOLUME_SERVICES
@@ -81,7 +82,9 @@ def registry() -> Registry:
     installed = [_single_parts(), *load_all("gd2raft.features", Feature)]
     for feature in installed:
         check_feature(feature)
-    return Registry([_built_in(), *(manifest.FEATURE for manifest in manifests), *installed])
+    features = [_built_in(), *(manifest.FEATURE for manifest in manifests), *installed]
+    feature_checks.register(check for feature in features for check in feature.health)
+    return Registry(features)
 
 
 def commands() -> dict[str, Command[Any]]:

@@ -9,6 +9,7 @@ import msgspec
 
 from gd2raft.core.amend import Amend
 from gd2raft.core.keyspace import KeySpace
+from gd2raft.core.monitoring.feature_checks import HealthCheck
 from gd2raft.core.plan import Command
 from gd2raft.extension.admission import Admission
 from gd2raft.extension.controller import Controller
@@ -31,6 +32,7 @@ class Feature(msgspec.Struct, frozen=True, kw_only=True):
     commands: Sequence[Command[Any]] = ()
     amend: Mapping[str, Amend] = {}
     """Changes to the plans of other commands, by command name."""
+    health: Sequence[HealthCheck] = ()
 
     # These parts run on the peer that received the request.
     admission: Sequence[Admission] = ()
@@ -38,8 +40,8 @@ class Feature(msgspec.Struct, frozen=True, kw_only=True):
     """REST routes that do not change the state. Each command brings its own route."""
     replies: Mapping[str, ReplyKind] = {}
     """Additional values for `Route.reply`."""
-    gluster_cli: Mapping[int, Procedure] = {}
-    """Procedures of the `gluster` command, by number."""
+    gluster_cli: Mapping[int | str, Procedure] = {}
+    """Procedures of the `gluster` command by number, and helpers of `system:: execute` by name."""
 
     # These parts run on every peer.
     steps: Sequence[StepCode[Any]] = ()

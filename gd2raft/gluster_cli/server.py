@@ -23,6 +23,8 @@ from gd2raft.gluster_cli.words import refusal_of
 from gd2raft.rest.backend import Api
 from gd2raft.sunrpc.backend import Caller
 
+EXECUTE = 38
+"""The procedure of `gluster system:: execute NAME`."""
 WAITS_S = 120
 """How long `gluster` waits for a response, unless its request specifies a timeout."""
 SPARE_S = 10
@@ -39,7 +41,7 @@ class GlusterCli:
 
     def __init__(
         self,
-        procedures: Mapping[int, Procedure],
+        procedures: Mapping[int | str, Procedure],
         api: Api,
         ask: Ask,
         new_key: Callable[[], str],
@@ -56,6 +58,8 @@ class GlusterCli:
         if not caller.connection.is_unix and (command is None or not command.for_all):
             return None
         values = wire.decode(procedure, args)
+        if procedure == EXECUTE:
+            command = self._procedures.get(values.get("command", ""), command)
         if command is None:
             said = Answer(values, -1, NOT_SUPPORTED, f"gd2raft has no procedure {procedure}")
         elif command.changes:

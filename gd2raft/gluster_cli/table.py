@@ -25,7 +25,7 @@ from gd2raft.gluster_cli import (
 )
 from gd2raft.gluster_cli.procedure import Procedure
 
-PROCEDURES: Mapping[int, Procedure] = {
+PROCEDURES: Mapping[int | str, Procedure] = {
     1: Procedure(peers.probe, changes=True, echo=False),
     2: Procedure(peers.detach, changes=True, echo=False),
     3: Procedure(peers.peer_list, for_all=True, echo=False),
@@ -58,7 +58,7 @@ PROCEDURES: Mapping[int, Procedure] = {
     47: Procedure(volume_changes.reset_brick, changes=True),
 }
 
-PLACEHOLDERS: dict[int, Procedure] = {
+PLACEHOLDERS: dict[int | str, Procedure] = {
     22: Procedure(missing.geo_replication),
     29: Procedure(missing.mount, for_all=True),
     30: Procedure(missing.mount, for_all=True),

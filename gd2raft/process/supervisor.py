@@ -307,7 +307,7 @@ class Supervisor:
             handle = self.handle
             await self._until(
                 lambda: self.online or self.handle is not handle or not self._fits(),
-                self._shared.timing.slot_s,
+                0 if launch.foreign else self._shared.timing.slot_s,  # A program never signs in.
             )
 
     async def _spawn(self, launch: Launch) -> Spawned:

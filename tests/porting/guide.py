@@ -1,8 +1,7 @@
-"""Code blocks of the porting guide, taken from the files that they name: `python
-tests/porting/guide.py` writes them anew.
+"""Copies the code blocks of the porting guide from their files: `python tests/porting/guide.py`.
 
-A block is marked `<!-- file: PATH -->` (the whole file) or `<!-- file: PATH: NAME, NAME -->` (these
-top-level definitions of it).
+A block is marked `<!-- file: PATH -->` for a whole file, or `<!-- file: PATH: NAME, NAME -->` for
+some top-level definitions. The name `imports` stands for the file's imports from gd2raft.
 """
 
 from __future__ import annotations
@@ -20,7 +19,7 @@ BLOCK = re.compile(
 
 
 def render(text: str) -> str:
-    """The guide with every block as its file is now."""
+    """Return the guide with every block updated from its file."""
     return BLOCK.sub(lambda m: f"{m[1]}{code(m['file'], m['names'])}```", text)
 
 
@@ -33,6 +32,7 @@ def code(file: str, names: str | None) -> str:
         for node in ast.parse(source).body
         for name in names_of(node)
     }
+    found["imports"] = "\n".join(re.findall(r"^from gd2raft.*", source, re.MULTILINE))
     return "\n...\n".join(found[name.strip()] for name in names.split(",")) + "\n"
 
 

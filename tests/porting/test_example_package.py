@@ -1,6 +1,4 @@
-"""A command, a step, a route and CLI words from another package, on real daemons that know nothing
-of it.
-"""
+"""The example package of the porting guide, installed beside real daemons."""
 
 from __future__ import annotations
 
@@ -18,27 +16,8 @@ import pytest
 from kit.peer import Peer
 from kit.pool import Pool, open_pool
 from kit.waiting import until
-from porting_kit import run
+from porting_kit import label_of, run, with_package
 from searches import long_only
-
-XATTR = "trusted.gd2.label"
-
-
-def label_of(peer: Peer, name: str) -> bytes:
-    try:
-        return os.getxattr(peer.brick_folder(name), XATTR)
-    except OSError:
-        return b""
-
-
-def with_package(peer: Peer, installed: Path) -> Peer:
-    """Start a daemon that finds the package. As a fork it has to look for packages once more."""
-    peer.altered(
-        f"import sys; sys.path.insert(0, {str(installed)!r})\n"
-        "from gd2raft.daemon.registry import registry; registry.cache_clear()",
-        after_imports=True,
-    )
-    return peer.start()
 
 
 @pytest.fixture
@@ -111,13 +90,17 @@ def test_another_packages_command_is_refused_until_every_concerned_peer_has_its_
         "the pool has heard that the second peer has the step now",
     )
     assert [label_of(p, "v1") for p in pool.peers] == [b"one", b"one"]
-    assert second.get("/v1/volumes/v1")["metadata"] == {"label": "one"}
+    assert listed(second) == "v1: one"
     a_failure_is_undone(first, second)
     assert "/v1/volumes/{volume}/label" in first.get("/openapi.json")["paths"]
 
 
 def label(peer: Peer, text: str) -> int:
     return peer.call("POST", "/v1/volumes/v1/label", {"label": text}).status
+
+
+def listed(peer: Peer) -> str:
+    return peer.gluster("system::", "execute", "labels").out.strip()
 
 
 def label_without_an_answer(peer: Peer, text: str) -> None:
@@ -146,7 +129,7 @@ def a_failure_is_undone(first: Peer, second: Peer) -> None:
     assert "is not a brick of this volume" in failed.message
     assert failed.body["errors"][0]["fields"]["peer-id"] == second.id
     assert label_of(first, "v1") == b"one", "the finished step was not undone"
-    assert first.get("/v1/volumes/v1")["metadata"] == {"label": "one"}
+    assert listed(first) == "v1: one"
     assert first.get("/v1/transactions") == []
 
 
@@ -179,7 +162,7 @@ def test_a_label_is_undone_everywhere_when_the_daemon_that_was_asked_and_a_peer_
             "every brick has its old label again",
         )
         until(lambda: first.get("/v1/transactions") == [], "the command has ended")
-        assert first.get("/v1/volumes/v1")["metadata"] == {"label": "one"}
+        assert listed(first) == "v1: one"
 
 
 @pytest.fixture(params=["", "import sys; sys.exit(0)"], ids=["absent", "exits"])

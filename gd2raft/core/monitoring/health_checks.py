@@ -15,7 +15,7 @@ import msgspec
 from gd2raft.core import model
 from gd2raft.core.findings import BY_NAME, CODES, About, Finding, brick_name
 from gd2raft.core.glusterd import takeover
-from gd2raft.core.monitoring import webhooks
+from gd2raft.core.monitoring import feature_checks, webhooks
 from gd2raft.core.monitoring.conditions import MACHINE, POOL, Condition, of_peers
 from gd2raft.core.monitoring.reachability import find_brick
 from gd2raft.core.pool import feature_levels
@@ -95,6 +95,7 @@ def findings(view: model.View, seen: Seen, unreachable: Iterable[Finding] = ()) 
         *_of_conditions(view, said, seen),
         *_of_split_brains(said),
         *_of_security(view),
+        *feature_checks.findings(view),
     ]
     for volume in view.volumes():
         if volume.state is model.VolumeState.STARTED:
@@ -102,7 +103,14 @@ def findings(view: model.View, seen: Seen, unreachable: Iterable[Finding] = ()) 
             found += _of_volume_tls(volume)
             found += _of_unknown_bricks(volume, down, seen, said)
     found = [finding if finding.since else _dated(finding, said) for finding in found]
-    return sorted(found, key=lambda finding: _RANK[finding.code])
+    return sorted(found, key=lambda finding: _rank(finding.code))
+
+
+def _rank(name: str) -> int:
+    """Return the position of a code. A feature's code ranks with the first one of its severity."""
+    if name in _RANK:
+        return _RANK[name]
+    return next(_RANK[code.name] for code in CODES if code.severity is BY_NAME[name].severity)
 
 
 def reset_bricks(view: model.View) -> list[str]:

@@ -11,7 +11,7 @@ from collections import Counter
 from typing import NamedTuple
 
 from gd2raft.core import model
-from gd2raft.core.findings import ALWAYS_TOLD, CODES, ON_REQUEST
+from gd2raft.core.findings import ALWAYS_TOLD, BY_NAME, ON_REQUEST
 from gd2raft.core.monitoring import mutes
 from gd2raft.core.monitoring.exposition import gauge, head, sample
 from gd2raft.core.monitoring.health_checks import Seen, findings
@@ -76,7 +76,7 @@ class DaemonMetrics:
         muted = self._muted()
         return family + "".join(
             sample(HEALTH, number[code.name], code=code.name, severity=code.severity.value)
-            for code in CODES
+            for code in BY_NAME.values()
             if code.name not in muted and code.name not in ON_REQUEST
         )
 

@@ -151,7 +151,7 @@ class HealthRoutes:
                     do=code.do,
                     always_counts=code.name in findings.ALWAYS_TOLD,
                 )
-                for code in findings.CODES
+                for code in BY_NAME.values()
             ]
         )
 

@@ -1,4 +1,4 @@
-"""Tests of the package itself: the plan is pure, so it needs no daemon; the step needs a folder."""
+"""The package's own tests. The plan needs only a state, and the step only a directory."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ def test_every_brick_is_labelled_on_its_peer_before_the_volume_says_so() -> None
     ]
     (change,) = plan.changes
     assert change.record is not None
-    assert change.record["metadata"] == {"label": "archive"}
+    assert change.record == {"volume": "v1", "text": "archive", "bricks": ["/a", "/b"]}
 
 
 @pytest.mark.parametrize("label", ["", "x" * 201])

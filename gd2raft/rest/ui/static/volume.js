@@ -72,9 +72,8 @@ export function heal_total(volume, heals) {
 }
 
 // Each mount or gfapi program connects to every brick, so use the brick with the most clients.
-const SERVICES = new Set(["glustershd", "quotad", "bitd", "scrubber", "rebalance"]);
 const clients_of = (answers) =>
-  answers.map((b) => (b.details?.client ?? []).filter((c) => !SERVICES.has(c.name))).reduce((most, each) => (each.length > most.length ? each : most), []);
+  answers.map((b) => (b.details?.client ?? []).filter((c) => !c.service)).reduce((most, each) => (each.length > most.length ? each : most), []);
 const hosts_of = (clients) => [...new Set(clients.map((c) => c.hostname.replace(/:\d+$/, "")))];
 
 function brick_table(volume, bricks, heals) {

@@ -1,1 +1,1 @@
-"""gd2 volume label: a command, a step and CLI words for gd2raft, in a package of their own."""
+"""Volume labels: an example feature that uses every part of gd2raft's interface."""

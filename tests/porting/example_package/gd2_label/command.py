@@ -1,52 +1,53 @@
-"""volume label: a short text on every brick of a volume, so that whoever finds the disk knows what
-it is. PURE.
-"""
+"""The command that labels every brick of a volume. This module performs no I/O."""
 
-from __future__ import annotations
+from msgspec.structs import replace
 
-import msgspec
-
+from gd2_label import records
 from gd2raft.commands import lookup
-from gd2raft.core import model, plan
+from gd2raft.commands.volume_delete import VolumeDelete
+from gd2raft.core import plan
 from gd2raft.core.plan import Arguments, Command, Ids, Plan, Refused, Request, Route, StepKind, View
 
 LABEL_BYTES_MAX = 200
 
 
-class LabelBrick(Arguments, frozen=True, kw_only=True):
-    """What the step gets: small, plain data."""
+class VolumeLabel(Request, frozen=True, kw_only=True):
+    volume: str
+    label: str
+    passphrase: str = ""
 
+
+class LabelBrick(Arguments, frozen=True, kw_only=True):
     volume_id: str
     path: str
     label: str
 
 
-LABEL_BRICK = StepKind("gd2-label.label-brick", LabelBrick, undoable=True, timeout_s=30)
-
-
-class VolumeLabel(Request, frozen=True, kw_only=True):
-    volume: str
-    label: str
+LABEL_BRICK = StepKind("label.brick", LabelBrick, undoable=True, left="{path} keeps the new label")
 
 
 def plan_label(view: View, request: VolumeLabel, ids: Ids) -> Plan:
     volume = lookup.volume(view, request.volume)
     if not 0 < len(request.label.encode()) <= LABEL_BYTES_MAX:
-        raise Refused(
-            f"a label has 1 to {LABEL_BYTES_MAX} bytes, not {len(request.label.encode())}",
-            code="bad-label",
-        )
-    label = tuple(
-        LABEL_BRICK.at(
-            brick.peer_id, LabelBrick(volume_id=volume.id, path=brick.path, label=request.label)
-        )
-        for brick in volume.bricks()
+        raise Refused(f"a label must have 1 to {LABEL_BYTES_MAX} bytes", code="bad-label")
+    old = records.find(view, volume.name)
+    if old and old.passphrase not in ("", request.passphrase):
+        raise Refused("the label is protected", hint="give its passphrase", code="protected")
+    bricks = list(volume.bricks())
+    steps = tuple(
+        LABEL_BRICK.at(b.peer_id, LabelBrick(volume_id=volume.id, path=b.path, label=request.label))
+        for b in bricks
     )
-    labelled = msgspec.structs.replace(volume, metadata={**volume.metadata, "label": request.label})
+    label = records.Label(
+        volume=volume.name,
+        text=request.label,
+        bricks=tuple(brick.id for brick in bricks),
+        passphrase=request.passphrase,
+    )
     return Plan(
         locks=(f"volume/{volume.name}",),
-        before=(label,),
-        changes=(plan.put(view, model.volume_key(volume.name), labelled),),
+        before=(steps,),
+        changes=(plan.put(view, records.LABELS.prefix + volume.name, label),),
         result={"volume": volume.name},
     )
 
@@ -55,6 +56,16 @@ COMMAND = Command(
     name="volume-label",
     request=VolumeLabel,
     plan=plan_label,
-    route=Route("POST", "/v1/volumes/{volume}/label", 200, "volume"),
+    route=Route("POST", "/v1/volumes/{volume}/label", 200, "label"),
+    role="operator",
+    event="VOLUME_LABELLED",
+    audited=("label",),
     summary="Write a label on every brick of a volume.",
 )
+
+
+def delete_label(view: View, request: VolumeDelete, planned: Plan) -> Plan:
+    if records.find(view, request.volume) is None:
+        return planned
+    deletion = plan.delete(records.LABELS.prefix + request.volume)
+    return replace(planned, changes=(*planned.changes, deletion))

@@ -1,6 +1,4 @@
-"""gd2-label.label-brick: what it does on the peer that has the brick, and how that is undone."""
-
-from __future__ import annotations
+"""Writes the label on a brick, and restores the previous label if the command is undone."""
 
 import errno
 import os
@@ -17,8 +15,6 @@ XATTR = "trusted.gd2.label"
 
 
 class Before(msgspec.Struct, frozen=True):
-    """What was there: the old label in hex, "" for none."""
-
     label: str
 
 
@@ -33,54 +29,37 @@ async def undo(context: StepContext, arguments: LabelBrick) -> Facts:
 
 
 def _label(context: StepContext, arguments: LabelBrick) -> None:
-    path = arguments.path
-    _check(arguments)
+    _check_mounted(arguments)
+    notes.write(context, arguments.path, Before(read_label(arguments.path)))
     try:
-        old = _read(path)
+        os.setxattr(arguments.path, XATTR, arguments.label.encode())
     except OSError as error:
-        raise brick_paths.explain(path, error) from error
-    try:
-        # a note that is there already stays: then this is the second time
-        notes.write(context, path, Before(old.hex()))
-    except OSError as error:
-        raise StepFailed(
-            f"{path}: its old label can't be noted: {error.strerror}",
-            hint="is the daemon's disk full?",
-        ) from error
-    try:
-        os.setxattr(path, XATTR, arguments.label.encode())
-    except OSError as error:
-        raise brick_paths.explain(path, error) from error
+        message = f"cannot label {arguments.path}: {error.strerror}"
+        raise StepFailed(message, hint="check that its disk is writable") from error
 
 
 def _restore(context: StepContext, arguments: LabelBrick) -> None:
-    before = notes.read(context, arguments.path, Before)
-    if before is None:
+    if (before := notes.read(context, arguments.path, Before)) is None:
         return
-    _check(arguments)  # the disk may be away by now: what is restored below its mount point is lost
-    try:
-        if before.label:
-            os.setxattr(arguments.path, XATTR, bytes.fromhex(before.label))
-        elif _read(arguments.path):
-            os.removexattr(arguments.path, XATTR)
-    except OSError as error:
-        raise brick_paths.explain(arguments.path, error) from error
+    _check_mounted(arguments)
+    if before.label:
+        os.setxattr(arguments.path, XATTR, before.label.encode())
+    elif read_label(arguments.path):
+        os.removexattr(arguments.path, XATTR)
     notes.remove(context, arguments.path)
 
 
-def _check(arguments: LabelBrick) -> None:
+def _check_mounted(arguments: LabelBrick) -> None:
     if brick_paths.volume_id_of(arguments.path) != uuid.UUID(arguments.volume_id).bytes:
-        raise DiskAway(
-            f"{arguments.path} is not a brick of this volume", hint="is its disk mounted?"
-        )
+        raise DiskAway(f"{arguments.path} is not a brick of this volume", hint="mount its disk")
 
 
-def _read(path: str) -> bytes:
+def read_label(path: str) -> str:
     try:
-        return os.getxattr(path, XATTR)
+        return os.getxattr(path, XATTR).decode(errors="replace")
     except OSError as error:
         if error.errno == errno.ENODATA:
-            return b""
+            return ""
         raise
 
 

@@ -1,6 +1,4 @@
-"""gd2 volume label VOLUME TEXT: the words of the command line."""
-
-from __future__ import annotations
+"""The command line: gd2 volume label VOLUME TEXT."""
 
 from gd2cli.session import Session
 from gd2cli.spec import Spec
@@ -9,7 +7,7 @@ from gd2cli.words import Grammar, Parsed
 
 def label(session: Session, words: Parsed) -> None:
     answer = session.write("POST", "volumes", words.name(0), "label", body={"label": words.name(1)})
-    session.show(answer, lambda volume: f"volume label: {volume['name']}: success")
+    session.show(answer, lambda info: f"volume label: {info['volume']}: success")
 
 
 LABEL = Spec(

@@ -1,0 +1,21 @@
+"""Lists what volume labels add to the daemon."""
+
+from gd2_label import api, background, command, records, step
+from gd2raft.extension.feature import Feature
+
+FEATURE = Feature(
+    name="label",
+    records=[records.LABELS],
+    commands=[command.COMMAND],
+    amend={"volume-delete": command.delete_label},
+    health=[records.UNLABELLED],
+    admission=[api.WARN_OF_DUPLICATES],
+    routes=api.ROUTES,
+    replies={"label": api.REPLY},
+    gluster_cli={"labels": api.LIST_LABELS},
+    steps=[step.STEP],
+    queries=[api.READ_BRICKS],
+    services=[background.WATCHER],
+    volfiles=[background.BY_LABEL],
+    controllers=[background.LABEL_NEW_BRICKS],
+)

@@ -1,0 +1,51 @@
+"""The stored labels, and the health check that reads them."""
+
+from collections.abc import Iterator
+
+from gd2raft.core import model
+from gd2raft.core.findings import About, Code, Finding, Severity
+from gd2raft.core.keyspace import KeySpace
+from gd2raft.core.monitoring.feature_checks import HealthCheck
+
+
+class Label(model.Record, frozen=True, kw_only=True, omit_defaults=True):
+    volume: str
+    text: str
+    bricks: tuple[str, ...]  # The ids of the bricks that carry the label.
+    passphrase: model.Secret = ""  # If set, it is required to change the label.
+
+
+LABELS = KeySpace("features/label/", Label)
+
+
+def find(view: model.View, volume: str) -> Label | None:
+    return model.read(view.reader, LABELS.prefix + volume, Label)
+
+
+def all_labels(view: model.View) -> list[Label]:
+    return model.read_all(view.reader, LABELS.prefix, Label)
+
+
+def incomplete(view: model.View) -> Iterator[Label]:
+    """Yield the labels of volumes that have gained a brick since they were labelled."""
+    for label in all_labels(view):
+        volume = view.volume(label.volume)
+        if volume and any(brick.id not in label.bricks for brick in volume.bricks()):
+            yield label
+
+
+def find_unlabelled(view: model.View) -> Iterator[Finding]:
+    for label in incomplete(view):
+        what = f"volume {label.volume} has bricks without its label"
+        yield Finding("LABEL_MISSING", what, About.VOLUME, label.volume, volume=label.volume)
+
+
+UNLABELLED = HealthCheck(
+    Code(
+        "LABEL_MISSING",
+        Severity.INFO,
+        means="A brick was added to a labelled volume and does not carry the label yet.",
+        do="Bring all peers of the volume online. The leader then labels the brick.",
+    ),
+    find_unlabelled,
+)
