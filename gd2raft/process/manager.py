@@ -188,8 +188,8 @@ class ProcessManager:
     def resume(self, selects: Callable[[str], bool] = lambda key: True) -> None:
         """Start the processes that an administrator stopped, if `selects` accepts their key."""
         for key, supervisor in list(self._supervisors.items()):
-            if selects(key) and supervisor.status().stopped:
-                supervisor.retry()
+            if selects(key):
+                supervisor.resume()
 
     def signal(self, key: str, number: signal.Signals) -> bool:
         """Send a non-fatal signal, such as SIGUSR1. Return False if the process is not running."""

@@ -4,6 +4,9 @@ A single task per process ensures that starts and stops never overlap. The task 
 and actual state, takes the next action, and repeats. `want`, `signed_in` and the exit of the
 process only update that state and wake the task.
 
+A process that fails is restarted with a backoff. One that an administrator stops stays down until
+`resume` is called, or until it is no longer wanted.
+
 Invariant: there is at most one Handle, and its process was verified to use a pid file in our
 rundir.
 """
@@ -21,7 +24,7 @@ from dataclasses import dataclass
 
 from structlog.typing import FilteringBoundLogger as Log
 
-from gd2raft.process import log_errors, procfs
+from gd2raft.process import log_errors, procfs, stop_cause
 from gd2raft.process.backoff import Backoff
 from gd2raft.process.command_line import CommandLine, Launch, Places
 from gd2raft.process.handle import Handle, describe_exit, open_verified
@@ -64,6 +67,10 @@ class Supervisor:
         self.wanted: Launch | None = None
         self.handle: Handle | None = None
         self.finished = False
+        self.stopped = False
+        self._signed_out = False  # By the current or the last process, after it was online.
+        self._restart_anyway = False  # The current process is exiting, and must be replaced.
+        self._unexplained: Handle | None = None  # An adopted brick whose SIGNOUT may still arrive.
         self._shared = shared
         self._backoff = Backoff(shared.timing)
         self._wake = asyncio.Event()
@@ -89,6 +96,9 @@ class Supervisor:
             return
         if launch != self.wanted:
             self._forgive()
+            # A service with a new command line has new work. A brick's disk may be under repair.
+            if launch is None or not launch.sign_in_name:
+                self._end_manual_stop()
         self.wanted = launch
         self.told = True
         self._fit = self.handle is not None and self._is_as_wanted(self.handle.line)
@@ -98,6 +108,13 @@ class Supervisor:
         self._forgive()
         self._touch()
 
+    def resume(self) -> None:
+        """Start the process again if an administrator stopped it, or is stopping it right now."""
+        self._restart_anyway |= self._signed_out
+        if self.stopped:
+            self._end_manual_stop()
+            self.retry()
+
     def attach(self, held: Spawned, *, online: bool) -> None:
         """Take over a verified process."""
         assert self.handle is None
@@ -105,6 +122,8 @@ class Supervisor:
         self._fit = self._is_as_wanted(held.line)
         self._port = held.line.port
         self._log_offset = held.log_offset
+        self._signed_out = self._restart_anyway = False
+        self._end_manual_stop()
         self._online_at = None
         timing = self._shared.timing
         patience_s = (
@@ -147,8 +166,15 @@ class Supervisor:
         if self.handle is not None and self._online_since:
             self._online_since = 0.0
             self._early = None
+            self._signed_out = True
             self._deadline = loop_time() + self._shared.timing.leave_s
             self._touch()
+        elif (handle := self._unexplained) is not None and self._state() == "waiting":
+            self._signed_out = True
+            if self._was_stopped(handle):
+                self._restarts -= 1
+                self._stay_down(handle)
+                self._touch()
 
     def volfile_served(self) -> None:
         if self.wanted is not None and not self.wanted.sign_in_name:
@@ -168,10 +194,15 @@ class Supervisor:
     def online(self) -> bool:
         return self.handle is not None and self._online_since > 0
 
+    @property
+    def _rests(self) -> bool:
+        """Whether the process is wanted but must not be started again."""
+        return self.finished or self.stopped
+
     def as_wanted(self) -> bool:
         if self.wanted is None:
             return self.handle is None and not self._spawning
-        return self.finished or (self.online and self._fits() and not self._stopping)
+        return self._rests or (self.online and self._fits() and not self._stopping)
 
     def status(self) -> ProcessStatus:
         handle, online = self.handle, self.online
@@ -185,6 +216,7 @@ class Supervisor:
             restarts=self._restarts,
             last_error=self._last_error,
             finished=self.finished,
+            stopped=self.stopped,
         )
 
     def problem(self, *, patience_ended: bool = False) -> Problem | None:
@@ -218,7 +250,7 @@ class Supervisor:
             return "stopping"
         if self.handle is not None:
             return "online" if self.online else "starting"
-        if self.wanted is None or self.finished:
+        if self.wanted is None or self._rests:
             return "down"
         return "waiting" if self._backoff.left_s(loop_time()) and not self._spawning else "starting"
 
@@ -243,11 +275,11 @@ class Supervisor:
     async def _next(self) -> None:
         if self.handle is not None:
             await (self._stop() if self.told and not self._fits() else self._watch())
-        elif self.wanted is None or self.finished:
+        elif self.wanted is None or self._rests:
             await self._until(
                 lambda: (
                     self.handle is not None
-                    or (self.told and (self.wanted is None or not self.finished))
+                    or (self.told and (self.wanted is None or not self._rests))
                 ),
                 None,
             )
@@ -284,7 +316,7 @@ class Supervisor:
 
     async def _start(self) -> None:
         async with self._shared.slots:
-            if (launch := self.wanted) is None or self.handle is not None:
+            if (launch := self.wanted) is None or self.handle is not None or self.stopped:
                 return
             self._early = None
             self._served = False
@@ -344,7 +376,7 @@ class Supervisor:
         """
         if (handle := self.handle) is None:
             return
-        self._stopping = True
+        self._stopping = self._restart_anyway = True
         self._touch()
         self._shared.log.info(
             "stopping a process", key=self.key, pid=handle.pid, restart=self.wanted is not None
@@ -404,12 +436,39 @@ class Supervisor:
             and not self._stopping
         ):
             self.finished = True
+        elif self._was_stopped(handle):
+            self._stay_down(handle)
         elif not self._stopping:
             self._died(handle)
-        if self.wanted is None:
-            with contextlib.suppress(OSError):
-                forget_files(handle.line)
+            if handle.exit_code is None:
+                self._unexplained = handle
+        # A stale pid file would make scripts signal whichever process gets that pid next.
+        with contextlib.suppress(OSError):
+            forget_files(handle.line)
         self._touch()
+
+    def _was_stopped(self, handle: Handle) -> bool:
+        """A `once` service is always restarted, because it also ends its own runs with SIGTERM."""
+        once = self.wanted is not None and self.wanted.once
+        if self._stopping or self._restart_anyway or once:
+            return False
+        return stop_cause.was_stopped(handle, self._log_offset, signed_out=self._signed_out)
+
+    def _stay_down(self, handle: Handle) -> None:
+        self.stopped = True
+        self._last_error = stop_cause.STOPPED
+        self._shared.log.warning(
+            "a process was stopped by hand and is not restarted; to start it, run `gd2 volume "
+            "start VOLUME force`",
+            key=self.key,
+            pid=handle.pid,
+        )
+
+    def _end_manual_stop(self) -> None:
+        if self.stopped:
+            self._last_error = ""
+        self.stopped = False
+        self._unexplained = None
 
     def _died(self, handle: Handle) -> None:
         """Record an unexpected exit. The log is not read if a working process got SIGKILL."""
@@ -441,6 +500,7 @@ class Supervisor:
         if not self._online_since and self.handle is not None:
             self._online_since = time.time()
             self._failed_starts = 0
+            self._signed_out = self._restart_anyway = False
             self._online_at = loop_time() if self._online_at is None else self._online_at
             self._shared.log.info(
                 "process online", key=self.key, pid=self.handle.pid, port=self.handle.line.port

@@ -89,7 +89,7 @@ def bricks(machine: SystemdMachine) -> str:
 
 
 @when_changed(
-    "14c1a5e0948a902d",
+    "26e96d38b238cbab",
     "requirements.lock",
     "docs/install-bundle.md",
     "gd2raft/daemon/systemd.py",
@@ -134,6 +134,7 @@ def what_systemd_does(machine: SystemdMachine, brick: str) -> None:
     """The rows of the table in docs/install.md, but those of a boot and of want of memory."""
     machine.done("systemctl stop gd2raft")
     assert bricks(machine) == brick, "the brick runs on"
+    assert machine.done("systemctl is-active gd2raft-shutdown") == "active"
     machine.done("systemctl start gd2raft")
     assert bricks(machine) == brick, "it is adopted"
 

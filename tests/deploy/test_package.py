@@ -22,7 +22,7 @@ from test_playbook import INSTALL_S
 PARTS = ("debian.py", "debian/*", "bundle.py", "systemd/*")
 pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
 when_packaging_changed = when_changed(
-    "16b50d3fa4c6c4e1", "requirements.lock", *(f"docs/deploy/package/{part}" for part in PARTS)
+    "379958cfb51d071d", "requirements.lock", *(f"docs/deploy/package/{part}" for part in PARTS)
 )
 
 DISK_BYTES, WAIT_S = 1 << 30, 60.0
@@ -31,6 +31,7 @@ NEWER = "9.0.0"
 INSTALL = "apt-get install --yes --no-install-recommends"
 """Without a terminal, so a question would end it."""
 BRICKS = "pgrep -x glusterfsd"
+AT_SHUTDOWN = "systemctl is-active gd2raft-shutdown"
 
 
 @pytest.fixture
@@ -119,6 +120,10 @@ def test_the_package_spares_its_own_volumes_and_those_of_glusterd(
 def upgrade_removal_and_purge(machine: SystemdMachine) -> None:
     machine.done(f"{INSTALL} ./now.deb")
     assert "healthy: 1 peer" in machine.done("gd2 health")
+    assert machine.done(AT_SHUTDOWN) == "active"
+    assert "/usr/lib/gd2raft/bin/gd2raft stop-processes" in machine.done(
+        "systemctl cat gd2raft-shutdown"
+    )
     machine.done("gd2 volume create v peer1:/bricks/v && gd2 volume start v")
     line = "localhost:/v /srv/v glusterfs _netdev,x-systemd.requires=glusterd.service 0 0"
     machine.done(f"mkdir /srv/v && echo '{line}' >> /etc/fstab && systemctl daemon-reload")
@@ -166,6 +171,7 @@ def beside_glusterd(machine: SystemdMachine) -> None:
     brick = machine.done(BRICKS)
     assert brick in before.splitlines()
     until(lambda: brick in machine.done("gd2 volume status w"), "adopted", WAIT_S)
+    assert machine.done(AT_SHUTDOWN) == "active"
 
     machine.done("apt-get remove --yes gd2raft")
     assert machine.done("find /etc/systemd/system -lname '*gd2raft*'") == ""

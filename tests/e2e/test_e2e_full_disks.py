@@ -74,6 +74,8 @@ def test_a_lost_run_folder_and_a_state_disk_that_turns_read_only_are_told(
     peer.get("/v1/volumes/v/heal-info")
     for pid in re.findall(r"pid (\d+)", findings(peer)["SOCKET_LOST"]):
         run_well(machine, ["kill", pid])  # as health advises
+    until(lambda: not machine.gluster_processes(), "all have stopped")
+    peer.gd2_done("volume", "start", "v", "force")
     until(lambda: not findings(peer), "all are started again", every=0.5)
     pool.online("v")
     peer.gd2_done("volume", "status", "v", "clients")

@@ -144,6 +144,8 @@ def test_a_pool_goes_from_glusterfs_10_to_11_under_an_old_client(make_pool: Make
     outdated = f"(pid {pids[old.brick('v')]}) still runs GlusterFS 10"
     health_says(new, "PROCESS_OUTDATED", outdated)
     old.kill_process(pids[old.brick("v")], signal.SIGTERM)
+    health_says(new, "BRICK_OFFLINE", "was stopped")
+    new.gd2_done("volume", "start", "v", "force")
     until(lambda: pool.online("v") != pids, "the brick is started again")
     assert has_simple_quota(old) and outdated not in str(new.get("/v1/health"))
 

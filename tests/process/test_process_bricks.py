@@ -194,13 +194,22 @@ def test_a_killed_self_heal_daemon_comes_back(tmp_path: Path) -> None:
     play(tmp_path, test)
 
 
-def test_a_brick_ended_by_hand_is_offline_at_once_and_comes_back(tmp_path: Path) -> None:
+@pytest.mark.parametrize("adopted", [False, True])
+def test_a_brick_stopped_by_hand_stays_down_until_it_is_resumed(
+    tmp_path: Path, adopted: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
     async def test(r: Rig) -> None:
-        brick = r.brick("v")
+        brick = msgspec.structs.replace(r.brick("v"), extra=("--log-level=ERROR",))
         await r.want(brick)
         pid = status(r, brick).pid
+        if adopted:  # Without an exit code or a log line, only the SIGNOUT shows the cause.
+            monkeypatch.setattr(os, "waitid", lambda *_: os.waitpid(pid, 0) and None)
         os.kill(pid, signal.SIGTERM)
-        await until(lambda: r.manager.port_of(brick.brick_path) == 0, "its port is gone")
+        await until(lambda: status(r, brick).stopped, "it counts as stopped")
+        r.manager.retry([brick.brick_path])
+        await r.want(msgspec.structs.replace(brick, extra=()))
+        assert (status(r, brick).state, status(r, brick).restarts, r.processes()) == ("down", 0, [])
+        r.manager.resume()
         await back(r, brick, not_pid=pid)
 
     play(tmp_path, test)

@@ -51,11 +51,13 @@ def test_kills_restarts_of_the_daemon_and_changes_of_the_desired_state_end_with_
             elif move == "out":
                 r.manager.signed_out(chance.choice(bricks).brick_path)
             else:
+                r.manager.resume()
                 r.manager.retry([brick.brick_path for brick in bricks])
             await asyncio.sleep(chance.choice([0, 0.001, 0.01, 0.03, 0.1]))
         await r.manager.settled(r.manager.keys(), 60)  # it tells of a start that the last kill hit
 
         def as_wanted() -> bool:
+            r.manager.resume()
             running = sorted(r.processes()) == sorted(status(r, b).pid for b in wanted)
             return running and all(
                 can_connect(r.host, r.manager.port_of(b.brick_path)) for b in wanted

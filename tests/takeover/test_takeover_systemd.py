@@ -12,6 +12,7 @@ pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
 DISK_BYTES, WAIT_S = 1 << 26, 60.0
 BRICKS = "pgrep -x glusterfsd | sort | xargs"
+PID_FILES = "cat $(find /run/gluster -name '*.pid') | sort | xargs"
 
 
 @pytest.fixture
@@ -35,6 +36,9 @@ def test_bricks_outlive_both_services_on_the_way_there_and_back(machine: Systemd
     assert before
     gd2 = "/opt/gd2raft/bin/gd2 -y"
 
+    machine.done(
+        "mkdir -p /run/gluster/{vols/gone,bitd} && echo 1 | tee /run/gluster/{vols/gone/b,bitd/bitd}.pid"
+    )
     machine.done(f"{gd2} takeover run")
     assert machine.done(BRICKS) == before
     assert machine.done("systemctl is-active gd2raft") == "active"
@@ -46,9 +50,26 @@ def test_bricks_outlive_both_services_on_the_way_there_and_back(machine: Systemd
     assert machine.done(BRICKS) == before
     until(lambda: " Y " in machine.done(f"{gd2} volume status v"), "adopted", WAIT_S)
 
+    assert machine.done(PID_FILES) == before
+
+    before = step_1_of_the_upgrade_guide_stops_everything(machine)
+
     machine.done(f"{gd2} takeover undo")
+    assert machine.done("find /run/gluster -type l -name '*.pid' ! -name quotad.pid") == ""
     assert machine.done("systemctl is-active glusterd") == "active"
     assert machine.type("systemctl start gd2raft").code != 0, "it would end glusterd first"
     assert machine.done("systemctl is-active glusterd") == "active"
     until(lambda: " Y " in machine.done("gluster volume status v"), "found", WAIT_S)
     assert machine.done(BRICKS) == before
+
+
+def step_1_of_the_upgrade_guide_stops_everything(machine: SystemdMachine) -> str:
+    """Stop the brick that glusterd started, start it again, and return its new pid."""
+    machine.type("systemctl stop glusterd; killall glusterfs glusterfsd glusterd")
+    health = "/opt/gd2raft/bin/gd2 health"
+    until(lambda: "was stopped" in machine.type(health).out, "health says so", WAIT_S)
+    assert machine.type("pgrep gluster").out == machine.done(PID_FILES) == ""
+    machine.done("systemctl start glusterd")
+    until(lambda: " Y " in machine.done("gluster volume status v"), "it is back", WAIT_S)
+    assert machine.done(PID_FILES) == machine.done(BRICKS)
+    return machine.done(BRICKS)

@@ -1,0 +1,51 @@
+"""Tells a manual stop from a failure by the exit code, the SIGNOUT and the log."""
+
+from __future__ import annotations
+
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+from types import SimpleNamespace
+from typing import cast
+
+import pytest
+
+from gd2raft.process.command_line import CommandLine
+from gd2raft.process.handle import Handle
+from gd2raft.process.stop_cause import was_stopped
+
+pytestmark = pytest.mark.fast
+
+SIGNAL = "W [glusterfsd.c:1458:cleanup_and_exit] (-->a) 0-: received signum (15), shutting down"
+DISK = "M [MSGID: 113075] [posix-helpers.c:2161:f] 0-v-posix: health-check failed, going down"
+
+
+@pytest.mark.parametrize(
+    ("code", "signed_out", "lines", "stopped"),
+    [
+        (15, False, [], True),
+        (-15, False, [], True),
+        (-9, False, [], False),
+        (-9, True, [], True),
+        (-11, False, [], False),
+        (1, True, [], False),
+        (None, False, [], False),
+        (None, True, [], True),
+        (None, False, [(0, SIGNAL)], True),
+        (None, False, [(600, SIGNAL)], False),
+        (15, True, [(30, DISK), (0, SIGNAL)], False),
+        (None, True, [(30, DISK), (0, SIGNAL)], False),
+        (15, True, [(2, DISK), (0, SIGNAL)], True),
+    ],
+)
+def test_only_a_request_to_exit_counts_as_a_manual_stop(
+    tmp_path: Path, code: int | None, signed_out: bool, lines: list[tuple[int, str]], stopped: bool
+) -> None:
+    log, now = tmp_path / "log", datetime.now(UTC)
+    log.write_text(
+        "".join(
+            f"[{now - timedelta(seconds=age_s):%Y-%m-%d %H:%M:%S.%f %z}] {text}\n"
+            for age_s, text in lines
+        )
+    )
+    handle = SimpleNamespace(line=CommandLine(log_file=str(log)), exit_code=code)
+    assert was_stopped(cast(Handle, handle), 0, signed_out=signed_out) is stopped
