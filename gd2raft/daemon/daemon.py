@@ -1,4 +1,4 @@
-"""The life of a daemon: the order in which its parts start, and how it ends."""
+"""The daemon's lifecycle: the order in which its parts start and stop."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ ALONE_S = 1.0
 
 
 class Daemon:
-    """One peer. `await Daemon(config).run()` until it is stopped; raises CantStart."""
+    """One peer's daemon. `await Daemon(config).run()` returns when it stops, or raises CantStart."""
 
     def __init__(self, config: Config) -> None:
         self.config = config
@@ -50,10 +50,10 @@ class Daemon:
         self._failure: str | None = None
         self._tasks = Tasks()
         self._lock_file: int | None = None
-        self._to_close: list[Any] = []  # parts, the first one last
+        self._to_close: list[Any] = []  # Closed in reverse order.
 
     async def run(self) -> None:
-        """Start, serve until a signal or a failure of the disk, stop. Raises CantStart."""
+        """Start, serve until a signal or a disk failure, and then stop. Raises CantStart."""
         try:
             await self._start()
         except (
@@ -88,11 +88,11 @@ class Daemon:
         loop = asyncio.get_running_loop()
         for number in (signal.SIGTERM, signal.SIGINT):
             loop.add_signal_handler(number, self._stop_at_signal, number)
-        # to glusterd they mean something, and would end us
+        # Scripts send these signals to glusterd, and by default they would kill this daemon.
         for number in (signal.SIGUSR1, signal.SIGUSR2, signal.SIGHUP):
             loop.add_signal_handler(number, log.warning, f"signal {number.name} is ignored")
         self._lock_file = make_folders(self.config)
-        # before anything is changed: a taken port must not leave half a start
+        # Listen before changing anything, so that a port in use leaves nothing half started.
         listeners = listen(self.config)
         self.pool.load()
         await self.pool.open_tls()
@@ -105,13 +105,14 @@ class Daemon:
         await forget_mounts(Path(self.config.rundir))
         await parts.switch.open()
         await parts.rpc.start()
-        if not is_loopback(self.config.peer_host):  # else it is one of several on this machine
+        # Otherwise it shares the machine with other daemons.
+        if not is_loopback(self.config.peer_host):
             await parts.names.look()
             self._supervise("host name watch", lambda: parts.names.watch(self._renew_record))
         await parts.switch.start()
         await parts.rest.start()
-        gc.freeze()  # code and the loaded state stay: no collection needs to look through them
-        gc.enable()  # main.py
+        gc.freeze()  # The code and the loaded state are permanent, so collections can skip them.
+        gc.enable()  # main.py disabled it for the startup.
         for listener in listeners:
             self._spawn(self._accept(listener, parts))
         self._supervise("HTTPS certificate renewal", parts.service_tls.run)

@@ -1,7 +1,7 @@
-"""Makes the parts of a daemon, and hands each the others that it needs.
+"""Creates the daemon's parts and passes each one its dependencies.
 
-The only place that knows them all. A new part is made in one of the `_make_` methods, and gets a line
-in `_connect` if it has `handlers()`, follows the state or has work of its own.
+This is the only module that knows all of them. Create a new part in one of the `_make_` methods.
+Add it to `_connect` if it has `handlers()`, follows the state or runs background work.
 """
 
 from __future__ import annotations
@@ -95,7 +95,7 @@ from gd2volgen.tables import option_table
 
 
 class Worker(Protocol):
-    """A part with work of its own. It is started once this peer is sure to run only here."""
+    """A part with background work. It starts once no duplicate of this peer has been found."""
 
     def start(self) -> object: ...
 
@@ -177,7 +177,7 @@ class Parts:
         self.peers = PeerClient(pool, self.connections, self.rpc)
 
     def _make_peer_changes(self, config: Config, pool: PoolMembership) -> None:
-        """Joining, new addresses, and the notice of a recovery."""
+        """Create the parts for joining, address changes and recovery notices."""
         self.prober = Prober(self.connections, self.own_info.join_secret, config.store, self.names)
         self.tokens = TokenJoin(
             config, pool, self.prober, lambda *command: self.api.add_peer(*command)
@@ -198,7 +198,7 @@ class Parts:
 
     def _make_gluster(self, config: Config, pool: PoolMembership) -> None:
         rundir, logdir = Path(config.rundir), Path(config.logdir)
-        client_host = config.client_host or "127.0.0.1"  # for GlusterFS's processes on this peer
+        client_host = config.client_host or "127.0.0.1"  # For local GlusterFS processes.
         self.processes = ProcessManager(
             rundir=config.rundir,
             logdir=config.logdir,
@@ -247,7 +247,7 @@ class Parts:
         self.context.connect(self.gluster, self.queries)
 
     def _make_steps(self, config: Config, pool: PoolMembership) -> None:
-        """What runs the steps of transactions, and the devices that they work on."""
+        """Create the step runner and the device storage that steps work on."""
         self.storage = Storage(
             membership=pool,
             folder=config.state / MOUNTS,
@@ -300,7 +300,7 @@ class Parts:
         self.recovery_listener = RecoveryListener(pool, self.switch, config.state, self._stop)
 
     def _make_servers(self, config: Config, pool: PoolMembership) -> None:
-        """REST, ONC RPC of GlusterFS and its command, and the observer that they report from."""
+        """Create the REST and ONC RPC servers, and the observer that they report from."""
         self.machine = Machine(config, pool, self.processes, self.quorum)
         reach = Reach(pool, self.connections, self.names)
         self.network = NetworkChecks(
@@ -391,7 +391,7 @@ class Parts:
         self.controllers = ControllerRunner(self.context, (*own, *self.registry.controllers))
 
     def _connect(self, config: Config, pool: PoolMembership) -> None:
-        """Which parts answer peers, follow the state, have work of their own, and are closed."""
+        """Register the RPC handlers, state listeners, workers and parts to close."""
         for part in (
             PeerRpc(pool, self.step_runner, self.machine),
             HistoryRpc(pool),
@@ -440,7 +440,7 @@ class Parts:
             ),
         ]
 
-    # what happens to several parts
+    # Events that concern several parts
 
     def _pool_changed(self) -> None:
         self.observer.pool_changed()
@@ -452,8 +452,9 @@ class Parts:
         self.controllers.wake(glusterd_files.NAME)
 
     def _accept_peer(self, hello: HelloInfo) -> Refusal | None:
-        """A daemon that proved the pool's key: neither a second one of its peer, nor too old. (A
-        program that is no peer has no level.)
+        """Refuse a daemon that has the pool key but is a duplicate or too old.
+
+        A program that is not a peer has no feature level, so it is never too old.
         """
         if (verdict := self.duplicates.verdict(hello)) or self.pool.is_guest(hello.peer_id):
             return verdict
@@ -466,7 +467,7 @@ class Parts:
             self._stop(error.message)
 
     def _shown(self) -> Shown:
-        """For whom this peer's certificate for clients is."""
+        """Return the identity and host names for this peer's HTTPS certificate."""
         identity, record = self.pool.identity, self.pool.own_record()
         names = (*hosts_of(record), *map(host_of, record.client_addresses)) if record else ()
         hosts = ("localhost", "127.0.0.1", "::1", socket.gethostname(), self.config.client_host)
@@ -490,9 +491,7 @@ class Parts:
             self.mover.wake()
 
     def _state_changed(self, changes: Changes | None) -> None:
-        """None: anything may have changed. Bricks and clients follow, and what was left undone is
-        undone.
-        """
+        """Notify the listeners, bricks and clients of a change. None means anything changed."""
         tell(self._listeners, changes)
         if changes is not None and not (self.gluster.cares(changes) or self.volfiles.wanted):
             return
