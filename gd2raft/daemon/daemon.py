@@ -140,7 +140,7 @@ class Daemon:
         self.pool.member.renew()
 
     def _stop_at_signal(self, number: signal.Signals) -> None:
-        log.info("the daemon shuts down on a signal", signal=number.name)
+        log.info("the daemon is shutting down on a signal", signal=number.name)
         self.stop()
 
     async def _unless_it_runs_twice(self, parts: Parts) -> None:

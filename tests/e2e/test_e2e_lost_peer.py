@@ -152,7 +152,7 @@ def foreign_daemon_notice(asked: Peer, where: Peer) -> str:
         return next((str(f["what"]) for f in findings if f["code"] == "PEER_STRANGER"), "")
 
     told = until(found, f"{asked} tells who answers at {where}", every=0.5)
-    assert told.startswith(f"{where.address}:24008, where peer ")
+    assert told.startswith(f"{where.address}:24008, the address of peer ")
     return told
 
 

@@ -90,7 +90,7 @@ def test_many_join_at_once_and_one_that_cant_keeps_all_of_them_out(make_pool: Ma
         ran.code == 1
         and "2 of 5 peers cannot join, so none were added" in ran.err
         and free in ran.err
-        and "answers the REST" in ran.err
+        and "is served by the REST API" in ran.err
     )
     assert first.gd2("peer", "probe", newcomers[0], "no spaces").code == 1
     assert all(alone(peer) for peer in pool.peers)

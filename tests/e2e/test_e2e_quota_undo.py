@@ -27,6 +27,9 @@ def test_a_limit_that_fails_for_a_missing_brick_leaves_the_volume_unlocked(
         if "trusted.glusterfs.dht.mds" in os.listxattr(peer.brick_folder(name) / "d")
     )
     peer.gd2_done("volume", "reset-brick", "v", peer.brick(first), "start")
-    assert "enough bricks online" in peer.call("POST", limit, {"path": "/d", "size": "2GB"}).message
+    assert (
+        "enough bricks are online"
+        in peer.call("POST", limit, {"path": "/d", "size": "2GB"}).message
+    )
     peer.gd2_done("volume", "reset-brick", "v", peer.brick(first), "commit", "force")
     until(lambda: peer.must("POST", limit, {"path": "/d", "size": "2GB"}), "the limit is set")
