@@ -119,7 +119,7 @@ class Parts:
         self.traffic = Traffic()
         self.names = Names()
         self.hooks = Hooks(
-            folder=Path(config.hooksdir),
+            directory=Path(config.hooksdir),
             state=config.state,
             membership=pool,
             on_change=lambda: pool.member.renew(),

@@ -148,7 +148,7 @@ class DesiredProcesses:
         if held is seen[0] and guard is seen[1] and basis == seen[2]:
             return
         self._seen = UNSEEN  # Reset first, so that an interrupted update is redone in full.
-        get, parts, anew = view.reader.get, self._parts, basis != seen[2]
+        get, parts, recompute_all = view.reader.get, self._parts, basis != seen[2]
         touched, came, gone = (
             self._changes.take(self._membership.store),
             frozenset[str](),
@@ -156,11 +156,15 @@ class DesiredProcesses:
         )
         if held is not seen[0]:
             came, gone = held.volumes - parts.keys(), parts.keys() - held.volumes
-        suspects = held.volumes if anew or touched is None else touched & held.volumes | came
+        suspects = (
+            held.volumes if recompute_all or touched is None else touched & held.volumes | came
+        )
         changed = [
             n
             for n in sorted(suspects)
-            if anew or (part := parts.get(n)) is None or part.item is not get(model.VOLUMES + n)
+            if recompute_all
+            or (part := parts.get(n)) is None
+            or part.item is not get(model.VOLUMES + n)
         ]
         for name in (*gone, *changed):
             if name not in gone and (volume := view.volume(name)) is not None:

@@ -58,20 +58,20 @@ class _Answer(msgspec.Struct, frozen=True):
 class Hooks:
     """This peer's hook scripts.
 
-    `folder` is HOOKSDIR. `state` is the state directory, which scripts get as --gd-workdir.
+    `directory` is HOOKSDIR. `state` is the state directory, which scripts get as --gd-workdir.
     `on_change` is called when `names` changes.
     """
 
     def __init__(
         self,
         *,
-        folder: Path,
+        directory: Path,
         state: Path,
         membership: Membership,
         on_change: Callable[[], None],
     ) -> None:
-        self._top = folder
-        self._scripts = Scripts(folder / VERSION, log)
+        self._top = directory
+        self._scripts = Scripts(directory / VERSION, log)
         self._state = state
         self._membership = membership
         self._on_change = on_change
@@ -100,20 +100,22 @@ class Hooks:
 
         This runs during startup, so each directory is read only once.
         """
-        version = str(self._scripts.folder)
+        version = str(self._scripts.directory)
         # Other programs write to the parent directory, so watch it only if HOOKSDIR may be created
         # or relinked. The kernel reports a moved or removed directory without that.
         above = (
             [] if os.path.isdir(self._top) and not os.path.islink(self._top) else [self._top.parent]
         )
-        folders = [path for path in map(str, (*above, self._top, version)) if os.path.isdir(path)]
+        directories = [
+            path for path in map(str, (*above, self._top, version)) if os.path.isdir(path)
+        ]
         names = []
-        for operation in OPERATIONS if version in folders else ():
-            there = _listed(f"{version}/{operation}", folders)
+        for operation in OPERATIONS if version in directories else ():
+            there = _listed(f"{version}/{operation}", directories)
             for name in (f"{operation}/{when}" for when in ("pre", "post") if when in there):
-                if any(map(may_be_script, _listed(f"{version}/{name}", folders))):
+                if any(map(may_be_script, _listed(f"{version}/{name}", directories))):
                     names.append(name)
-        return folders, tuple(names)
+        return directories, tuple(names)
 
     async def _watch(self) -> None:
         watch = FolderWatch(self._look.set)
@@ -125,7 +127,7 @@ class Hooks:
                     self.names = found
                     log.info(
                         "the installed hook scripts changed",
-                        folder=str(self._scripts.folder),
+                        folder=str(self._scripts.directory),
                         found=list(found),
                     )
                     self._on_change()
@@ -156,9 +158,9 @@ class Hooks:
     def _times(self) -> dict[str, int] | None:
         """Return each directory's mtime, or None if one is too recent to reveal further changes."""
         times: dict[str, int] = {}
-        for folder in self._watched:
+        for directory in self._watched:
             with contextlib.suppress(OSError):
-                times[folder] = os.stat(folder).st_mtime_ns
+                times[directory] = os.stat(directory).st_mtime_ns
         return times if time.time_ns() - max(times.values(), default=0) > FRESH_NS else None
 
     # Running scripts
@@ -237,23 +239,23 @@ class Hooks:
         )
 
 
-def troubles(folder: Path) -> Iterator[str]:
+def troubles(directory: Path) -> Iterator[str]:
     """Yield a problem for each script in HOOKSDIR that cannot run. This blocks."""
     for operation, when in itertools.product(OPERATIONS, ("pre", "post")):
-        place = f"{folder}/{VERSION}/{operation}/{when}"
+        place = f"{directory}/{VERSION}/{operation}/{when}"
         for entry in sorted(filter(may_be_script, _listed(place, []))):
             with contextlib.suppress(OSError):
                 if found := trouble(Path(place, entry)):
                     yield found
 
 
-def _listed(folder: str, folders: list[str]) -> list[str]:
-    """List a directory and add it to `folders`. Return nothing if it cannot be listed."""
+def _listed(directory: str, directories: list[str]) -> list[str]:
+    """List a directory and add it to `directories`. Return nothing if it cannot be listed."""
     try:
-        entries = os.listdir(folder)
+        entries = os.listdir(directory)
     except OSError:
         return []
-    folders.append(folder)
+    directories.append(directory)
     return entries
 
 
@@ -263,22 +265,22 @@ def files_of(view: model.View, name: str) -> dict[str, str]:
     return workdir.files(view.as_told(volume), view.host) if volume is not None else {}
 
 
-def write_files(folder: Path, texts: Mapping[str, str]) -> None:
+def write_files(directory: Path, texts: Mapping[str, str]) -> None:
     """Make the directory contain exactly the files in `texts`.
 
     Each file is replaced atomically, because a script of the previous command may be reading it.
     The files are regenerated every time, so they need not survive a crash.
     """
     if not texts:
-        shutil.rmtree(folder, ignore_errors=True)
+        shutil.rmtree(directory, ignore_errors=True)
         return
-    (folder / "bricks").mkdir(parents=True, exist_ok=True)
+    (directory / "bricks").mkdir(parents=True, exist_ok=True)
     for name, text in texts.items():
-        new = folder / f"{name}{UNFINISHED}"
+        new = directory / f"{name}{UNFINISHED}"
         new.write_text(text)
-        new.replace(folder / name)
-    for file in [path for path in folder.rglob("*") if not path.is_dir()]:
-        if str(file.relative_to(folder)) not in texts:
+        new.replace(directory / name)
+    for file in [path for path in directory.rglob("*") if not path.is_dir()]:
+        if str(file.relative_to(directory)) not in texts:
             file.unlink()
 
 

@@ -75,7 +75,7 @@ class Rebalances:
         *,
         membership: Membership,
         processes: ProcessManager,
-        folder: Path,
+        directory: Path,
         host: str,
         port: int,
         changed: Callable[[str], None],
@@ -85,7 +85,7 @@ class Rebalances:
         self._host = host
         self._port = port
         self._changed = changed
-        self._notes = Notes(folder)
+        self._notes = Notes(directory)
         self._tasks: dict[str, asyncio.Task[None]] = {}
         self._wakes: dict[str, asyncio.Event] = {}
         # By volume: the layout that clients must know, and when it last changed.

@@ -87,7 +87,7 @@ class Reconciler(Worker):
         self.rebalances = Rebalances(
             membership=membership,
             processes=processes,
-            folder=workdir / "jobs",
+            directory=workdir / "jobs",
             host=host,
             port=port,
             changed=lambda volume: self.changed([volume]),

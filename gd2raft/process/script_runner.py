@@ -39,22 +39,24 @@ DRAIN = "exec 3<&0; cat <&3 &"
 
 
 class Scripts:
-    """The hook scripts under `folder` (HOOKSDIR/1), in subdirectories such as start/pre."""
+    """The hook scripts under `directory` (HOOKSDIR/1), in subdirectories such as start/pre."""
 
-    def __init__(self, folder: Path, log: Log) -> None:
-        self.folder = folder
+    def __init__(self, directory: Path, log: Log) -> None:
+        self.directory = directory
         self._log = log
 
     def found(self, name: str) -> list[Path]:
         """Return the hook's executable files whose names start with S, in byte order."""
         try:
-            entries = sorted(filter(may_be_script, os.listdir(self.folder / name)), key=os.fsencode)
+            entries = sorted(
+                filter(may_be_script, os.listdir(self.directory / name)), key=os.fsencode
+            )
         except OSError:
             return []
         scripts = [
             path
             for e in entries
-            if (path := self.folder / name / e).is_file() and os.access(path, os.X_OK)
+            if (path := self.directory / name / e).is_file() and os.access(path, os.X_OK)
         ]
         if len(scripts) > SCRIPTS_MAX:
             self._log.warning(

@@ -143,7 +143,7 @@ class Peer:
         """As a daemon that has just started has it."""
         return Rebalances(
             membership=KnownPool(ME, self), processes=self.processes,  # type: ignore[arg-type]
-            folder=self.folder, host="h", port=24007, changed=lambda volume: None,
+            directory=self.folder, host="h", port=24007, changed=lambda volume: None,
         )  # fmt: skip
 
 

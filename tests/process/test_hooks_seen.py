@@ -49,7 +49,7 @@ def test_where_the_kernel_tells_nothing_a_script_is_seen_by_the_times_of_the_fol
     async def scenario() -> None:
         changes: list[tuple[str, ...]] = []
         hook_scripts = hooks.Hooks(
-            folder=folder,
+            directory=folder,
             state=tmp_path,
             membership=never,
             on_change=lambda: changes.append(hook_scripts.names),

@@ -52,8 +52,8 @@ def scripts(tmp_path: Path, log: Lines) -> Scripts:
 
 def put(scripts: Scripts, name: str, text: str = "", mode: int = 0o755) -> Path:
     """A script that notes that it ran, and with which words, then does `text`."""
-    path = scripts.folder / NAME / name
-    path.write_text(f'#!/bin/sh\necho "{name} $@" >> {scripts.folder}/ran\n{text}\n')
+    path = scripts.directory / NAME / name
+    path.write_text(f'#!/bin/sh\necho "{name} $@" >> {scripts.directory}/ran\n{text}\n')
     path.chmod(mode)
     return path
 
@@ -61,7 +61,7 @@ def put(scripts: Scripts, name: str, text: str = "", mode: int = 0o755) -> Path:
 def run(scripts: Scripts, *words: str, script_s: float = 20.0, all_s: float = 60.0) -> list[str]:
     """Run them all; what they noted."""
     event_loop.run(scripts.run(NAME, words, dict(os.environ), script_s=script_s, all_s=all_s))
-    ran = scripts.folder / "ran"
+    ran = scripts.directory / "ran"
     return ran.read_text().splitlines() if ran.exists() else []
 
 
@@ -108,10 +108,10 @@ def test_what_health_says_of_a_script_mends_it(
     scripts: Scripts, text: str, mode: int, says: str
 ) -> None:
     path = put(scripts, "S10 mine", text, mode=mode)
-    (said,) = troubles(scripts.folder.parent)
+    (said,) = troubles(scripts.directory.parent)
     assert says in said
     subprocess.run(["sh", "-c", said.partition(": ")[2]], check=True)
-    assert not list(troubles(scripts.folder.parent)) and scripts.found(NAME) == [path]
+    assert not list(troubles(scripts.directory.parent)) and scripts.found(NAME) == [path]
 
 
 def test_only_executable_files_whose_names_begin_with_a_capital_s_run(scripts: Scripts) -> None:
@@ -122,10 +122,10 @@ def test_only_executable_files_whose_names_begin_with_a_capital_s_run(scripts: S
     put(scripts, "S20plain", mode=0o644)
     put(scripts, "s30lower")
     put(scripts, "K01disabled")
-    (scripts.folder / NAME / "S40folder").mkdir()
-    (scripts.folder / NAME / "S50dangling").symlink_to("nowhere")
+    (scripts.directory / NAME / "S40folder").mkdir()
+    (scripts.directory / NAME / "S50dangling").symlink_to("nowhere")
     # how scripts are enabled, also by those of the package
-    (scripts.folder / NAME / "S60link").symlink_to("K01disabled")
+    (scripts.directory / NAME / "S60link").symlink_to("K01disabled")
     assert [line.split()[0] for line in run(scripts)] == ["S10runs", "K01disabled"]
 
 
@@ -147,14 +147,14 @@ def test_a_script_that_hangs_is_ended_with_all_that_it_started(
     put(
         scripts,
         "S10hangs",
-        f"trap '' TERM\nsleep 300 & echo $! > {scripts.folder}/child\nwait\nwhile :; do sleep 1; done",
+        f"trap '' TERM\nsleep 300 & echo $! > {scripts.directory}/child\nwait\nwhile :; do sleep 1; done",
     )
     put(scripts, "S20next")
     began = time.monotonic()
     assert [line.split()[0] for line in run(scripts, script_s=0.5)] == ["S10hangs", "S20next"]
     assert time.monotonic() - began < 20
     assert "took too long" in log.of("S10hangs")["outcome"]
-    assert not alive(int((scripts.folder / "child").read_text())), (
+    assert not alive(int((scripts.directory / "child").read_text())), (
         "what the script had started still runs"
     )
 
@@ -177,26 +177,26 @@ def test_of_a_talkative_script_only_the_beginning_is_kept(scripts: Scripts, log:
 
 
 def test_a_daemon_that_a_script_leaves_behind_holds_nobody_up(scripts: Scripts, log: Lines) -> None:
-    put(scripts, "S10leaves", f"sleep 300 & echo $! > {scripts.folder}/child")
+    put(scripts, "S10leaves", f"sleep 300 & echo $! > {scripts.directory}/child")
     began = time.monotonic()
     run(scripts)
     assert time.monotonic() - began < 10
-    child = int((scripts.folder / "child").read_text())
+    child = int((scripts.directory / "child").read_text())
     assert alive(child), "a script that ended well may leave something running"
     os.kill(child, 9)
 
 
 def test_what_a_script_leaves_behind_may_go_on_talking(scripts: Scripts, log: Lines) -> None:
     """Nobody reads it any more, but it must not die of that (SIGPIPE): it may be a service."""
-    alive_still = scripts.folder / "alive"
+    alive_still = scripts.directory / "alive"
     put(
         scripts,
         "S10leaves",
-        f"(while [ ! -e {scripts.folder}/over ]; do sleep 0.05; done; echo said; echo said; touch {alive_still}) &",
+        f"(while [ ! -e {scripts.directory}/over ]; do sleep 0.05; done; echo said; echo said; touch {alive_still}) &",
     )
     run(scripts)
     assert log.of("S10leaves")["outcome"] == "exit 0"
-    (scripts.folder / "over").touch()
+    (scripts.directory / "over").touch()
     wait_for("it has talked", alive_still.exists, 10.0)
 
 
@@ -221,7 +221,7 @@ def test_a_script_that_does_not_want_to_end_is_ended_with_the_daemon(scripts: Sc
     put(
         scripts,
         "S10stays",
-        f"trap '' TERM; echo $$ > {scripts.folder}/script; while :; do sleep 0.1; done",
+        f"trap '' TERM; echo $$ > {scripts.directory}/script; while :; do sleep 0.1; done",
     )
 
     async def stopped() -> None:
@@ -230,8 +230,8 @@ def test_a_script_that_does_not_want_to_end_is_ended_with_the_daemon(scripts: Sc
         )
         await until(
             lambda: (
-                (scripts.folder / "script").exists()
-                and bool((scripts.folder / "script").read_text())
+                (scripts.directory / "script").exists()
+                and bool((scripts.directory / "script").read_text())
             ),
             "the script runs",
         )
@@ -239,7 +239,7 @@ def test_a_script_that_does_not_want_to_end_is_ended_with_the_daemon(scripts: Sc
         await asyncio.wait([running])
 
     event_loop.run(stopped())
-    script = int((scripts.folder / "script").read_text())
+    script = int((scripts.directory / "script").read_text())
     try:
         assert not alive(script)
     finally:
