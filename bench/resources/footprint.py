@@ -20,6 +20,7 @@ import psutil
 from bench.commit import etcd_build
 from bench.commit.commit_sides import SIZE, Etcd, Ours
 from bench.common import arguments, report
+from bench.resources import release_footprint
 from bench.rig import theirs
 from bench.rig.sides import wait_for
 
@@ -50,11 +51,38 @@ def _installed_mib(package: Path, etcd: Path) -> list[float]:
     return [ours, server + xlator.stat().st_size / MIB, etcd.stat().st_size / MIB]
 
 
+def _against_release(options: argparse.Namespace) -> int:
+    """Return 1 if a measure has grown by more than the allowed ratio."""
+    found = release_footprint.compare(options.against)
+    ratios = {name: ours / before for name, (ours, before) in found.items()}
+    rows = [["", "now", options.against, "ratio"]]
+    rows += [[name, *(f"{x:.3g}" for x in (*found[name], ratios[name]))] for name in found]
+    report.show(rows)
+    if options.write_docs:
+        report.write_section(
+            "footprint-release",
+            f"Memory and start time compared with {options.against}",
+            [
+                f"Each side runs three daemons in an empty pool. The goal is a ratio of at most {release_footprint.RATIO_MAX}."
+            ],
+            report.markdown(rows),
+            repeat=f"footprint --against {options.against}",
+        )
+    if options.json:
+        print(json.dumps({"name": "footprint", "against": options.against, "ratios": ratios}))
+    return int(max(ratios.values()) > release_footprint.RATIO_MAX)
+
+
 def main(words: list[str]) -> int:
     parser = argparse.ArgumentParser(prog="bench footprint", description=__doc__)
     parser.add_argument("--package", type=Path, help="our .deb (default: built now)")
+    parser.add_argument(
+        "--against", metavar="RELEASE", help="compare with a release, such as 0.5.0, instead"
+    )
     arguments.output(parser)
     options = parser.parse_args(words)
+    if options.against:
+        return _against_release(options)
     etcd = etcd_build.newest()
     with contextlib.ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="bench-footprint-")))

@@ -103,7 +103,7 @@ def forget_files(line: CommandLine) -> None:
     """Remove the pid file and socket of a process that has exited.
 
     quotad's pid file is only emptied, because `gluster` must find it before a quotad is started for
-    it (gluster_cli/quota_list.py).
+    it (features/quota/gluster_list.py).
     """
     if line.volfile_id == "gluster/quotad":
         with contextlib.suppress(FileNotFoundError):

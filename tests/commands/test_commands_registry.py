@@ -8,8 +8,13 @@ from typing import Any
 
 import msgspec
 import pytest
+from pool_kit import Pool
 
 from gd2raft.commands import volume_start
+from gd2raft.core import model
+from gd2raft.core.findings import BY_NAME
+from gd2raft.core.keyspace import KeySpace
+from gd2raft.core.monitoring.feature_checks import HealthCheck
 from gd2raft.core.plan import (
     Arguments,
     BadExtension,
@@ -22,6 +27,8 @@ from gd2raft.core.plan import (
     View,
 )
 from gd2raft.daemon import registry
+from gd2raft.extension.feature import Feature
+from gd2raft.gluster.services import Volfiles
 from gd2raft.rest.command_routes import REPLIES, endpoint_of
 from gd2raft.rest.routes import Router
 from gd2raft.steps import brick_check
@@ -212,3 +219,49 @@ def test_what_the_user_is_told_of_a_step_names_only_arguments_that_it_has() -> N
             f"{name}: say what is so while it isn't undone"
         )
         assert kind.missed or kind.undoable, f"{name}: say what is so while it isn't done"
+
+
+@pytest.mark.parametrize(
+    ("fields", "why"),
+    [
+        ({"name": "Their Feature"}, "use lowercase letters"),
+        ({"name": "quota"}, "the feature 'quota' is defined twice"),
+        ({"commands": THEIRS}, "commands must be a sequence of Command"),
+        ({"steps": [KIND]}, "steps must be a sequence of StepCode"),
+        ({"amend": {"volume-delete": None}}, "amend must be a mapping of Callable"),
+        ({"amend": {"volume-burn": plan_of_a_package}}, "'volume-burn', which does not exist"),
+        ({"records": [KeySpace("volumes/", model.Volume)]}, "must start with features/theirs/"),
+        ({"volfiles": [Volfiles(prefix="v", render=print)]}, "would hide other volfiles"),
+        ({"volfiles": [Volfiles(prefix="shd/v", render=print)]}, "would hide other volfiles"),
+        ({"health": [HealthCheck(BY_NAME["NO_QUORUM"], list)]}, "NO_QUORUM is defined twice"),
+        ({"gluster_cli": {8: registry.registry().procedures[9]}}, "procedure 8 is defined twice"),
+    ],
+)
+def test_a_feature_that_cannot_work_is_refused_at_the_start(
+    fields: dict[str, Any], why: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    install(monkeypatch, Feature(**{"name": "theirs", **fields}))
+    with pytest.raises(BadExtension, match=why):
+        loaded()
+
+
+def test_a_feature_may_replace_a_procedure_that_only_refuses(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    ganesha, theirs = 42, registry.registry().procedures[9]
+    install(monkeypatch, Feature(name="theirs", gluster_cli={ganesha: theirs}))
+    assert loaded().procedures[ganesha] is theirs
+
+
+def test_an_amendment_may_not_move_the_steps_before(monkeypatch: pytest.MonkeyPatch) -> None:
+    def prepend(view: View, request: Any, plan: Plan) -> Plan:
+        step = KIND.at("peer", TheirArguments(path="/b"))
+        return msgspec.structs.replace(plan, before=((step,), *plan.before))
+
+    pool = Pool(1)
+    pool.volume("v1", "node1:/b/v1", force=True)
+    install(monkeypatch, Feature(name="theirs", amend={"volume-start": prepend}))
+    with pytest.raises(AssertionError, match="may only append"):
+        loaded().commands["volume-start"].plan(
+            pool.view(), volume_start.VolumeStart(volume="v1"), pool.ids()
+        )

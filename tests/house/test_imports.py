@@ -34,7 +34,7 @@ ONLY_IN = {
     "shelve": (),
 }
 
-PURE = ("gd2raft/core", "gd2raft/commands")
+PURE = ("gd2raft/core", "gd2raft/commands", "gd2raft/features/*/commands")
 # What needs no import, or an import that is fine for types (uuid), but reads the world: the caller
 # hands the value in.
 IMPURE_CALLS = {"open", "print", "input", "exec", "eval", "__import__", "uuid1", "uuid4"}
@@ -51,6 +51,9 @@ PLANTED = {
     "gd2raft/process/planted.py": "import gd2volgen",
     "volgen/gd2volgen/planted.py": "import gd2raft.steps",
     "cli/gd2cli/planted.py": "import gd2raft.store",
+    "gd2raft/daemon/planted.py": "import gd2raft.features.quota",
+    "gd2raft/features/bitrot/planted.py": "import gd2raft.features.quota",
+    "gd2raft/features/bitrot/commands/planted.py": "import time",
     "gd2raft/steps/planted.py": "import gd2cli",
 }
 
@@ -103,7 +106,7 @@ def sources(folders: tuple[str, ...]) -> dict[str, str]:
     return {
         str(p.relative_to(ROOT)): p.read_text()
         for folder in folders
-        for p in sorted((ROOT / folder).rglob("*.py"))
+        for p in sorted(ROOT.glob(f"{folder}/**/*.py"))
     }
 
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import errno
 import os
-import signal
 import struct
 import sys
 from pathlib import Path
@@ -34,8 +33,10 @@ def test_the_example_sets_every_field(installed: Path) -> None:
 
 
 @pytest.mark.real
-def test_every_part_of_a_feature_works(tmp_path: Path, installed: Path) -> None:
-    with open_pool(2, tmp_path, "namespaces") as pool:
+def test_every_part_of_a_feature_works(
+    tmp_path_factory: pytest.TempPathFactory, installed: Path
+) -> None:
+    with open_pool(2, tmp_path_factory.mktemp("pool"), "namespaces") as pool:
         for peer in pool.peers:
             with_package(peer, installed).ready()
         pool.form()
@@ -114,7 +115,7 @@ def the_program_is_supervised(peer: Peer) -> None:
     peer.restart()
     assert until(lambda: watcher(peer), "the watcher is adopted") == pid
     os.removexattr(peer.brick_folder("v1"), XATTR)
-    peer.kill_process(pid, signal.SIGKILL)
+    assert peer.machine.run(["sh", "-c", f"kill -9 {pid}"]).returncode == 0
     until(lambda: XATTR in codes(peer).get("SERVICE_OFFLINE", ""), "health shows why it fails")
     os.setxattr(peer.brick_folder("v1"), XATTR, b"archive")
 

@@ -21,8 +21,8 @@ from searches import long_only
 
 
 @pytest.fixture
-def pool(tmp_path: Path) -> Pool:
-    with open_pool(2, tmp_path) as made:
+def pool(tmp_path_factory: pytest.TempPathFactory) -> Pool:
+    with open_pool(2, tmp_path_factory.mktemp("pool")) as made:
         yield made
 
 
@@ -135,9 +135,9 @@ def a_failure_is_undone(first: Peer, second: Peer) -> None:
 
 @pytest.mark.real
 def test_a_label_is_undone_everywhere_when_the_daemon_that_was_asked_and_a_peer_are_killed_in_the_middle(
-    tmp_path: Path, installed: Path
+    tmp_path_factory: pytest.TempPathFactory, installed: Path
 ) -> None:
-    with open_pool(3, tmp_path) as pool:
+    with open_pool(3, tmp_path_factory.mktemp("pool")) as pool:
         for peer in pool.peers:
             with_package(peer, installed).ready()
         pool.form()
