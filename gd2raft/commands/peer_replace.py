@@ -17,7 +17,14 @@ from typing import Annotated
 
 import msgspec
 
-from gd2raft.commands import brick_change, lookup, old_daemons, op_versions, peer_remove
+from gd2raft.commands import (
+    brick_change,
+    lookup,
+    old_daemons,
+    op_versions,
+    peer_remove,
+    stale_copies,
+)
 from gd2raft.commands.peer_add import FoundPeer, check_found
 from gd2raft.commands.step_kinds import (
     ADMIT_PEER,
@@ -41,6 +48,11 @@ from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.security import invitations
 from gd2raft.core.storage.heketi import STORAGE
 from gd2raft.core.transactions.requests import ADDED, FOUND
+
+REMEDY = (
+    "move that directory away on the new machine and repeat the command with force, so that "
+    "self-heal fills the brick"
+)
 
 
 class PeerReplace(Request, frozen=True, kw_only=True):
@@ -209,8 +221,11 @@ def brick_steps(
     They verify each existing brick, or recreate the brick and start healing it.
     """
     marks, looks, fills = [], [], []
+    compare: list[plan.Step] = []
     checked = all_can_check(view, old, new)
     for volume in volumes:
+        returning = [b for b in volume.bricks() if b.peer_id == old.id and not b.reset]
+        compare += stale_copies.comparisons(view, volume, returning, REMEDY, successor=new.id)
         for position in brick_change.positions(volume, old):
             brick = position.brick
             if brick.reset:
@@ -229,7 +244,7 @@ def brick_steps(
                 )
                 if is_started(volume):
                     fills.append(FILL_REPLICA.at(good.peer_id, mark, must=False))
-    before = tuple(tuple(barrier) for barrier in (looks, marks) if barrier)
+    before = tuple(tuple(barrier) for barrier in (looks, compare, marks) if barrier)
     return before, (tuple(fills),) if fills else ()
 
 

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 from gd2raft.core.extensions import moved_names
 from gd2raft.core.plan import Arguments, StepKind
+from gd2raft.core.volumes.copy_comparison import Member
 
 
 class PrepareBrick(Arguments, frozen=True, kw_only=True):
@@ -120,6 +121,19 @@ class BrickOnline(Arguments, frozen=True, kw_only=True):
     volume: str
     path: str
     healed: bool = False
+
+
+class CompareBricks(Arguments, frozen=True, kw_only=True):
+    """Check that the bricks of a set differ only where self-heal has recorded a difference.
+
+    `remedy` is the advice if they do not. With `fill_blank`, the bricks that have files are marked
+    as heal sources for the bricks that have none.
+    """
+
+    volume: str
+    members: list[Member]
+    remedy: str
+    fill_blank: bool = False
 
 
 class BrickRedundant(Arguments, frozen=True, kw_only=True):
@@ -349,6 +363,13 @@ BRICK_REDUNDANT = StepKind(
 )
 BRICK_RECOVERABLE = StepKind(
     "brick.recoverable", BrickRecoverable, undoable=True, timeout_s=60, traceless=True
+)
+COMPARE_BRICKS = StepKind(
+    "brick.compare",
+    CompareBricks,
+    undoable=True,
+    timeout_s=60,
+    left="directories that were meant for volume {volume} may still have heal marks",
 )
 BRICK_EMPTIED = StepKind("brick.emptied", BrickEmptied, undoable=True, timeout_s=60, traceless=True)
 MARK_REPLICA = StepKind(

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 
-from gd2raft.commands import layout, option_checks, sizing
+from gd2raft.commands import layout, option_checks, sizing, stale_copies
 from gd2raft.commands.create_request import BrickRequest as BrickRequest
 from gd2raft.commands.create_request import SubvolRequest as SubvolRequest
 from gd2raft.commands.create_request import VolumeCreate as VolumeCreate
@@ -76,13 +76,16 @@ def plan_create(view: View, request: VolumeCreate, ids: Ids) -> Plan:
     )
     make = sizing.make(spots)
     facts = claims_with_facts(view, volume, volume.bricks(), len(make))
+    reuses = not spots and (request.force or request.flags.get("reuse-bricks", False))
+    reused = list(volume.bricks()) if reuses else []
+    compare = stale_copies.comparisons(view, volume, reused, stale_copies.NEW_SET)
     return Plan(
         locks=(f"volume/{request.name}",),
         claims=(
             *(claim(volume.name, brick) for brick in volume.bricks()),
             *sizing.claims(volume.name, spots),
         ),
-        before=(*((make,) if make else ()), prepare),
+        before=tuple(barrier for barrier in (make, prepare, compare) if barrier),
         changes=(plan.put(view, model.volume_key(volume.name), volume), *facts),
         result={"volume": volume.name},
         hook=around("create", volume),

@@ -297,7 +297,10 @@ def steps_and_changes(
     shape: Shape,
     spots: tuple[Spot, ...],
 ) -> Plan:
-    prepare = tuple(new_bricks.prepare_step(volume, b, request.force, request.flags) for b in fresh)
+    prepare = tuple(
+        new_bricks.prepare_step(volume, b, request.force, request.flags, empty=bool(shape.raised))
+        for b in fresh
+    )
     good = (
         good_copies(volume, grown, fresh)
         if shape.raised and volume.state is VolumeState.STARTED

@@ -9,7 +9,7 @@ from typing import Annotated
 
 import msgspec
 
-from gd2raft.commands import brick_change, lookup, refusals
+from gd2raft.commands import brick_change, lookup, refusals, stale_copies
 from gd2raft.commands.layout import BrickPlace
 from gd2raft.commands.new_bricks import claims_with_facts, resolve
 from gd2raft.commands.step_kinds import PREPARE_BRICK, PrepareBrick
@@ -18,6 +18,8 @@ from gd2raft.core import model, plan
 from gd2raft.core.findings import brick_name
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.transactions.requests import ADDED
+
+REMEDY = "move the directory away and commit the reset again, so that self-heal fills the brick"
 
 
 class VolumeResetBrickCommit(Request, frozen=True, kw_only=True):
@@ -66,6 +68,8 @@ def plan_commit(view: View, request: VolumeResetBrickCommit, ids: Ids) -> Plan:
     after = [follow_on_peers(volume)]
     if volume.kind != "distribute":
         brick_change.check_sources(view, volume, position)
+        if request.force and (compare := stale_copies.comparisons(view, volume, [brick], REMEDY)):
+            before.append(compare)
         before.append((brick_change.mark_pending(volume, position, brick.peer_id, brick.path),))
         after.append(brick_change.heal(changed))
     return Plan(
@@ -94,7 +98,9 @@ def prepare(request: VolumeResetBrickCommit, volume: model.Volume, brick: model.
             allow_root=force,
             allow_mount=force,
             reuse=not force,
-            empty=not force,
+            # Files without this volume's mark were copied here, and self-heal would trust them.
+            empty=not force or volume.kind != "distribute",
+            keep=force and volume.kind != "distribute",
         ),
     )
 

@@ -18,7 +18,8 @@ from gd2raft.core.plan import BadExtension
 from gd2raft.core.volumes import jobs
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.brick_status import brick_facts
-from gd2raft.gluster.diagnostics.query import Query, QueryFailed
+from gd2raft.gluster.diagnostics.query import DiskQuery, Query, QueryFailed
+from gd2raft.gluster.diagnostics.registry import DISK_QUERIES
 from gd2raft.gluster.reconciler import Reconciler
 from gd2raft.peers.peer_client import PeerClient
 from gd2raft.peers.pool_membership import PoolMembership
@@ -45,7 +46,7 @@ class VolumeQueries:
         self._gluster = gluster
         self._context = context
         self._processes = context.processes
-        self._queries: dict[str, Query] = {}
+        self._queries: dict[str, Query | DiskQuery] = {q.name: q for q in DISK_QUERIES}
 
     def add(self, *queries: Query) -> None:
         """Answer these queries from now on. Raises BadExtension if a name is taken."""
@@ -66,13 +67,18 @@ class VolumeQueries:
         online = self._pool.online()
 
         async def one(peer_id: str) -> Answered:
-            if peer_id == self._pool.peer_id:
-                return await self.answer(volume.name, ask, arguments)
-            if peer_id not in online:
+            if peer_id != self._pool.peer_id and peer_id not in online:
                 return Answered(error="the peer is down")
-            return await self._peers.ask(peer_id, volume.name, ask, arguments, timeout_s)
+            return await self.ask_peer(peer_id, volume.name, ask, arguments, timeout_s)
 
         return dict(zip(peers, await asyncio.gather(*(one(p) for p in peers)), strict=True))
+
+    async def ask_peer(
+        self, peer_id: str, volume: str, ask: str, arguments: Mapping[str, Any], timeout_s: float
+    ) -> Answered:
+        if peer_id == self._pool.peer_id:
+            return await self.answer(volume, ask, arguments)
+        return await self._peers.ask(peer_id, volume, ask, arguments, timeout_s)
 
     async def brick_facts(
         self, volume: model.Volume, *, own_only: bool = False
@@ -127,29 +133,36 @@ class VolumeQueries:
         }
 
     async def answer(self, name: str, ask: str, arguments: Mapping[str, Any]) -> Answered:
-        volume = self._pool.view().volume(name)
-        if volume is None:
-            return Answered(error=f"this peer does not know volume {name}")
         if (query := self._queries.get(ask)) is None:
             return Answered(
                 error=f"this peer's daemon does not support the query {ask!r}; upgrade it"
             )
-        # glfsheal needs the certificates, even on a peer without a brick of the volume.
-        if volume.tls:
-            try:
-                await self._gluster.certificates.ready(volume.tls)
-            except (CannotIssue, OSError) as error:
-                return Answered(error=f"this peer has no certificate for volume {name}: {error}")
         try:
             decoded = msgspec.convert(arguments, query.arguments)
         except msgspec.ValidationError as error:
             return Answered(error=f"the arguments of the query {ask!r} are malformed: {error}")
         try:
-            reply = await query.answer(self._context, volume, decoded)
+            if isinstance(query, DiskQuery):
+                reply = await query.answer(decoded)
+            else:
+                reply = await query.answer(self._context, await self._volume(name), decoded)
             return Answered(value=reply if isinstance(reply, dict) else msgspec.to_builtins(reply))
         except QueryFailed as error:
             hint = {"hint": error.hint} if error.hint else {}
             return Answered(value=hint, error=str(error))
+
+    async def _volume(self, name: str) -> model.Volume:
+        """Return the volume once this peer is ready to use it. Raises QueryFailed."""
+        if (volume := self._pool.view().volume(name)) is None:
+            raise QueryFailed(f"this peer does not know volume {name}")
+        # glfsheal needs the certificates, even on a peer without a brick of the volume.
+        if volume.tls:
+            try:
+                await self._gluster.certificates.ready(volume.tls)
+            except (CannotIssue, OSError) as error:
+                text = f"this peer has no certificate for volume {name}: {error}"
+                raise QueryFailed(text) from error
+        return volume
 
     async def on_bricks(
         self, connection: Connection, request: methods.VolumeQuery

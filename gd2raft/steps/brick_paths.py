@@ -289,23 +289,6 @@ def mark_of(path: str) -> str | None:
     return None
 
 
-def check_empty(path: str) -> None:
-    """Raise StepFailed if the directory exists and is not empty."""
-    try:
-        found = [name for name in os.listdir(path) if name != "lost+found"]
-    except (FileNotFoundError, NotADirectoryError):
-        return  # check_folder reports the problem.
-    except OSError as error:
-        raise explain(path, error) from error
-    if found:
-        raise StepFailed(
-            f"brick path {path} is not empty (it contains {found[0]!r}), and self-heal would "
-            "trust its contents",
-            hint="empty it, including hidden files, or specify another directory; to bring back "
-            "a reset brick that still has its own data, use commit force",
-        )
-
-
 def check_xattrs(path: str) -> None:
     """Raise StepFailed unless the file system supports trusted extended attributes."""
     try:

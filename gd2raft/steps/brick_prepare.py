@@ -14,7 +14,7 @@ import msgspec
 
 from gd2raft.commands.step_kinds import PREPARE_BRICK, PrepareBrick
 from gd2raft.core.storage import devices
-from gd2raft.steps import brick_paths, brick_use, notes
+from gd2raft.steps import brick_contents, brick_paths, brick_use, notes
 from gd2raft.steps.brick_paths import VOLUME_ID, explained
 from gd2raft.steps.step import Facts, StepCode, StepContext
 from gd2raft.steps.threads import in_thread
@@ -48,22 +48,27 @@ class Known(msgspec.Struct, frozen=True):
     """Facts from the pool's state that the checks need.
 
     `claims` and `devices` hold the paths of this peer's bricks and devices. `elsewhere` lists other
-    peers' bricks with overlapping paths. `fresh` means that the volume is still being created.
+    peers' bricks with overlapping paths. `fresh` means that the volume is still being created, and
+    `joining` that the directory is being added to an existing volume.
     """
 
     claims: list[str]
     elsewhere: list[brick_use.Elsewhere]
     fresh: bool
     devices: list[str] = []
+    joining: bool = False
 
 
 async def do(context: StepContext, arguments: PrepareBrick) -> Facts:
     view = context.view()
     volume = view.volume(arguments.volume)
+    fresh = volume is None or volume.id != arguments.volume_id
+    in_use = {(b.peer_id, b.path) for b in volume.bricks()} if volume else set()
     known = Known(
         claims=list(view.brick_claims(context.peer_id)),
         elsewhere=brick_use.elsewhere(view, context.peer_id, arguments.path),
-        fresh=volume is None or volume.id != arguments.volume_id,
+        fresh=fresh,
+        joining=not (fresh or arguments.keep or (context.peer_id, arguments.path) in in_use),
         devices=[device.path for device in devices.of_peer(view, context.peer_id)],
     )
     return await in_thread(_prepare, context, arguments, known)
@@ -82,18 +87,23 @@ def _prepare(context: StepContext, arguments: PrepareBrick, known: Known) -> Fac
 def _check_and_mark(context: StepContext, arguments: PrepareBrick, known: Known) -> Facts:
     path = arguments.path
     ours = uuid.UUID(arguments.volume_id).bytes
-    empty = arguments.empty and notes.read(context, _name_of(arguments), Note) is None
+    first_run = notes.read(context, _name_of(arguments), Note) is None
+    empty = arguments.empty and first_run
+    # A directory that left this volume still has its mark, but not its current data.
+    joining = known.joining and first_run and not arguments.provisioned
     if arguments.keep and os.path.isdir(path) and brick_paths.volume_id_of(path) == ours:
         empty = False
     if empty:
-        brick_paths.check_empty(path)
+        brick_contents.check_empty(path, strict=not arguments.force)
+    elif joining:
+        brick_contents.check_no_former_files(path)
     brick_paths.check_place(
         path, () if arguments.provisioned else (context.localstatedir, context.rundir), known.claims
     )
     if not arguments.provisioned:
         brick_paths.check_no_state(path)
         brick_paths.check_no_device(path, known.devices)
-    if empty or brick_paths.volume_id_of(path) != ours:
+    if empty or joining or brick_paths.volume_id_of(path) != ours:
         if not (arguments.reuse or arguments.force):
             # Check this first. Force also overrides the checks below, so the user must see this
             # error before being advised to use force.
@@ -116,7 +126,9 @@ def _check_and_mark(context: StepContext, arguments: PrepareBrick, known: Known)
             _name_of(arguments),
             Note(path, made, mark.hex() if mark else "", _missing(path), mount),
         )
-    elif known.fresh and notes.read(context, _name_of(arguments), Note) is None:
+        with explained(path):
+            brick_contents.forget_history(path)
+    elif known.fresh and first_run:
         raise brick_use.same_folder(path)
     with explained(path):
         return _mark(path, ours, arguments.gid)

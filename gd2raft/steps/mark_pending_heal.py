@@ -20,6 +20,7 @@ import struct
 from pathlib import Path
 
 from gd2raft.commands.step_kinds import MARK_PENDING_HEAL, MarkPendingHeal
+from gd2raft.steps import brick_contents
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed
 from gd2raft.steps.threads import in_thread
 
@@ -86,7 +87,9 @@ def _is_connected(private: Path) -> bool:
 
 def _mark(root: Path, arguments: MarkPendingHeal) -> None:
     try:
-        os.setxattr(arguments.path, DIRTY, ENTRIES_DIRTY)
+        # A dirty root makes AFR merge the directories, which would bring deleted files back.
+        if not brick_contents.user_entry(arguments.path):
+            os.setxattr(arguments.path, DIRTY, ENTRIES_DIRTY)
         os.setxattr(root, REPLACED, f"{arguments.volume}-client-{arguments.index}\0".encode())
     except OSError as error:
         raise StepFailed(

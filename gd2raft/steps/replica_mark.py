@@ -12,10 +12,7 @@ set the pending counts for data, metadata and entries to 1 on the root of each g
 from __future__ import annotations
 
 import asyncio
-import contextlib
-import errno
 import os
-import struct
 import uuid
 from pathlib import Path
 
@@ -26,15 +23,13 @@ from gd2raft.commands.step_kinds import (
     MarkReplaced,
     MarkReplica,
 )
-from gd2raft.core.volumes.brick_layout import INDEX
-from gd2raft.core.volumes.volume_paths import ROOT_GFID
+from gd2raft.gluster import pending_marks
 from gd2raft.gluster.diagnostics.self_heal import indexed
 from gd2raft.steps.brick_paths import explain, explained, volume_id_of
 from gd2raft.steps.brick_redundant import marks_on
 from gd2raft.steps.step import DiskAway, Facts, StepCode, StepContext, StepFailed
 from gd2raft.steps.threads import in_thread
 
-PENDING = struct.pack(">III", 1, 1, 1)
 FILL_POLL_S = 0.5
 
 
@@ -81,7 +76,7 @@ async def fill(context: StepContext, arguments: MarkReplica) -> Facts:
         if await asyncio.to_thread(_begun, arguments):
             context.keep_healing(arguments.volume)
             return {}
-        await in_thread(_index, Path(arguments.path) / INDEX)
+        await in_thread(pending_marks.index_root, arguments.path)
         try:
             await context.heal(arguments.volume)
         except StepFailed as error:  # The self-heal daemon may still be starting.
@@ -100,15 +95,12 @@ def _begun(arguments: MarkReplica) -> bool:
     """Return whether healing has started, which clears part of the mark on the root."""
     names = {f"trusted.afr.{client}" for client in arguments.clients}
     marks = names.intersection(os.listxattr(arguments.path))
-    return all(os.getxattr(arguments.path, name) != PENDING for name in marks)
+    return all(os.getxattr(arguments.path, name) != pending_marks.PENDING for name in marks)
 
 
 def _mark(arguments: MarkReplica) -> None:
     with explained(arguments.path):
-        for client in arguments.clients:
-            os.setxattr(arguments.path, f"trusted.afr.{client}", PENDING)
-        # An undo leaves the index entry. Self-heal finds nothing to do and removes it.
-        _index(Path(arguments.path) / INDEX)
+        pending_marks.mark(arguments.path, arguments.clients)
 
 
 def listed(brick: Path) -> int:
@@ -124,30 +116,14 @@ def listed(brick: Path) -> int:
         raise explain(str(brick), error) from error
 
 
-def _index(directory: Path) -> None:
-    """Add the root to the self-heal index as a link to its base file, like the index xlator."""
-    directory.mkdir(mode=0o700, parents=True, exist_ok=True)
-    entry = directory / ROOT_GFID
-    bases = [name for name in os.listdir(directory) if name.startswith("xattrop-")]
-    with contextlib.suppress(FileExistsError):
-        if bases:
-            os.link(directory / bases[0], entry)
-        else:
-            entry.touch(mode=0o000, exist_ok=True)
-
-
 def _unmark(arguments: MarkReplica, volume_id: bytes) -> None:
     if volume_id_of(arguments.path) != volume_id:
         raise DiskAway(
             f"brick path {arguments.path} does not contain a brick of volume {arguments.volume}; "
             "its disk is unmounted or has failed"
         )
-    for client in arguments.clients:
-        try:
-            os.removexattr(arguments.path, f"trusted.afr.{client}")
-        except OSError as error:
-            if error.errno != errno.ENODATA:
-                raise explain(arguments.path, error) from error
+    with explained(arguments.path):
+        pending_marks.unmark(arguments.path, arguments.clients)
 
 
 STEPS = (

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Mapping
 from contextlib import AbstractAsyncContextManager
 from pathlib import Path
 from typing import Any, Generic, Protocol, TypeVar
@@ -122,6 +122,12 @@ class StepContext(Protocol):
         self, volume: model.Volume, ask: str, arguments: dict[str, Any], peers: list[str]
     ) -> dict[str, Any]:
         """Query the peers (see gluster/diagnostics) and merge the replies of those that respond."""
+        ...
+
+    async def ask_peer(
+        self, peer_id: str, volume: str, ask: str, arguments: dict[str, Any]
+    ) -> Mapping[str, Any]:
+        """Query one peer on behalf of a volume that need not exist yet. Raises StepFailed."""
         ...
 
     async def run_hooks(self, hook: Hook) -> None:

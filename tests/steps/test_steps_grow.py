@@ -17,6 +17,7 @@ import pytest
 from brick_kit import ME, OURS
 
 from gd2raft.commands.step_kinds import MarkReplica
+from gd2raft.core.volumes.brick_layout import INDEX
 from gd2raft.daemon.registry import steps
 from gd2raft.steps import replica_mark
 from gd2raft.steps.brick_emptied import search
@@ -97,7 +98,7 @@ class Heals:
 
     async def heal(self, volume: str) -> None:
         self.asked += 1
-        entry = self.brick / replica_mark.INDEX / ROOT
+        entry = self.brick / INDEX / ROOT
         self.listed += entry.exists()
         if self.asked >= self.begins_at:
             os.setxattr(self.brick, "trusted.afr.v-client-2", struct.pack(">III", 1, 0, 1))
@@ -165,7 +166,7 @@ def test_self_heal_that_begins_too_late_is_kept_going_all_the_same(
 def test_the_listed_root_is_a_link_to_the_lists_own_file(
     brick: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    folder = brick / replica_mark.INDEX
+    folder = brick / INDEX
     folder.mkdir(parents=True)
     (folder / "xattrop-1234").touch()
     run("replica.mark", None, arguments(brick))

@@ -51,6 +51,7 @@ Feature = Literal[
     "replace-tokens",
     "live-keys",
     "maintenance",
+    "copy-comparison",
     "second-copy",
     "online-recovery",
 ]
@@ -79,6 +80,8 @@ FEATURES: Mapping[Feature, int] = {
     # Keys and TLS options of started volumes can change. An older daemon would cut off the volumes'
     # processes.
     "live-keys": 3,
+    # A brick that enters a set with its files is compared first. An older daemon lacks the step.
+    "copy-comparison": 4,
     # An older daemon would keep the bricks of a peer in maintenance running, and replace its vote.
     "maintenance": 4,
     # In a pool of two, the leader waits until the learner has stored a change.

@@ -18,3 +18,10 @@ def handle_of(gfid: str) -> str:
     '.glusterfs/ca/3f/ca3f9100'
     """
     return f".glusterfs/{gfid[:2]}/{gfid[2:4]}/{gfid}"
+
+
+def is_internal(name: str) -> bool:
+    """Return whether a name in a brick's root belongs to GlusterFS or to the file system."""
+    return name in (".glusterfs", ".trashcan", "lost+found") or name.startswith(
+        ".glusterfs-anonymous-inode-"
+    )

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
-from typing import Any
+from typing import Any, ClassVar
 
 import msgspec
 
@@ -32,3 +32,12 @@ class Query(msgspec.Struct, frozen=True):
     """The type into which the arguments are decoded."""
     members_only: bool = False
     """Only peers of the pool may send it. Set this if the query changes anything."""
+
+
+class DiskQuery(msgspec.Struct, frozen=True):
+    """A query about a directory that need not be a brick yet. Only members may send it."""
+
+    name: str
+    answer: Callable[[Any], Awaitable[msgspec.Struct | Answer]]
+    arguments: Any
+    members_only: ClassVar[bool] = True

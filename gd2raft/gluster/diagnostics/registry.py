@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from gd2raft.gluster.diagnostics import (
+    brick_listing,
     bricks,
     clear_locks,
     glfsheal,
@@ -14,7 +15,7 @@ from gd2raft.gluster.diagnostics import (
     statedump,
     xlators,
 )
-from gd2raft.gluster.diagnostics.query import Query
+from gd2raft.gluster.diagnostics.query import DiskQuery, Query
 
 QUERIES = (
     Query("brick-status", bricks.status),
@@ -32,4 +33,8 @@ QUERIES = (
     Query("clear-locks", clear_locks.clear, members_only=True),
     Query("rotate-logs", rotate_logs.rotate, members_only=True),
     Query("missing-xlators", xlators.missing, members_only=True),
+)
+DISK_QUERIES = (
+    DiskQuery("brick-listing", brick_listing.read, brick_listing.Wanted),
+    DiskQuery("brick-mark", brick_listing.mark, brick_listing.Marking),
 )

@@ -1,0 +1,161 @@
+"""Lists a brick directory for a comparison of copies (core/volumes/copy_comparison.py).
+
+The directory need not belong to a volume yet. File names can be any bytes, so paths are exchanged
+as Latin-1 text.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import errno
+import hashlib
+import os
+import stat
+import struct
+import time
+from collections.abc import Iterator, Sequence
+
+import msgspec
+
+from gd2raft.core.volumes.brick_layout import handle_of, is_internal
+from gd2raft.core.volumes.copy_comparison import DIRTY, Entry, Listing, position
+from gd2raft.core.volumes.volume_paths import ROOT_GFID
+from gd2raft.gluster import pending_marks
+from gd2raft.gluster.diagnostics.query import QueryFailed
+
+PAGE_ENTRIES_MAX = 2000
+PAGE_PATH_BYTES_MAX = 100_000
+READ_S, DISK_S = 2.0, 8.0
+DIGEST_BYTES_MAX = 64 << 20
+CTIME_TIMES = struct.Struct(">17x16xQQ")
+"""The modification time in trusted.glusterfs.mdata, which is the same on all current copies."""
+
+
+class Wanted(msgspec.Struct, frozen=True, kw_only=True):
+    """Requests the entries `paths` with digests, or else the page that follows the path `after`."""
+
+    brick: str
+    after: str = "/"
+    paths: list[str] = []
+
+
+class Marking(msgspec.Struct, frozen=True, kw_only=True):
+    """Marks the named clients as pending on the brick's root, or removes those marks."""
+
+    brick: str
+    clients: list[str]
+    remove: bool = False
+
+
+async def read(wanted: Wanted) -> Listing:
+    try:
+        async with asyncio.timeout(DISK_S):
+            return await asyncio.to_thread(_chosen if wanted.paths else _page, wanted)
+    except OSError as error:
+        raise QueryFailed(f"{wanted.brick}: {error.strerror or 'no response'}") from error
+
+
+async def mark(marking: Marking) -> dict[str, str]:
+    change = pending_marks.unmark if marking.remove else pending_marks.mark
+    try:
+        await asyncio.to_thread(change, marking.brick, marking.clients)
+    except OSError as error:
+        raise QueryFailed(f"{marking.brick}: {error.strerror}") from error
+    return {}
+
+
+def _page(wanted: Wanted) -> Listing:
+    entries, path_bytes, deadline = dict[str, Entry](), 0, time.monotonic() + READ_S
+    root = os.fsencode(wanted.brick)
+    served = os.path.lexists(f"{wanted.brick}/{handle_of(ROOT_GFID)}")
+    os.stat(root)
+    for path in _walk(root, "", position(wanted.after)[1:]):
+        if (entry := _entry(root, path, digest=False)) is None:
+            continue
+        entries[path] = entry
+        path_bytes += len(path)
+        full = len(entries) >= PAGE_ENTRIES_MAX or path_bytes >= PAGE_PATH_BYTES_MAX
+        if full or time.monotonic() > deadline:
+            return Listing(entries=entries, more=True)
+    return Listing(entries=entries, blank=wanted.after == "/" and not entries and not served)
+
+
+def _chosen(wanted: Wanted) -> Listing:
+    root, deadline = os.fsencode(wanted.brick), time.monotonic() + READ_S
+    found = {path: _entry(root, path, digest=time.monotonic() < deadline) for path in wanted.paths}
+    return Listing(entries={path: entry for path, entry in found.items() if entry is not None})
+
+
+def _walk(root: bytes, directory: str, after: Sequence[str]) -> Iterator[str]:
+    """Yield the paths below `directory` in order, beginning after the relative position `after`."""
+    try:
+        with os.scandir(root + directory.encode("latin-1")) as found:
+            children = sorted(
+                (child.name.decode("latin-1"), child.is_dir(follow_symlinks=False))
+                for child in found
+            )
+    except (FileNotFoundError, NotADirectoryError):
+        return
+    first = after[0] if after else ""
+    for name, is_directory in children:
+        if name < first or (not directory and is_internal(name)):
+            continue
+        if name != first:
+            yield f"{directory}/{name}"
+        if is_directory:
+            yield from _walk(root, f"{directory}/{name}", after[1:] if name == first else ())
+
+
+def _entry(root: bytes, path: str, *, digest: bool) -> Entry | None:
+    """Describe a file, or return None if it is missing.
+
+    The marks are read last, so that they cover any write that the other fields reflect.
+    """
+    file = root + path.encode("latin-1")
+    try:
+        status = os.lstat(file)
+        entry = Entry(stat.S_IFMT(status.st_mode), _attribute(file, "trusted.gfid").hex())
+        if stat.S_ISREG(status.st_mode):
+            entry = _with_data(entry, file, status, digest=digest)
+        return msgspec.structs.replace(entry, marks=_marks(file))
+    except (FileNotFoundError, NotADirectoryError):
+        return None
+
+
+def _with_data(entry: Entry, file: bytes, status: os.stat_result, *, digest: bool) -> Entry:
+    modified = status.st_mtime
+    with contextlib.suppress(struct.error):
+        seconds, nanoseconds = CTIME_TIMES.unpack_from(_attribute(file, "trusted.glusterfs.mdata"))
+        modified = seconds + nanoseconds / 1e9
+    version = _attribute(file, "trusted.ec.version").hex()
+    readable = digest and not version and status.st_size <= DIGEST_BYTES_MAX
+    return msgspec.structs.replace(
+        entry,
+        size=status.st_size,
+        modified=modified,
+        version=version,
+        digest=_digest(file) if readable else "",
+    )
+
+
+def _digest(file: bytes) -> str:
+    with open(os.open(file, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK), "rb") as opened:
+        return hashlib.file_digest(opened, "sha256").hexdigest()
+
+
+def _marks(file: bytes) -> tuple[str, ...]:
+    return tuple(
+        DIRTY if name == "trusted.ec.dirty" else name.removeprefix("trusted.afr.")
+        for name in os.listxattr(file, follow_symlinks=False)
+        if name.startswith(("trusted.afr.", "trusted.ec.dirty")) and any(_attribute(file, name))
+    )
+
+
+def _attribute(file: bytes, name: str) -> bytes:
+    try:
+        return os.getxattr(file, name, follow_symlinks=False)
+    except OSError as error:
+        if error.errno != errno.ENODATA:
+            raise
+        return b""

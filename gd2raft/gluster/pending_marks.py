@@ -1,0 +1,45 @@
+"""Writes self-heal's pending marks directly on a brick's root. All functions block."""
+
+from __future__ import annotations
+
+import contextlib
+import errno
+import os
+import struct
+from collections.abc import Iterable
+from pathlib import Path
+
+from gd2raft.core.volumes.brick_layout import INDEX
+from gd2raft.core.volumes.volume_paths import ROOT_GFID
+
+PENDING = struct.pack(">III", 1, 1, 1)
+
+
+def mark(brick: str, clients: Iterable[str]) -> None:
+    """Make the brick the heal source for everything on the named clients. Raises OSError."""
+    for client in clients:
+        os.setxattr(brick, f"trusted.afr.{client}", PENDING)
+    index_root(brick)
+
+
+def unmark(brick: str, clients: Iterable[str]) -> None:
+    """Undo `mark`. The index entry stays until self-heal finds nothing to do. Raises OSError."""
+    for client in clients:
+        try:
+            os.removexattr(brick, f"trusted.afr.{client}")
+        except OSError as error:
+            if error.errno != errno.ENODATA:
+                raise
+
+
+def index_root(brick: str) -> None:
+    """Add the root to the self-heal index as a link to its base file, like the index xlator."""
+    directory = Path(brick) / INDEX
+    directory.mkdir(mode=0o700, parents=True, exist_ok=True)
+    entry = directory / ROOT_GFID
+    bases = [name for name in os.listdir(directory) if name.startswith("xattrop-")]
+    with contextlib.suppress(FileExistsError):
+        if bases:
+            os.link(directory / bases[0], entry)
+        else:
+            entry.touch(mode=0o000, exist_ok=True)

@@ -1,0 +1,134 @@
+"""brick.compare: refuse a brick that enters a set with stale files.
+
+The step compares the bricks page by page (core/volumes/copy_comparison.py). A command cannot wait
+for millions of files, so it stops after COMPARE_S and accepts the bricks if all was well so far.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import time
+from collections.abc import Iterable
+from typing import Any
+
+import msgspec
+
+from gd2raft.commands.step_kinds import COMPARE_BRICKS, CompareBricks
+from gd2raft.core.volumes import copy_comparison
+from gd2raft.core.volumes.copy_comparison import Difference, Listing, Member
+from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed
+
+COMPARE_S = 20.0
+CONFIRM_PATHS_MAX = 100
+
+
+async def do(context: StepContext, arguments: CompareBricks) -> Facts:
+    pages = await _read(context, arguments, arguments.members)
+    blank = [member for member, page in pages.items() if page.blank and member.returning]
+    filled = {member: page for member, page in pages.items() if not page.blank}
+    if all(member.arbiter for member in filled):  # An arbiter cannot fill the other bricks.
+        blank, filled = [], pages
+    if (difference := await _first_difference(context, arguments, filled)) is not None:
+        raise _refusal(arguments, difference)
+    if blank and arguments.fill_blank:
+        for source in filled:
+            await _mark(context, arguments, source, blank)
+    return {}
+
+
+async def undo(context: StepContext, arguments: CompareBricks) -> Facts:
+    if arguments.fill_blank and context.view().volume(arguments.volume) is None:
+        with contextlib.suppress(StepFailed):  # Marks against a blank brick endanger no data.
+            pages = await _read(context, arguments, arguments.members, all_needed=False)
+            blank = [m for m in arguments.members if m not in pages or pages[m].blank]
+            for source in (member for member in pages if member not in blank):
+                await _mark(context, arguments, source, blank, remove=True)
+    return {}
+
+
+async def _first_difference(
+    context: StepContext, arguments: CompareBricks, pages: dict[Member, Listing]
+) -> Difference | None:
+    deadline = time.monotonic() + COMPARE_S
+    while len(pages) > 1 and any(member.returning for member in pages):
+        suspects = copy_comparison.suspects(pages)
+        for start in range(0, len(suspects), CONFIRM_PATHS_MAX):
+            paths = suspects[start : start + CONFIRM_PATHS_MAX]
+            if (difference := await _confirm(context, arguments, pages, paths)) is not None:
+                return difference
+            if time.monotonic() > deadline:
+                return None
+        end = copy_comparison.common_end(pages)
+        if end is None or time.monotonic() > deadline:
+            return None
+        pages = await _read(context, arguments, pages, after=end)
+    return None
+
+
+async def _confirm(
+    context: StepContext, arguments: CompareBricks, members: Iterable[Member], paths: list[str]
+) -> Difference | None:
+    """Return an unexplained difference that two readings agree on, since clients may be writing."""
+    wanted = copy_comparison.with_parents(paths)
+    found = await _read(context, arguments, members, paths=wanted)
+    if not (differences := copy_comparison.unexplained(found, paths)):
+        return None
+    again = await _read(context, arguments, members, paths=wanted)
+    lasting = copy_comparison.unexplained(again, paths)
+    return next((difference for difference in differences if difference in lasting), None)
+
+
+async def _read(
+    context: StepContext,
+    arguments: CompareBricks,
+    members: Iterable[Member],
+    *,
+    all_needed: bool = True,
+    **wanted: Any,
+) -> dict[Member, Listing]:
+    """List the bricks. A brick that is already in the set is left out if it cannot be read."""
+    found = {}
+
+    async def one(member: Member) -> None:
+        try:
+            answer = await context.ask_peer(
+                member.peer_id, arguments.volume, "brick-listing", {"brick": member.path, **wanted}
+            )
+            found[member] = msgspec.convert(answer, Listing)
+        except StepFailed as error:
+            if member.returning and all_needed:
+                raise StepFailed(
+                    f"cannot compare brick {member.name} with the other copies: {error}",
+                    hint="check its peer and its disk, then repeat the command",
+                ) from error
+
+    members = list(members)
+    await asyncio.gather(*map(one, members))
+    return {member: found[member] for member in members if member in found}
+
+
+async def _mark(
+    context: StepContext,
+    arguments: CompareBricks,
+    source: Member,
+    blank: list[Member],
+    *,
+    remove: bool = False,
+) -> None:
+    marking = {"brick": source.path, "clients": [m.client for m in blank], "remove": remove}
+    await context.ask_peer(source.peer_id, arguments.volume, "brick-mark", marking)
+
+
+def _refusal(arguments: CompareBricks, difference: Difference) -> StepFailed:
+    path = difference.path.encode("latin-1").decode(errors="replace")
+    one, other = difference.returning.name, difference.other.name
+    stale = f"one of {one} and {other}" if difference.other.returning else f"brick {one}"
+    return StepFailed(
+        f"{stale} holds a stale copy of volume {arguments.volume}: {path!r} differs between {one} "
+        f"and {other}, and self-heal has no record of that, so clients would read old data",
+        hint=f"{arguments.remedy}; force does not skip this check",
+    )
+
+
+STEP = StepCode(COMPARE_BRICKS, do, undo)
