@@ -47,6 +47,10 @@ BENCHMARKS = {
         "bench.takeover.run",
         "a cluster of real glusterds goes over to gd2raft and back under clients that write: what differs?",
     ),
+    "reboot": (
+        "bench.reboot.run",
+        "a rolling reboot under a writing client, beside the real glusterd: errors and the longest write",
+    ),
     "gluster": (
         "bench.gluster.run",
         "the stock command `gluster` on the real glusterd and on gd2raft: which answers differ?",

@@ -1,0 +1,1 @@
+"""The benchmark of a rolling reboot under a writing client."""
