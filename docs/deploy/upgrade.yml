@@ -14,7 +14,7 @@
       failed_when: false
       check_mode: false
 
-    - name: Refuse to go on in a pool that is not healthy
+    - name: Refuse to continue in a pool that is not healthy
       ansible.builtin.assert:
         that: upgrade_before.rc == 0
         fail_msg: >-
@@ -22,9 +22,49 @@
           {{ [upgrade_before.stdout, upgrade_before.stderr] | select | join("\n") }}
         quiet: true
 
+    - name: Read the feature level of the pool
+      ansible.builtin.command: /opt/gd2raft/bin/gd2 --json cluster status
+      register: upgrade_status
+      changed_when: false
+      check_mode: false
+
+    - name: See which bundle is installed
+      ansible.builtin.slurp:
+        src: "{{ gd2raft_marker }}"
+      register: upgrade_installed
+      failed_when: false
+
+    - name: Compute the checksum of the new bundle
+      ansible.builtin.stat:
+        path: "{{ gd2raft_bundle }}"
+      register: upgrade_bundle
+      delegate_to: localhost
+      become: false
+
+    # A pool supports maintenance from feature level 4 (release 0.6.0) on.
+    - name: Decide whether to use maintenance
+      ansible.builtin.set_fact:
+        upgrade_in_maintenance: >-
+          {{ upgrade_bundle.stat.exists and upgrade_bundle.stat.checksum != (upgrade_installed.content | default('') | b64decode)
+             and (upgrade_status.stdout | from_json).get('upgrade', {}).get('feature-level', 1) >= 4 }}
+
+    - name: Hand over the duties of this peer's daemon
+      ansible.builtin.include_role:
+        name: gd2raft
+        tasks_from: maintenance_enter
+      vars:
+        gd2raft_keep_bricks: true
+      when: upgrade_in_maintenance
+
     - name: Upgrade this peer
       ansible.builtin.import_role:
         name: gd2raft
+
+    - name: Return this peer to service
+      ansible.builtin.include_role:
+        name: gd2raft
+        tasks_from: maintenance_exit
+      when: upgrade_in_maintenance
 
     - name: Wait until the pool is healthy again
       ansible.builtin.command: /opt/gd2raft/bin/gd2 health --check

@@ -257,6 +257,7 @@ def is_upgraded_under_a_client_at_work(there: Machines, another: Path) -> None:
     with client_at_work(there, client):
         said = there.play("upgrade.yml", "-e", bundle).partition("PLAY RECAP")[0]
     assert said.rindex("[peer1]") < said.index("[peer2]"), "one after the other"
+    assert len(re.findall(r"Enter maintenance\] \*+\nchanged", said)) == PEERS, said
     assert all(
         daemon(peer).isdisjoint(old) for peer, old in zip((first, second), daemons, strict=True)
     )
@@ -271,6 +272,16 @@ def is_upgraded_under_a_client_at_work(there: Machines, another: Path) -> None:
 
     again = there.play("upgrade.yml", "-e", bundle)
     assert changes(again, PEERS) == {"peer1": (0, 0), "peer2": (0, 0)}, again
+
+
+def is_rebooted_under_a_client_at_work(there: Machines) -> None:
+    *peers, client = there.hosts
+    before = [gluster(peer) for peer in peers]
+    with client_at_work(there, client):
+        there.play("reboot.yml")
+    for peer, old in zip(peers, before, strict=True):
+        assert gluster(peer) and gluster(peer).keys().isdisjoint(old)
+        assert "fully healed" in there.on(peer, f"gd2 peer maintenance {peer.name} status")
 
 
 def loses_its_first_peer(there: Machines, before: set[str]) -> None:
@@ -337,6 +348,7 @@ def test_a_pool_comes_out_of_nothing_is_left_alone_upgraded_and_removed(
     is_formed(there)
     is_left_alone_by_a_second_run_also_without_a_peer_that_is_down(there, another)
     is_upgraded_under_a_client_at_work(there, another)
+    is_rebooted_under_a_client_at_work(there)
     loses_its_first_peer(there, before[0])
     is_removed_with_its_state(there, before)
 

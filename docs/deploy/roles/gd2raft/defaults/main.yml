@@ -46,3 +46,15 @@ gd2raft_remove_state: false
 
 # Set by takeover.yml: install the daemon, but neither start nor restart it, since glusterd runs the peer.
 gd2raft_taking_over: false
+
+# Volumes without redundancy that may go offline while a peer is in maintenance, for example [scratch].
+gd2raft_accept_offline: []
+
+# How long to wait for self-heal before and after the maintenance of one peer.
+gd2raft_maintenance_wait: 4h
+
+# Whether bricks keep running during maintenance. upgrade.yml sets it, because it restarts only the daemon.
+gd2raft_keep_bricks: false
+
+# The seconds that a machine may take to reboot.
+gd2raft_reboot_timeout: 1200

@@ -46,6 +46,15 @@ argument_specs:
   unmount:
     short_description: The same volumes, mounted no more
     options: *mounts
+  maintenance_enter:
+    short_description: Take the peer out of service if the pool can spare it
+    options: &maintenance
+      gd2raft_accept_offline: {type: list, elements: str, description: Volumes without redundancy that may go offline}
+      gd2raft_maintenance_wait: {type: str, description: "How long to wait for self-heal, such as 30m or 4h"}
+      gd2raft_keep_bricks: {type: bool, description: Whether the peer's bricks keep running}
+  maintenance_exit:
+    short_description: Return the peer to service and wait for self-heal
+    options: *maintenance
   removable:
     short_description: The peers to be removed answer; nothing is changed
     options: {}

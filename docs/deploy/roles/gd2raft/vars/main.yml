@@ -51,3 +51,10 @@ gd2raft_names: >-
   {%- set names = [] -%}
   {%- for host in groups[gd2raft_group] -%}{%- set _ = names.append(hostvars[host].gd2raft_name | default(host)) -%}{%- endfor -%}
   {{ names }}
+
+# The id of this host's peer (register gd2raft_own_status), and the arguments of `gd2 peer ok-to-stop` and `gd2 peer maintenance PEER enter`.
+gd2raft_this_peer: "{{ (gd2raft_own_status.stdout | from_json)['peer-id'] }}"
+gd2raft_stop_arguments: >-
+  {{ ['--wait', 'for', gd2raft_maintenance_wait]
+     + (['accept', gd2raft_accept_offline | join(',')] if gd2raft_accept_offline else [])
+     + (['keep-bricks'] if gd2raft_keep_bricks | bool else []) }}
