@@ -58,3 +58,26 @@ tests:
             exp_annotations:
               summary: "b lags behind the pool's state"
               description: "Its answers are out of date, and its bricks do not receive changes. Check the daemon's log."
+  - name: of two daemons that are down, only the one in maintenance is silent, and only until the exit
+    interval: 15s
+    input_series:
+      - {series: 'up{job="gd2raft", instance="a"}', values: "1 0x120"}
+      - {series: 'up{job="gd2raft", instance="b"}', values: "1 0x80 1x40"}
+      - {series: 'gd2raft_peer_info{job="gd2raft", instance="a", peer_id="id-a"}', values: "1 stale"}
+      - {series: 'gd2raft_peer_info{job="gd2raft", instance="b", peer_id="id-b"}', values: "1 stale"}
+      - {series: 'gd2raft_peer_maintenance{job="gd2raft", instance="c", peer_id="id-a"}', values: "1x80 stale"}
+    alert_rule_test:
+      - eval_time: 15m
+        alertname: GlusterDaemonDown
+        exp_alerts:
+          - exp_labels: {severity: warning, job: gd2raft, instance: b}
+            exp_annotations:
+              summary: "gd2raft on b does not answer"
+              description: "Its bricks may still be running. Start the daemon, or find out why the peer is unreachable."
+      - eval_time: 25m
+        alertname: GlusterDaemonDown
+        exp_alerts:
+          - exp_labels: {severity: warning, job: gd2raft, instance: a}
+            exp_annotations:
+              summary: "gd2raft on a does not answer"
+              description: "Its bricks may still be running. Start the daemon, or find out why the peer is unreachable."

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import signal
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
@@ -20,6 +21,10 @@ def verdict(by: Peer, *words: object) -> dict[str, Any]:
 
 def reasons(found: dict[str, Any]) -> set[tuple[str, str]]:
     return {(obstacle["volume"], obstacle["reason"]) for obstacle in found["obstacles"]}
+
+
+def codes(by: Peer, field: str) -> set[str]:
+    return {finding["code"] for finding in by.get("/v1/health")[field]}
 
 
 def reboot(pool: Pool, peer: Peer) -> None:
@@ -58,6 +63,16 @@ def test_three_peers_go_through_maintenance_one_at_a_time(make_pool: MakePool) -
         assert reasons(found) == {("v", "client-quorum"), ("", "voters")} and found["waiting-helps"]
         until(lambda: not won.brick_pids(), "the bricks are stopped")
         writer.more()
+
+        # Only the findings about that peer are silenced.
+        until(lambda: "BRICK_OFFLINE" in codes(first, "muted"), "the stopped brick is noticed")
+        assert first.get("/v1/health")["healthy"] and "PEER_MAINTENANCE" in codes(first, "findings")
+        metrics = first.text("/metrics")
+        assert f'gd2raft_peer_maintenance{{peer_id="{won.id}"}} 1' in metrics
+        assert 'gd2raft_health_findings{code="BRICK_OFFLINE",severity="warning"} 0' in metrics
+        first.kill_process(pool.brick_status("scratch")[0]["pid"], signal.SIGTERM)
+        until(lambda: "BRICK_OFFLINE" in codes(first, "findings"), "another brick is reported")
+        first.gd2_done("volume", "start", "scratch", "force")
 
         # Stale bricks keep the next peer waiting, and nothing heals while self-heal is off.
         first.gd2_done("volume", "set", "v", "cluster.self-heal-daemon", "off")

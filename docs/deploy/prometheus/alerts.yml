@@ -1,10 +1,10 @@
 # Alerts for pools of gd2raft. The health codes are explained in docs/reference/health.md.
-# `gd2 health mute CODE for 2h` silences a code here too.
+# `gd2 health mute CODE for 2h` silences a code here too, and `gd2 peer maintenance PEER enter` silences one peer.
 groups:
   - name: gd2raft
     rules:
       - alert: GlusterDaemonDown
-        expr: up{job="gd2raft"} == 0
+        expr: up{job="gd2raft"} == 0 unless on (job, instance) (last_over_time(gd2raft_peer_info[7d]) and on (job, peer_id) gd2raft_peer_maintenance)
         for: 2m
         labels: {severity: warning}
         annotations:

@@ -19,7 +19,8 @@ from typing import NamedTuple
 import msgspec
 
 from gd2raft.core import model
-from gd2raft.core.events import KINDS, Event
+from gd2raft.core.events import KINDS, Event, Severity
+from gd2raft.core.monitoring.expected import is_expected_of
 
 FOUND = "health/found/"
 POOL = "pool"
@@ -148,11 +149,13 @@ def event_of(view: model.View, peer_id: str, told: tuple[Condition, str], at: fl
         data = {"peer": host, "volume": condition.volume, "brick": condition.name}
     if name == EVENTS[condition.code].begins and condition.why:
         data["error"] = condition.why
+    subject = view.peer(condition.name if condition.code == "PEER_OFFLINE" else peer_id)
+    planned = is_expected_of(subject, condition.code)
     return Event(
         name=name,
         at=at,
         peer_id=peer_id,
         volume=condition.volume,
-        severity=KINDS[name].severity,
+        severity=Severity.INFO if planned else KINDS[name].severity,
         data=data,
     )

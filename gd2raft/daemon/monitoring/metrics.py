@@ -1,7 +1,8 @@
 """Prometheus metrics for the log, the pool, processes and peer RPC traffic.
 
 Values are read at scrape time. Labels come from the code, such as RPC method names, and never name
-volumes or peers. Otherwise each peer in a pool of a thousand would export a thousand series.
+volumes or peers. Otherwise each peer in a pool of a thousand would export a thousand series. The
+exceptions are this peer's own id and the few peers that are in maintenance.
 """
 
 from __future__ import annotations
@@ -13,6 +14,7 @@ from typing import NamedTuple
 from gd2raft.core import model
 from gd2raft.core.findings import ALWAYS_TOLD, BY_NAME, ON_REQUEST
 from gd2raft.core.monitoring import mutes
+from gd2raft.core.monitoring.expected import expected
 from gd2raft.core.monitoring.exposition import gauge, head, sample
 from gd2raft.core.monitoring.health_checks import Seen, findings
 from gd2raft.core.transactions.phases import Phase, Transaction
@@ -22,6 +24,7 @@ from gd2raft.process import ProcessManager
 from gd2raft.rpc.traffic import Traffic
 
 HEALTH = "gd2raft_health_findings"
+IDENTITY, MAINTENANCE = "gd2raft_peer_info", "gd2raft_peer_maintenance"
 
 
 class Number(NamedTuple):
@@ -54,7 +57,7 @@ class DaemonMetrics:
     def gauges(self) -> str:
         numbers = (*self._of_log(), *self._of_pool(), *self._of_processes())
         lines = [gauge(f"gd2raft_{name}", text, value) for name, text, value in numbers]
-        return "".join([*lines, self._of_health()])
+        return "".join([*lines, self._of_health(), self._of_maintenance()])
 
     def _muted(self) -> set[str]:
         return {mute.code for mute in mutes.holding(self._pool.view(), time.time())} - ALWAYS_TOLD
@@ -72,12 +75,24 @@ class DaemonMetrics:
             voters=len(status.voters),
             online=self._pool.online(),
         )
-        number = Counter(finding.code for finding in findings(view, seen))
+        found = findings(view, seen)
+        explained = expected(view, found)
+        number = Counter(finding.code for finding in found if finding not in explained)
         muted = self._muted()
         return family + "".join(
             sample(HEALTH, number[code.name], code=code.name, severity=code.severity.value)
             for code in BY_NAME.values()
             if code.name not in muted and code.name not in ON_REQUEST
+        )
+
+    def _of_maintenance(self) -> str:
+        """Return the series with which an alert rule finds the instances that are in maintenance."""
+        peers = self._pool.view().peers() if self._pool.leads() else []
+        return (
+            head(IDENTITY, "gauge", "Always 1. The label is the id of this peer.")
+            + sample(IDENTITY, 1, peer_id=self._pool.peer_id)
+            + head(MAINTENANCE, "gauge", "1 for each peer in maintenance, reported by the leader.")
+            + "".join(sample(MAINTENANCE, 1, peer_id=p.id) for p in peers if p.in_maintenance)
         )
 
     def _of_log(self) -> list[Number]:

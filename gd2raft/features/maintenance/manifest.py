@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from gd2raft.extension.feature import Feature
-from gd2raft.features.maintenance import admission, commands, healing, queries, rest
+from gd2raft.features.maintenance import admission, commands, healing, health, queries, rest
 
 FEATURE = Feature(
     name="maintenance",
     commands=(commands.ENTER, commands.EXIT),
     amend=dict.fromkeys(commands.NEED_BRICKS, commands.check_peers_in_service),
+    health=(health.CHECK,),
     admission=admission.ENTRIES,
     routes=rest.ROUTES,
     queries=(queries.BRICK_COPIES,),

@@ -12,6 +12,7 @@ from typing import Any
 from gd2raft.core import findings, model
 from gd2raft.core.findings import BY_NAME, Finding
 from gd2raft.core.monitoring import health_checks, mutes
+from gd2raft.core.monitoring.expected import expected
 from gd2raft.core.monitoring.health_checks import FailingPart, Notice, Seen
 from gd2raft.core.pool import feature_levels
 from gd2raft.core.volumes import jobs
@@ -85,7 +86,9 @@ class Health(Shape, frozen=True, kw_only=True):
 
     `healthy` is true if there are no unmuted problems and clients can use every started volume.
     `findings` is sorted with the most severe first, and `muted` holds the findings whose code is
-    muted. `peers`, `volumes` and `started` are counts. `upgrade` is the progress of the pool's
+    muted or that a peer's maintenance explains.
+
+    `peers`, `volumes` and `started` are counts. `upgrade` is the progress of the pool's
     upgrade, and `versions` gives each peer's daemon version.
     """
 
@@ -117,21 +120,23 @@ class HealthRoutes:
         volumes = [volume for volume in view.volumes() if call.access.sees(volume.id)]
         found = health_checks.findings(view, seen, unreachable)
         self._first_seen = {f.key: self._first_seen.get(f.key, now) for f in found}
+        explained = expected(view, found)
         if call.access.volume:
             found = [f for f in found if f.volume in {volume.name for volume in volumes}]
         page, headers = paged_in_groups(call, found, place_of)
-        told = [finding_info(f, self._first_seen[f.key]) for f in page]
+        told = [(f, finding_info(f, self._first_seen[f.key])) for f in page]
         muted = mutes.holding(view, now)
         quiet = {mute.code for mute in muted}
+        silent = explained | {f for f in page if f.code in quiet}
         return Reply(
             headers=headers,
             body=Health(
-                healthy=not any(counts(f.code, quiet) for f in found),
+                healthy=not any(counts(f.code, quiet) for f in found if f not in explained),
                 peers=len(status["peers"]),
                 volumes=len(volumes),
                 started=sum(v.state is model.VolumeState.STARTED for v in volumes),
-                findings=[f for f in told if f.code not in quiet],
-                muted=[f for f in told if f.code in quiet],
+                findings=[info for f, info in told if f not in silent],
+                muted=[info for f, info in told if f in silent],
                 mutes=[MuteInfo(code=m.code, until=moment(m.until)) for m in muted],
                 upgrade=status.get("upgrade", {}),
                 versions={p["name"]: p.get("version", "") for p in status["peers"]},

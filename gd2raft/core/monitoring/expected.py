@@ -1,0 +1,57 @@
+"""Decides which findings merely follow from a peer's maintenance, and so must not raise an alert.
+
+Everything else is still reported. That includes problems of other peers, problems of this peer that
+maintenance does not cause, and every volume that clients may be unable to use.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from collections.abc import Set as AbstractSet
+
+from gd2raft.core import model
+from gd2raft.core.findings import Finding, brick_name
+
+OF_DAEMON = frozenset({"PEER_OFFLINE", "PEER_UNREACHABLE", "SINGLE_COPY"})
+"""The codes that are expected for any peer in maintenance."""
+OF_PROCESSES = frozenset(
+    {"BRICK_OFFLINE", "SERVICE_OFFLINE", "BRICK_UNREACHABLE", "CLIENT_CUT_OFF"}
+)
+"""The codes that are also expected while maintenance keeps the peer's bricks stopped."""
+OF_COPIES = frozenset({"PEER_OFFLINE", "BRICK_OFFLINE", "BRICK_HANGS", "HEAL_PENDING"})
+"""The codes that are causes of VOLUME_DEGRADED."""
+
+
+def is_expected_of(peer: model.Peer | None, code: str) -> bool:
+    """Return whether the peer's maintenance explains a problem of that peer with this code."""
+    if peer is None or not peer.in_maintenance:
+        return False
+    return code in OF_DAEMON or (peer.bricks_suspended and code in OF_PROCESSES)
+
+
+def expected(view: model.View, found: Sequence[Finding]) -> set[Finding]:
+    """Return the findings that maintenance explains."""
+    peers = {peer.id: peer for peer in view.peers() if peer.in_maintenance} if found else {}
+    if not peers:
+        return set()
+    stopped = {peer.id for peer in peers.values() if peer.bricks_suspended}
+    explained = {f for f in found if is_expected_of(peers.get(f.peer_id), f.code)}
+    explained |= {f for f in found if f.code == "HEAL_PENDING" and _lacks_copy(view, f, stopped)}
+    causes = [f for f in found if f.code in OF_COPIES and f not in explained]
+    for finding in found:
+        if finding.code == "VOLUME_DEGRADED" and (volume := view.volume(finding.volume)):
+            own = set(volume.peer_ids())
+            others = (f.volume == volume.name if f.volume else f.peer_id in own for f in causes)
+            if own & peers.keys() and not any(others):
+                explained.add(finding)
+    return explained
+
+
+def _lacks_copy(view: model.View, finding: Finding, stopped: AbstractSet[str]) -> bool:
+    """Return whether the finding's brick shares a subvolume with a brick on a stopped peer."""
+    volume = view.volume(finding.volume)
+    return volume is not None and any(
+        any(brick.peer_id in stopped for brick in subvol.bricks)
+        and any(brick_name(view, brick) == finding.name for brick in subvol.bricks)
+        for subvol in volume.subvols
+    )
