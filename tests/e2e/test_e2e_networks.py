@@ -138,7 +138,7 @@ def test_with_both_families_a_volume_has_that_of_its_names(make_pool: MakePool) 
         ("both1 ", "'both1 ' is not a valid"),
         ("both2", "different peers"),
         ("010.077.000.004", "without leading zeros: 10.77.0.4"),
-        (client.address, f"is not an address of .*it has .*{first.address}"),
+        (client.address, f"is not an address of .*its addresses are .*{first.address}"),
     ):
         hosts = {"manage": ["six1"], "storage": [storage]}
         with pytest.raises(HeketiError, match=says):
