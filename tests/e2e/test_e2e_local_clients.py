@@ -45,6 +45,8 @@ def heal_info_answers_on_the_only_peer_that_has_booted(pool: Pool) -> None:
         peer.kill(signal.SIGTERM)
         for pid in peer.machine.gluster_processes():
             peer.kill_process(pid)
+    pool[0].machine.unplug()
+    pool[2].machine.unplug()
     alone = pool[1].start().ready()
     until(alone.brick_pids, "its brick runs")
 
