@@ -18,7 +18,7 @@ import click
 
 from gd2cli import main as cli
 from gd2raft import config
-from gd2raft.core.findings import ALWAYS_TOLD, CODES, ON_REQUEST, Code
+from gd2raft.core.findings import ALWAYS_TOLD, BY_NAME, ON_REQUEST, Code
 from gd2raft.core.monitoring.conditions import EVENTS
 from gd2raft.core.volumes.options import Option
 from gd2raft.daemon.registry import registry
@@ -37,7 +37,7 @@ def pages() -> dict[str, str]:
         "commands.md": commands(),
         "configuration.md": configuration(),
         "health.md": health(),
-        **{f"health/{code.name}.md": health_code(code) for code in CODES},
+        **{f"health/{code.name}.md": health_code(code) for code in codes()},
         "options.md": options(),
         "rest.md": rest(),
     }
@@ -85,9 +85,16 @@ def configuration() -> str:
     )
 
 
+def codes() -> list[Code]:
+    """Return all health codes. Building the registry adds those of the features."""
+    registry()
+    return list(BY_NAME.values())
+
+
 def health() -> str:
     rows = [
-        (f"[{code.name}](health/{code.name}.md)", code.severity.value, code.means) for code in CODES
+        (f"[{code.name}](health/{code.name}.md)", code.severity.value, code.means)
+        for code in codes()
     ]
     return "\n\n".join(
         (

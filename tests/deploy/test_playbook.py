@@ -173,6 +173,7 @@ def gluster(host: Host) -> dict[int, str]:
 def client_at_work(there: Machines, client: Host) -> Iterator[None]:
     """Not one call of it on the mount may fail."""
     log = client.folder / "steady.log"
+    log.unlink(missing_ok=True)
     work = client.popen(["chroot", client.folder / "root", "/bin/sh", "-c", _STEADY], log=log)
     try:
         yield

@@ -44,7 +44,7 @@ def test_three_peers_go_through_maintenance_one_at_a_time(make_pool: MakePool) -
     found = verdict(second, first.address)
     assert reasons(found) == {("scratch", "no-redundancy")} and not found["waiting-helps"]
     assert found["obstacles"][0]["brick"].endswith("/scratch")
-    assert verdict(second, first.address, "accept", "scratch")["ok"]
+    assert verdict(second, first.address, "accept", "scratch", "--wait", "for", "1m")["ok"]
     assert verdict(second, first.address, "keep-bricks")["ok"]
     both = verdict(first, second.address, third.address)
     assert reasons(both) == {("v", "no-redundancy"), ("", "voters")}
@@ -134,6 +134,8 @@ def test_a_pool_of_two_hands_the_vote_over_and_keeps_accepting_changes(make_pool
             assert peer.status["voters"] == [other.id]
             assert ("", "voters") in reasons(verdict(other, other.address))
             reboot(pool, peer)
+            status = peer.gd2_done("peer", "maintenance", peer.address, "status")
+            assert "can be stopped" in status.out and not peer.brick_pids()
             writer.more()
             peer.gd2_done("peer", "maintenance", peer.address, "exit", "--wait")
     assert all(writer.is_on(peer.brick_folder("v")) for peer in pool.peers)

@@ -16,9 +16,11 @@ import structlog
 from gd2raft.commands.volume_replace_brick import VolumeReplaceBrick
 from gd2raft.core import model
 from gd2raft.core.kv import Event, Expect
+from gd2raft.core.monitoring.conditions import lost_bricks
 from gd2raft.core.plan import CommandError, make_commit, put
 from gd2raft.core.storage import devices
 from gd2raft.core.storage.devices import Device, Space, State
+from gd2raft.core.volumes.availability import Copy, shortages
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
 from gd2raft.tasks import loop_time
@@ -123,6 +125,9 @@ async def _evacuate(context: FeatureContext, device_id: str) -> None:
 
 async def _move(context: FeatureContext, device: Device, space: Space) -> str:
     """Replace one brick. Return the reason if that is not possible yet, or else ""."""
+    if is_needed_for_maintenance(context.view(), space.volume, space.brick):
+        why = "clients need it while another peer of its set is in maintenance"
+        return f"brick {space.brick} of {space.volume}: {why}"
     request = VolumeReplaceBrick(
         volume=space.volume, src_peerid=device.peer_id, src_brickpath=space.path
     )
@@ -134,6 +139,18 @@ async def _move(context: FeatureContext, device: Device, space: Space) -> str:
         return f"brick {space.brick} of {space.volume}: {error.message}"
     log.info("replaced a brick of a failed device", **about)
     return ""
+
+
+def is_needed_for_maintenance(view: model.View, name: str, brick_id: str) -> bool:
+    """Return whether the volume cannot spare the brick while maintenance stops other bricks."""
+    volume = view.volume(name)
+    if volume is None or volume.state is not model.VolumeState.STARTED:
+        return False
+    peers = {p.id for p in filter(None, map(view.peer, volume.peer_ids())) if p.bricks_suspended}
+    offline = {brick.id for brick in volume.bricks() if brick.peer_id in peers}
+    copies = dict.fromkeys(offline | lost_bricks(view, volume.bricks()), Copy.OFFLINE)
+    lacking = (b for shortage in shortages(volume, copies, {brick_id}) for b in shortage.lacking)
+    return any(brick.id in offline for brick in lacking)
 
 
 async def _set_note(context: FeatureContext, key: str, note: str) -> None:

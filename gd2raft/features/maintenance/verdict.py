@@ -184,7 +184,7 @@ def _of_voters(
             reason="voters",
             what=f"the pool needs {needed} of its {len(voters)} voters, and {left} would remain"
             + _absent(view, stop, staying),
-            do="Bring the other voters back first, or stop fewer peers at a time.",
+            do="Stop the peer when the other voters are back in service.",
             waiting_helps=len(_expected(view, stop) & {*voters}) >= needed,
         )
 

@@ -1,5 +1,6 @@
 ---
-# Configures one volume. gd2raft_volume is the desired volume, gd2raft_present its REST form ({} if absent), and gd2raft_unset the differing option names and values.
+# Configures one volume.
+# gd2raft_volume is the desired volume, gd2raft_present its REST form ({} if absent), and gd2raft_unset the differing option names and values.
 - name: Refuse an option that YAML has taken for yes or no
   ansible.builtin.assert:
     that: gd2raft_volume.options | default({}) | dict2items | map(attribute='value') | select('boolean') | length == 0
