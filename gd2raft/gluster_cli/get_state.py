@@ -27,7 +27,7 @@ from gd2raft.gluster_cli.peers import names_of, other_peers
 from gd2raft.gluster_cli.rebalance import is_task, status_of
 from gd2raft.gluster_cli.services import own_services
 from gd2raft.gluster_cli.wire import Values
-from gd2raft.rest.asks import ASK_S
+from gd2raft.rest.peer_queries import ASK_S
 from gd2raft.rest.schemas import BrickStatus, VolumeInfo, brick_status, hosts_of_volume, volume_info
 from gd2raft.rest.v1.diagnostics import ServiceStatus
 from gd2raft.rest.v1.jobs import JobInfo

@@ -14,7 +14,6 @@ from typing import Any
 import msgspec
 
 from gd2raft.commands import step_kinds
-from gd2raft.commands.registry import commands
 from gd2raft.core import model
 from gd2raft.core.kv import Commit, KeyValueState, Operation, Result, Versioned
 from gd2raft.core.plan import Ids, Plan, Step, View, make_commit, put
@@ -35,6 +34,7 @@ from gd2raft.core.transactions.transaction import (
     Run,
     TransactionMachine,
 )
+from gd2raft.daemon.registry import commands
 from gd2raft.store.watch import History, HistoryWatch
 from gd2volgen.tables import option_table
 

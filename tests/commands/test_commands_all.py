@@ -5,8 +5,8 @@ from __future__ import annotations
 import msgspec
 import pytest
 
-from gd2raft.commands import registry
-from gd2raft.steps.registry import steps
+from gd2raft.daemon import registry
+from gd2raft.daemon.registry import steps
 
 pytestmark = pytest.mark.fast
 

@@ -8,10 +8,10 @@ import msgspec
 import pytest
 
 from gd2raft.commands.hooked import hooked
-from gd2raft.commands.registry import commands
 from gd2raft.core import model
 from gd2raft.core.kv import Commit, KeyValueState, Operation, Put
 from gd2raft.core.plan import Ids, Plan, Step, View
+from gd2raft.daemon.registry import commands
 from gd2volgen.tables import option_table
 
 pytestmark = pytest.mark.fast

@@ -9,10 +9,10 @@ import pytest
 from peers_kit import add, found, refused
 from pool_kit import Pool, World, broken, peer_id, peer_record, unreachable
 
-from gd2raft.commands import registry
 from gd2raft.commands.peer_add import plan_add
 from gd2raft.core import model
 from gd2raft.core.plan import Conflict, Refused
+from gd2raft.daemon import registry
 
 pytestmark = pytest.mark.fast
 

@@ -7,13 +7,13 @@ from typing import Any
 import msgspec
 import pytest
 
-from gd2raft.commands.registry import commands
 from gd2raft.core import model
 from gd2raft.core.kv import Commit, KeyValueState, Operation, Put
 from gd2raft.core.plan import Ids, Plan, Refused, View
 from gd2raft.core.pool import server_quorum
 from gd2raft.core.pool.server_quorum import GRACE_S, RATIO, TYPE, Judge, Standing, needed
 from gd2raft.core.volumes.options import restored_on_reset
+from gd2raft.daemon.registry import commands
 from gd2volgen.tables import option_table
 
 pytestmark = pytest.mark.fast

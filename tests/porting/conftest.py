@@ -1,4 +1,4 @@
-"""The example package outside of the tree: installed into a folder of the test's own, as a user's
+"""The example package outside of the tree: installed into a directory of the test's own, as a user's
 pip would do it.
 """
 
@@ -27,7 +27,7 @@ def source(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture(scope="session")
 def installed(source: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """The folder that it is installed into: goes onto PYTHONPATH."""
+    """The directory that it is installed into: goes onto PYTHONPATH."""
     target = tmp_path_factory.mktemp("installed")
     options = [
         "--quiet",

@@ -29,7 +29,7 @@ def pool(tmp_path_factory: pytest.TempPathFactory) -> Pool:
 def test_the_packages_own_tests_pass_where_it_is_installed(
     source: Path, installed: Path, tmp_path: Path
 ) -> None:
-    # A folder of its own: in the usual one pytest would first remove what earlier runs left, which
+    # A directory of its own: in the usual one pytest would first remove what earlier runs left, which
     # can take minutes.
     words = [
         "-q",
@@ -75,7 +75,7 @@ def test_another_packages_command_is_refused_until_every_concerned_peer_has_its_
 ) -> None:
     first, second = pool.peers
     second.start().ready()
-    with monkeypatch.context() as environment:  # this one is executed, and finds it by itself
+    with monkeypatch.context() as environment:  # this one is executed, and discovers the package
         environment.setenv("PYTHONPATH", str(installed))
         first.start().ready()
     pool.form()
@@ -167,7 +167,7 @@ def test_a_label_is_undone_everywhere_when_the_daemon_that_was_asked_and_a_peer_
 
 @pytest.fixture(params=["", "import sys; sys.exit(0)"], ids=["absent", "exits"])
 def broken(request: pytest.FixtureRequest, tmp_path: Path) -> Path:
-    """A folder with an installed package whose module isn't there, or ends whoever imports it."""
+    """A directory with an installed package whose module isn't there, or ends whoever imports it."""
     info = tmp_path / "site" / "gd2_broken-1.0.dist-info"
     info.mkdir(parents=True)
     (info / "METADATA").write_text("Metadata-Version: 2.1\nName: gd2-broken\nVersion: 1.0\n")

@@ -21,8 +21,8 @@ from gd2raft.core.plan import Plan, Refused
 from gd2raft.core.storage import devices
 from gd2raft.core.transactions.phases import Leftover, Phase, Transaction, plan_fields
 from gd2raft.core.volumes import jobs
+from gd2raft.daemon.registry import abilities
 from gd2raft.rest.backend import Answered
-from gd2raft.steps.registry import abilities
 
 STEPS = abilities()
 Saved = tuple[dict[str, bytes], dict[str, int], dict[str, dict[str, Any]]]

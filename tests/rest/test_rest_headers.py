@@ -201,7 +201,7 @@ def test_something_that_is_gone_when_it_could_be_shown_is_said_to_be_gone(rest: 
 
 
 def volume_delete_type() -> type:
-    from gd2raft.commands.registry import commands
+    from gd2raft.daemon.registry import commands
 
     return commands()["volume-delete"].request
 

@@ -21,7 +21,6 @@ from collections.abc import Iterator, Sequence
 from types import SimpleNamespace
 from typing import Any
 
-from gd2raft.commands.registry import commands
 from gd2raft.core import model
 from gd2raft.core.kv import Commit, Put
 from gd2raft.core.plan import (
@@ -44,6 +43,7 @@ from gd2raft.core.transactions.phases import (
     StepProblem,
     Transaction,
 )
+from gd2raft.daemon.registry import commands
 from gd2raft.store.interface import StoreError
 from gd2raft.store.raft.raft_store import RaftStore
 from gd2raft.transaction import driver, initiator, leader, step_runner, undo_worker

@@ -14,7 +14,6 @@ from typing import Any, NamedTuple
 import msgspec
 
 from gd2raft.commands.hooked import hooked
-from gd2raft.commands.registry import commands
 from gd2raft.core import hooks, model
 from gd2raft.core.glusterd import takeover
 from gd2raft.core.kv import ABSENT, Commit, Expect, KeyValueState, Operation, Put
@@ -23,6 +22,7 @@ from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.core.security import volume_authority
 from gd2raft.core.storage import devices
 from gd2raft.core.transactions.phases import Leftover, Phase, Transaction, Undo
+from gd2raft.daemon.registry import commands
 from gd2volgen.tables import option_table
 
 PEERS = tuple(f"{i}{i}{i}{i}{i}{i}{i}{i}-1111-4111-8111-111111111111" for i in (1, 2, 3))

@@ -16,11 +16,10 @@ from examples import EXAMPLES, Example, planned, state_of
 from searches import LONG
 from world import CLEARED_BY, ID, World, effect_of
 
-from gd2raft.commands.registry import commands
 from gd2raft.core import model
 from gd2raft.core.kv import KeyValueState
 from gd2raft.core.plan import Plan
-from gd2raft.steps.registry import steps
+from gd2raft.daemon.registry import commands, steps
 from gd2raft.transaction.plan_checks import check_result, check_undoable
 
 pytestmark = pytest.mark.fast

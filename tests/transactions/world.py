@@ -37,7 +37,7 @@ from gd2raft.core.transactions.transaction import (
     TransactionMachine,
     steps_of,
 )
-from gd2raft.steps.registry import steps
+from gd2raft.daemon.registry import steps
 
 KINDS = {name: code.kind for name, code in steps().items()}
 ID = "77777777-1111-4111-8111-111111111111"

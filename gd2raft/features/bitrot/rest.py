@@ -9,9 +9,9 @@ from gd2raft.core.plan import Failed, Refused, View
 from gd2raft.features.bitrot import queries
 from gd2raft.features.bitrot.commands import common as bitrot
 from gd2raft.rest import schemas
-from gd2raft.rest.asks import ask
 from gd2raft.rest.backend import Answered
 from gd2raft.rest.call import Call
+from gd2raft.rest.peer_queries import query_peers
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import READ, TIMEOUT, Routes
 
@@ -83,7 +83,7 @@ async def get_status(call: Call) -> Reply:
     """Show the results of the last scrub for each peer."""
     view = call.view()
     volume = bitrot.bitrot_volume(View(view.reader), call.fields["volume"])
-    found = await ask(call, volume, queries.SCRUB_STATUS.name, {})
+    found = await query_peers(call, volume, queries.SCRUB_STATUS.name, {})
     hosts = schemas.hosts_of_volume(view, volume)
     return Reply(
         body=ScrubStatus(
@@ -130,7 +130,7 @@ async def launch(call: Call) -> Reply:
     """Start a scrub of a volume now."""
     await call.body()
     volume = bitrot.bitrot_volume(View(call.view().reader), call.fields["volume"])
-    found = await ask(call, volume, queries.SCRUB_NOW.name, {})
+    found = await query_peers(call, volume, queries.SCRUB_NOW.name, {})
     refused = {
         p: why for p, answered in found.items() if (why := answered.read(queries.Started).refused)
     }

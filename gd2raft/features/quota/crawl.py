@@ -69,7 +69,7 @@ class Crawls:
 
     def __init__(self, context: FeatureContext) -> None:
         self._context = context
-        self._folder = context.state_dir / FOLDER
+        self._directory = context.state_dir / FOLDER
         self._running: dict[tuple[str, str], _Running] = {}
         self._gate = asyncio.Semaphore(AT_ONCE)
 
@@ -191,27 +191,27 @@ class Crawls:
     @cached_property
     def _notes(self) -> dict[tuple[str, str], Note]:
         notes = {}
-        for path in self._folder.glob("*.json"):
+        for path in self._directory.glob("*.json"):
             with contextlib.suppress(OSError, msgspec.MsgspecError):
                 note = msgspec.json.decode(path.read_bytes(), type=Note)
                 notes[note.volume_id, note.path] = note
         return notes
 
     def _write(self, note: Note) -> None:
-        write_note(self._folder, note)
+        write_note(self._directory, note)
         self._notes[note.volume_id, note.path] = note
 
     def _remove(self, key: tuple[str, str]) -> None:
-        _file(self._folder, *key).unlink(missing_ok=True)
+        _file(self._directory, *key).unlink(missing_ok=True)
         self._notes.pop(key, None)
 
 
-def write_note(folder: Path, note: Note) -> None:
-    write_durably(_file(folder, note.volume_id, note.path), msgspec.json.encode(note))
+def write_note(directory: Path, note: Note) -> None:
+    write_durably(_file(directory, note.volume_id, note.path), msgspec.json.encode(note))
 
 
-def _file(folder: Path, volume_id: str, path: str) -> Path:
-    return folder / f"{volume_id}-{hashlib.sha256(path.encode()).hexdigest()[:16]}.json"
+def _file(directory: Path, volume_id: str, path: str) -> Path:
+    return directory / f"{volume_id}-{hashlib.sha256(path.encode()).hexdigest()[:16]}.json"
 
 
 async def _until_brick_knows(root: Path, *, on: bool) -> None:
@@ -252,10 +252,10 @@ def visit(root: Path, stop: threading.Event, clean: bool) -> int:
     seen = 0
     waiting = [str(root)]
     while waiting and not stop.is_set():
-        folder = waiting.pop()
+        directory = waiting.pop()
         with contextlib.suppress(FileNotFoundError, NotADirectoryError):
-            seen += touch(folder, clean)
-            with os.scandir(folder) as entries:
+            seen += touch(directory, clean)
+            with os.scandir(directory) as entries:
                 for entry in entries:
                     if stop.is_set():
                         break

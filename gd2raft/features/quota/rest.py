@@ -14,9 +14,9 @@ from gd2raft.features.quota.admission import no_directory
 from gd2raft.features.quota.commands import common as quota
 from gd2raft.features.quota.records import Bound, QuotaLimit
 from gd2raft.rest import schemas
-from gd2raft.rest.asks import ask, ask_here
 from gd2raft.rest.call import Call
 from gd2raft.rest.pages import paged
+from gd2raft.rest.peer_queries import query_peers, query_self
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import PAGED, Parameter, Routes
 
@@ -79,7 +79,7 @@ async def get_limits(call: Call) -> Reply:
         return Reply(body=[])
     arguments = {"gfids": page, "path": path}
     used, warnings = await asyncio.gather(
-        ask_here(call, volume, queries.USED.name, arguments, ASK_S, "not-mounted"),
+        query_self(call, volume, queries.USED.name, arguments, ASK_S, "not-mounted"),
         not_counted(call, volume),
     )
     found = msgspec.convert(used, queries.Usage).directories
@@ -92,7 +92,7 @@ async def get_limits(call: Call) -> Reply:
 async def not_counted(call: Call, volume: model.Volume) -> list[str]:
     """Return a warning that names the bricks whose files are not all counted yet, if any."""
     hosts = schemas.hosts_of_volume(call.view(), volume)
-    answers = await ask(call, volume, queries.COUNTING.name, {}, COUNTING_S)
+    answers = await query_peers(call, volume, queries.COUNTING.name, {}, COUNTING_S)
     left = [
         f"{hosts.get(peer_id, peer_id)}:{path}"
         for peer_id, answered in answers.items()

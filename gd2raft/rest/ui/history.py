@@ -12,8 +12,8 @@ from gd2raft.commands import lookup
 from gd2raft.core import model
 from gd2raft.core.monitoring import throughput
 from gd2raft.core.monitoring.throughput import SLOT_S, SLOTS_KEPT, Load
-from gd2raft.rest.asks import ask, of_brick
 from gd2raft.rest.call import Call
+from gd2raft.rest.peer_queries import of_brick, query_peers
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import Routes
 from gd2raft.rest.schemas import Shape
@@ -55,7 +55,7 @@ async def get_history(call: Call) -> Reply:
     volume = lookup.volume(call.view(), call.fields["volume"])
     if not throughput.is_profiled(volume):
         return Reply(body=VolumeHistory(profiled=False, every_s=SLOT_S, samples=[]))
-    answers = await ask(call, volume, throughput.ASK, {}, ASK_S)
+    answers = await query_peers(call, volume, throughput.ASK, {}, ASK_S)
     told = {brick.id: of_brick(answers, brick).get("slots", ()) for brick in volume.bricks()}
     slots: dict[int, dict[str, Load]] = defaultdict(dict)
     for brick, recorded in told.items():

@@ -13,9 +13,9 @@ from gd2raft.core import model
 from gd2raft.core.plan import Failed, Refused, Request
 from gd2raft.core.volumes.volume_services import expected, is_service
 from gd2raft.rest import schemas
-from gd2raft.rest.asks import ask, by_brick, chosen_bricks
 from gd2raft.rest.backend import Answered
 from gd2raft.rest.call import Call
+from gd2raft.rest.peer_queries import by_brick, chosen_bricks, query_peers
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import READ, TIMEOUT, Parameter, Routes
 
@@ -116,7 +116,7 @@ async def get_status(call: Call) -> Reply:
     """Show the details that the bricks report: clients, mem, inode, fd or callpool."""
     of = one_of("status", call.fields["what"], STATUS)
     volume = lookup.started_volume(call.view(), call.fields["volume"])
-    reply = bricks_reply(call, volume, await ask(call, volume, "brick-status", {"of": of}))
+    reply = bricks_reply(call, volume, await query_peers(call, volume, "brick-status", {"of": of}))
     for brick in reply.body if of == "clients" else ():
         for client in brick.details.get("client", ()):
             client["service"] = is_service(client.get("name"), call.api.services)
@@ -135,7 +135,7 @@ async def get_services(call: Call) -> Reply:
     view = call.view()
     volume = lookup.volume(view, call.fields["volume"])
     hosts = schemas.hosts_of_volume(view, volume)
-    found = await ask(call, volume, "services", {}, SERVICES_S)
+    found = await query_peers(call, volume, "services", {}, SERVICES_S)
     names = expected(volume, call.api.services) or [""]
     return Reply(
         body=[
@@ -183,7 +183,9 @@ async def get_profile(call: Call) -> Reply:
             hint=f"gd2 volume profile {volume.name} start",
             code="profile-not-started",
         )
-    return bricks_reply(call, volume, await ask(call, volume, "profile", {"option": option}))
+    return bricks_reply(
+        call, volume, await query_peers(call, volume, "profile", {"option": option})
+    )
 
 
 @ROUTES.add(
@@ -215,7 +217,7 @@ async def get_top(call: Call) -> Reply:
         "block-bytes": numbers["bs"],
         "blocks": numbers["blocks"],
     }
-    found = await ask(call, volume, "top", arguments, TOP_S)
+    found = await query_peers(call, volume, "top", arguments, TOP_S)
     return bricks_reply(call, volume, found, only=call.query.get("brick", ""))
 
 
@@ -248,7 +250,7 @@ async def dump(call: Call) -> Reply:
     for section in request.sections:
         one_of("section", section, SECTIONS)
     arguments = {"what": what, "sections": list(dict.fromkeys(request.sections))}
-    found = await ask(call, volume, "statedump", arguments, TOP_S)
+    found = await query_peers(call, volume, "statedump", arguments, TOP_S)
     dumps = [peer_dump(p, answered) for p, answered in found.items()]
     if not any(d.dumps for d in dumps):
         hint = f"gd2 volume status {volume.name}"

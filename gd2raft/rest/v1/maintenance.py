@@ -12,8 +12,8 @@ from gd2raft.commands import lookup
 from gd2raft.core.plan import NotFound, Refused, Request
 from gd2raft.core.volumes.volume_paths import check_path
 from gd2raft.rest import schemas
-from gd2raft.rest.asks import ask, ask_here, by_brick, chosen_bricks
 from gd2raft.rest.call import Call
+from gd2raft.rest.peer_queries import by_brick, chosen_bricks, query_peers, query_self
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import TIMEOUT, Routes
 
@@ -122,7 +122,7 @@ async def clear_locks(call: Call) -> Reply:
     path, key = check_path(request.path), request.key()
     volume = lookup.started_volume(call.view(), request.volume)
     arguments = {"path": path, "key": key}
-    found = await ask_here(call, volume, "clear-locks", arguments, CLEAR_S, "not-cleared")
+    found = await query_self(call, volume, "clear-locks", arguments, CLEAR_S, "not-cleared")
     if found.get("missing"):
         raise NotFound(
             f"there is no {path} in volume {volume.name}",
@@ -147,7 +147,7 @@ async def rotate_logs(call: Call) -> Reply:
     request = await call.parsed(RotateLogs)
     volume = lookup.started_volume(call.view(), request.volume)
     bricks = chosen_bricks(call, volume, request.brick)
-    answered = await ask(call, volume, "rotate-logs", {"bricks": [b.id for b in bricks]})
+    answered = await query_peers(call, volume, "rotate-logs", {"bricks": [b.id for b in bricks]})
     return Reply(
         body=[
             RotatedLog(

@@ -14,9 +14,9 @@ from gd2raft.commands import lookup
 from gd2raft.core import model
 from gd2raft.core.plan import Failed, Refused
 from gd2raft.rest import schemas
-from gd2raft.rest.asks import ask, ask_here, by_brick, of_brick
 from gd2raft.rest.call import Call
 from gd2raft.rest.pages import paged_in_groups
+from gd2raft.rest.peer_queries import by_brick, of_brick, query_peers, query_self
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import PAGED, READ, TIMEOUT, Parameter, Routes
 
@@ -119,7 +119,7 @@ async def glfsheal(
     call: Call, volume: model.Volume, name: str, arguments: Mapping[str, Any]
 ) -> dict[str, Any]:
     """Run a query that this peer answers with GlusterFS's glfsheal tool. Raises Failed."""
-    return await ask_here(call, volume, name, arguments, TOOL_S, "heal-tool")
+    return await query_self(call, volume, name, arguments, TOOL_S, "heal-tool")
 
 
 def healable(call: Call) -> model.Volume:
@@ -192,7 +192,7 @@ async def completed(
 
     Returns all bricks and the names of those that were filled in.
     """
-    counts = await ask(call, volume, "heal-count", {}, COUNT_S)
+    counts = await query_peers(call, volume, "heal-count", {}, COUNT_S)
     hosts = schemas.hosts_of_volume(call.view(), volume)
     stuck = next((name for name, brick in told.items() if not brick["status"]), "")
     bricks: list[Mapping[str, Any]] = []
@@ -243,7 +243,7 @@ def brick_info(found: Mapping[str, Any], owners: Mapping[str, str]) -> BrickHeal
 async def get_count(call: Call) -> Reply:
     """Show how many entries each brick has marked as needing heal."""
     volume = healable(call)
-    found = await ask(call, volume, "heal-count", {}, ASK_S)
+    found = await query_peers(call, volume, "heal-count", {}, ASK_S)
     return Reply(
         body=[
             HealCount(info=info, entries=known.get("entries"), error=known.get("error", ""))
@@ -262,7 +262,7 @@ async def get_count(call: Call) -> Reply:
 async def get_statistics(call: Call) -> Reply:
     """Show the recent crawls of the self-heal daemons for each brick."""
     volume = healable(call)
-    found = await ask(call, volume, "heal-statistics", {}, ASK_S)
+    found = await query_peers(call, volume, "heal-statistics", {}, ASK_S)
     return Reply(
         body=[
             HealStatistics(

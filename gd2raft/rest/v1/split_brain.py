@@ -7,8 +7,8 @@ import msgspec
 from gd2raft.core import model
 from gd2raft.core.plan import Failed, Refused, Request
 from gd2raft.rest import schemas
-from gd2raft.rest.asks import ask
 from gd2raft.rest.call import Call
+from gd2raft.rest.peer_queries import query_peers
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import TIMEOUT, Routes
 from gd2raft.rest.v1.diagnostics import one_of
@@ -79,7 +79,7 @@ async def newest_copy(
     Call this before glfsheal runs. Its lookup heals the attribute in which features.ctime stores
     the times, after which they appear equal.
     """
-    answers = await ask(call, volume, "modified", {"file": request.filename}, COUNT_S)
+    answers = await query_peers(call, volume, "modified", {"file": request.filename}, COUNT_S)
     times = {i: t for a in answers.values() if not a.error for i, t in a.value.items()}
     sets = [s for s in volume.subvols if any(b.id in times for b in s.bricks)]
     copies = [b for s in sets for b in s.bricks if b.type is not model.BrickType.ARBITER]

@@ -37,10 +37,10 @@ def load_daemon() -> Callable[[], int]:
     import gd2raft.daemon.lean_imports  # noqa: F401, I001  (first, as in the daemon)
 
     from gd2raft import config
-    from gd2raft.commands.registry import commands
+    from gd2raft.daemon.registry import commands
     from gd2raft.core.model import prepare_decoding
     from gd2raft.main import main
-    from gd2raft.steps.registry import steps
+    from gd2raft.daemon.registry import steps
     from gd2volgen import render, tables
 
     import_all("gd2raft")

@@ -66,16 +66,16 @@ def test_a_label_that_is_empty_or_too_long_is_refused(label: str) -> None:
         planned(state_with_a_volume("/a"), label)
 
 
-def brick_with(label: bytes, folder: Path) -> tuple[Path, Any, Any]:
+def brick_with(label: bytes, directory: Path) -> tuple[Path, Any, Any]:
     """A brick, and what the step gets to write "new" on it."""
-    brick = folder / "brick"
+    brick = directory / "brick"
     brick.mkdir()
     os.setxattr(brick, VOLUME_ID, uuid.UUID(VOLUME_ID_1).bytes)
     if label:
         os.setxattr(brick, XATTR, label)
     plan = planned(state_with_a_volume(str(brick)), "new")
     context = SimpleNamespace(
-        transaction="t" * 36, localstatedir=folder, peer_id="peer0", rundir=folder
+        transaction="t" * 36, localstatedir=directory, peer_id="peer0", rundir=directory
     )
     return brick, context, msgspec.convert(plan.before[0][0].arguments, LABEL_BRICK.arguments)
 

@@ -16,12 +16,11 @@ from typing import Any
 from memberships import KnownPool
 from pool_kit import TABLE, Pool, World, peer_id
 
-from gd2raft.commands.registry import commands
 from gd2raft.core import model
 from gd2raft.core.kv import Commit, Result
 from gd2raft.core.plan import Arguments, Command, Ids, Plan, Request, Route, Step, StepKind, View
 from gd2raft.core.transactions.phases import StepOutcome, StepProblem
-from gd2raft.steps.registry import steps
+from gd2raft.daemon.registry import commands, steps
 from gd2raft.store.interface import StoreStatus
 from gd2raft.store.memory import MemoryStore
 from gd2raft.transaction.initiator import Initiator

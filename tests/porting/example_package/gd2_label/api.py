@@ -14,10 +14,10 @@ from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.query import Query, QueryFailed
 from gd2raft.gluster_cli.call import Call as GlusterCall
 from gd2raft.gluster_cli.procedure import Procedure
-from gd2raft.rest.asks import ask
 from gd2raft.rest.backend import Done
 from gd2raft.rest.call import Call
 from gd2raft.rest.command_routes import ReplyKind
+from gd2raft.rest.peer_queries import query_peers
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import Routes
 
@@ -69,7 +69,7 @@ async def get_labels(call: Call) -> Reply:
     return Reply(
         body={
             peer: BrickLabels(error=answer.error) if answer.error else answer.read(BrickLabels)
-            for peer, answer in (await ask(call, volume, READ_BRICKS.name, {})).items()
+            for peer, answer in (await query_peers(call, volume, READ_BRICKS.name, {})).items()
         }
     )
 

@@ -14,7 +14,7 @@ from gd2raft.rest.call import Call
 ASK_S = 15.0
 
 
-async def ask(
+async def query_peers(
     call: Call,
     volume: model.Volume,
     name: str,
@@ -25,7 +25,7 @@ async def ask(
     return await call.api.ask(volume, name, arguments, peers=volume.peer_ids(), timeout_s=timeout_s)
 
 
-async def ask_here(
+async def query_self(
     call: Call,
     volume: model.Volume,
     name: str,
