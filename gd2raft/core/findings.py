@@ -404,9 +404,8 @@ CODES = (
     Code(
         "PEER_DETACHED",
         Severity.INFO,
-        "This peer was detached while it was offline, and its pool was recovered without it. It "
-        "has stopped its bricks and now forms an empty pool of its own. Its brick directories "
-        "still hold their old files.",
+        "This peer was detached while it was offline. It has stopped its bricks and now forms an "
+        "empty pool of its own. Its brick directories still hold their old files.",
         "To use this machine again, run `gd2 peer probe` with its address on a peer of the pool. "
         "The finding clears when it joins a pool or gets a volume.",
     ),

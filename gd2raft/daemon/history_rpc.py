@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import hmac
+
+from gd2raft.core.security.former_peers import FORMER_PEERS
 from gd2raft.peers.continuity import Continuity
-from gd2raft.peers.history_client import Other
+from gd2raft.peers.history_client import Other, proof_of_secret
 from gd2raft.peers.pool_membership import PoolMembership
 from gd2raft.replication.null_log import WHY
 from gd2raft.rpc import methods
@@ -28,17 +31,31 @@ class HistoryRpc:
         self, connection: Connection, query: methods.HistoryQuery
     ) -> methods.HistoryAnswer:
         return self._continuity().on_compare(
-            connection, query, trusted=self._pool.is_member(connection)
+            connection, query, trusted=self._trusts(connection, query.proof)
         )
 
     async def on_keep(self, connection: Connection, choice: methods.HistoryChoice) -> methods.Empty:
         await self._pool.switched()
+        if not self._trusts(connection, choice.proof):
+            raise RpcRefusal("no-member", "this peer does not know the peer that asks")
         await self._continuity().keep(Other(choice.peer_id, choice.address))
         return methods.Empty()
 
     def on_stored(self, connection: Connection, stored: methods.Stored) -> methods.StoredReply:
         copy = self._pool.member.second_copy
         return copy.on_stored(connection, stored) if copy else methods.StoredReply(False)
+
+    def _trusts(self, connection: Connection, proof: bytes) -> bool:
+        """Return whether the caller is a member, or may have joined after this peer's backup.
+
+        The latter must have the REST secret, with which it could make any change anyway.
+        """
+        pool, key = self._pool, connection.link.key
+        if pool.is_member(connection):
+            return True
+        detached = pool.store.get(FORMER_PEERS + connection.peer.peer_id) is not None
+        proven = hmac.compare_digest(proof, proof_of_secret(pool.secret, key))
+        return bool(key) and proven and not detached
 
     def _continuity(self) -> Continuity:
         if (continuity := self._pool.member.continuity) is None:

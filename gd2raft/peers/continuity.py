@@ -5,6 +5,7 @@ Histories are compared in these situations:
 * A sole voter starts. It does not lead until it has asked the other peers, or they have timed out.
 * A leader's message or a request to follow contradicts what was applied.
 * A leader misses a member, which may be running a pool of its own.
+* A peer has no leader, because the pool may have been recovered without it.
 
 store/raft/history.py decides what a comparison means, and this module acts on it. The answering
 peer compares too, so one request reaches both sides.
@@ -21,7 +22,7 @@ import msgspec
 import structlog
 
 from gd2raft.core import model
-from gd2raft.core.security import former_peers
+from gd2raft.core.pool.liveness import Liveness
 from gd2raft.membership import Membership
 from gd2raft.peers.divergence import DETACHED, HISTORY_DIVERGED, Diverged, Divergence
 from gd2raft.peers.history_client import UNREACHABLE, HistoryClient, Other, Report
@@ -37,15 +38,18 @@ from gd2raft.store.raft.disk import DiskFull
 from gd2raft.store.raft.errors import StorageError
 from gd2raft.store.raft.history import History, Verdict
 from gd2raft.store.raft.raft_store import RaftStore
-from gd2raft.tasks import Tasks, Worker, cancel_tasks
+from gd2raft.tasks import Tasks, Worker, cancel_tasks, loop_time
 
 START_WAIT_S = 1.5
 EVERY_S = 2.0
 AGAIN_S = 0.5
 """Minimum interval between two comparisons with one peer that replication asks for."""
 ASKED_MAX = 16
+ASKED_WITHOUT_LEADER = 2
 SMALL_POOL = 50
-"""The leader of a larger pool looks for its offline members only after a forced recovery."""
+"""In a larger pool, learners do not search for a recovered pool, and the leader looks for its
+offline members only after a forced recovery.
+"""
 
 log = structlog.get_logger("history")
 
@@ -53,6 +57,7 @@ log = structlog.get_logger("history")
 class Member(Membership, Protocol):
     identity: Identity
     follower: Follower
+    liveness: Liveness
 
     def members(self) -> frozenset[str]: ...
     def missing(self) -> dict[str, str]: ...
@@ -152,13 +157,12 @@ class Continuity(Worker):
             await self._ask_first()
         while True:
             self._wake.clear()
-            others = self._due()
-            for other in random.sample(others, min(len(others), ASKED_MAX)):
-                self._check_soon(other)
             if self._is_at_rest():
                 await self._wake.wait()
-            else:
-                await asyncio.sleep(EVERY_S)
+                continue
+            await asyncio.sleep(EVERY_S)  # Most elections and restarts are over by then.
+            for other in self._due():
+                self._check_soon(other)
 
     async def _ask_first(self) -> None:
         for other in self.others()[:ASKED_MAX]:
@@ -177,20 +181,21 @@ class Continuity(Worker):
             return False
         if status.role == "leader":
             return len(self._member.members()) < 2
-        return status.role == "learner" or bool(status.leader)
+        # A voter keeps naming a leader that it has lost, but it cannot follow that leader.
+        led = status.leader and status.quorum and self._member.follower.following
+        return bool(led) or (status.role == "learner" and not self._is_small())
+
+    def _is_small(self) -> bool:
+        return len(self._member.members()) <= SMALL_POOL
 
     def _due(self) -> list[Other]:
-        member, status = self._member, self._store.status()
+        member = self._member
         if self.divergence.peers:
             return [Other(id, peer.address) for id, peer in self.divergence.peers.items()]
-        if status.role == "leader":
-            small = len(member.members()) <= SMALL_POOL
-            missing = member.missing() if small or self._store.was_recovered else {}
-            return [Other(*found) for found in missing.items()]
-        # A voter that reaches a peer but has no leader may belong to the time before a recovery.
-        upstream = member.follower.upstream
-        stranded = upstream and status.role != "learner" and not status.leader
-        return [Other(upstream, member.address_of(upstream))] if stranded else []
+        if member.leads():
+            missing = member.missing() if self._is_small() or self._store.was_recovered else {}
+            return _sample([Other(*found) for found in missing.items()], ASKED_MAX)
+        return [] if self._is_at_rest() else _sample(self.others(), ASKED_WITHOUT_LEADER)
 
     def others(self) -> list[Other]:
         """Return the other peers, beginning with those that are diverged and those that vote."""
@@ -256,6 +261,9 @@ class Continuity(Worker):
             await self._adopt(other, report.history, discard=False)
         elif other.id in self.divergence.peers:
             self._forget(other.id)
+        elif not self.started.is_set():
+            # It is about to follow, so the first changes must wait for its copy too.
+            self._member.liveness.seed([other.id], loop_time())
 
     def _judge(self, theirs: History) -> Verdict:
         return history.judge(self._member.peer_id, self._store.history(), theirs)
@@ -275,16 +283,10 @@ class Continuity(Worker):
         except msgspec.DecodeError as error:
             raise RpcRefusal("bad-history", f"the history cannot be read: {error}") from error
         other = Other(asker, member.address_of(asker) or query.address)
-        if trusted or self._may_have_joined_later(connection):
-            self._react(other, theirs, leads=query.leads and trusted)
+        if trusted:
+            self._react(other, theirs, leads=query.leads and asker in member.members())
         ours = history.encode(self._store.history())
         return methods.HistoryAnswer(ours, asker in member.members())
-
-    def _may_have_joined_later(self, connection: Connection) -> bool:
-        """Trust a stranger that has the pool's key, unless a former peer could have that key."""
-        view = self._member.view()
-        stranger = view.peer(connection.peer.peer_id) is None and not connection.link.guest_key
-        return stranger and not view.reader.list(former_peers.FORMER_PEERS, limit=1)
 
     def _react(self, other: Other, theirs: History, *, leads: bool) -> None:
         verdict, known = self._judge(theirs), other.id in self.divergence.peers
@@ -399,3 +401,7 @@ class Continuity(Worker):
     def name_of(self, other: Other) -> str:
         peer = self._member.view().peer(other.id)
         return peer.name if peer else other.address
+
+
+def _sample(others: list[Other], count: int) -> list[Other]:
+    return random.sample(others, min(len(others), count))

@@ -49,7 +49,7 @@ class Member(Membership, Protocol):
     def votes(self) -> bool: ...
     def known_voters(self) -> Sequence[str]: ...
     def suspect_history(self, peer_id: str, why: str) -> None: ...
-    def on_following(self) -> None: ...
+    def on_upstream_change(self) -> None: ...
 
 
 class Following:
@@ -72,7 +72,7 @@ class Following:
         self._chance = random.Random()
         self.leads = member.leads
         self.votes = member.votes
-        self.began = member.on_following
+        self.began = member.on_upstream_change
         self.accept_entries = member.log.accept_entries
         self.heard_again = member.online_peers.hear_again
         self.follower = Follower(self, self, self._dial, self._fetch_snapshot, chance=self._chance)
@@ -164,6 +164,8 @@ class Following:
         await fetch_snapshot(connection, self._member.log)
 
     def heard(self, state: methods.PoolState | None) -> None:
+        if state is None or not state.leader:
+            self._member.on_upstream_change()
         if state is None:
             if not self.votes() and self._online.is_old(loop_time()):
                 self._member.log.note_leader("", 0, False)

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import AsyncIterator
+import hmac
+from collections.abc import AsyncIterator, Callable
 from typing import NamedTuple
 
 import msgspec
@@ -56,14 +57,21 @@ class PeerState:
         self.data, self.secret = bytes(data), meta.decode(errors="replace")
 
 
+def proof_of_secret(secret: str, tls_key: str) -> bytes:
+    """Return what shows that the holder of this TLS key has the pool's REST secret."""
+    return hmac.digest(secret.encode(), f"gd2raft history {tls_key}".encode(), "sha256")
+
+
 class HistoryClient:
     """Each request uses a new connection, so it is not delayed by an earlier failure to connect."""
 
-    def __init__(self, connections: ConnectionPool) -> None:
+    def __init__(self, connections: ConnectionPool, proof: Callable[[], bytes]) -> None:
+        self._proof = proof
         self._connections = connections
 
     async def compare(self, other: Other, query: methods.HistoryQuery) -> Report | None:
         """Return None if the peer is unreachable or runs an older daemon."""
+        query = msgspec.structs.replace(query, proof=self._proof())
         try:
             async with self._connected(other) as connection:
                 answer = await connection.call(methods.HISTORY_COMPARE, query, timeout_s=ASK_S)
@@ -82,7 +90,7 @@ class HistoryClient:
     async def keep(self, other: Other, kept: Other) -> None:
         """Tell `other` that the history of `kept` was chosen. Raises one of UNREACHABLE."""
         async with self._connected(other) as connection:
-            choice = methods.HistoryChoice(kept.id, kept.address)
+            choice = methods.HistoryChoice(kept.id, kept.address, self._proof())
             await connection.call(methods.HISTORY_KEEP, choice, timeout_s=KEEP_S)
 
     @contextlib.asynccontextmanager

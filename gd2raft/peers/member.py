@@ -95,7 +95,8 @@ class Member:
     learners, and peers follow only the leader's soft state.
 
     `tls_key` is the digest of this peer's public key. `joined(index)` is called when this peer
-    first sees its own record, and `detached(why)` when the record is gone. `arrive` announces this
+    first sees its own record, and `detached(why)` when the record is gone. `found_detached(why)`
+    is called instead if that happened while this peer was offline. `arrive` announces this
     peer to the pool if it was taken over from glusterd.
     """
 
@@ -110,6 +111,7 @@ class Member:
         tls_key: str,
         joined: Callable[[int], None],
         detached: Callable[[str], None],
+        found_detached: Callable[[str], None],
         arrive: Callable[[PoolStore, str], Awaitable[None]],
     ) -> None:
         self.log: RaftStore | NoLog = log or NoLog()
@@ -127,6 +129,7 @@ class Member:
         self._tls_key = tls_key
         self._joined = joined
         self._detached = detached
+        self._found_detached = found_detached
         self._arrive = arrive
         self._cache: model.Cache = {}
         self.online_peers = OnlinePeers(identity.peer_id)
@@ -138,7 +141,7 @@ class Member:
         self.feed = Feed(self, self.log, self.liveness)
         self.snapshots = SnapshotServer(self.log)
         self._watch = StateWatch(store, self._state_changed)
-        self.following = Following(self, self._watch, dependencies.connections, detached)
+        self.following = Following(self, self._watch, dependencies.connections, self._removed)
         self.follower = self.following.follower
         self.followers = Followers(self, dependencies.pool_changed)
         self.reads = RelayedReads(self, self.log, self.follower, dependencies.peers)
@@ -213,7 +216,7 @@ class Member:
         if self.continuity is not None:
             self.continuity.suspect(peer_id, why)
 
-    def on_following(self) -> None:
+    def on_upstream_change(self) -> None:
         self._wake_log_guards()
 
     def require_one_history(self) -> None:
@@ -341,6 +344,12 @@ class Member:
             self.follower.wake()
         if came or went or events is None:
             self._note_own_membership(self.identity.peer_id in self.members())
+
+    def _removed(self, why: str) -> None:
+        """Leave the pool because an upstream peer does not know this one."""
+        in_contact = self.current and self.store.status().leader
+        was_offline = self.identity.joined_index and not in_contact
+        (self._found_detached if was_offline else self._detached)(why)
 
     def _note_own_membership(self, inside: bool) -> None:
         index, _ = self.store.last_applied

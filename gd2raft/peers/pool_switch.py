@@ -23,7 +23,7 @@ from gd2raft.peers import store_backend, takeover_arrival
 from gd2raft.peers.continuity import Consequences, Continuity
 from gd2raft.peers.divergence import DETACHED_NOTE, Divergence
 from gd2raft.peers.duplicate_identity import DuplicateIdentity
-from gd2raft.peers.history_client import HistoryClient
+from gd2raft.peers.history_client import HistoryClient, proof_of_secret
 from gd2raft.peers.identity import Identity
 from gd2raft.peers.member import Member, MemberDependencies
 from gd2raft.peers.pool_membership import PoolMembership
@@ -119,7 +119,10 @@ class PoolSwitch:
             changed=lambda: self._dependencies.changed(None),
             secret=lambda: self.pool.secret,
         )
-        client = HistoryClient(self._dependencies.connections)
+        client = HistoryClient(
+            self._dependencies.connections,
+            lambda: proof_of_secret(self.pool.secret, self.pool.tls.key),
+        )
         member.continuity = Continuity(member, store, client, Divergence(directory), consequences)
         assert self._hint is not None
         member.second_copy = SecondCopy(member, store, self._hint.sync)
@@ -135,6 +138,7 @@ class PoolSwitch:
             tls_key=self.pool.tls.key,
             joined=self._joined,
             detached=self._detached,
+            found_detached=self.found_detached,
             arrive=lambda store, peer_id: takeover_arrival.tell(self._state, store, peer_id),
         )
 

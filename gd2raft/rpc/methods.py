@@ -138,12 +138,14 @@ class StoredReply(Message, frozen=True, array_like=True):
 class HistoryQuery(Message, frozen=True, array_like=True):
     """Exchanges summaries of two peers' histories, encoded as MessagePack.
 
-    `address` is the caller's. `leads` is true if the caller leads or is about to.
+    `address` is the caller's. `leads` is true if the caller leads or is about to. `proof` shows
+    that the caller has the pool's REST secret. It matters only if the caller is not a known member.
     """
 
     history: Payload
     address: Name
     leads: bool
+    proof: Secret = b""
 
 
 class HistoryAnswer(Message, frozen=True, array_like=True):
@@ -154,10 +156,11 @@ class HistoryAnswer(Message, frozen=True, array_like=True):
 
 
 class HistoryChoice(Message, frozen=True, array_like=True):
-    """An administrator has chosen to keep the history of this peer."""
+    """An administrator has chosen to keep the history of this peer. `proof` is as in history.compare."""
 
     peer_id: Name
     address: Name
+    proof: Secret = b""
 
 
 class SnapshotRequest(Message, frozen=True, array_like=True):
@@ -475,5 +478,5 @@ PEER_REACH = Method(60, "peer.reach", ReachQuery, ReachAnswer)
 VOLUME_CLIENTS = Method(61, "volume.clients", VolumeQuery, Answer)
 HISTORY_COMPARE = Method(70, "history.compare", HistoryQuery, HistoryAnswer, guest=True)
 HISTORY_STATE = Method(71, "history.state", SnapshotRequest, SnapshotChunk)
-HISTORY_KEEP = Method(72, "history.keep", HistoryChoice, Empty)
+HISTORY_KEEP = Method(72, "history.keep", HistoryChoice, Empty, guest=True)
 PartMethod = Method[Revocation, Empty]

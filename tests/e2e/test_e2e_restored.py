@@ -32,9 +32,16 @@ def agree(pool: Pool, **options: str) -> None:
 
 
 def diverged(*peers: Peer) -> None:
+    def reports_itself(peer: Peer) -> bool:
+        found = peer.get("/v1/health")["findings"]
+        return any(
+            (f["code"], f["about"]["peer-id"]) == ("HISTORY_DIVERGED", peer.id)
+            and "gd2 cluster recover keep" in f["what"]
+            for f in found
+        )
+
     for peer in peers:
-        until(lambda peer=peer: "HISTORY_DIVERGED" in findings(peer), f"{peer} has diverged")
-        assert "gd2 cluster recover keep" in findings(peer)["HISTORY_DIVERGED"]["what"]
+        until(lambda peer=peer: reports_itself(peer), f"{peer} has diverged")
         refused = peer.call("POST", "/v1/volumes/v/options", {"options": {"user.no": "1"}})
         assert (refused.status, refused.code) == (503, "diverged"), refused.message
 
@@ -100,6 +107,7 @@ def test_a_restored_peer_that_took_changes_diverges_until_a_side_is_chosen(
         diverged(voter, learner)
 
     fork("1")
+    assert any(learner.state.glob("raft/*/raft.snapshot")) == compacted
     assert set(findings(voter)) & {"NO_QUORUM", "PEER_OFFLINE"} == set()
     refused = voter.gluster("volume", "set", "v", "user.no", "1")
     assert refused.code != 0 and "gd2 cluster recover keep" in refused.err
@@ -156,3 +164,41 @@ def test_a_restored_majority_takes_the_history_of_the_peer_that_kept_it(
     agree(pool, a="1")
     set_option(first, "v", "user.a", "2")
     agree(pool, a="2")
+
+
+@long_only
+def test_one_command_resolves_a_divergence_of_three_peers(make_pool: MakePool) -> None:
+    pool = make_pool(3).start()
+    first, second, third = pool.peers
+    pool.form(2).made("v", replica=2, peers=[0, 1])
+    sole_voter = back_up(first, "sole")
+    first.gd2_done("peer", "probe", third.address)
+    pool.whole()
+    set_option(first, "v", "user.side", "real")
+    pool.settled()
+
+    power_off(second, third)
+    restore(first, sole_voter).start().ready()
+    until(lambda: first.status["leader"], "the restored peer leads alone")
+    set_option(first, "v", "user.side", "restored")
+    second.start(), third.start()
+    diverged(first, second, third)
+    assert (
+        "from restored to real" in third.gd2_done("cluster", "recover", "keep", third.address).out
+    )
+    agree(pool, side="real")
+
+    # This time two peers lose against one.
+    old = [back_up(peer) for peer in (first, second)]
+    set_option(first, "v", "user.side", "kept")
+    pool.settled()
+    third.kill(signal.SIGTERM)
+    power_off(first, second)
+    for peer, backup in zip((first, second), old, strict=True):
+        restore(peer, backup).start()
+    until(lambda: first.status["leader"], "the restored peers elect a leader")
+    set_option(first, "v", "user.side", "lost")
+    third.start()
+    diverged(first, second, third)
+    first.gd2_done("cluster", "recover", "keep", third.address)
+    agree(pool, side="kept")

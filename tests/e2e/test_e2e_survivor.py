@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import signal
 import time
-from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from kit.backups import findings, option, power_off, set_option
@@ -56,8 +55,7 @@ def test_two_peers_both_store_a_change_before_it_is_acknowledged(make_pool: Make
     # A learner that hangs delays the answer until it counts as offline.
     assert learner.process is not None
     learner.process.send_signal(signal.SIGSTOP)
-    with ThreadPoolExecutor() as threads:
-        threads.submit(set_option, voter, "v", "user.a", "2").result()
+    set_option(voter, "v", "user.a", "2")
     assert [peer["online"] for peer in voter.peers()].count(True) == 1
     assert "is offline" in findings(voter)["SINGLE_COPY"]["what"]
     learner.process.send_signal(signal.SIGCONT)
@@ -187,3 +185,68 @@ def test_with_a_tie_breaker_either_server_can_fail(make_pool: MakePool) -> None:
     until(lambda: pool.leader() is not first, "another peer leads")
     set_option(second, "v", "user.a", "1")
     (pool.mount("v", 1).path / "file").write_text("written")
+
+
+@long_only
+@pytest.mark.parametrize("together", [True, False])
+def test_both_detached_voters_of_three_stop_serving(make_pool: MakePool, together: bool) -> None:
+    pool = make_pool(3).start().form()
+    *lost, survivor = pool.peers
+    pool.made("v", replica=3)
+    pool.settled()
+    power_off(*lost)
+    begin(survivor)
+    bricks = [peer.brick("v") for peer in lost]
+    gluster(survivor, "volume", "remove-brick", "v", "replica", "1", *bricks, "force")
+    for peer in lost:
+        gluster(survivor, "peer", "detach", peer.address, "force")
+    survivor.kill()
+    if together:
+        for peer in lost:
+            peer.start()
+        until(lambda: lost[0].status["leader"], "they lead the old pool")
+    survivor.start().ready()
+    for peer in lost:
+        peer.ready() if together else peer.start().ready()
+        until(lambda peer=peer: "PEER_DETACHED" in findings(peer), f"{peer} was told")
+        until(lambda peer=peer: not peer.brick_pids(), f"{peer} runs no brick")
+    set_option(survivor, "v", "user.a", "1")
+
+
+@long_only
+def test_two_learners_of_five_continue_and_the_voters_return_one_by_one(
+    make_pool: MakePool,
+) -> None:
+    pool = make_pool(5).start().form()
+    voters = [peer for peer in pool if peer.id in pool[0].status["voters"]]
+    behind, ahead = (peer for peer in pool if peer not in voters)
+    pool.made("v", peers=[pool.peers.index(ahead)], started=False)
+    behind.kill(signal.SIGTERM)
+    set_option(ahead, "v", "user.a", "1")
+    power_off(*voters)
+    refused = behind.start().ready().gd2("cluster", "recover", "begin")
+    # The peer that was behind may have caught up from the other one already.
+    assert refused.code == 0 or "has a newer log" in refused.err
+    if refused.code:
+        begin(ahead)
+    until(lambda: behind.status["leader"] and ahead.status["leader"], "both have a leader")
+    set_option(behind, "v", "user.b", "1")
+    for peer in voters:
+        peer.start().ready()
+        until(lambda peer=peer: option(peer, "v", "user.b") == "1", f"{peer} has rejoined")
+    pool.whole()
+    assert pool.settled()["v"]["options"]["user.a"] == "1"
+
+
+@long_only
+def test_a_learner_that_is_cut_off_does_not_claim_to_have_every_change(make_pool: MakePool) -> None:
+    pool = make_pool(2, "namespaces").start().form()
+    voter, learner = pool.peers
+    pool.made("v", peers=[0], started=False)
+    voter.machine.unplug()
+    set_option(voter, "v", "user.a", "1")
+    found = begin(learner)
+    assert found["changes-may-be-missing"] is True and "kept running" in str(found["explanation"])
+    voter.machine.plug()
+    until(lambda: option(learner, "v", "user.a") == "1", "the side with the change wins")
+    pool.whole()

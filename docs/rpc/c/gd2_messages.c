@@ -1457,6 +1457,12 @@ static bool complete_history_query(struct gd2_history_query *m, bool strict)
 {
 	if (gd2_characters(&m->address) > 255)
 		return false;
+	if (!m->proof_present) {
+		if (strict && (m->unknown_count))
+			return false;
+		m->proof = (struct zcbor_string){.value = (const uint8_t *)"", .len = 0};
+		m->proof_present = true;
+	}
 	(void)strict;
 	m->unknown_count = 0;
 	return true;
@@ -1511,6 +1517,12 @@ static bool complete_history_choice(struct gd2_history_choice *m, bool strict)
 		return false;
 	if (gd2_characters(&m->address) > 255)
 		return false;
+	if (!m->proof_present) {
+		if (strict && (m->unknown_count))
+			return false;
+		m->proof = (struct zcbor_string){.value = (const uint8_t *)"", .len = 0};
+		m->proof_present = true;
+	}
 	(void)strict;
 	m->unknown_count = 0;
 	return true;

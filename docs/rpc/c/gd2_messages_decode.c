@@ -46,6 +46,8 @@ static bool decode_repeated_gd2_recovered_secret(zcbor_state_t *state, struct zc
 static bool decode_repeated_gd2_recovered_address(zcbor_state_t *state, struct zcbor_string *result);
 static bool decode_repeated_gd2_volfile_query_known(zcbor_state_t *state, struct zcbor_string *result);
 static bool decode_repeated_gd2_volfile_query_wait_ms(zcbor_state_t *state, uint64_t *result);
+static bool decode_repeated_gd2_history_query_proof(zcbor_state_t *state, struct zcbor_string *result);
+static bool decode_repeated_gd2_history_choice_proof(zcbor_state_t *state, struct zcbor_string *result);
 static bool decode_repeated_gd2_pool_state_voters_items(zcbor_state_t *state, struct zcbor_string *result);
 static bool decode_gd2_pool_state_voters(zcbor_state_t *state, struct gd2_pool_state_voters *result);
 static bool decode_repeated_gd2_pool_state_online_value_items(zcbor_state_t *state, struct zcbor_string *result);
@@ -392,6 +394,32 @@ static bool decode_repeated_gd2_volfile_query_wait_ms(
 
 	bool res = (((zcbor_uint64_decode(state, (&(*result))))
 	&& ((((*result) <= 60000)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool decode_repeated_gd2_history_query_proof(
+		zcbor_state_t *state, struct zcbor_string *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_bstr_decode(state, (&(*result))))
+	&& ((((*result).len >= 0)
+	&& ((*result).len <= 1024)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool decode_repeated_gd2_history_choice_proof(
+		zcbor_state_t *state, struct zcbor_string *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_bstr_decode(state, (&(*result))))
+	&& ((((*result).len >= 0)
+	&& ((*result).len <= 1024)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))));
 
 	log_result(state, res, __func__);
 	return res;
@@ -1056,6 +1084,7 @@ static bool decode_gd2_history_choice(
 	&& ((zcbor_tstr_decode(state, (&(*result).address)))
 	&& ((((*result).address.len >= 0)
 	&& ((*result).address.len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false)))
+	&& zcbor_present_decode(&((*result).proof_present), (zcbor_decoder_t *)decode_repeated_gd2_history_choice_proof, state, (&(*result).proof))
 	&& zcbor_multi_decode(0, 64, &(*result).unknown_count, (zcbor_decoder_t *)zcbor_any_skip, state, NULL, 0)) || (zcbor_list_map_end_force_decode(state), false)) && zcbor_list_end_decode(state))));
 
 	if (false) {
@@ -1063,6 +1092,7 @@ static bool decode_gd2_history_choice(
 		 * A compiler error here means a bug in zcbor.
 		 */
 		zcbor_any_skip(state, NULL);
+		decode_repeated_gd2_history_choice_proof(state, (&(*result).proof));
 	}
 
 	log_result(state, res, __func__);
@@ -1103,6 +1133,7 @@ static bool decode_gd2_history_query(
 	&& ((((*result).address.len >= 0)
 	&& ((*result).address.len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false)))
 	&& ((zcbor_bool_decode(state, (&(*result).leads))))
+	&& zcbor_present_decode(&((*result).proof_present), (zcbor_decoder_t *)decode_repeated_gd2_history_query_proof, state, (&(*result).proof))
 	&& zcbor_multi_decode(0, 64, &(*result).unknown_count, (zcbor_decoder_t *)zcbor_any_skip, state, NULL, 0)) || (zcbor_list_map_end_force_decode(state), false)) && zcbor_list_end_decode(state))));
 
 	if (false) {
@@ -1110,6 +1141,7 @@ static bool decode_gd2_history_query(
 		 * A compiler error here means a bug in zcbor.
 		 */
 		zcbor_any_skip(state, NULL);
+		decode_repeated_gd2_history_query_proof(state, (&(*result).proof));
 	}
 
 	log_result(state, res, __func__);

@@ -46,6 +46,8 @@ static bool encode_repeated_gd2_recovered_secret(zcbor_state_t *state, const str
 static bool encode_repeated_gd2_recovered_address(zcbor_state_t *state, const struct zcbor_string *input);
 static bool encode_repeated_gd2_volfile_query_known(zcbor_state_t *state, const struct zcbor_string *input);
 static bool encode_repeated_gd2_volfile_query_wait_ms(zcbor_state_t *state, const uint64_t *input);
+static bool encode_repeated_gd2_history_query_proof(zcbor_state_t *state, const struct zcbor_string *input);
+static bool encode_repeated_gd2_history_choice_proof(zcbor_state_t *state, const struct zcbor_string *input);
 static bool encode_repeated_gd2_pool_state_voters_items(zcbor_state_t *state, const struct zcbor_string *input);
 static bool encode_gd2_pool_state_voters(zcbor_state_t *state, const struct gd2_pool_state_voters *input);
 static bool encode_repeated_gd2_pool_state_online_value_items(zcbor_state_t *state, const struct zcbor_string *input);
@@ -392,6 +394,32 @@ static bool encode_repeated_gd2_volfile_query_wait_ms(
 
 	bool res = ((((((*input) <= 60000)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
 	&& (zcbor_uint64_encode(state, (&(*input))))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool encode_repeated_gd2_history_query_proof(
+		zcbor_state_t *state, const struct zcbor_string *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = ((((((*input).len >= 0)
+	&& ((*input).len <= 1024)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
+	&& (zcbor_bstr_encode(state, (&(*input))))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool encode_repeated_gd2_history_choice_proof(
+		zcbor_state_t *state, const struct zcbor_string *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = ((((((*input).len >= 0)
+	&& ((*input).len <= 1024)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
+	&& (zcbor_bstr_encode(state, (&(*input))))));
 
 	log_result(state, res, __func__);
 	return res;
@@ -903,13 +931,14 @@ static bool encode_gd2_history_choice(
 {
 	zcbor_log("%s\r\n", __func__);
 
-	bool res = (((zcbor_list_start_encode(state, 66) && (((((((*input).peer_id.len >= 0)
+	bool res = (((zcbor_list_start_encode(state, 67) && (((((((*input).peer_id.len >= 0)
 	&& ((*input).peer_id.len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
 	&& (zcbor_tstr_encode(state, (&(*input).peer_id))))
 	&& (((((*input).address.len >= 0)
 	&& ((*input).address.len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
 	&& (zcbor_tstr_encode(state, (&(*input).address))))
-	&& zcbor_multi_encode_minmax(0, 64, &(*input).unknown_count, (zcbor_encoder_t *)zcbor_nil_put, state, NULL, 0)) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 66))));
+	&& (!(*input).proof_present || encode_repeated_gd2_history_choice_proof(state, (&(*input).proof)))
+	&& zcbor_multi_encode_minmax(0, 64, &(*input).unknown_count, (zcbor_encoder_t *)zcbor_nil_put, state, NULL, 0)) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 67))));
 
 	log_result(state, res, __func__);
 	return res;
@@ -935,14 +964,15 @@ static bool encode_gd2_history_query(
 {
 	zcbor_log("%s\r\n", __func__);
 
-	bool res = (((zcbor_list_start_encode(state, 67) && (((((((*input).history.len >= 0)
+	bool res = (((zcbor_list_start_encode(state, 68) && (((((((*input).history.len >= 0)
 	&& ((*input).history.len <= 3932160)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
 	&& (zcbor_bstr_encode(state, (&(*input).history))))
 	&& (((((*input).address.len >= 0)
 	&& ((*input).address.len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
 	&& (zcbor_tstr_encode(state, (&(*input).address))))
 	&& ((zcbor_bool_encode(state, (&(*input).leads))))
-	&& zcbor_multi_encode_minmax(0, 64, &(*input).unknown_count, (zcbor_encoder_t *)zcbor_nil_put, state, NULL, 0)) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 67))));
+	&& (!(*input).proof_present || encode_repeated_gd2_history_query_proof(state, (&(*input).proof)))
+	&& zcbor_multi_encode_minmax(0, 64, &(*input).unknown_count, (zcbor_encoder_t *)zcbor_nil_put, state, NULL, 0)) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 68))));
 
 	log_result(state, res, __func__);
 	return res;

@@ -237,6 +237,8 @@ struct gd2_history_query {
 	struct zcbor_string history;
 	struct zcbor_string address;
 	bool leads;
+	struct zcbor_string proof;
+	bool proof_present;
 	size_t unknown_count;
 };
 
@@ -249,6 +251,8 @@ struct gd2_history_answer {
 struct gd2_history_choice {
 	struct zcbor_string peer_id;
 	struct zcbor_string address;
+	struct zcbor_string proof;
+	bool proof_present;
 	size_t unknown_count;
 };
 
