@@ -54,7 +54,7 @@ PARTS = ("*.yml", "roles/**/*.*", "requirements.lock", ".ansible-lint", "package
 pytestmark = [
     pytest.mark.real,
     pytest.mark.timeout(SLOW_S),
-    when_changed("3d78d7548c175b1a", *(f"docs/deploy/{part}" for part in PARTS)),
+    when_changed("ec2d99b422ae86d4", *(f"docs/deploy/{part}" for part in PARTS)),
 ]
 
 
