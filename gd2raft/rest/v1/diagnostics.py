@@ -113,7 +113,10 @@ class PeerDump(schemas.Shape, frozen=True, kw_only=True):
     parameters=READ,
 )
 async def get_status(call: Call) -> Reply:
-    """Show the details that the bricks report: clients, mem, inode, fd or callpool."""
+    """Show the details that the bricks report: clients, mem, inode, fd or callpool.
+
+    Each client has the field `service`, which is true for a service and false for a mount.
+    """
     of = one_of("status", call.fields["what"], STATUS)
     volume = lookup.started_volume(call.view(), call.fields["volume"])
     reply = bricks_reply(call, volume, await query_peers(call, volume, "brick-status", {"of": of}))
