@@ -13,7 +13,7 @@ import msgspec
 
 from gd2raft.commands.found_peer import FoundPeer
 from gd2raft.commands.layout import check_host
-from gd2raft.core import model
+from gd2raft.core import model, plan
 from gd2raft.core.addresses import canonical, given_names, identifies, ip_address, is_loopback
 from gd2raft.core.plan import Conflict, View
 from gd2raft.core.pool.feature_levels import enabled
@@ -71,6 +71,46 @@ def named_too(view: View, peer: model.Peer, found: FoundPeer) -> model.Peer:
         name=found.hostname if peer.name == peer.hostname else peer.name,
         other_names=_first((*peer.other_names, peer.hostname)),
         client_addresses=_first((found.client_address, *peer.client_addresses)),
+    )
+
+
+def named_by_bricks(view: View, bricks: Iterable[model.Brick]) -> list[model.Peer]:
+    """Return the new records of peers that are known by an address and get bricks under a name.
+
+    The name becomes the peer's own, so that all output agrees with `volume info`. A peer with
+    bricks under another name keeps its address, because their clients may not resolve the name.
+    """
+    named: dict[str, model.Peer] = {}
+    for brick in bricks:
+        if not brick.host or brick.device or ip_address(brick.host) or is_loopback(brick.host):
+            continue
+        peer = view.glance.peer(brick.peer_id)
+        if peer is None or not ip_address(peer.hostname) or not _all_use(view.glance, brick):
+            continue
+        renamed = msgspec.structs.replace(
+            peer,
+            hostname=brick.host,
+            name=brick.host,
+            other_names=_first((*peer.other_names, peer.hostname)),
+        )
+        named.setdefault(peer.id, renamed)
+    return list(named.values())
+
+
+def _all_use(view: model.View, new: model.Brick) -> bool:
+    """Return whether all existing bricks of a new brick's peer have its host name."""
+    volumes = filter(None, map(view.volume, view.bricks_of(new.peer_id).volumes))
+    return all(b.host == new.host for v in volumes for b in v.bricks() if b.peer_id == new.peer_id)
+
+
+def naming_peers(view: View, made: plan.Plan, bricks: Iterable[model.Brick]) -> plan.Plan:
+    """Return a plan that creates `bricks`, extended by the changes of `named_by_bricks`."""
+    if not (peers := named_by_bricks(view, bricks)):
+        return made
+    return msgspec.structs.replace(
+        made,
+        locks=tuple(sorted({*made.locks, *(f"peer/{peer.id}" for peer in peers)})),
+        changes=(*made.changes, *(plan.put(view, model.peer_key(p.id), p) for p in peers)),
     )
 
 

@@ -26,6 +26,7 @@ from gd2raft.commands.new_bricks import (
     records,
     resolve,
 )
+from gd2raft.commands.peer_names import naming_peers
 from gd2raft.core import model, plan
 from gd2raft.core.addresses import (
     only_ipv6,
@@ -79,7 +80,7 @@ def plan_create(view: View, request: VolumeCreate, ids: Ids) -> Plan:
     reuses = not spots and (request.force or request.flags.get("reuse-bricks", False))
     reused = list(volume.bricks()) if reuses else []
     compare = stale_copies.comparisons(view, volume, reused, stale_copies.NEW_SET)
-    return Plan(
+    made = Plan(
         locks=(f"volume/{request.name}",),
         claims=(
             *(claim(volume.name, brick) for brick in volume.bricks()),
@@ -90,6 +91,7 @@ def plan_create(view: View, request: VolumeCreate, ids: Ids) -> Plan:
         result={"volume": volume.name},
         hook=around("create", volume),
     )
+    return naming_peers(view, made, volume.bricks())
 
 
 def check_new(view: View, name: str) -> None:

@@ -22,6 +22,7 @@ from gd2raft.commands import (
 )
 from gd2raft.commands import volume_create as create
 from gd2raft.commands.hooked import around
+from gd2raft.commands.peer_names import naming_peers
 from gd2raft.commands.step_kinds import (
     BRICK_ONLINE,
     FILL_REPLICA,
@@ -318,7 +319,7 @@ def steps_and_changes(
     make = sizing.make(spots)
     facts = new_bricks.claims_with_facts(view, volume, fresh, len(looks) + len(make))
     first, after, last = in_order(view, volume, grown, fresh, good)
-    return Plan(
+    made = Plan(
         locks=(f"volume/{volume.name}",),
         claims=(
             *(new_bricks.claim(volume.name, b) for b in fresh),
@@ -340,6 +341,7 @@ def steps_and_changes(
         result={"volume": volume.name},
         hook=around("add-brick", grown),
     )
+    return naming_peers(view, made, fresh)
 
 
 def good_copies(

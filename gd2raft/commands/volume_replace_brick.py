@@ -27,6 +27,7 @@ from gd2raft.commands.new_bricks import (
     prepare_step,
     resolve,
 )
+from gd2raft.commands.peer_names import naming_peers
 from gd2raft.commands.step_kinds import HOLD_BRICK, HoldBrick
 from gd2raft.commands.volume_change import follow_on_peers
 from gd2raft.core import model, plan
@@ -82,7 +83,7 @@ def plan_replace(view: View, request: VolumeReplaceBrick, ids: Ids) -> Plan:
     checks = () if request.accept_loss else brick_change.nothing_lost(view, volume, [old])
     make = sizing.make(spots)
     changed = brick_change.with_brick(volume, old, new)
-    return Plan(
+    made = Plan(
         locks=(f"volume/{volume.name}",),
         claims=(claim(volume.name, new), *sizing.claims(volume.name, spots, filling=True)),
         before=(
@@ -105,6 +106,7 @@ def plan_replace(view: View, request: VolumeReplaceBrick, ids: Ids) -> Plan:
         ),
         result={"volume": volume.name},
     )
+    return naming_peers(view, made, [new])
 
 
 def spots_of(

@@ -61,7 +61,8 @@ CODES = (
         "No majority of the voters is reachable. Configuration changes are refused, but the "
         "configuration can still be read.",
         "Start gd2raft on more voters until a majority is online. With `store = etcd`, start more "
-        "etcd members instead. If the voters are permanently lost, see docs/operate/recovery.md.",
+        "etcd members instead. If the voters cannot come back soon, run "
+        "`gd2 cluster recover begin` on a surviving peer (see docs/operate/recovery.md).",
         "gd2 cluster status",
     ),
     Code(
@@ -248,6 +249,16 @@ CODES = (
         "gd2 peer list",
     ),
     Code(
+        "DISK_FAILED",
+        Severity.WARNING,
+        "The disk of a brick returns input/output errors, or its file system has shut down. The "
+        "brick's peer checks when the brick exits, and otherwise every 20 seconds.",
+        "Move the brick to a working disk with `gd2 volume replace-brick`. The finding shows the "
+        "command. If `dmesg` shows that only the file system is damaged, you can instead unmount, "
+        "repair and mount it.",
+        "ssh {peer} dmesg",
+    ),
+    Code(
         "BRICK_OFFLINE",
         Severity.WARNING,
         "A brick of a started volume is not running. The finding shows how the process exited and "
@@ -259,6 +270,18 @@ CODES = (
         "the brick's log on its peer. `gd2 volume start VOLUME force` retries at once, unless "
         "server quorum is lost.",
         "gd2 volume start {volume} force",
+    ),
+    Code(
+        "VOLUME_DEGRADED",
+        Severity.WARNING,
+        "Clients can use a volume, but a copy of its data is missing or out of date. A brick is "
+        "offline, its peer is offline, or self-heal has not finished. Another failure could make "
+        "files inaccessible. The finding shows how many files are known to need healing. That "
+        "number can rise while self-heal enters new directories. Writes in progress do not count.",
+        "Bring offline bricks back or replace them. Self-heal then runs automatically, and "
+        "`gd2 volume heal VOLUME` starts it at once. Do not stop other bricks of the volume until "
+        "the finding has cleared.",
+        "gd2 volume heal {volume} info summary",
     ),
     Code(
         "BRICK_HANGS",
@@ -475,6 +498,15 @@ CODES = (
         "gd2 volume tls {volume} status",
     ),
     Code(
+        "TWO_SERVERS",
+        Severity.INFO,
+        "The pool has two peers, and only one of them votes. The finding shows what happens to "
+        "configuration changes and to each volume when either peer fails "
+        "([two servers](../operate/two-servers.md)).",
+        "To let either server fail without a manual step, add a third peer as a tie-breaker with "
+        "`gd2 peer probe HOST`. It needs no bricks, so a small virtual machine is enough.",
+    ),
+    Code(
         "PLAIN_HTTP",
         Severity.INFO,
         "The API also accepts plain HTTP for older clients. Anyone on the network can read that "
@@ -491,6 +523,7 @@ ASKED_MAX = 50
 ON_REQUEST = frozenset(
     {"HISTORY_DIVERGED", "SINGLE_COPY", "PEER_DETACHED"}
     | {"DISK_FULL", "ETCD_FULL", "PEER_STRANGER", "LOG_LOST", "CLIENT_NO_DAEMON", "JOB_FAILING"}
+    | {"TWO_SERVERS"}
     | {"PEER_UNREACHABLE", "BRICK_UNREACHABLE", "CLIENT_CUT_OFF", "MOUNT_FAILED", "CLOCK_SKEW"}
 )
 """Codes that require querying other peers. A scrape never does that, so metrics omit them."""

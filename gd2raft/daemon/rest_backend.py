@@ -19,6 +19,7 @@ from gd2raft.core import model
 from gd2raft.core.findings import ASKED_MAX
 from gd2raft.core.kv import ABSENT, Commit, Event, Expect, Put
 from gd2raft.core.plan import (
+    REGAIN_QUORUM,
     Failed,
     Moved,
     OutcomeUnknown,
@@ -229,7 +230,7 @@ class DaemonApi:
             raise Unavailable(
                 str(error),
                 hint="omit ?consistency=linearizable to read this peer's local state (`gd2 "
-                "cluster export FILE local`)",
+                f"cluster export FILE local`), or {REGAIN_QUORUM}",
                 code=code,
             ) from error
         finally:

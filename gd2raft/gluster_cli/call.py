@@ -53,6 +53,7 @@ class Call:
         *,
         timeout_s: int = 110,
         key: str = "",
+        shows_warnings: bool = False,
     ) -> None:
         self.api = api
         self.values = values
@@ -60,6 +61,8 @@ class Call:
         self._ask = ask
         self._timeout_s = timeout_s
         self._key = key
+        self._shows_warnings = shows_warnings
+        self.warnings: list[str] = []
         self._requests = 0
         self._resolved: Mapping[str, Sequence[str]] = {}
 
@@ -128,10 +131,12 @@ class Call:
             query=query,
             body=body,
             idempotency_key=f"{self._key}/{self._requests}" if self._key else "",
+            shows_warnings=self._shows_warnings,
         )
         reply = await self._ask(request)
         if isinstance(reply.body, ErrorBody):
             raise as_error(reply)
+        self.warnings += reply.warnings
         return reply.body
 
 

@@ -14,7 +14,7 @@ import structlog
 
 from gd2raft.core.plan import CommandError, OutcomeUnknown
 from gd2raft.feature_context import FeatureContext
-from gd2raft.gluster_cli import wire
+from gd2raft.gluster_cli import advice, wire
 from gd2raft.gluster_cli.call import FAILED, NOT_SUPPORTED, Ask, Call, Refusal
 from gd2raft.gluster_cli.procedure import Procedure
 from gd2raft.gluster_cli.unheard import Unheard
@@ -64,13 +64,18 @@ class GlusterCli:
             said = Answer(values, -1, NOT_SUPPORTED, f"gd2raft has no procedure {procedure}")
         elif command.changes:
             said = await self._unheard.once(
-                caller, procedure, values, lambda key: self._run(procedure, command, values, key)
+                caller,
+                procedure,
+                values,
+                lambda key: self._run(caller, procedure, command, values, key),
             )
         else:
-            said = await self._run(procedure, command, values, "")
+            said = await self._run(caller, procedure, command, values, "")
         return wire.encode(procedure, said)
 
-    async def _run(self, procedure: int, command: Procedure, values: Values, key: str) -> Answer:
+    async def _run(
+        self, caller: Caller, procedure: int, command: Procedure, values: Values, key: str
+    ) -> Answer:
         call = Call(
             self._api,
             self._context,
@@ -78,15 +83,16 @@ class GlusterCli:
             values,
             timeout_s=patience(values),
             key=key,
+            shows_warnings=advice.shows_warnings(procedure, caller.connection),
         )
         echo = values if command.echo else {}
         try:
             await self._api.settled()
             await call.look_up_bricks()
-            return Answer({**echo, **await command.run(call)})
+            answer = Answer({**echo, **await command.run(call)})
         except Refusal as refusal:
             values = {**echo, **refusal.values}
-            return Answer(values, refusal.ret, refusal.errno, str(refusal))
+            answer = Answer(values, refusal.ret, refusal.errno, str(refusal))
         except CommandError as error:
             said = refusal_of(call, procedure, error, command.refusals)
             settled = error.code != OutcomeUnknown.code
@@ -100,6 +106,13 @@ class GlusterCli:
                 exc_info=error,
             )
             return Answer(echo, -1, FAILED, "internal error: the daemon's log has the details")
+        if answer.ret or not command.changes:
+            return answer
+        for warning in call.warnings:  # For most commands, only the log and XML can show it.
+            log.warning(
+                "a `gluster` command has a warning", command=values.get("cmd-str"), warning=warning
+            )
+        return advice.with_warnings(procedure, answer, call.warnings, caller.connection)
 
 
 def patience(values: Values) -> int:

@@ -14,6 +14,7 @@ from typing import NamedTuple
 
 from gd2raft.core.plan import CommandError, Failed
 from gd2raft.gluster_cli import brick_words as bricks
+from gd2raft.gluster_cli.advice import with_hint
 from gd2raft.gluster_cli.call import FAILED, Call, Refusal
 
 PROBE, DETACH, CREATE, DELETE, STOP, REBALANCE = 1, 2, 4, 7, 9, 11
@@ -183,7 +184,7 @@ WITHOUT_ERRNO = (REPLACE_BRICK, RESET_BRICK, GET)
 
 
 def refusal_of(call: Call, procedure: int, error: CommandError, own: Table) -> Refusal:
-    """Return a refusal with glusterd's message, or else with REST's message and hint.
+    """Return a refusal with glusterd's message, or else with REST's message, and REST's hint.
 
     `own` is the wording that the procedure brings itself.
     """
@@ -197,5 +198,4 @@ def refusal_of(call: Call, procedure: int, error: CommandError, own: Table) -> R
         number = FAILED
     if "takeover" in error.fields:  # glusterd's message would hide the reason.
         text = ""
-    ours = f"{error.message} ({error.hint})" if error.hint else error.message
-    return Refusal(text or ours, number, ret=ret)
+    return Refusal(with_hint(text, error), number, ret=ret)

@@ -16,6 +16,7 @@ from collections.abc import Mapping
 from typing import NamedTuple
 
 from gd2raft.core.volumes.brick_layout import INDEX, handle_of, is_entry
+from gd2raft.process.disk_errors import failure_of
 
 FULL_SHARE = 0.90
 SPACE_SHARE = 0.88
@@ -51,21 +52,24 @@ class Disk(NamedTuple):
 
     `percent` is the used space, or 0 unless the disk is nearly full. `due` maps the first files in
     the index to the time from which each is considered pending heal. `split` is true if a file with
-    a reported split-brain is in the index.
+    a reported split-brain is in the index. `failure` is the error with which the disk fails.
     """
 
     percent: int = 0
     heals: bool = False
     due: Mapping[str, float] = {}
     split: bool = False
+    failure: str = ""
 
 
 def look_at(brick: WatchedBrick, before: Disk, now: float) -> Disk:
     """Check the disk. A file is pending heal if it is in the index longer than a write takes."""
+    if failure := failure_of(brick.path):
+        return Disk(failure=failure)
     try:
         percent = percent_if_full(brick.path, before)
     except OSError:
-        return before._replace(due={})
+        return before._replace(due={}, failure="")
     comparable = 0 < len(before.due) < INDEX_READ_MAX  # No names are known after a restart.
     same_heal = before.heals and not (brick.lists_writes and comparable)
     due = {}

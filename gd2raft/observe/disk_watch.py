@@ -106,7 +106,7 @@ class DiskWatch:
         return crossed, time.thread_time() - began
 
     def _summary(self) -> object:
-        disks = {path: (d.percent, d.heals, d.split) for path, d in self.disks.items()}
+        disks = {path: (d.percent, d.heals, d.split, d.failure) for path, d in self.disks.items()}
         hanging = {path for path, pulse in self.pulses.items() if pulse.hangs}
         return disks, hanging, self.ending, self.notices
 

@@ -166,6 +166,8 @@ class LocalWatch:
                 used = f"{disk.percent} % used"
                 yield msgspec.structs.replace(plain, code="BRICK_FULL", why=used), disk.percent > 0
                 yield msgspec.structs.replace(plain, code="HEAL_PENDING"), disk.heals
+                if disk.failure:
+                    yield msgspec.structs.replace(plain, code="DISK_FAILED", why=disk.failure), True
                 if disk.split:
                     yield msgspec.structs.replace(plain, code="SPLIT_BRAIN"), True
         for notice in self._files.notices:

@@ -15,7 +15,7 @@ from typing import Any
 
 import msgspec
 
-from gd2raft.process import log_errors, procfs, programs
+from gd2raft.process import disk_errors, log_errors, procfs, programs
 from gd2raft.process.command_line import (
     GLUSTER_RUN,
     NO_LOG,
@@ -156,6 +156,11 @@ def find_program(name: str) -> str:
 
 def _check_brick(path: str) -> None:
     """Refuse a brick whose disk is missing. GlusterFS would only report a missing index."""
+    if failure := disk_errors.failure_of(path):
+        raise Refusal(
+            f"its disk has failed ({path}: {failure})",
+            "move the brick to a working disk with replace-brick; `gd2 health` shows the command",
+        )
     if os.path.isdir(os.path.join(path, ".glusterfs")):
         return
     found = "has no .glusterfs in it" if os.path.isdir(path) else "does not exist"

@@ -29,11 +29,10 @@ class LocalRequest(msgspec.Struct, frozen=True, kw_only=True):
     query: Mapping[str, str] = {}
     body: Mapping[str, Any] | None = None
     idempotency_key: str = ""
+    shows_warnings: bool = False
 
 
 class LocalCall(Call):
-    shows_warnings = False  # The `gluster` command cannot display warnings.
-
     def __init__(self, request: LocalRequest, api: Api, limits: Limits) -> None:
         values = {name: quote(value, safe="") for name, value in request.fields.items()}
         path = request.path.format(**values)
@@ -47,6 +46,7 @@ class LocalCall(Call):
             headers={"Idempotency-Key": key} if key else {},
         )
         self.user = request.user
+        self.shows_warnings = request.shows_warnings
         self._body = request.body
 
     async def body(self, *, any_type: bool = False) -> bytes:

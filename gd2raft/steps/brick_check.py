@@ -11,6 +11,7 @@ from collections.abc import Iterable, Mapping
 from gd2raft.commands.step_kinds import CHECK_BRICK, CheckBrick
 from gd2raft.core.volumes import options
 from gd2raft.gluster import tls_files, user_xlators
+from gd2raft.process import disk_errors
 from gd2raft.steps import brick_paths
 from gd2raft.steps.brick_prepare import INDICES
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, nothing_to_undo
@@ -77,6 +78,12 @@ def _check_mark(arguments: CheckBrick) -> bytes | None:
 
 def _check(arguments: CheckBrick, advice: str) -> None:
     path = arguments.path
+    if failure := disk_errors.failure_of(path):
+        raise StepFailed(
+            f"the disk of brick {path} of volume {arguments.volume} has failed: {failure}",
+            hint="repair its file system, or add force to continue without it and then move the "
+            "brick with replace-brick",
+        )
     found = _check_mark(arguments)
     if not os.path.isdir(path):
         what = "is not a directory" if os.path.lexists(path) else "does not exist"

@@ -46,9 +46,15 @@ def describe(
 ) -> ConnectionInfo:
     """Describe the two ends of a socket. Raise OSError if the remote end is already gone."""
     if sock.family == socket.AF_UNIX:
-        program = _program_behind(sock)
         return ConnectionInfo(
-            connection_id, "", 0, "", is_local=True, is_unix=True, program=program
+            connection_id,
+            "",
+            0,
+            "",
+            is_local=True,
+            is_unix=True,
+            program=_of_process(sock, "comm").strip(),
+            arguments=tuple(filter(None, _of_process(sock, "cmdline").split("\0"))),
         )
     peer, local = sock.getpeername(), sock.getsockname()
     host, here = canonical(peer[0]), canonical(local[0])
@@ -62,14 +68,13 @@ def describe(
     )
 
 
-def _program_behind(sock: socket.socket) -> str:
-    """Return the name of the process at the other end of a unix socket, or "" if it is unknown."""
+def _of_process(sock: socket.socket, file: str) -> str:
+    """Read a /proc file of the process at the other end of a unix socket, or return ""."""
     credentials = sock.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, CREDENTIALS.size)
     try:
-        name = Path(f"/proc/{CREDENTIALS.unpack(credentials)[0]}/comm").read_bytes()
+        return os.fsdecode(Path(f"/proc/{CREDENTIALS.unpack(credentials)[0]}/{file}").read_bytes())
     except OSError:
         return ""
-    return os.fsdecode(name).strip()
 
 
 def keep_alive(sock: socket.socket) -> None:

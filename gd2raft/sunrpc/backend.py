@@ -35,7 +35,8 @@ class ConnectionInfo(msgspec.Struct, frozen=True):
     """Describes the remote end of a connection.
 
     `id` is unique for the lifetime of the server. A unix socket has no addresses and is local.
-    `program` is the name of the process behind a unix socket, or "" if it is unknown.
+    `program` and `arguments` are the name and command line of the process behind a unix socket.
+    They are empty if the process is unknown.
     """
 
     id: int
@@ -46,6 +47,7 @@ class ConnectionInfo(msgspec.Struct, frozen=True):
     is_unix: bool = False
     local_port: int = 0
     program: str = ""
+    arguments: tuple[str, ...] = ()
 
 
 class GetspecRequest(msgspec.Struct, frozen=True):

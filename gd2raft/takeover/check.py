@@ -12,6 +12,7 @@ import msgspec
 
 from gd2raft.config import Config
 from gd2raft.core import model
+from gd2raft.core.monitoring import two_servers
 from gd2raft.core.pool import server_quorum
 from gd2raft.features.quota import records as quotas
 from gd2raft.takeover.folder import GlusterdFolder, GlusterdVolume
@@ -114,6 +115,8 @@ def notices(facts: Facts) -> Iterator[Problem]:
     """Yield warnings that do not prevent the takeover."""
     if facts.running is not None:
         yield from _of_processes(facts.folder, facts.running)
+    if facts.peers is not None and len(facts.peers) == 1:
+        yield _two_servers(facts.peers[0])
     for name in facts.healing:
         yield Problem(
             "heal",
@@ -147,8 +150,20 @@ def notices(facts: Facts) -> Iterator[Problem]:
         yield Problem(
             "bind-address",
             f"gd2raft will listen on {facts.config.clientaddress} only",
-            f"point gd2 to that address: export GD2_ENDPOINTS=http://{facts.config.clientaddress}",
+            f"use that address as the endpoint: export GD2_ENDPOINTS=http://{facts.config.clientaddress}",
         )
+
+
+def _two_servers(other: OtherPeer) -> Problem:
+    """Explain the roles in a pool of two, in which the peer that is taken over first votes."""
+    roles = (other.name, "this server") if other.over else ("this server", other.name)
+    return Problem(
+        "two-servers",
+        f"the pool has two servers, and only the one that is taken over first will vote. "
+        f"{two_servers.failures(*roles)} Bricks and mounts on the survivor keep running",
+        "to let either server fail without a manual step, install gd2raft on a third machine "
+        "without bricks after the takeover, and add it as a tie-breaker: gd2 peer probe HOST",
+    )
 
 
 def _of_processes(folder: GlusterdFolder, running: frozenset[str]) -> Iterator[Problem]:

@@ -63,7 +63,7 @@ def test_a_brick_is_named_as_its_volume_was_made() -> None:
     bricks = tuple(msgspec.structs.replace(b, host=f"store{b.index}") for b in volume.bricks())
     subvols = (msgspec.structs.replace(volume.subvols[0], bricks=bricks),)
     view = pool(**{model.volume_key("v1"): msgspec.structs.replace(volume, subvols=subvols)})
-    assert [f.name for f in findings(view, seen(bricks_down={"b1": ""}))] == ["store0:/b"]
+    assert [f.name for f in findings(view, seen(bricks_down={"b1": ""}))] == ["store0:/b", "v1"]
 
 
 def test_every_error_says_what_to_type() -> None:
@@ -79,7 +79,10 @@ def test_the_worst_come_first() -> None:
 
 
 def test_a_volume_is_offline_when_its_clients_miss_their_quorum() -> None:
-    assert codes(findings(pool(), seen(bricks_down={"b1": ""}))) == ["BRICK_OFFLINE"]
+    assert codes(findings(pool(), seen(bricks_down={"b1": ""}))) == [
+        "BRICK_OFFLINE",
+        "VOLUME_DEGRADED",
+    ]
     two = codes(findings(pool(), seen(bricks_down={"b1": "", "b2": ""})))
     assert two == ["VOLUME_OFFLINE", "BRICK_OFFLINE", "BRICK_OFFLINE"]
 

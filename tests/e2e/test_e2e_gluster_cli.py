@@ -72,7 +72,9 @@ def test_a_volume_lives_its_life_by_the_gluster_command(pool: Pool) -> None:
     assert xml(peer, "volume", "info", "gv0").findtext("opErrno") == "30806"
     used = refused(peer, "volume", "create", "gv0", f"{bricks[1]}/none/deeper").err
     assert f"failed: Staging failed on {pool[1].address}. Error: " in used
-    assert used.endswith(("No such file or directory \n", "is already part of a volume\n"))
+    words, hint = used.splitlines()
+    assert words.endswith(("No such file or directory ", "is already part of a volume"))
+    assert hint.startswith("Hint: ")
 
 
 def test_healing_and_profiles_are_told(pool: Pool) -> None:

@@ -193,7 +193,7 @@ def test_refusals_are_in_glusterds_words(
 ) -> None:
     rest.create("v1", force=True)
     ret, _, text, _ = gluster(procedure, values)
-    assert (ret, text) == (-1, words)
+    assert (ret, text.partition("\nHint: ")[0]) == (-1, words)
 
 
 def test_a_brick_that_is_down_keeps_its_row_and_one_that_is_unknown_has_none(

@@ -16,7 +16,9 @@ def health(rest: Rest) -> dict:
     rest.do(lambda: rest.api.put(model.GLOBAL_OPTIONS, closed))
     answer = rest.get("/v1/health")
     assert answer.status == 200, answer.body
-    return answer.json
+    # Every pool of two has this notice.
+    findings = [f for f in answer.json["findings"] if f["code"] != "TWO_SERVERS"]
+    return answer.json | {"findings": findings}
 
 
 def offline(rest: Rest) -> None:

@@ -123,3 +123,17 @@ def test_a_brick_and_a_quota_daemon_that_do_not_run_are_noted() -> None:
     told = noted("/bricks/rep", "gluster/quotad")
     assert told.keys() == {"brick-down", "quota-daemon-down"}
     assert told["brick-down"].endswith(": /bricks/rep") and " rep " in told["quota-daemon-down"]
+
+
+@pytest.mark.parametrize(
+    ("over", "voter", "learner"), [(False, "this server", "peer2"), (True, "peer2", "this server")]
+)
+def test_the_owner_of_two_servers_learns_what_each_failure_means(
+    over: bool, voter: str, learner: str
+) -> None:
+    other = check.OtherPeer("id", "peer2", True, check.IN_CLUSTER, over)
+    (notice,) = check.notices(check.Facts(folder=folder.read(RECORDED), peers=(other,)))
+    assert f"If {voter} fails, they are refused" in notice.message
+    assert f"`gd2 cluster recover begin` on {learner}" in notice.message
+    assert "tie-breaker" in notice.hint
+    assert not list(check.notices(check.Facts(folder=folder.read(RECORDED), peers=(other, other))))

@@ -15,7 +15,7 @@ import msgspec
 from gd2raft.core import model
 from gd2raft.core.findings import BY_NAME, CODES, About, Finding, brick_name
 from gd2raft.core.glusterd import takeover
-from gd2raft.core.monitoring import feature_checks, webhooks
+from gd2raft.core.monitoring import feature_checks, redundancy, two_servers, webhooks
 from gd2raft.core.monitoring.conditions import MACHINE, POOL, Condition, of_peers
 from gd2raft.core.monitoring.reachability import find_brick
 from gd2raft.core.pool import feature_levels
@@ -59,6 +59,8 @@ class Seen(msgspec.Struct, frozen=True, kw_only=True):
     bricks_down: Maps the id of each brick that its peer reports as down to the reason. It covers
         started volumes only, and says nothing about the bricks of offline peers.
     asked: The peers that were queried for `notices`. For the others, stored conditions are used.
+    voter_ids: The voters, or nothing if the store is etcd.
+    pending_heals: The number of entries in each brick's heal index, for the bricks that were asked.
     quorum_lost_at: The time in epoch seconds, or 0 if unknown.
     """
 
@@ -72,6 +74,8 @@ class Seen(msgspec.Struct, frozen=True, kw_only=True):
     failing: Sequence[FailingPart] = ()
     asked: AbstractSet[str] = frozenset()
     quorum_lost_at: float = 0.0
+    voter_ids: Sequence[str] = ()
+    pending_heals: Mapping[str, int] = {}
 
 
 def findings(view: model.View, seen: Seen, unreachable: Iterable[Finding] = ()) -> list[Finding]:
@@ -84,8 +88,12 @@ def findings(view: model.View, seen: Seen, unreachable: Iterable[Finding] = ()) 
     }
     down = dict(seen.bricks_down)
     down |= {c.brick: c.why for c in said.values() if c.code == "BRICK_OFFLINE"}
+    failed = {c.brick: c for c in said.values() if c.code == "DISK_FAILED"}
+    down = dict.fromkeys(failed, "its disk has failed") | down
+    sources = {c.brick for c in said.values() if c.code == "HEAL_PENDING"}
     found = [
         *_of_pool(view, seen),
+        *two_servers.notice(view, seen.voter_ids),
         *_of_peers(view, seen),
         *unreachable,
         *_of_devices(view),
@@ -99,7 +107,9 @@ def findings(view: model.View, seen: Seen, unreachable: Iterable[Finding] = ()) 
     ]
     for volume in view.volumes():
         if volume.state is model.VolumeState.STARTED:
-            found += _of_volume(view, volume, down)
+            found += _of_volume(view, volume, down, failed)
+            copies = redundancy.copies_of(volume, down.keys(), seen.online, sources)
+            found += redundancy.degraded(view, volume, copies, seen.pending_heals)
             found += _of_volume_tls(volume)
             found += _of_unknown_bricks(volume, down, seen, said)
     found = [finding if finding.since else _dated(finding, said) for finding in found]
@@ -116,6 +126,13 @@ def _rank(name: str) -> int:
 def reset_bricks(view: model.View) -> list[str]:
     """Return the ids of bricks stopped by reset-brick. Their conditions appear seconds later."""
     return [brick.id for volume in view.volumes() for brick in volume.bricks() if brick.reset]
+
+
+def healing_volumes(view: model.View) -> list[model.Volume]:
+    """Return the volumes that have a brick with pending heals."""
+    conditions = (c for peer in of_peers(view).values() for c in peer.found)
+    names = {condition.volume for condition in conditions if condition.code == "HEAL_PENDING"}
+    return list(filter(None, map(view.volume, sorted(names))))
 
 
 Said = Mapping[tuple[str, str, str], Condition]
@@ -295,7 +312,7 @@ def _of_volume_tls(volume: model.Volume) -> Iterator[Finding]:
 
 
 def _of_volume(
-    view: model.View, volume: model.Volume, down: Mapping[str, str]
+    view: model.View, volume: model.Volume, down: Mapping[str, str], failed: Mapping[str, Condition]
 ) -> Iterator[Finding]:
     if not down:
         return
@@ -311,6 +328,11 @@ def _of_volume(
             what = f"volume {volume.name}: brick {name}{cause}"
             commit = shlex.join(("gd2", "volume", "reset-brick", volume.name, name, "commit"))
             do = f"When its disk is ready, run: {commit}" if brick.reset else ""
+            if (disk := failed.get(brick.id)) is not None and not brick.reset:
+                do = redundancy.replace_disk(view, volume, brick)
+                text = f"volume {volume.name}: the disk of brick {name} has failed: {disk.why}"
+                place = (name, brick.peer_id, volume.name)
+                yield Finding("DISK_FAILED", text, About.BRICK, *place, disk.since, do)
             yield Finding(
                 "BRICK_OFFLINE", what, About.BRICK, name, brick.peer_id, volume.name, do=do
             )

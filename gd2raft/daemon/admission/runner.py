@@ -63,9 +63,7 @@ class AdmissionRunner:
             raise
         for finish in (entry.finish for entry in entries if entry.finish):
             warnings += await _after_command(finish(context, request))
-        if not shows_warnings:
-            return done
-        for warn in (entry.warnings for entry in entries if entry.warnings):
+        for warn in (entry.warnings for entry in entries if entry.warnings and shows_warnings):
             warnings += await _after_command(warn(context, request))
         return msgspec.structs.replace(done, warnings=(*done.warnings, *warnings))
 

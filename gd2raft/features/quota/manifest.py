@@ -8,6 +8,7 @@ from gd2raft.extension.feature import Feature
 from gd2raft.features.quota import (
     admission,
     crawl,
+    exceeded,
     gluster_cli,
     gluster_list,
     limit_step,
@@ -29,7 +30,7 @@ from gd2raft.features.quota.records import QuotaLimits
 
 FEATURE = Feature(
     name="quota",
-    records=(KeySpace(model.QUOTAS, QuotaLimits),),
+    records=(KeySpace(model.QUOTAS, QuotaLimits), KeySpace(exceeded.KEY, exceeded.AllReached)),
     commands=[each.COMMAND for each in (enable, disable, edit, inodes_enable, limit, remove)],
     amend={
         "volume-clone": amendments.refuse_clone,
@@ -37,12 +38,13 @@ FEATURE = Feature(
         "volume-expand": amendments.limit_new_bricks,
         "volume-reset": amendments.keep_deem_statfs,
     },
+    health=(exceeded.CHECK,),
     admission=(admission.RESOLVE_PATH,),
     routes=rest.ROUTES,
     gluster_cli={gluster_cli.NUMBER: gluster_cli.PROCEDURE},
     steps=(limit_step.STEP, root_step.STEP),
-    queries=(queries.RESOLVE, queries.USED, queries.COUNTING),
+    queries=(queries.RESOLVE, queries.USED, queries.COUNTING, exceeded.ON_BRICKS),
     services=(QUOTAD.service(),),
     volfiles=(QUOTAD.volfiles(), crawl.VOLFILES),
-    controllers=(crawl.CONTROLLER, gluster_list.CONTROLLER),
+    controllers=(crawl.CONTROLLER, gluster_list.CONTROLLER, exceeded.CONTROLLER),
 )

@@ -61,6 +61,11 @@ def used_of(folder: Path) -> Used | None:
         if error.errno == errno.ENODATA:
             return None
         raise
+    return parse_used(value)
+
+
+def parse_used(value: bytes) -> Used:
+    """Parse the attribute SIZE, which has no counts unless inode quota is supported."""
     size, files, directories = (
         struct.unpack(">qqq", value)
         if len(value) == 24

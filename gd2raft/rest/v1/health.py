@@ -25,6 +25,8 @@ from gd2raft.rest.v1.jobs import all_jobs
 
 SAY_THEMSELVES = 2
 """The feature level from which daemons record their own problems in core.conditions."""
+HEALING_ASKED_MAX, COUNT_S = 20, 2.0
+"""Heal progress is shown for this many volumes, if their peers answer within this time."""
 ROUTES = Routes()
 
 
@@ -176,10 +178,11 @@ async def look(call: Call, status: Mapping[str, Any], quorum_lost_at: float) -> 
     """Collect this peer's observations of the pool and the reports of other peers."""
     api, view = call.api, call.view()
     asked = volumes_to_ask_for(view)
-    disks_full, notices, failing, facts = await asyncio.gather(
+    disks_full, notices, failing, pending, facts = await asyncio.gather(
         api.full_disks(),
         api.notices(),
         failing_parts(call),
+        pending_heals(call),
         asyncio.gather(*(api.brick_facts(volume) for volume in asked)),
     )
     down = {
@@ -197,6 +200,8 @@ async def look(call: Call, status: Mapping[str, Any], quorum_lost_at: float) -> 
         notices=[Notice(n["code"], n["peer"], n["what"]) for n in notices],
         bricks_down=dict.fromkeys(health_checks.reset_bricks(view), "") | down,
         failing=failing,
+        voter_ids=status["voters"],
+        pending_heals=pending,
     )
 
 
@@ -208,6 +213,21 @@ def volumes_to_ask_for(view: model.View) -> list[model.Volume]:
         for volume in (view.volumes() if old else ())
         if volume.state is model.VolumeState.STARTED and old & set(volume.peer_ids())
     ]
+
+
+async def pending_heals(call: Call) -> dict[str, int]:
+    """Return the size of each brick's heal index, for the volumes that are being healed."""
+    volumes = health_checks.healing_volumes(call.view())[:HEALING_ASKED_MAX]
+    answers = await asyncio.gather(
+        *(call.api.ask(v, "heal-count", {}, peers=v.peer_ids(), timeout_s=COUNT_S) for v in volumes)
+    )
+    return {
+        brick: counted.get("entries", 0)
+        for by_peer in answers
+        for answer in by_peer.values()
+        if not answer.error
+        for brick, counted in answer.value.items()
+    }
 
 
 async def failing_parts(call: Call) -> list[FailingPart]:
