@@ -6,6 +6,7 @@ from typing import Any
 
 from gd2cli.client import NOBODY, Answer
 from gd2cli.problems import CONFLICT, OLDER_DAEMON, Problem, clean
+from gd2cli.progress import progress
 from gd2cli.session import Session
 
 
@@ -17,7 +18,13 @@ def first_peer(session: Session) -> Session:
 
 
 def assessment(session: Session) -> Answer:
-    return session.get("cluster", "recovery")
+    return _get(session, "cluster", "recovery")
+
+
+def _get(session: Session, *path: str) -> Answer:
+    """Read without the warning that the peer has no quorum, which is why the command was run."""
+    with progress(session.what):
+        return session.client.get(*path)
 
 
 def needs_files(problem: Problem) -> bool:
@@ -41,7 +48,7 @@ def begin(session: Session, answer: Answer) -> None:
 
 def keep(session: Session, peer: str) -> None:
     if not session.settings.script:
-        session.confirm(_choice_text(session.get("cluster", "histories", peer).data))
+        session.confirm(_choice_text(_get(session, "cluster", "histories", peer).data))
     answer = session.write("POST", "cluster", "histories", peer, "keep")
     session.show(answer, _chosen_text if session.settings.script else _kept_text)
 

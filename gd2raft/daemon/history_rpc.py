@@ -22,7 +22,7 @@ class HistoryRpc:
     def handlers(self) -> Handlers:
         return {
             methods.HISTORY_COMPARE: self.on_compare,
-            methods.HISTORY_STATE: lambda c, m: self._continuity().states.on_request(c, m),
+            methods.HISTORY_STATE: self.on_state,
             methods.HISTORY_KEEP: self.on_keep,
             methods.FOLLOW_STORED: self.on_stored,
         }
@@ -34,16 +34,25 @@ class HistoryRpc:
             connection, query, trusted=self._trusts(connection, query.proof)
         )
 
+    async def on_state(
+        self, connection: Connection, request: methods.SnapshotRequest
+    ) -> methods.SnapshotChunk:
+        self._require_trust(connection, request.proof)
+        return await self._continuity().states.on_request(connection, request)
+
     async def on_keep(self, connection: Connection, choice: methods.HistoryChoice) -> methods.Empty:
         await self._pool.switched()
-        if not self._trusts(connection, choice.proof):
-            raise RpcRefusal("no-member", "this peer does not know the peer that asks")
+        self._require_trust(connection, choice.proof)
         await self._continuity().keep(Other(choice.peer_id, choice.address))
         return methods.Empty()
 
     def on_stored(self, connection: Connection, stored: methods.Stored) -> methods.StoredReply:
         copy = self._pool.member.second_copy
         return copy.on_stored(connection, stored) if copy else methods.StoredReply(False)
+
+    def _require_trust(self, connection: Connection, proof: bytes) -> None:
+        if not self._trusts(connection, proof):
+            raise RpcRefusal("no-member", "this method is only for members of the pool")
 
     def _trusts(self, connection: Connection, proof: bytes) -> bool:
         """Return whether the caller is a member, or may have joined after this peer's backup.

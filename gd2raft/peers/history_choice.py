@@ -17,7 +17,6 @@ from gd2raft.peers.pool_membership import PoolMembership
 from gd2raft.peers.recovery_listener import RecoveryListener
 from gd2raft.rest.recovery_backend import ChoiceInfo, DiscardedInfo
 from gd2raft.rpc.errors import RpcRefusal
-from gd2raft.store.interface import StoreError
 from gd2raft.store.raft import history, snapshot
 from gd2raft.store.raft.errors import StorageError
 from gd2raft.store.raft.raft_store import RaftStore
@@ -65,12 +64,13 @@ class HistoryChoice:
         """Wait for a leader, so that the next command works."""
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(SETTLE_S):
-                while True:
-                    await self._pool.switched()
-                    with contextlib.suppress(StoreError):
-                        await self._pool.store.linearizable(timeout_s=1.0)
-                        return
+                while not self._is_settled():  # noqa: ASYNC110 (the member may be replaced)
                     await asyncio.sleep(POLL_S)
+
+    def _is_settled(self) -> bool:
+        status = self._pool.store.status()
+        led = bool(status.leader) and status.quorum
+        return led and self._pool.current and not self._pool.switching.locked()
 
 
 def _find(member: Member, continuity: Continuity, text: str) -> Other:

@@ -84,7 +84,7 @@ class HistoryClient:
         """Raises one of UNREACHABLE."""
         state = PeerState()
         async with self._connected(other) as connection:
-            await fetch_snapshot(connection, state, methods.HISTORY_STATE)
+            await fetch_snapshot(connection, state, methods.HISTORY_STATE, self._proof())
         return state
 
     async def keep(self, other: Other, kept: Other) -> None:

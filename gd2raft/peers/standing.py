@@ -77,7 +77,8 @@ class Standing:
         if view.peer(connection.peer.peer_id) is not None:
             return False  # The guest connected with this id before the real peer joined.
         about_itself = (methods.FOLLOW_OPEN, methods.JOIN_ASK, methods.HISTORY_COMPARE)
-        if method in about_itself or connection.link.guest_key == key:
+        checks_secret = (methods.HISTORY_STATE, methods.HISTORY_KEEP)
+        if method in (*about_itself, *checks_secret) or connection.link.guest_key == key:
             return True
         return not secret_rotation.changed_at(view)
 

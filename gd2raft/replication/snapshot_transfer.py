@@ -64,12 +64,15 @@ async def fetch_snapshot(
     connection: Connection,
     sink: SnapshotSink,
     method: Method[methods.SnapshotRequest, methods.SnapshotChunk] = methods.FOLLOW_SNAPSHOT,
+    proof: bytes = b"",
 ) -> None:
     """Fetch a log snapshot over the connection and install it.
 
     Raises RpcError, or the store's error if the store rejects the snapshot.
     """
-    first = await connection.call(method, methods.SnapshotRequest(0), timeout_s=CHUNK_TIMEOUT_S)
+    first = await connection.call(
+        method, methods.SnapshotRequest(0, proof), timeout_s=CHUNK_TIMEOUT_S
+    )
 
     async def chunks() -> AsyncIterator[bytes]:
         chunk, number = first, 0
@@ -77,7 +80,7 @@ async def fetch_snapshot(
             yield chunk.data
             number += 1
             chunk = await connection.call(
-                method, methods.SnapshotRequest(number), timeout_s=CHUNK_TIMEOUT_S
+                method, methods.SnapshotRequest(number, proof), timeout_s=CHUNK_TIMEOUT_S
             )
 
     log.info("fetching a log snapshot", upstream=connection.peer.peer_id)

@@ -164,9 +164,13 @@ class HistoryChoice(Message, frozen=True, array_like=True):
 
 
 class SnapshotRequest(Message, frozen=True, array_like=True):
-    """Requests the next chunk of this connection's log snapshot. `number` counts from 0."""
+    """Requests the next chunk of this connection's log snapshot. `number` counts from 0.
+
+    `proof` is used only by history.state, as in history.compare.
+    """
 
     number: Index
+    proof: Secret = b""
 
 
 class SnapshotChunk(Message, frozen=True, array_like=True):
@@ -477,6 +481,6 @@ JOB_PROGRESS = Method(50, "job.progress", JobQuery, Answer, guest=True)
 PEER_REACH = Method(60, "peer.reach", ReachQuery, ReachAnswer)
 VOLUME_CLIENTS = Method(61, "volume.clients", VolumeQuery, Answer)
 HISTORY_COMPARE = Method(70, "history.compare", HistoryQuery, HistoryAnswer, guest=True)
-HISTORY_STATE = Method(71, "history.state", SnapshotRequest, SnapshotChunk)
+HISTORY_STATE = Method(71, "history.state", SnapshotRequest, SnapshotChunk, guest=True)
 HISTORY_KEEP = Method(72, "history.keep", HistoryChoice, Empty, guest=True)
 PartMethod = Method[Revocation, Empty]

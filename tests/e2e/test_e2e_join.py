@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import shutil
 from pathlib import Path
+from typing import Any
 
 import pytest
 from kit.machine import run_well
@@ -88,7 +89,13 @@ def test_the_printed_line_is_piped_to_a_machine_without_dns(make_pool: MakePool)
     pool.whole()
 
 
-def heard(files: Path, by: Peer, name: str = "", key: bytes = b"") -> str:
+def heard(
+    files: Path,
+    by: Peer,
+    name: str = "",
+    key: bytes = b"",
+    call: tuple[Any, Any] = (methods.PEER_STATE, methods.Empty()),
+) -> str:
     """What a peer says to who asks its RPC with the files of a state folder: "yes", or a code."""
     was = identity.load(files)
     assert was is not None
@@ -99,7 +106,7 @@ def heard(files: Path, by: Peer, name: str = "", key: bytes = b"") -> str:
         policy = HelloPolicy(lambda: hello, lambda _: key or was.key())
         connections = ConnectionPool(policy, {}, tls=lambda: tls.dialer)
         try:
-            await connections.call(f"{by}:{PEER_PORT}", methods.PEER_STATE, methods.Empty(), 20)
+            await connections.call(f"{by}:{PEER_PORT}", *call, 20)
         except (HelloRefused, RemoteError) as error:
             return error.code
         finally:
@@ -127,6 +134,11 @@ def test_what_a_detached_machine_kept_is_worthless_and_no_request_fails_meanwhil
         first.must("POST", "/v1/users", {"name": "ann", "role": "viewer"})["secret"]
     )
     assert heard(files, first, "a-guest") == "yes"
+    for call in (
+        (methods.HISTORY_STATE, methods.SnapshotRequest(0)),
+        (methods.HISTORY_KEEP, methods.HistoryChoice(first.id, first.address)),
+    ):
+        assert heard(files, first, "a-guest", call=call) == "no-member"
 
     def ann_is_told(authority: Path) -> str:
         who = "--user", "ann", "--secret-file", tmp_path / "ann", "--cacert", authority

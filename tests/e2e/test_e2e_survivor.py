@@ -208,7 +208,7 @@ def test_both_detached_voters_of_three_stop_serving(make_pool: MakePool, togethe
     survivor.start().ready()
     for peer in lost:
         peer.ready() if together else peer.start().ready()
-        until(lambda peer=peer: "PEER_DETACHED" in findings(peer), f"{peer} was told")
+        until(lambda peer=peer: "PEER_DETACHED" in findings(peer), f"{peer} reports its detach")
         until(lambda peer=peer: not peer.brick_pids(), f"{peer} runs no brick")
     set_option(survivor, "v", "user.a", "1")
 

@@ -325,6 +325,12 @@ size_t gd2_write_frames(uint8_t *out, size_t room, struct gd2_frames *message)
 /* Check text limits and set omitted fields to their defaults. With `strict`, no field may follow an omitted one. */
 static bool complete_snapshot_request(struct gd2_snapshot_request *m, bool strict)
 {
+	if (!m->proof_present) {
+		if (strict && (m->unknown_count))
+			return false;
+		m->proof = (struct zcbor_string){.value = (const uint8_t *)"", .len = 0};
+		m->proof_present = true;
+	}
 	(void)strict;
 	m->unknown_count = 0;
 	return true;

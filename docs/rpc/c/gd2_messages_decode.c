@@ -36,6 +36,7 @@ static bool decode_repeated_gd2_follow_request_mark(zcbor_state_t *state, uint64
 static bool decode_repeated_gd2_follow_request_checksum(zcbor_state_t *state, uint64_t *result);
 static bool decode_repeated_gd2_follow_reply_leader(zcbor_state_t *state, struct zcbor_string *result);
 static bool decode_repeated_gd2_follow_reply_leader_address(zcbor_state_t *state, struct zcbor_string *result);
+static bool decode_repeated_gd2_snapshot_request_proof(zcbor_state_t *state, struct zcbor_string *result);
 static bool decode_repeated_gd2_snapshot_chunk_meta(zcbor_state_t *state, struct zcbor_string *result);
 static bool decode_repeated_gd2_missed_term(zcbor_state_t *state, uint64_t *result);
 static bool decode_repeated_gd2_missed_mark(zcbor_state_t *state, uint64_t *result);
@@ -268,6 +269,19 @@ static bool decode_repeated_gd2_follow_reply_leader_address(
 	bool res = (((zcbor_tstr_decode(state, (&(*result))))
 	&& ((((*result).len >= 0)
 	&& ((*result).len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool decode_repeated_gd2_snapshot_request_proof(
+		zcbor_state_t *state, struct zcbor_string *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_bstr_decode(state, (&(*result))))
+	&& ((((*result).len >= 0)
+	&& ((*result).len <= 1024)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))));
 
 	log_result(state, res, __func__);
 	return res;
@@ -1969,6 +1983,7 @@ static bool decode_gd2_snapshot_request(
 
 	bool res = (((zcbor_list_start_decode(state) && ((((zcbor_uint64_decode(state, (&(*result).number_field)))
 	&& ((((*result).number_field <= INT64_MAX)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false)))
+	&& zcbor_present_decode(&((*result).proof_present), (zcbor_decoder_t *)decode_repeated_gd2_snapshot_request_proof, state, (&(*result).proof))
 	&& zcbor_multi_decode(0, 64, &(*result).unknown_count, (zcbor_decoder_t *)zcbor_any_skip, state, NULL, 0)) || (zcbor_list_map_end_force_decode(state), false)) && zcbor_list_end_decode(state))));
 
 	if (false) {
@@ -1976,6 +1991,7 @@ static bool decode_gd2_snapshot_request(
 		 * A compiler error here means a bug in zcbor.
 		 */
 		zcbor_any_skip(state, NULL);
+		decode_repeated_gd2_snapshot_request_proof(state, (&(*result).proof));
 	}
 
 	log_result(state, res, __func__);

@@ -36,6 +36,7 @@ static bool encode_repeated_gd2_follow_request_mark(zcbor_state_t *state, const 
 static bool encode_repeated_gd2_follow_request_checksum(zcbor_state_t *state, const uint64_t *input);
 static bool encode_repeated_gd2_follow_reply_leader(zcbor_state_t *state, const struct zcbor_string *input);
 static bool encode_repeated_gd2_follow_reply_leader_address(zcbor_state_t *state, const struct zcbor_string *input);
+static bool encode_repeated_gd2_snapshot_request_proof(zcbor_state_t *state, const struct zcbor_string *input);
 static bool encode_repeated_gd2_snapshot_chunk_meta(zcbor_state_t *state, const struct zcbor_string *input);
 static bool encode_repeated_gd2_missed_term(zcbor_state_t *state, const uint64_t *input);
 static bool encode_repeated_gd2_missed_mark(zcbor_state_t *state, const uint64_t *input);
@@ -268,6 +269,19 @@ static bool encode_repeated_gd2_follow_reply_leader_address(
 	bool res = ((((((*input).len >= 0)
 	&& ((*input).len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
 	&& (zcbor_tstr_encode(state, (&(*input))))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool encode_repeated_gd2_snapshot_request_proof(
+		zcbor_state_t *state, const struct zcbor_string *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = ((((((*input).len >= 0)
+	&& ((*input).len <= 1024)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
+	&& (zcbor_bstr_encode(state, (&(*input))))));
 
 	log_result(state, res, __func__);
 	return res;
@@ -1564,9 +1578,10 @@ static bool encode_gd2_snapshot_request(
 {
 	zcbor_log("%s\r\n", __func__);
 
-	bool res = (((zcbor_list_start_encode(state, 65) && (((((((*input).number_field <= INT64_MAX)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
+	bool res = (((zcbor_list_start_encode(state, 66) && (((((((*input).number_field <= INT64_MAX)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
 	&& (zcbor_uint64_encode(state, (&(*input).number_field))))
-	&& zcbor_multi_encode_minmax(0, 64, &(*input).unknown_count, (zcbor_encoder_t *)zcbor_nil_put, state, NULL, 0)) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 65))));
+	&& (!(*input).proof_present || encode_repeated_gd2_snapshot_request_proof(state, (&(*input).proof)))
+	&& zcbor_multi_encode_minmax(0, 64, &(*input).unknown_count, (zcbor_encoder_t *)zcbor_nil_put, state, NULL, 0)) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 66))));
 
 	log_result(state, res, __func__);
 	return res;

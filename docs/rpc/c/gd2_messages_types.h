@@ -97,6 +97,8 @@ struct gd2_frame_message {
 
 struct gd2_snapshot_request {
 	uint64_t number_field;
+	struct zcbor_string proof;
+	bool proof_present;
 	size_t unknown_count;
 };
 
