@@ -7,16 +7,16 @@ from typing import Any
 from gd2raft.commands import lookup
 from gd2raft.gluster_cli.call import Call, Refusal
 from gd2raft.gluster_cli.wire import Values
-from gd2raft.rest.v1.diagnostics import SECTIONS
+from gd2raft.rest.v1.diagnostics import DUMPED, SECTIONS
 from gd2raft.rest.v1.maintenance import ClearedLocks, RotatedLog
 
 
 async def statedump(call: Call) -> Values:
     """Dump the state of the bricks or of quotad. `options` is a space-separated list."""
     words = call.values.get("options", "").split()
-    if unknown := [word for word in words if word not in (*SECTIONS, "quotad")]:
+    if unknown := [word for word in words if word not in (*SECTIONS, *DUMPED)]:
         raise Refusal(f"statedump has no option {unknown[0]}")
-    what = "quotad" if "quotad" in words else "bricks"
+    what = next((word for word in words if word in DUMPED), "bricks")
     body: dict[str, Any] = {what: True, "sections": [w for w in words if w in SECTIONS]}
     await call.change("POST", "/v1/volumes/{volume}/statedump", body)
     return {}

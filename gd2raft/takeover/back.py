@@ -25,13 +25,13 @@ from gd2raft.core.glusterd import takeover
 from gd2raft.core.kv import Items
 from gd2raft.core.pool.server_quorum import asks
 from gd2raft.durable_files import write_durably
+from gd2raft.gluster import glusterd_directory as glusterd
 from gd2raft.peers import identity as identities
 from gd2raft.peers import takeover_arrival
 from gd2raft.process.inherited import FOLDER as INHERITED
 from gd2raft.recovery import recover
 from gd2raft.recovery.recover import stopped
 from gd2raft.store.raft.errors import StorageError
-from gd2raft.takeover import folder as glusterd
 from gd2raft.takeover import (
     glusterd_run,
     outdated,

@@ -15,7 +15,7 @@ from gd2raft.core import model
 from gd2raft.core.monitoring import two_servers
 from gd2raft.core.pool import server_quorum
 from gd2raft.features.quota import records as quotas
-from gd2raft.takeover.folder import GlusterdFolder, GlusterdVolume
+from gd2raft.gluster.glusterd_directory import GlusterdFolder, GlusterdVolume
 from gd2raft.takeover.records import TYPES, volume_of
 
 IN_CLUSTER = "Peer in Cluster"

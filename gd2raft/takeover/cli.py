@@ -16,6 +16,7 @@ from gd2raft import config as configuration
 from gd2raft.certificates.issuing import CannotIssue
 from gd2raft.config import Config
 from gd2raft.core.wording import counted
+from gd2raft.gluster.glusterd_directory import FolderError
 from gd2raft.peers.identity import IdentityError
 from gd2raft.recovery.recover import RecoveryRefused
 from gd2raft.store.raft.errors import StorageError
@@ -25,7 +26,6 @@ from gd2raft.takeover import journal as journals
 from gd2raft.takeover import look, quotad_filter, settings
 from gd2raft.takeover import run as running
 from gd2raft.takeover import status as states
-from gd2raft.takeover.folder import FolderError
 from gd2raft.takeover.journal import JournalError, TakeoverRefused
 from gd2raft.takeover.services import ServiceError
 

@@ -10,9 +10,9 @@ import os
 from pathlib import Path
 
 from gd2raft.config import Config, default_of
+from gd2raft.core.glusterd.workdir import WORKDIR
 from gd2raft.peers import identity
 from gd2raft.takeover import journal
-from gd2raft.takeover.folder import WORKDIR
 from gd2raft.takeover.services import VOLFILE
 
 

@@ -14,9 +14,9 @@ from pathlib import Path
 import xxhash
 
 from gd2raft.gluster import glusterd_files
+from gd2raft.gluster.glusterd_directory import Values, parse, text_of
 from gd2raft.process import procfs
 from gd2raft.process.command_line import GLUSTER_RUN, CommandLine
-from gd2raft.takeover.folder import Values, parse, text_of
 
 SERVICES = ("shd/", "gluster/")
 

@@ -11,10 +11,11 @@ from concurrent.futures import ThreadPoolExecutor
 from gd2raft.config import Config
 from gd2raft.core.volumes.brick_layout import INDEX, is_entry
 from gd2raft.core.volumes.options import is_user_option
+from gd2raft.gluster import glusterd_directory as folder
 from gd2raft.peers import identity
 from gd2raft.process import procfs
 from gd2raft.process.command_line import GLUSTER_RUN
-from gd2raft.takeover import folder, journal, quotad_filter, rebalances, services, settings, stock
+from gd2raft.takeover import journal, quotad_filter, rebalances, services, settings, stock
 from gd2raft.takeover.check import HERE, Copies, Facts
 from gd2raft.takeover.records import is_option
 from gd2volgen import tables

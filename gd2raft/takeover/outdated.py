@@ -10,9 +10,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 
-from gd2raft.takeover import folder, stock
+from gd2raft.gluster import glusterd_directory as folder
+from gd2raft.gluster.glusterd_directory import GlusterdFolder, GlusterdVolume
+from gd2raft.takeover import stock
 from gd2raft.takeover.check import NOT_COMPARED
-from gd2raft.takeover.folder import GlusterdFolder, GlusterdVolume
 from gd2raft.takeover.records import is_option, volume_of
 from gd2raft.takeover.way_back import Files
 

@@ -10,9 +10,9 @@ import time
 from collections.abc import Sequence
 
 from gd2raft.core.pool.server_quorum import TYPE
+from gd2raft.gluster.glusterd_directory import GlusterdFolder
 from gd2raft.takeover import stock
 from gd2raft.takeover.check import IN_CLUSTER
-from gd2raft.takeover.folder import GlusterdFolder
 from gd2raft.takeover.services import ServiceError
 
 CONNECT_S, POLL_S = 30.0, 0.3

@@ -15,9 +15,9 @@ from gd2raft.core.volumes.option_values import truth
 from gd2raft.durable_files import write_durably
 from gd2raft.features.quota import records as quotas
 from gd2raft.features.quota.quotad import ALL_VOLUMES, quotad_overflows, quotad_volfile
+from gd2raft.gluster.glusterd_directory import GlusterdFolder
 from gd2raft.gluster.volgen_input import Describer
 from gd2raft.process import installed
-from gd2raft.takeover.folder import GlusterdFolder
 from gd2raft.takeover.journal import TakeoverRefused
 from gd2raft.takeover.records import STATES
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from gd2raft.core import model
 from gd2raft.core.volumes import jobs
-from gd2raft.takeover.folder import GlusterdFolder, GlusterdVolume, Values
+from gd2raft.gluster.glusterd_directory import GlusterdFolder, GlusterdVolume, Values
 
 NO_ID = "00000000-0000-0000-0000-000000000000"
 REBALANCE = "19"

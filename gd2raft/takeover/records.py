@@ -16,8 +16,8 @@ from gd2raft.core import model
 from gd2raft.core.glusterd import takeover, workdir
 from gd2raft.core.kv import Commit, KeyValueState, Operation, Put
 from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
+from gd2raft.gluster.glusterd_directory import GlusterdFolder, GlusterdVolume, Values
 from gd2raft.takeover import rebalances
-from gd2raft.takeover.folder import GlusterdFolder, GlusterdVolume, Values
 
 TYPES = {str(number): kind for kind, number in workdir.TYPES.items()}
 STATES = {str(number): state for state, number in workdir.STATES.items()}

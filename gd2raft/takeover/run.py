@@ -24,7 +24,9 @@ from gd2raft.core import model
 from gd2raft.core.glusterd import glusterd_versions, takeover
 from gd2raft.core.pool.server_quorum import TYPE as QUORUM_TYPE
 from gd2raft.durable_files import write_durably
+from gd2raft.features.quota import takeover as limits
 from gd2raft.features.quota.quotad import QUOTAD
+from gd2raft.gluster import glusterd_directory as glusterd
 from gd2raft.peers import identity as identities
 from gd2raft.peers import takeover_arrival
 from gd2raft.peers.identity import Identity, raft_folder
@@ -35,7 +37,6 @@ from gd2raft.takeover import (
     back,
     check,
     joining,
-    limits,
     look,
     quorum,
     quotad_filter,
@@ -46,7 +47,6 @@ from gd2raft.takeover import (
     stock,
     way_back,
 )
-from gd2raft.takeover import folder as glusterd
 from gd2raft.takeover import journal as journals
 from gd2raft.takeover.journal import Journal, TakeoverRefused
 

@@ -15,8 +15,10 @@ import msgspec
 
 from gd2raft.config import CLIENT_PORT, FROM_GLUSTERD, PEER_PORT, Config, default_of, join_address
 from gd2raft.core.addresses import is_any
+from gd2raft.core.glusterd.workdir import WORKDIR
 from gd2raft.durable_files import write_durably
-from gd2raft.takeover import folder, services
+from gd2raft.gluster import glusterd_directory as folder
+from gd2raft.takeover import services
 
 PORT, BIND = "transport.socket.listen-port", "transport.socket.bind-address"
 FAMILY, SOCKET = "transport.address-family", "glusterd-sockfile"
@@ -33,7 +35,7 @@ def read(volfile: Path = Path(services.VOLFILE)) -> dict[str, str]:
 
 
 def workdir(options: Mapping[str, str]) -> Path:
-    return Path(options.get("working-directory", folder.WORKDIR))
+    return Path(options.get("working-directory", WORKDIR))
 
 
 def port(options: Mapping[str, str]) -> int:

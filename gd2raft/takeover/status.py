@@ -11,9 +11,9 @@ from pathlib import Path
 import msgspec
 
 from gd2raft.config import Config
+from gd2raft.gluster import glusterd_directory as glusterd
 from gd2raft.peers import takeover_arrival
 from gd2raft.takeover import back, services, settings, stock
-from gd2raft.takeover import folder as glusterd
 from gd2raft.takeover import journal as journals
 from gd2raft.takeover.journal import TakeoverRefused
 from gd2raft.takeover.stock import Owner

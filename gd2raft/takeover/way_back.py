@@ -19,14 +19,14 @@ from gd2raft.core.pool.server_quorum import TYPE as QUORUM_TYPE
 from gd2raft.core.volumes.gluster_versions import GLUSTERFS_11
 from gd2raft.features.quota import conf_file as quota_conf
 from gd2raft.features.quota import records as quotas
-from gd2raft.takeover import rebalances
-from gd2raft.takeover.folder import (
+from gd2raft.gluster.glusterd_directory import (
     GlusterdFolder,
     GlusterdVolume,
     Values,
     parse,
     text_of,
 )
+from gd2raft.takeover import rebalances
 from gd2raft.takeover.records import (
     OPTIONS_VERSION,
     is_option,

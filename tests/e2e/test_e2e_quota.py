@@ -168,6 +168,8 @@ def a_limit_of_files_is_enforced(pool: Pool, mount: Mount) -> None:
 def quotad_is_started_again_and_adopted(pool: Pool, mount: Mount) -> None:
     peer = pool[0]
     (first,) = quotads(peer)
+    dumped = peer.must("POST", "/v1/volumes/v1/statedump", {"quotad": True})
+    assert {"key": "gluster/quotad", "pid": first} in [d for one in dumped for d in one["dumps"]]
     peer.kill_process(first)
     until(lambda: quotads(peer) - {first}, "quotad runs again")
     assert (

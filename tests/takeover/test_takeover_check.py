@@ -8,7 +8,8 @@ from pathlib import Path
 import pytest
 
 from gd2raft import config
-from gd2raft.takeover import check, folder, settings
+from gd2raft.gluster import glusterd_directory as folder
+from gd2raft.takeover import check, settings
 
 pytestmark = pytest.mark.fast
 

@@ -12,8 +12,9 @@ from gd2raft.core import model
 from gd2raft.core.glusterd import glusterd_versions, takeover
 from gd2raft.core.volumes import jobs
 from gd2raft.features.quota import records as quotas
+from gd2raft.gluster import glusterd_directory as folder
 from gd2raft.gluster_cli.peers import names_of
-from gd2raft.takeover import folder, rebalances, records, way_back
+from gd2raft.takeover import rebalances, records, way_back
 
 pytestmark = pytest.mark.fast
 

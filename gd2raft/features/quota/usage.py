@@ -48,15 +48,15 @@ def gfid_of(root: Path, path: str) -> str:
     return str(uuid.UUID(os.getxattr(place, GFID).decode().rstrip("\0")))
 
 
-def path_of(folder: Path) -> str:
+def path_of(directory: Path) -> str:
     """Return the current path of a directory that was opened by gfid. Raises OSError."""
-    return os.getxattr(folder, ANCESTRY).decode(errors="replace").rstrip("\0") or "/"
+    return os.getxattr(directory, ANCESTRY).decode(errors="replace").rstrip("\0") or "/"
 
 
-def used_of(folder: Path) -> Used | None:
+def used_of(directory: Path) -> Used | None:
     """Return the directory's usage, or None if it is not counted yet. Raises OSError."""
     try:
-        value = os.getxattr(folder, SIZE)
+        value = os.getxattr(directory, SIZE)
     except OSError as error:
         if error.errno == errno.ENODATA:
             return None

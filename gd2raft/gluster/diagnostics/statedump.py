@@ -68,8 +68,7 @@ def _keys(context: FeatureContext, volume: model.Volume, what: list[str]) -> Ite
         yield from (b.path for b in context.bricks(volume))
     if "shd" in what:
         yield f"shd/{volume.name}"
-    if "quotad" in what:
-        yield "gluster/quotad"
+    yield from (s.key_for(volume) for s in context.services if s.process_name in what)
 
 
 def _write(options: Path, sections: list[str]) -> None:

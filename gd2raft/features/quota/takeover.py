@@ -19,15 +19,15 @@ from gd2raft.features.quota.commands.common import OBJECTS, PREFIX, USAGE
 from gd2raft.features.quota.crawl import FOLDER as CRAWLS
 from gd2raft.features.quota.crawl import Note, write_note
 from gd2raft.features.quota.records import Bound, QuotaLimit
-from gd2raft.takeover.folder import GlusterdFolder, GlusterdVolume
+from gd2raft.gluster.glusterd_directory import GlusterdFolder, GlusterdVolume
 
 
-def records(folder: GlusterdFolder) -> dict[str, model.Record]:
+def records(directory: GlusterdFolder) -> dict[str, model.Record]:
     """Return the records of all limits by key, omitting directories that no longer exist."""
     found: dict[str, model.Record] = {}
-    for volume in folder.volumes:
+    for volume in directory.volumes:
         buckets: dict[str, tuple[QuotaLimit, ...]] = {}
-        for limit in of(volume, [Path(path) for path in folder.own_bricks(volume)]):
+        for limit in of(volume, [Path(path) for path in directory.own_bricks(volume)]):
             key = quotas.bucket_key(volume.name, limit.id)
             buckets[key] = (*buckets.get(key, ()), limit)
         found |= {key: quotas.QuotaLimits(limits=limits) for key, limits in buckets.items()}
@@ -41,31 +41,31 @@ def of(volume: GlusterdVolume, bricks: list[Path]) -> list[QuotaLimit]:
     return [limit for limit in found if limit is not None]
 
 
-def counted(state: Path, folder: GlusterdFolder) -> None:
+def counted(state: Path, directory: GlusterdFolder) -> None:
     """Record that glusterd has crawled this peer's bricks, so that gd2raft does not repeat it."""
-    for volume in folder.volumes:
+    for volume in directory.volumes:
         if volume.info.get(quotas.ON) == "on":
             version = int(volume.info.get("quota-version", "0"))
-            for path in folder.own_bricks(volume):
+            for path in directory.own_bricks(volume):
                 write_note(state / CRAWLS, Note(volume.info["volume-id"], path, version, done=True))
 
 
 def _limit(bricks: list[Path], gfid: str, version: str) -> QuotaLimit | None:
     for brick in bricks:
-        folder = brick / handle_of(gfid)
-        if folder.is_dir():
-            usage = _bound(folder, f"{PREFIX}{USAGE}.{version}")
-            objects = _bound(folder, f"{PREFIX}{OBJECTS}.{version}")
-            path = "/" + os.path.relpath(os.path.realpath(folder), os.path.realpath(brick))
+        directory = brick / handle_of(gfid)
+        if directory.is_dir():
+            usage = _bound(directory, f"{PREFIX}{USAGE}.{version}")
+            objects = _bound(directory, f"{PREFIX}{OBJECTS}.{version}")
+            path = "/" + os.path.relpath(os.path.realpath(directory), os.path.realpath(brick))
             return QuotaLimit(
                 id=gfid, path="/" if path == "/." else path, usage=usage, objects=objects
             )
     return None
 
 
-def _bound(folder: Path, name: str) -> Bound | None:
+def _bound(directory: Path, name: str) -> Bound | None:
     try:
-        hard, soft = struct.unpack_from(">qq", os.getxattr(folder, name))
+        hard, soft = struct.unpack_from(">qq", os.getxattr(directory, name))
     except (OSError, struct.error):
         return None
     return Bound(hard=hard, soft=soft) if hard > 0 else None

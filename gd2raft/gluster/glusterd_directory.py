@@ -13,7 +13,6 @@ import msgspec
 
 Values = dict[str, str]
 
-WORKDIR = "/var/lib/glusterd"
 UPGRADE = "glusterd.upgrade"
 """If this file is missing from its directory, glusterd regenerates all volfiles at startup."""
 
