@@ -2,6 +2,6 @@
 
 from gd2raft import moved_modules
 
-__version__ = "0.5.0"
+__version__ = "0.6.0"
 
 moved_modules.install()
