@@ -6,6 +6,7 @@ This module performs no I/O.
 from __future__ import annotations
 
 import json
+from collections import Counter
 from collections.abc import Mapping
 from typing import Any, TypeVar
 
@@ -74,8 +75,7 @@ def to_request(type_: type[Q], given: Mapping[str, Any]) -> Q:
 def _pairs(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
     found = dict(pairs)
     if len(found) != len(pairs):
-        names = [name for name, _ in pairs]
-        twice = next(name for name in names if names.count(name) > 1)
+        [(twice, _)] = Counter(name for name, _ in pairs).most_common(1)
         raise ValueError(f"field {twice[:100]!r} is given twice")
     return found
 
