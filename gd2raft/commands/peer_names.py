@@ -33,9 +33,13 @@ def _replaces(view: View, peer: model.Peer, found: FoundPeer) -> bool:
     """Return whether the probed name should replace the IP address that the peer is known by.
 
     This requires all daemons to support bricks that keep running under a peer's other names.
+    A peer that got this name from its bricks (`named_by_bricks`) is still reached by its address.
     """
+    name = canonical(found.hostname)
+    reached_by = {canonical(model.host_of(address)) for address in peer.addresses}
+    from_bricks = name == canonical(peer.hostname) and name not in reached_by
     return (
-        ip_address(peer.hostname) is not None
+        (ip_address(peer.hostname) is not None or from_bricks)
         and ip_address(found.hostname) is None
         and enabled(view, "chosen-hosts")
     )

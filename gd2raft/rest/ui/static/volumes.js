@@ -40,7 +40,7 @@ export function findings_of(volume, findings = all_findings()) {
 }
 
 // Warnings that leave all of a volume's bricks and copies intact.
-const INTACT = { BRICK_FULL: "nearly full", CERTIFICATE_ENDS: "certificate expiring", JOB_FAILING: "job failing" };
+const INTACT = { BRICK_FULL: "nearly full", CERTIFICATE_ENDS: "certificate expiring", JOB_FAILING: "job failing", QUOTA_EXCEEDED: "over quota" };
 
 // Return the volume's state as [colour, label].
 export function state_of(volume, findings) {

@@ -1,0 +1,72 @@
+"""brick.compare on real directories, with pages so small that every comparison needs several."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import shutil
+from pathlib import Path
+from typing import Any
+
+import msgspec
+import pytest
+
+from gd2raft.commands.step_kinds import CompareBricks
+from gd2raft.core.volumes.copy_comparison import Member
+from gd2raft.gluster.diagnostics import brick_listing
+from gd2raft.gluster.pending_marks import PENDING
+from gd2raft.steps import brick_compare
+from gd2raft.steps.step import StepFailed
+
+pytestmark = pytest.mark.fast
+
+FILES = ("a/b/c", "a/b-c", "a.b", "a/z", "m", "z/y/x", os.fsdecode(b"z/\xff"))
+
+
+class Context:
+    async def ask_peer(self, peer_id: str, volume: str, ask: str, arguments: Any) -> Any:
+        listing = await brick_listing.read(msgspec.convert(arguments, brick_listing.Wanted))
+        return msgspec.json.decode(msgspec.json.encode(listing))
+
+
+@pytest.fixture
+def bricks(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> tuple[Path, Path]:
+    monkeypatch.setattr(brick_listing, "PAGE_ENTRIES_MAX", 2)
+    good = tmp_path / "good"
+    for name in FILES:
+        (good / name).parent.mkdir(parents=True, exist_ok=True)
+        (good / name).write_text("old")
+        os.utime(good / name, (1000, 1000))
+    return good, shutil.copytree(good, tmp_path / "back")
+
+
+def compare(good: Path, back: Path) -> None:
+    members = [
+        Member(peer_id="p", path=str(path), name=path.name, client=path.name, returning=returning)
+        for path, returning in ((good, False), (back, True))
+    ]
+    arguments = CompareBricks(volume="v", members=members, remedy="")
+    asyncio.run(brick_compare.do(Context(), arguments))  # type: ignore[arg-type]
+
+
+@pytest.mark.parametrize("number", range(len(FILES)))
+@pytest.mark.parametrize("deleted", [False, True])
+def test_a_difference_anywhere_is_refused_unless_it_is_marked_for_that_brick(
+    bricks: tuple[Path, Path], number: int, deleted: bool
+) -> None:
+    file = bricks[0] / FILES[number]
+    if deleted:
+        file.unlink()
+    else:
+        file.write_text("new")
+    marked = file.parent if deleted else file
+    os.setxattr(marked, "trusted.afr.another", PENDING)
+    with pytest.raises(StepFailed, match="brick back holds a stale copy"):
+        compare(*bricks)
+    os.setxattr(marked, "trusted.afr.back", PENDING)
+    compare(*bricks)
+
+
+def test_other_times_alone_do_not_make_a_copy_stale(bricks: tuple[Path, Path]) -> None:
+    (bricks[0] / "m").touch()
+    compare(*bricks)
