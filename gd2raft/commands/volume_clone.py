@@ -25,7 +25,7 @@ from gd2raft.commands.step_kinds import (
     FreezeStorage,
     PrepareBrick,
 )
-from gd2raft.core import model, plan
+from gd2raft.core import model, plan, retired
 from gd2raft.core.findings import brick_name
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.storage import devices, placement
@@ -220,3 +220,7 @@ COMMAND = Command(
     summary="Create a point-in-time copy of a volume whose bricks are on loop devices.",
     audited=("volume",),
 )
+
+
+def __getattr__(name: str) -> object:
+    return retired.lookup(__name__, name)

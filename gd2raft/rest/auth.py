@@ -126,7 +126,7 @@ def _token(header: str | None) -> str:
     if not header:
         raise refusal(
             "a token is required",
-            "send the header `Authorization: Bearer TOKEN`; gd2 creates the token from the file "
+            "send the header `Authorization: Bearer TOKEN`; the token is signed with the secret in "
             "`auth` in the daemon's state directory",
         )
     scheme, _, token = header.partition(" ")

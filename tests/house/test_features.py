@@ -31,6 +31,7 @@ def files_naming(pattern: str) -> list[str]:
         str(file)
         for file in files
         if file.parts[0] not in ("features", "takeover")
+        and file != Path("core/retired.py")  # Frozen names that only older extensions use.
         and re.search(pattern, (PACKAGE / file).read_text(), re.IGNORECASE)
         and any(re.search(pattern, name, re.IGNORECASE) for name in names_in(PACKAGE / file))
     ]

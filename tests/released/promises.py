@@ -7,6 +7,7 @@ Each line is one promise. A release keeps its list; a later one may have more li
 
 from __future__ import annotations
 
+import ast
 import asyncio
 import json
 import re
@@ -216,3 +217,17 @@ def steps() -> Iterator[str]:
         yield f"peers: step {name}"
         for field in msgspec.structs.fields(step.kind.arguments):
             yield f"peers: step {name} takes {field.encode_name}"
+
+
+def names() -> list[str]:
+    """Return "MODULE NAME" for each public name that one of `modules` defines."""
+    found = set()
+    for module in modules():
+        file = ROOT / f"{module.replace('.', '/')}.py"
+        for node in ast.parse(file.read_text()).body if file.exists() else ():
+            if isinstance(node, ast.Assign | ast.AnnAssign):
+                stored = (n for n in ast.walk(node) if isinstance(getattr(n, "ctx", 0), ast.Store))
+                found |= {(module, n.id) for n in stored if hasattr(n, "id") and n.col_offset == 0}
+            elif hasattr(node, "name"):
+                found.add((module, node.name))
+    return sorted(f"{module} {name}" for module, name in found if not name.startswith("_"))

@@ -32,6 +32,14 @@ def test_every_released_module_can_be_imported() -> None:
     assert not gone, "add these modules to MOVED in gd2raft/moved_modules.py"
 
 
+def test_every_public_name_of_a_released_module_can_be_imported() -> None:
+    lines = [line for file in HERE.glob("*/names.txt") for line in file.read_text().splitlines()]
+    assert len(lines) > 1000
+    pairs = (line.split() for line in lines)
+    gone = [(m, name) for m, name in pairs if not hasattr(importlib.import_module(m), name)]
+    assert not gone, "keep these names, if necessary in gd2raft/core/retired.py"
+
+
 def test_an_old_path_gives_the_module_itself_and_not_a_copy() -> None:
     for old, new in MOVED.items():
         module = importlib.import_module(old)

@@ -11,6 +11,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Literal
 
+from gd2raft.core import retired
+
 TEXT_TYPE = "text/plain; version=0.0.4; charset=utf-8"
 _ESCAPES = str.maketrans({"\\": r"\\", '"': r"\"", "\n": r"\n"})
 
@@ -52,3 +54,7 @@ class Piece:
             self._text = self._render().encode()
         self._key = key
         return self._text
+
+
+def __getattr__(name: str) -> object:
+    return retired.lookup(__name__, name)

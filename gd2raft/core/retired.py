@@ -1,0 +1,111 @@
+"""Names that release 0.5.0 offered to extensions and that gd2raft itself no longer uses.
+
+They keep their released values. A module that once had one of them forwards to `lookup` from its
+`__getattr__`, so `from MODULE import NAME` keeps working. Do not use them in new code.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from gd2raft.core import model
+from gd2raft.core.plan import Refused
+
+NAMES: Mapping[str, str] = {
+    "peer-add": "PEER_ATTACH",
+    "peers-add": "PEER_ATTACH",
+    "peer-remove": "PEER_DETACH",
+    "volume-expand": "VOLUME_ADD_BRICK",
+    "volume-replace-brick": "BRICK_REPLACE",
+    "volume-reset-brick-start": "BRICK_RESET_START",
+    "volume-reset-brick-commit": "BRICK_RESET_COMMIT",
+    "remove-brick-start": "VOLUME_REMOVE_BRICK_START",
+    "remove-brick-commit": "VOLUME_REMOVE_BRICK_COMMIT",
+    "remove-brick-stop": "VOLUME_REMOVE_BRICK_STOP",
+    "rebalance-start": "VOLUME_REBALANCE_START",
+    "rebalance-stop": "VOLUME_REBALANCE_STOP",
+    "quota-limit": "QUOTA_SET_USAGE_LIMIT",
+    "quota-remove": "QUOTA_REMOVE_USAGE_LIMIT",
+}
+
+ARGUMENTS: Mapping[str, str] = {
+    "bitrot-edit": "signing_time signer_threads scrub_throttle scrub_frequency scrub",
+    "cluster-voters": "voters replace_after_s",
+    "device-add": "peer device size tags",
+    "device-edit": "peer device state",
+    "device-remove": "peer device force",
+    "device-resync": "peer device",
+    "device-tags": "peer device change_type tags",
+    "health-mute": "seconds",
+    "option-group-create": "name",
+    "option-group-delete": "group",
+    "client-rekey": "action force",
+    "peer-edit": "zone address state tags",
+    "peer-remove": "force keep_secret",
+    "peer-replace": "addresses force",
+    "quota-edit": "default_soft_limit soft_timeout hard_timeout alert_time",
+    "quota-limit": "path size objects soft_percent",
+    "quota-remove": "path objects",
+    "rebalance-start": "option",
+    "remove-brick-commit": "replica force",
+    "remove-brick-start": "bricks replica",
+    "remove-brick-stop": "bricks",
+    "takeover-back": "peer",
+    "transaction-abort": "transaction",
+    "transaction-forget": "transaction",
+    "transaction-resume": "transaction",
+    "user-add": "volume",
+    "volume-clone": "volume",
+    "volume-edit": "metadata delete_metadata",
+    "volume-expand": "replica arbiter size",
+    "volume-reset-brick-commit": "peerid path",
+    "volume-reset-brick-start": "peerid path",
+    "volume-start": "force_start_bricks",
+    "volume-tls": "tls",
+}
+
+QUOTA = ("features.quota", "features.inode-quota")
+
+
+def name_of(command: str) -> str:
+    """Return the event name of a command of release 0.5.0."""
+    return NAMES.get(command) or command.upper().replace("-", "_")
+
+
+def check_no_quota(source: model.Volume) -> None:
+    """Refuse a volume that has quota."""
+    if any(source.options.get(name, "off") not in ("off", "disable") for name in QUOTA):
+        raise Refused(
+            f"volume {source.name} has quota, and its limits and usage cannot be cloned",
+            hint=f"if you do not need them, run `gd2 volume quota {source.name} disable`",
+            code="quota",
+        )
+
+
+class Validity:
+    """A counter of changes, with the monotonic time until which cached values are valid."""
+
+    def __init__(self) -> None:
+        self.changes = 0
+        self.until = 0.0
+
+    def invalidate(self) -> None:
+        self.changes += 1
+
+
+RETIRED: Mapping[str, Mapping[str, object]] = {
+    "gd2raft.commands.volume_clone": {"QUOTA": QUOTA, "check_no_quota": check_no_quota},
+    "gd2raft.core.monitoring.exposition": {"Validity": Validity},
+    "gd2raft.core.transactions.command_events": {
+        "NAMES": NAMES,
+        "ARGUMENTS": ARGUMENTS,
+        "name_of": name_of,
+    },
+}
+
+
+def lookup(module: str, name: str) -> object:
+    """Return a retired name of the module, or raise AttributeError."""
+    if name not in RETIRED[module]:
+        raise AttributeError(f"module {module!r} has no attribute {name!r}")
+    return RETIRED[module][name]
