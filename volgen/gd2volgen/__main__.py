@@ -51,13 +51,13 @@ def _parser() -> argparse.ArgumentParser:
 
 
 def _render(paths: Sequence[Path]) -> int:
-    *sources, folder = paths
+    *sources, directory = paths
     if not sources:
         raise DescriptionError("give at least one VOLUME.json, followed by the output directory")
     files = render.all_volfiles(_read(sources))
-    folder.mkdir(parents=True, exist_ok=True)
+    directory.mkdir(parents=True, exist_ok=True)
     for name, text in files.items():
-        (folder / name).write_text(text, encoding="utf-8")
+        (directory / name).write_text(text, encoding="utf-8")
     return 0
 
 

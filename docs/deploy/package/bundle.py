@@ -80,10 +80,10 @@ def locked(names: set[str]) -> str:
 
 def dependencies() -> list[Path]:
     requirements = locked(needed("gd2raft", set()))
-    folder = (
+    directory = (
         KEPT / hashlib.sha256(f"{sys.version_info[:2]} {requirements}".encode()).hexdigest()[:16]
     )
-    if not folder.exists():
+    if not directory.exists():
         shutil.rmtree(KEPT, ignore_errors=True)
         KEPT.mkdir(parents=True)
         (KEPT / "requirements.txt").write_text(requirements)
@@ -92,8 +92,8 @@ def dependencies() -> list[Path]:
         if not from_downloads(words):
             print("bundle: fetching the locked wheels (once)", file=sys.stderr)
             run(words)
-        new.rename(folder)
-    return sorted(folder.glob("*.whl"))
+        new.rename(directory)
+    return sorted(directory.glob("*.whl"))
 
 
 def from_downloads(words: list[str]) -> bool:
@@ -102,10 +102,10 @@ def from_downloads(words: list[str]) -> bool:
     return not subprocess.run(offline, capture_output=True, timeout=BUILD_S).returncode
 
 
-def own_wheel(folder: Path) -> Path:
-    shutil.rmtree(folder, ignore_errors=True)
-    run([*PIP, "--wheel-dir", str(folder), str(ROOT)])
-    return next(folder.glob("gd2raft-*.whl"))
+def own_wheel(directory: Path) -> Path:
+    shutil.rmtree(directory, ignore_errors=True)
+    run([*PIP, "--wheel-dir", str(directory), str(ROOT)])
+    return next(directory.glob("gd2raft-*.whl"))
 
 
 def run(words: list[str]) -> None:

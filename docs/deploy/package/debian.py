@@ -75,15 +75,15 @@ def wheels_for(python: tuple[int, int], here: list[Path]) -> list[Path]:
         return here
     same = [wheel for wheel in here if fits(wheel, python)]
     absent = {bundle.normal(wheel.name.split("-")[0]) for wheel in here if wheel not in same}
-    folder = here[0].parent.with_name(f"{here[0].parent.name}-{names(python)}")
-    if absent and not folder.exists():
+    directory = here[0].parent.with_name(f"{here[0].parent.name}-{names(python)}")
+    if absent and not directory.exists():
         print(f"package: fetching wheels for Python {names(python)} (once)", file=sys.stderr)
-        download(bundle.locked(absent), python, folder)
-    return sorted([*same, *folder.glob("*.whl")])
+        download(bundle.locked(absent), python, directory)
+    return sorted([*same, *directory.glob("*.whl")])
 
 
-def download(requirements: str, python: tuple[int, int], folder: Path) -> None:
-    new = folder.with_suffix(".new")
+def download(requirements: str, python: tuple[int, int], directory: Path) -> None:
+    new = directory.with_suffix(".new")
     shutil.rmtree(new, ignore_errors=True)
     with tempfile.NamedTemporaryFile("w", suffix=".txt") as file:
         file.write(requirements)
@@ -94,7 +94,7 @@ def download(requirements: str, python: tuple[int, int], folder: Path) -> None:
         words += [f"--abi=cp{python[0]}{python[1]}", "--abi=abi3", "--abi=none"]
         words += [f"--platform={platform}" for platform in platform_tags()]
         bundle.run([*words, "-r", file.name])
-    new.rename(folder)
+    new.rename(directory)
 
 
 # ---- the tree of files
@@ -128,16 +128,16 @@ def lay_out(root: Path, own: Path, here: list[Path]) -> None:
 
 
 def programs(root: Path) -> None:
-    folder = root / HOME / "bin"
-    folder.mkdir()
-    (folder / "python3").symlink_to("/usr/bin/python3")
+    directory = root / HOME / "bin"
+    directory.mkdir()
+    (directory / "python3").symlink_to("/usr/bin/python3")
     (root / "usr/bin").mkdir()
     for name, module in PROGRAMS.items():
         text = (
             f"#!/{HOME}/bin/python3\nimport sys\n\nfrom {module} import main\n\nsys.exit(main())\n"
         )
-        (folder / name).write_text(text)
-        (folder / name).chmod(0o755)
+        (directory / name).write_text(text)
+        (directory / name).chmod(0o755)
         (root / "usr/bin" / name).symlink_to(f"../lib/gd2raft/bin/{name}")
 
 
@@ -157,12 +157,12 @@ def files_of_the_machine(root: Path, own: Path) -> None:
 
 
 def documentation(root: Path) -> None:
-    folder = root / "usr/share/doc/gd2raft"
-    write(folder / "copyright", (PARTS / "copyright").read_bytes())
+    directory = root / "usr/share/doc/gd2raft"
+    write(directory / "copyright", (PARTS / "copyright").read_bytes())
     entry = f"gd2raft ({version('gd2raft')}) stable; urgency=medium\n\n  * See CHANGELOG.md.\n\n"
     entry += f" -- {maintainer()}  {committed('%cD')}\n"
-    write(folder / "changelog.gz", packed(entry.encode()))
-    write(folder / "CHANGELOG.md.gz", packed((bundle.ROOT / "CHANGELOG.md").read_bytes()))
+    write(directory / "changelog.gz", packed(entry.encode()))
+    write(directory / "CHANGELOG.md.gz", packed((bundle.ROOT / "CHANGELOG.md").read_bytes()))
     write(root / "usr/share/lintian/overrides/gd2raft", (PARTS / "lintian-overrides").read_bytes())
 
 
@@ -191,13 +191,13 @@ def maintainer() -> str:
 
 
 def control(root: Path, wheels: list[Path]) -> None:
-    folder = root / "DEBIAN"
-    folder.mkdir()
+    directory = root / "DEBIAN"
+    directory.mkdir()
     architecture = subprocess.run(
         ["dpkg", "--print-architecture"], check=True, capture_output=True, text=True
     ).stdout.strip()
     files = sorted(
-        path for path in root.rglob("*") if path.is_file() and folder not in path.parents
+        path for path in root.rglob("*") if path.is_file() and directory not in path.parents
     )
     told = {
         "VERSION": version("gd2raft"),
@@ -210,13 +210,13 @@ def control(root: Path, wheels: list[Path]) -> None:
     text = (PARTS / "control").read_text()
     for key, value in told.items():
         text = text.replace(f"@{key}@", value)
-    (folder / "control").write_text(text)
+    (directory / "control").write_text(text)
     conffiles = [path for path in files if path.is_relative_to(root / "etc")]
-    (folder / "conffiles").write_text("".join(f"/{f.relative_to(root)}\n" for f in conffiles))
+    (directory / "conffiles").write_text("".join(f"/{f.relative_to(root)}\n" for f in conffiles))
     for name in ("preinst", "postinst", "prerm", "postrm"):
-        (folder / name).write_bytes((PARTS / name).read_bytes())
-        (folder / name).chmod(0o755)
-    (folder / "md5sums").write_text(md5sums(root, files))
+        (directory / name).write_bytes((PARTS / name).read_bytes())
+        (directory / name).chmod(0o755)
+    (directory / "md5sums").write_text(md5sums(root, files))
 
 
 def md5sums(root: Path, files: list[Path]) -> str:

@@ -15,7 +15,7 @@ from hatchling.builders.hooks.plugin.interface import BuildHookInterface
 
 
 class SharedFiles(BuildHookInterface[Any]):
-    """Made in a folder of its own that lasts as long as the build."""
+    """Made in a directory of its own that lasts as long as the build."""
 
     def initialize(self, version: str, build_data: dict[str, Any]) -> None:
         if version == "editable":
@@ -24,15 +24,15 @@ class SharedFiles(BuildHookInterface[Any]):
         sys.path[:0] = [str(root), str(root / "cli"), str(root / "docs/deploy/package")]
         import manual
 
-        self.folder = Path(tempfile.mkdtemp(prefix="gd2-share-"))
+        self.directory = Path(tempfile.mkdtemp(prefix="gd2-share-"))
         for path, text in manual.files().items():
-            made = self.folder / path
+            made = self.directory / path
             made.parent.mkdir(parents=True, exist_ok=True)
             made.write_text(text)
             build_data["shared_data"][str(made)] = f"share/gd2raft/root/usr/local/share/{path}"
 
     def finalize(self, version: str, build_data: dict[str, Any], artifact_path: str) -> None:
-        if hasattr(self, "folder"):
+        if hasattr(self, "directory"):
             import shutil
 
-            shutil.rmtree(self.folder, ignore_errors=True)
+            shutil.rmtree(self.directory, ignore_errors=True)
