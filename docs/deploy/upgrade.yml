@@ -1,5 +1,5 @@
 ---
-# Another bundle, on one peer after the other: the next one only when the pool is healthy again. Bricks and mounts go on meanwhile.
+# Installs a new bundle on one peer at a time, and waits for a healthy pool in between. Bricks and mounts keep running.
 - name: Upgrade peers
   hosts: gd2raft_peers
   gather_facts: false

@@ -48,7 +48,7 @@ POLL_S = 0.1
 
 
 def normal(name: str) -> str:
-    """As PyPI compares names.
+    """Normalize a package name as PyPI does.
 
     >>> normal("Typing_Extensions")
     'typing-extensions'
@@ -57,9 +57,7 @@ def normal(name: str) -> str:
 
 
 def needed(name: str, found: set[str]) -> set[str]:
-    """What an installation of `name` brings along, by the metadata of what is installed in this
-    environment.
-    """
+    """Collect the dependencies of `name` from the metadata in this environment."""
     for line in distribution(name).requires or []:
         wanted = Requirement(line)
         if (wanted.marker is None or wanted.marker.evaluate({"extra": ""})) and normal(
@@ -71,7 +69,7 @@ def needed(name: str, found: set[str]) -> set[str]:
 
 
 def locked(names: set[str]) -> str:
-    """The lock file's entries for `names`: a line with the name, and the indented lines after it."""
+    """Return the lock file's entries for `names`, with their indented hash lines."""
     entries = re.findall(r"^\S.*\n(?:[ ].*\n)*", LOCK.read_text(), re.M)
     return "".join(
         entry for entry in entries if normal(re.split(r"[=\[ ;]", entry, maxsplit=1)[0]) in names
@@ -97,7 +95,7 @@ def dependencies() -> list[Path]:
 
 
 def from_downloads(words: list[str]) -> bool:
-    """Whether pip can do without the index, whose lists of files take most of its time."""
+    """Return whether pip succeeds without the index, which is much faster."""
     offline = [*words, "--no-index", f"--find-links={DOWNLOADS}"]
     return not subprocess.run(offline, capture_output=True, timeout=BUILD_S).returncode
 
@@ -117,7 +115,7 @@ def run(words: list[str]) -> None:
 
 @contextmanager
 def alone(path: Path = LOCKED, wait_s: float = BUILD_S) -> Iterator[None]:
-    """One bundle at a time: they share the folders of wheels."""
+    """Take the build lock, because all builds share the directories of wheels."""
     path.parent.mkdir(parents=True, exist_ok=True)
     end = time.monotonic() + wait_s
     with path.open("a") as file:
@@ -135,7 +133,7 @@ def alone(path: Path = LOCKED, wait_s: float = BUILD_S) -> Iterator[None]:
 
 
 def pack(wheels: list[Path], target: Path) -> None:
-    """Replaced at once, when it is whole."""
+    """Write the file, and replace the target atomically when it is complete."""
     target.parent.mkdir(parents=True, exist_ok=True)
     names = "".join(f"{wheel.name}\n" for wheel in wheels).encode()
     files = {"install": (INSTALL.read_bytes(), 0o755), "wheels.txt": (names, 0o644)} | {

@@ -44,9 +44,9 @@ MOVES = {
     "usr/local/share/zsh/site-functions/": "usr/share/zsh/vendor-completions/",
     "usr/local/share/": "usr/share/",
 }
-"""From where the wheel puts its files for the machine to where Debian's packages have theirs."""
+"""Maps the wheel's locations for system files to Debian's locations."""
 COMPRESSION = {"DPKG_DEB_COMPRESSOR_TYPE": "xz", "DPKG_DEB_COMPRESSOR_LEVEL": "2"}
-"""Unless the environment says otherwise, as dpkg-deb(1) has it."""
+"""Defaults for the variables of dpkg-deb(1), which the environment can override."""
 LIBC = re.compile(r"manylinux_2_(\d+)_")
 
 
@@ -55,7 +55,7 @@ def names(python: tuple[int, int]) -> str:
 
 
 def tags_of(python: tuple[int, int]) -> set[Tag]:
-    """What a wheel may be made for, to run with that Python on a machine like this one."""
+    """Return the wheel tags that this Python version supports on this platform."""
     platforms = list(platform_tags())
     return {
         *cpython_tags(python, platforms=platforms),
@@ -68,8 +68,9 @@ def fits(wheel: Path, python: tuple[int, int]) -> bool:
 
 
 def wheels_for(python: tuple[int, int], here: list[Path]) -> list[Path]:
-    """`here`: those for the Python that runs this. What is compiled for it alone is fetched for the
-    other one, once for each lock file.
+    """Return the wheels for another Python, given the wheels `here` for the running one.
+
+    Compiled wheels are downloaded once for each lock file.
     """
     if python == sys.version_info[:2]:
         return here
@@ -101,7 +102,7 @@ def download(requirements: str, python: tuple[int, int], directory: Path) -> Non
 
 
 def unpack(wheel: Path, target: Path) -> None:
-    """As pip does it; none that we depend on has files for elsewhere or scripts that we need."""
+    """Unpack a wheel. None of our dependencies has data files or scripts that we need."""
     with zipfile.ZipFile(wheel) as archive:
         members = [name for name in archive.namelist() if ".data/" not in name.split("/")[0] + "/"]
         archive.extractall(target, members)
@@ -142,7 +143,7 @@ def programs(root: Path) -> None:
 
 
 def files_of_the_machine(root: Path, own: Path) -> None:
-    """Unit, man pages, completion, logrotate's file."""
+    """Install the units, the man pages, shell completion and the logrotate file."""
     with zipfile.ZipFile(own) as archive:
         for member in archive.namelist():
             if (found := OWN_FILES.fullmatch(member)) is None:
@@ -176,14 +177,14 @@ def write(path: Path, data: bytes) -> None:
 
 
 def committed(form: str) -> str:
-    """The time of the last commit: files have it, so that byte code of another version is stale."""
+    """Return the last commit's time, which files get so that older bytecode is seen as stale."""
     words = ["git", "log", "-1", f"--format={form}"]
     return subprocess.run(
         words, cwd=bundle.ROOT, check=True, capture_output=True, text=True
     ).stdout.strip()
 
 
-# ---- what dpkg is told
+# ---- control files for dpkg
 
 
 def maintainer() -> str:
@@ -230,7 +231,7 @@ def md5sums(root: Path, files: list[Path]) -> str:
 
 
 def tidy(root: Path) -> None:
-    """Modes and times that are the same wherever it is built, and no debugging symbols."""
+    """Make modes and times reproducible, and strip debugging symbols."""
     time = int(committed("%ct"))
     libraries = [path for path in root.rglob("*.so*") if path.is_file()]
     subprocess.run(["strip", "--strip-unneeded", *libraries], check=True)

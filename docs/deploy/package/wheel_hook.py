@@ -15,7 +15,7 @@ from hatchling.builders.hooks.plugin.interface import BuildHookInterface
 
 
 class SharedFiles(BuildHookInterface[Any]):
-    """Made in a directory of its own that lasts as long as the build."""
+    """Generates the files in a temporary directory that lasts for the build."""
 
     def initialize(self, version: str, build_data: dict[str, Any]) -> None:
         if version == "editable":

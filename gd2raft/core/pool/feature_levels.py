@@ -86,7 +86,7 @@ FEATURES: Mapping[Feature, int] = {
     "maintenance": 4,
     # In a pool of two, the leader waits until the learner has stored a change.
     "second-copy": 4,
-    # A survivor takes over while its daemon runs, and the other peers rejoin by themselves.
+    # A survivor takes over while its daemon runs, and the other peers rejoin automatically.
     "online-recovery": 4,
 }
 assert set(FEATURES) == set(get_args(Feature)) and set(FEATURES.values()) <= set(LEVELS)
