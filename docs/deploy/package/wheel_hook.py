@@ -24,15 +24,15 @@ class SharedFiles(BuildHookInterface[Any]):
         sys.path[:0] = [str(root), str(root / "cli"), str(root / "docs/deploy/package")]
         import manual
 
-        self.directory = Path(tempfile.mkdtemp(prefix="gd2-share-"))
+        self.staging = Path(tempfile.mkdtemp(prefix="gd2-share-"))
         for path, text in manual.files().items():
-            made = self.directory / path
+            made = self.staging / path
             made.parent.mkdir(parents=True, exist_ok=True)
             made.write_text(text)
             build_data["shared_data"][str(made)] = f"share/gd2raft/root/usr/local/share/{path}"
 
     def finalize(self, version: str, build_data: dict[str, Any], artifact_path: str) -> None:
-        if hasattr(self, "directory"):
+        if hasattr(self, "staging"):
             import shutil
 
-            shutil.rmtree(self.directory, ignore_errors=True)
+            shutil.rmtree(self.staging, ignore_errors=True)
