@@ -392,6 +392,16 @@ def _of_volume(volume: GlusterdVolume) -> Iterator[Problem]:
             f"commit or stop the removal first: gluster volume remove-brick {name} BRICK... "
             "commit (or stop)",
         )
+    # The id stays set after the snapshot is deleted, and glusterd mounts the bricks because of it.
+    if info.get("restored_from_snap", "").strip("0-"):
+        yield Problem(
+            "from-snapshot",
+            f"volume {name} was restored or cloned from a snapshot. Only glusterd mounts the "
+            "bricks of such a volume (under /run/gluster/snaps), so they would be offline after "
+            "the next reboot",
+            f"copy its data to a new volume through mounts of both, and then delete {name}; or "
+            "keep glusterd",
+        )
     for code, stands_against, what in REFUSED:
         if stands_against(volume):
             yield Problem(
