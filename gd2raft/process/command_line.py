@@ -17,7 +17,8 @@ import msgspec
 
 from gd2raft.process.specs import BrickSpec, ProgramSpec, ServiceSpec
 
-SOCKET_PATH_BYTES_MAX = 107
+SOCKET_PATH_BYTES_MAX = 106
+"""The kernel allows 107 bytes, but GlusterFS counts the terminating NUL twice and refuses those."""
 GLUSTER_RUN = "/var/run/gluster"
 """The run directory that is compiled into GlusterFS.
 
@@ -32,8 +33,7 @@ NO_LOG = "/dev/null"
 class Places(msgspec.Struct, frozen=True):
     """The directories for the processes' files.
 
-    `short_rundir` holds the sockets if their path in rundir would exceed 108 bytes, including the
-    terminating NUL.
+    `short_rundir` holds the sockets if their path in rundir would exceed SOCKET_PATH_BYTES_MAX.
     """
 
     rundir: str

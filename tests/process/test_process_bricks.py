@@ -7,6 +7,7 @@ import os
 import shutil
 import signal
 import socket
+import tempfile
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 
@@ -96,6 +97,24 @@ def test_a_rundir_too_long_for_a_socket_still_works_and_leaves_nothing_beside_it
         assert not Path(socket_path).parent.exists()
 
     play(tmp_path, test, run=tmp_path / ("long" * 25))
+
+
+@pytest.mark.parametrize("length", [106, 107])
+def test_a_brick_starts_and_is_adopted_with_a_socket_path_at_the_limit(
+    tmp_path: Path, length: int
+) -> None:
+    async def test(r: Rig) -> None:
+        brick = r.brick("v")
+        await r.want(brick)
+        before = status(r, brick)
+        assert before.online and Path(r.manager.socket_of(brick.brick_path)).is_socket()
+        await r.restart_manager()
+        await r.want(brick)
+        assert status(r, brick).pid == before.pid
+
+    with tempfile.TemporaryDirectory(dir="/tmp") as short:  # tmp_path may be too long already.
+        padding = length - len(f"{short}//0123456789abcdef.socket")
+        play(tmp_path, test, run=Path(short, "r" * padding))
 
 
 def test_a_stop_is_a_terminate_to_the_brick_and_leaves_no_files(tmp_path: Path) -> None:

@@ -176,3 +176,13 @@ def test_the_first_errors_of_a_log_are_the_cause_and_what_follows_from_them_is_l
 
 def test_an_error_that_only_follows_from_others_is_better_than_none() -> None:
     assert first_errors("[t] E [graph.c:1:f] 0-graph: init failed") == "init failed"
+
+
+@pytest.mark.parametrize(("length", "stays"), [(106, True), (107, False)])
+def test_a_socket_stays_where_earlier_releases_put_it_if_glusterfs_can_listen_there(
+    length: int, stays: bool
+) -> None:
+    """A service is adopted only if its arguments are unchanged."""
+    rundir = "/" + "r" * (length - len("//0123456789abcdef.socket"))
+    path = Places(rundir, "/log", "/run/gd2raft-0123").socket("shd/v")
+    assert (path.startswith(rundir), len(path) == length) == (stays, stays)
