@@ -234,9 +234,10 @@ class _Attempt:
         endpoint, raw = self.heard()
         warnings, stale = self.warnings(endpoint, raw), bool(raw.headers.get("X-Gluster-Stale"))
         if stale:
+            revision = raw.headers.get("X-Gluster-Revision")
+            at = f" at revision {revision}" if revision else ""
             warnings += (
-                f"this is the state of {endpoint.url} at revision "
-                f"{raw.headers.get('X-Gluster-Revision')} and may be out of date, because that "
+                f"this is the state of {endpoint.url}{at} and may be out of date, because that "
                 "peer has no quorum or has only just started",
             )
         if not raw.body.strip():

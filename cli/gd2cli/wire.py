@@ -336,6 +336,18 @@ def reason_of(error: BaseException) -> str:
         return RESET
     if isinstance(error, socket.gaierror):
         return f"the name cannot be resolved: {error.strerror}"
+    if isinstance(error, ssl.SSLError):
+        return _tls_reason(error)
     if isinstance(error, OSError) and error.strerror:
         return error.strerror
     return str(error) or type(error).__name__
+
+
+def _tls_reason(error: ssl.SSLError) -> str:
+    """Describe a TLS error, whose own text is "()" or cites a line of Python's source code."""
+    if isinstance(error, ssl.SSLEOFError | ssl.SSLZeroReturnError):
+        return "TLS failed: the other side closed the connection"
+    code = getattr(error, "reason", None) or ""
+    if code in ("WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE"):
+        return "TLS failed: the other side sent data that is not TLS"
+    return f"TLS failed: {code.lower().replace('_', ' ') or error.strerror or 'no reason given'}"

@@ -358,6 +358,19 @@ def test_http_where_https_is_wanted_is_a_failure(gd2, peer):
     assert (result.code, peer.seen) == (1, [])
 
 
+def test_a_failed_handshake_is_explained_in_words(gd2, peer, monkeypatch):
+    where = peer.url.replace("http:", "https:")
+    assert "sent data that is not TLS" in gd2("volume", "list", peers=where).err
+    for raised, why in [(ssl.SSLEOFError, "closed the connection"), (ssl.SSLError, "no reason")]:
+
+        def fail(connection, raised=raised):
+            raise raised
+
+        monkeypatch.setattr(http.client.HTTPSConnection, "connect", fail)
+        result = gd2("volume", "list", peers=where)
+        assert result.code == 1 and why in result.err and "()" not in result.err
+
+
 def test_a_daemon_that_is_slow_in_https_is_not_asked_in_clear(gd2):
     with socket.create_server((ADDRESS, 0)) as silent:
         where = f"{ADDRESS}:{silent.getsockname()[1]}"

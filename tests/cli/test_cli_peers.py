@@ -69,7 +69,7 @@ def test_peers_can_be_asked_for_by_state_and_zone(gd2, peer):
         "",
     ) and "peer node99 is not in the pool" in unknown.err
     refused = gd2("peer", "list", "online", "offline", peers=peer)
-    assert (refused.code, refused.out) == (2, "") and "exclude each other" in refused.err
+    assert (refused.code, refused.out) == (2, "") and "cannot be combined" in refused.err
 
 
 @pytest.mark.parametrize(
@@ -99,7 +99,9 @@ def test_without_quorum_nobody_is_called_offline(gd2, peer):
         and "Unknown" in shown.out
     )
     assert "Offline" not in shown.out + gd2("peer", "list", peers=peer).out
-    assert "has no quorum" in shown.err
+    assert "has no quorum" in shown.err and "revision" not in shown.err
+    peer.headers["X-Gluster-Revision"] = "41"
+    assert "at revision 41 and" in gd2("peer", "status", peers=peer).err
 
 
 def test_pages_are_of_the_table(gd2, peer):
