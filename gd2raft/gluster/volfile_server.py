@@ -23,6 +23,7 @@ from gd2raft.certificates.issuing import CannotIssue
 from gd2raft.core import model
 from gd2raft.core.addresses import is_loopback, port_of
 from gd2raft.core.security import peer_access, removed_acls
+from gd2raft.core.volumes.shared_storage import is_for_peers_only
 from gd2raft.gluster import caller_version
 from gd2raft.gluster.former_connections import FormerConnections
 from gd2raft.gluster.mount_readiness import MountReadiness
@@ -118,6 +119,14 @@ class VolfileServer:
         volume = self._membership.view().volume(volume_of(key))
         if volume is None:
             return None
+        if is_for_peers_only(volume.name):
+            log.warning(
+                "refused a mount, because only peers may mount this volume; on a peer, mount it "
+                "as root from that peer's own address",
+                volume=volume.name,
+                client=request.connection.peer_host,
+            )
+            return None
         return self._client_reply(request, volume, self._describer())
 
     def _client_reply(
@@ -139,8 +148,8 @@ class VolfileServer:
             return GetspecReply("", {}, subject, op_errno=errno.ENOTSUP)
         trusted = request.connection.is_local
         spec = gd2volgen.client_volfile(describer.describe(volume), trusted)
-        if trusted and volume.tls:
-            # Only this daemon supplies the mount's certificate, so the mount must not fail over.
+        if trusted and (volume.tls or is_for_peers_only(volume.name)):
+            # Only this daemon supplies the mount's credentials, so the mount must not fail over.
             return GetspecReply(spec, {}, subject)
         servers = self._servers(volume, request.connection)
         return GetspecReply(

@@ -7,9 +7,11 @@ peers are meant to be rejected.
 from __future__ import annotations
 
 from gd2raft.commands.step_kinds import BRICK_PASSWORD, BrickPassword
+from gd2raft.core import model
 from gd2raft.core.addresses import canonical, hosts_of, is_loopback
 from gd2raft.core.security import exposure
 from gd2raft.core.security.peer_access import is_squashed
+from gd2raft.core.volumes.shared_storage import is_for_peers_only
 from gd2raft.core.wording import some
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, nothing_to_undo
 
@@ -26,13 +28,20 @@ async def do(context: StepContext, arguments: BrickPassword) -> Facts:
     if held := [host for host in needing if host in peers or is_loopback(host)]:
         raise StepFailed(
             f"mounts of {volume.name} on these peers depend on its current password: {some(held)}",
-            hint="if they are not mounted with no-root-squash and auth.allow admits them, run: "
-            f"gd2 volume rekey {volume.name} force"
-            if is_squashed(volume)
-            else "add these addresses to auth.allow so that the mounts keep working, or unmount "
-            "them",
+            hint=_remedy(volume),
         )
     return {}
+
+
+def _remedy(volume: model.Volume) -> str:
+    if is_for_peers_only(volume.name):
+        return f"unmount it on all peers, run `gd2 volume rekey {volume.name}`, and mount it again"
+    if is_squashed(volume):
+        return (
+            "if they are not mounted with no-root-squash and auth.allow admits them, run: "
+            f"gd2 volume rekey {volume.name} force"
+        )
+    return "add these addresses to auth.allow so that the mounts keep working, or unmount them"
 
 
 STEP = StepCode(BRICK_PASSWORD, do, nothing_to_undo)

@@ -114,6 +114,19 @@ def test_the_same_words_leave_the_same_volume() -> None:
             )
 
 
+def test_shared_storage_has_the_same_volfiles_and_none_for_other_machines() -> None:
+    name = "gluster_shared_storage"
+    with RealGlusterd(1) as side:
+        (host,) = side.hosts
+        pool = both_made(host, name)
+        assert list(differing(host, pool, name)) == []
+        theirs = {
+            file.name: file.read_text() for file in host.folder.glob(f"lib/vols/{name}/*.vol")
+        }
+        assert f"{name}.tcp-fuse.vol" not in theirs
+        assert sum("option strict-auth-accept true" in text for text in theirs.values()) == 2
+
+
 def both_made(host: Host, name: str) -> Pool:
     folder = host.folder / "bricks" / name
     folder.mkdir()

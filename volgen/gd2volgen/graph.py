@@ -15,6 +15,7 @@ from gd2raft.core.volumes.client_addresses import as_glusterfs_reads
 from gd2raft.core.volumes.gluster_versions import GLUSTERFS_11
 from gd2raft.core.volumes.option_values import ValueRefused, size_bytes
 from gd2raft.core.volumes.options import is_on, user_xlators
+from gd2raft.core.volumes.shared_storage import is_for_peers_only
 from gd2volgen.description import BrickDescription, Description, Subvol
 from gd2volgen.tables import Layer, graph_table, option_table, targets
 
@@ -323,6 +324,8 @@ def brick_graph(description: Description, subvol: Subvol, brick: BrickDescriptio
     facts: set[str] = {subvol.type, *tls_facts(brick)}
     if brick.type == "arbiter":
         facts.add("arbiter")
+    if is_for_peers_only(description.name):
+        facts.add("peers-only")
     if len(description.subvols) > 1 or (subvol.type == "distribute" and len(subvol.bricks) > 1):
         facts.add("distributed")
     words = {

@@ -12,6 +12,7 @@ from importlib import resources
 from typing import TYPE_CHECKING
 
 from gd2raft.core.volumes.options import is_on
+from gd2raft.core.volumes.shared_storage import is_for_peers_only
 from gd2volgen import graph
 from gd2volgen.description import BrickDescription, Description
 from gd2volgen.tables import option_table
@@ -149,10 +150,10 @@ def brick_file_stem(host: str, path: str) -> str:
 def volume_volfiles(description: Description) -> dict[str, str]:
     """Return the text of each of the volume's volfiles, by file name."""
     name = description.name
-    files = {
-        f"{name}.tcp-fuse.vol": client_volfile(description, False),
-        f"trusted-{name}.tcp-fuse.vol": client_volfile(description, True),
-    }
+    files: dict[str, str] = {}
+    if not is_for_peers_only(name):
+        files[f"{name}.tcp-fuse.vol"] = client_volfile(description, False)
+    files[f"trusted-{name}.tcp-fuse.vol"] = client_volfile(description, True)
     for subvol, brick in description.bricks:
         stem = brick_file_stem(brick.host, brick.path)
         files[f"{name}.{stem}.vol"] = text_of(graph.brick_graph(description, subvol, brick))

@@ -10,12 +10,14 @@ from gd2raft.core.security import restored_access, secret_rotation, volume_autho
 from gd2raft.core.security.peer_access import is_squashed
 from gd2raft.core.volumes import client_addresses, own_bricks
 from gd2raft.core.volumes.option_values import truth
+from gd2raft.core.volumes.shared_storage import is_for_peers_only
 from gd2raft.core.wording import some
 
 
 def is_guarded(volume: model.Volume) -> bool:
     """Return whether the volume's password grants more than any client is allowed without it."""
-    return is_squashed(volume) or volume.options.get("auth.allow", "*") != "*"
+    restricted = volume.options.get("auth.allow", "*") != "*" or is_for_peers_only(volume.name)
+    return is_squashed(volume) or restricted
 
 
 def is_clear(volume: model.Volume) -> bool:
@@ -31,6 +33,7 @@ def needs_password(view: model.View, volume: model.Volume, peer_id: str, address
     tls = truth(volume_tls.running(volume).get("server.ssl", ""))
     by_name = tls and not any(brick.tls for brick in volume.bricks())
     by_address = client_addresses.allowed(own_bricks.allowing(view, volume, peer_id), address)
+    by_address = by_address and not is_for_peers_only(volume.name)
     return is_squashed(volume) or not (by_name or by_address)
 
 
@@ -53,6 +56,8 @@ def overheard(volume: model.Volume) -> str:
     """Describe what an eavesdropper gains from a started volume's password, or return ""."""
     if is_guarded(volume) and is_clear(volume):
         use = "bypasses squashing" if is_squashed(volume) else "bypasses auth.allow"
+        if is_for_peers_only(volume.name):
+            use = "admits machines that are not peers"
         return f"GlusterFS sends the password of volume {volume.name} unencrypted, and it {use}"
     return ""
 

@@ -15,6 +15,7 @@ from gd2raft.core.addresses import identifies
 from gd2raft.core.security import exposure, secret_rotation
 from gd2raft.core.security.peer_access import ip_addresses
 from gd2raft.core.volumes import client_addresses
+from gd2raft.core.volumes.shared_storage import is_for_peers_only
 
 FORMER_PEERS = "former-peers/"
 KEPT_MAX = 256
@@ -54,9 +55,12 @@ def shut_out(view: model.View, volume: model.Volume) -> set[str]:
     """
     allow = volume.options.get(client_addresses.ALLOW, "*")
     item = view.reader.get(model.volume_key(volume.name))
-    if allow == "*" or item is None or not exposure.is_clear(volume):
+    peers_only = is_for_peers_only(volume.name)
+    if (allow == "*" and not peers_only) or item is None or not exposure.is_clear(volume):
         return set()
     knowing = addresses(view, max(item.created, volume.rekeyed), secret_rotation.changed_at(view))
+    if peers_only:
+        return knowing
     return {address for address in knowing if not client_addresses.may_admit(allow, address)}
 
 

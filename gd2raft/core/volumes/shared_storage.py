@@ -1,0 +1,11 @@
+"""Identifies the shared storage volume, which only peers may mount.
+
+As under glusterd, the name alone decides. The volume's bricks admit only clients that present its
+internal password, and only root on a peer receives a volfile that contains the password.
+"""
+
+NAME = "gluster_shared_storage"
+
+
+def is_for_peers_only(volume_name: str) -> bool:
+    return volume_name == NAME
