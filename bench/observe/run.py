@@ -238,25 +238,27 @@ def offline_hosts() -> Iterator[tuple[str, dict[str, float]]]:
 
 def write_docs(found: dict[str, Any]) -> None:
     names = {
-        "cores_without": "cores of all daemons, unwatched",
-        "more_percent": "watched: more, %",
-        "dashboard_percent": "of that the dashboard",
-        "bare_percent": "of that what bare servers would need (wake up, read, write)",
-        "scrape_ms": "a scrape costs a peer, ms",
-        "bare_scrape_ms": "a bare server, ms",
-        "killed_learner_told_s": f"from SIGKILL of a learner to the webhook, slowest of {KILLED}, s",
-        "killed_leader_told_s": "of the leader, s",
+        "cores_without": "cores used by all daemons without monitoring",
+        "more_percent": "additional CPU with monitoring, %",
+        "dashboard_percent": "the dashboard's part of that, percentage points",
+        "bare_percent": "the part that minimal HTTP servers would need too, percentage points",
+        "scrape_ms": "CPU time of one scrape, ms",
+        "bare_scrape_ms": "the same for a minimal HTTP server, ms",
+        "killed_learner_told_s": f"from killing a learner until the webhook is called, slowest of {KILLED}, s",
+        "killed_leader_told_s": "the same for the leader, s",
     }
     rows = [
         ["", f"{found['peers']} peers"],
         *([text, f"{found[name]:.3g}"] for name, text in names.items()),
     ]
     facts = [
-        f"A pool at rest, without and with an open dashboard in Chromium and a scrape of each peer every {INTERVAL_S:g} s, sent as Prometheus sends it.",
-        f"Mean of the middle half of {found['rounds']} rounds, each of four alternating windows of {WINDOW_S:g} s (quartiles {', '.join(map(str, found['more_percent_quartiles']))} %).",
+        f"An idle pool runs with and without an open dashboard in Chromium and a scrape of each peer every {INTERVAL_S:g} s.",
+        f"The figures are means of the middle half of {found['rounds']} rounds, each with four alternating windows of {WINDOW_S:g} s (quartiles {', '.join(map(str, found['more_percent_quartiles']))} %).",
     ]
     repeat = f"observe --peers {found['peers']}"
-    report.write_section("observe", "Being watched", facts, report.markdown(rows), repeat=repeat)
+    report.write_section(
+        "observe", "The cost of monitoring", facts, report.markdown(rows), repeat=repeat
+    )
 
 
 def parse(words: list[str]) -> argparse.Namespace:
