@@ -253,7 +253,8 @@ def write_docs(found: dict[str, Any]) -> None:
     ]
     facts = [
         f"An idle pool runs with and without an open dashboard in Chromium and a scrape of each peer every {INTERVAL_S:g} s.",
-        f"The figures are means of the middle half of {found['rounds']} rounds, each with four alternating windows of {WINDOW_S:g} s (quartiles {', '.join(map(str, found['more_percent_quartiles']))} %).",
+        f"The figures are means of the middle half of {found['rounds']} rounds, "
+        f"each with four alternating windows of {WINDOW_S:g} s (quartiles {', '.join(map(str, found['more_percent_quartiles']))} %).",
     ]
     repeat = f"observe --peers {found['peers']}"
     report.write_section(

@@ -10,11 +10,12 @@ import inspect
 import re
 from collections.abc import Callable
 from string import Formatter
-from typing import Any
+from typing import Any, get_args
 
 import msgspec
 
 from gd2raft.core.plan import Arguments, BadExtension, Command, Request, StepKind
+from gd2raft.core.users import ROLES, Scope
 
 NAME = re.compile(r"[a-z0-9]+([._-][a-z0-9]+)*")
 NAME_CHARS_MAX = 100
@@ -32,6 +33,12 @@ def check_command(command: Command[Any]) -> None:
         raise BadExtension(f"{what}: its plan is not a plain function")
     if unknown := [f for f in command.audited if f not in command.request.__struct_fields__]:
         raise BadExtension(f"{what}: its audited field {unknown[0]!r} is not in its request")
+    for name, value, allowed in (
+        ("role", command.role, (None, *ROLES)),
+        ("scope", command.scope, get_args(Scope)),
+    ):
+        if value not in allowed:
+            raise BadExtension(f"{what}: its {name} {value!r} is not one of {allowed}")
     if route.method not in METHODS:
         raise BadExtension(
             f"{what}: its route's method {route.method!r} is not one of {', '.join(METHODS)}"

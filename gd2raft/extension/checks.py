@@ -27,6 +27,12 @@ def check_feature(feature: Feature) -> None:
         check_step(step.kind, step.do, step.undo)
         if step.kind.undoable and step.undo is None:
             raise BadExtension(f"step {step.kind.name!r} is declared undoable but has no undo")
+    for controller in feature.controllers:
+        if isinstance(controller.watches, str) or not all(controller.watches):
+            raise BadExtension(
+                f"controller {controller.name!r}: watches must be a tuple of key prefixes, "
+                'such as ("volumes/",)'
+            )
     own = f"{model.FEATURES}{feature.name}/"
     for records in feature.records:
         if not records.prefix.startswith(own):

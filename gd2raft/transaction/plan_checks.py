@@ -68,7 +68,7 @@ def check_steps(plan: Plan, view: View, kinds: Mapping[str, StepKind[Any]]) -> N
 def check_undoable(plan: Plan, kinds: Mapping[str, StepKind[Any]]) -> None:
     """Assert that the steps before the commit can be undone, or a failure would leave it stuck."""
     for step in steps_of(plan.before):
-        assert kinds[step.kind].undoable, (
+        assert kinds[step.kind].undoable or kinds[step.kind].traceless, (
             f"step {step.kind} runs before the changes are committed: it needs undoable=True and "
-            "an undo"
+            "an undo, or traceless=True if it only reads"
         )

@@ -286,12 +286,19 @@ def test_a_pool_of_before_tls_changes_over_by_itself(
     assert not is_readable("when-all-are-new")
 
 
+LATEST = max(
+    (release for release in RELEASES if "." in release.name),
+    key=lambda release: [int(number) for number in release.name.split(".")],
+)
+
+
+@pytest.mark.parametrize("among", [[LATEST], RELEASES], ids=["latest", "any"])
 def test_peers_are_upgraded_in_any_order_go_back_and_come_again(
-    make_pool: MakePool, program_of: Callable[[Release], Program]
+    make_pool: MakePool, program_of: Callable[[Release], Program], among: list[Release]
 ) -> None:
     chance = draws()
     order = "".join(chance.sample(THREE, 3))
-    release = Release(os.environ.get("GD2_RELEASE") or chance.choice(RELEASES).name)
+    release = Release(os.environ.get("GD2_RELEASE") or chance.choice(among).name)
     print(f"GD2_RELEASE={release}, order: {order}")
     pool = make_pool(3 + 1)
     if upgraded(pool, program_of(release), order).level == FEATURE_LEVEL:
