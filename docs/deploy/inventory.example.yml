@@ -1,5 +1,5 @@
 ---
-# Three peers and a client. Copy it beside this file, or anywhere: ansible-playbook -i inventory.yml docs/deploy/site.yml
+# An example with three peers and a client. Copy and edit it, then run: ansible-playbook -i inventory.yml docs/deploy/site.yml
 all:
   vars:
     gd2raft_join_secret: change-this

@@ -1,14 +1,14 @@
 ---
 # Sets up a pool, its volumes and its clients. The variables are listed in roles/gd2raft/defaults/main.yml.
 # You can run it repeatedly. It changes only what differs from the inventory.
-- name: Peers
+- name: Set up the peers
   hosts: gd2raft_peers
   gather_facts: false
   become: true
   roles:
     - role: gd2raft
 
-- name: The pool and its volumes
+- name: Set up the pool and its volumes
   hosts: gd2raft_peers
   gather_facts: false
   become: true
@@ -18,12 +18,12 @@
         name: gd2raft
         tasks_from: pool
 
-    - name: Make volumes
+    - name: Create volumes
       ansible.builtin.include_role:
         name: gd2raft
         tasks_from: volumes
 
-- name: Clients
+- name: Configure the clients
   hosts: gd2raft_clients
   gather_facts: false
   become: true

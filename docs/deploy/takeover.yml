@@ -1,13 +1,13 @@
 ---
 # Converts a glusterd cluster to gd2raft, one peer at a time. Bricks and mounts keep running (docs/from-glusterd.md).
 # If it is interrupted or a peer is refused, run it again. To return to glusterd, run `gd2 takeover undo` on each peer.
-- name: See whether all peers can be taken over
+- name: Check that all peers can be taken over
   hosts: gd2raft_peers
   gather_facts: false
   become: true
   any_errors_fatal: true
   vars:
-    gd2raft_taking_over: true # the daemon is not started by the installation: that would end glusterd, and on Debian its bricks
+    gd2raft_taking_over: true # Do not start the daemon yet. That would stop glusterd and, on Debian, its bricks.
   tasks:
     - name: Install the daemon beside glusterd
       ansible.builtin.import_role:
@@ -42,7 +42,7 @@
       register: takeover_run
       changed_when: takeover_owner.stdout is search('"glusterd"')
       failed_when: false
-      no_log: true # it prints a token
+      no_log: true # The output contains a token.
 
     - name: Report why the takeover was refused
       ansible.builtin.fail:
@@ -62,7 +62,7 @@
         gd2raft_wanted: started
       when: not (takeover_run.stdout | from_json).started
 
-    - name: Wait until the daemon answers for its volumes
+    - name: Wait until the daemon can list the volumes
       ansible.builtin.command: /opt/gd2raft/bin/gd2 volume list
       register: takeover_volumes
       changed_when: false

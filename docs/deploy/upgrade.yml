@@ -7,7 +7,7 @@
   serial: 1
   any_errors_fatal: true
   tasks:
-    - name: See that the pool is healthy
+    - name: Check the health of the pool
       ansible.builtin.command: /opt/gd2raft/bin/gd2 health --check
       register: upgrade_before
       changed_when: false
@@ -18,7 +18,7 @@
       ansible.builtin.assert:
         that: upgrade_before.rc == 0
         fail_msg: >-
-          Nothing is done on {{ inventory_hostname }} and the peers after it.
+          The pool is not healthy, so {{ inventory_hostname }} and the remaining peers were not upgraded.
           {{ [upgrade_before.stdout, upgrade_before.stderr] | select | join("\n") }}
         quiet: true
 
@@ -28,7 +28,7 @@
       changed_when: false
       check_mode: false
 
-    - name: See which bundle is installed
+    - name: Check which bundle is installed
       ansible.builtin.slurp:
         src: "{{ gd2raft_marker }}"
       register: upgrade_installed

@@ -227,7 +227,7 @@ def is_left_alone_by_a_second_run_also_without_a_peer_that_is_down(
     processes = daemon(first), gluster(first), gluster(client)
     refused = there.play("upgrade.yml", "-e", f"gd2raft_bundle={another}", code=2)
     assert (
-        "Nothing is done on peer1 and the peers after it" in refused and "PEER_OFFLINE" in refused
+        "peer1 and the remaining peers were not upgraded" in refused and "PEER_OFFLINE" in refused
     ), refused
     refused = there.play("remove.yml", code=2)
     assert "peer2 can't be reached, so nothing is removed" in refused, refused

@@ -1,11 +1,11 @@
-"""dist/gd2raft-VERSION.tar: the wheel of this checkout, those of all that it depends on in the
-locked versions, and the script that installs them.
+"""Builds dist/gd2raft-VERSION.tar, which contains the wheel of this checkout, the wheels of its
+locked dependencies, and the install script.
 
     .venv/bin/python docs/deploy/package/bundle.py [FILE]
 
-The same content gives the same bytes, so a checksum tells whether anything has changed. The wheels
-are for the Python and the processor of this machine. Wheels of dependencies are made once for
-each lock file, of what `./dev setup` has downloaded, and kept in .dev/wheels.
+The build is reproducible, so a checksum shows whether anything has changed. The wheels match this
+machine's Python version and processor. The dependency wheels are built once per lock file from the
+downloads of `./dev setup`, and are cached in .dev/wheels.
 """
 
 from __future__ import annotations

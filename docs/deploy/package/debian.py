@@ -1,18 +1,18 @@
-"""dist/gd2raft_VERSION_ARCHITECTURE.deb: one package for every Debian and Ubuntu whose Python is in
-PYTHONS.
+"""Builds dist/gd2raft_VERSION_ARCHITECTURE.deb. The one package works on every Debian and Ubuntu
+release whose Python version is in PYTHONS.
 
     .venv/bin/python docs/deploy/package/debian.py [FILE]
 
-It brings all Python packages in their locked versions, and asks no network when it is installed.
-/usr/lib/gd2raft is a virtual environment as `python3 -m venv` makes it, but with site-packages for
-several versions of Python: the one that /usr/bin/python3 has at the moment finds its own, also
-after the system was upgraded. What is the same for all is there once, in `shared`.
+The package includes all Python dependencies in their locked versions, so it installs offline.
+/usr/lib/gd2raft is a virtual environment like that of `python3 -m venv`, but it has site-packages
+for several Python versions. /usr/bin/python3 therefore finds matching packages even after a system
+upgrade. Files that are the same for all versions are stored once, in `shared`.
 
     /usr/lib/gd2raft/bin/{python3,gd2,gd2raft}      /usr/bin has links to the last two
     /usr/lib/gd2raft/shared/                        gd2raft, and packages for any Python
-    /usr/lib/gd2raft/lib/python3.N/site-packages/   packages compiled for that one
+    /usr/lib/gd2raft/lib/python3.N/site-packages/   packages compiled for Python 3.N
 
-debian/ beside this file has the scripts that dpkg runs. The same commit gives the same bytes.
+The maintainer scripts are in debian/, next to this file. The build is reproducible.
 """
 
 from __future__ import annotations

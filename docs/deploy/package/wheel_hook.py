@@ -1,7 +1,7 @@
-"""Puts into a wheel what is to be copied to / of the machine: man pages, shell completion, the
-unit, as share/gd2raft/root/. Run by hatchling.
+"""A hatchling build hook that adds the system files to the wheel, under share/gd2raft/root/. The
+installer copies that directory, with man pages, shell completion and systemd units, to /.
 
-An editable installation has none: it is for people who change the commands.
+An editable installation omits these files, because it is for developers who change the commands.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-# A start: put alerts.yml beside it, and name your peers.
+# A minimal configuration. Put alerts.yml in the same directory, and list your peers as targets.
 rule_files: [alerts.yml]
 scrape_configs:
   - job_name: gd2raft

@@ -1,50 +1,50 @@
 ---
-# Checked before anything is done; each entry is a file of tasks/ that a play may name (tasks_from).
+# Ansible validates these arguments before it runs any task. Each entry is a file in tasks/ that a play can select with tasks_from.
 argument_specs:
   main:
-    short_description: A peer with the daemon, installed, configured and running
+    short_description: Install, configure and start the daemon on a peer
     options: &peer
-      gd2raft_bundle: {type: path, required: true, description: What `./dev bundle` made}
-      gd2raft_name: {type: str, required: true, description: Name or address by which others reach the peer}
-      gd2raft_settings: {type: dict, default: {}, description: Keys of the daemon's configuration}
-      gd2raft_join_secret: {type: str, default: "", description: What a prober must know}
-      gd2raft_service_manager: {type: str, choices: [systemd, process], default: systemd, description: Who runs the daemon}
-      gd2raft_brick_disk: {type: path, description: A disk to make a file system for bricks on}
-      gd2raft_brick_folder: {type: path, description: Where bricks are}
-      gd2raft_packages: {type: list, elements: str, description: Debian packages of a peer}
-      gd2raft_packages_age: {type: int, description: Seconds that the lists of packages may be old}
+      gd2raft_bundle: {type: path, required: true, description: The file that `./dev bundle` built}
+      gd2raft_name: {type: str, required: true, description: The name or address at which peers and clients reach this peer}
+      gd2raft_settings: {type: dict, default: {}, description: Settings for the daemon's configuration file}
+      gd2raft_join_secret: {type: str, default: "", description: The secret that a pool must know to probe this peer}
+      gd2raft_service_manager: {type: str, choices: [systemd, process], default: systemd, description: How the daemon is run}
+      gd2raft_brick_disk: {type: path, description: An empty disk to format and mount for bricks}
+      gd2raft_brick_folder: {type: path, description: The directory that contains the bricks}
+      gd2raft_packages: {type: list, elements: str, description: The Debian packages to install on a peer}
+      gd2raft_packages_age: {type: int, description: The maximum age of the package lists in seconds}
   pool:
-    short_description: The peers of the group in one pool
+    short_description: Join the peers of the group into one pool
     options:
-      gd2raft_name: {type: str, required: true, description: Name or address by which others reach the peer}
+      gd2raft_name: {type: str, required: true, description: The name or address at which peers and clients reach this peer}
   volumes:
-    short_description: Volumes that are there, started, with their options
+    short_description: Create, configure and start volumes
     options:
       gd2raft_volumes:
         type: list
         elements: dict
         default: []
-        description: Volumes
+        description: The volumes to create
         options:
-          name: {type: str, required: true, description: Of the volume}
-          kind: {type: str, description: Words of `gd2 volume create` between name and bricks}
-          bricks: {type: list, elements: str, description: "PEER:/path, in the order of the sets"}
-          options: {type: dict, description: Options of the volume; on and off have to be quoted}
-          force: {type: bool, description: Bricks may lie where they should not}
+          name: {type: str, required: true, description: The name of the volume}
+          kind: {type: str, description: The arguments of `gd2 volume create` between the name and the bricks}
+          bricks: {type: list, elements: str, description: "The bricks as PEER:/path, ordered by subvolume"}
+          options: {type: dict, description: The volume options. Put on and off in quotes}
+          force: {type: bool, description: Accept brick locations that are otherwise refused}
   client:
-    short_description: Volumes that are mounted, now and at every boot
+    short_description: Mount volumes now and at every boot
     options: &mounts
       gd2raft_mounts:
         type: list
         elements: dict
         default: []
-        description: Mounts
+        description: The volumes to mount
         options:
-          volume: {type: str, required: true, description: Of the pool}
-          path: {type: path, required: true, description: Where it is mounted}
-          options: {type: str, description: More options of the mount}
+          volume: {type: str, required: true, description: The name of the volume}
+          path: {type: path, required: true, description: The mount point}
+          options: {type: str, description: Additional mount options}
   unmount:
-    short_description: The same volumes, mounted no more
+    short_description: Unmount volumes and remove them from fstab
     options: *mounts
   maintenance_enter:
     short_description: Take the peer out of service if the pool can spare it
@@ -56,8 +56,8 @@ argument_specs:
     short_description: Return the peer to service and wait for self-heal
     options: *maintenance
   removable:
-    short_description: The peers to be removed answer; nothing is changed
+    short_description: Check that the peers to be removed are reachable
     options: {}
   remove:
-    short_description: Peers leave their pool and lose the daemon
+    short_description: Detach peers from their pool and uninstall the daemon
     options: *peer

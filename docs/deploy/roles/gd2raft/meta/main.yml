@@ -3,7 +3,7 @@ galaxy_info:
   role_name: gd2raft
   namespace: gd2raft
   author: The gd2raft project
-  description: Peers of a GlusterFS pool that gd2raft manages, its volumes, and clients that mount them
+  description: Sets up a GlusterFS pool that gd2raft manages, with its volumes and clients
   license: Apache-2.0
   min_ansible_version: "2.19"
   platforms:

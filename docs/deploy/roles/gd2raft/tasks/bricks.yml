@@ -7,13 +7,13 @@
   failed_when: gd2raft_blkid.rc not in [0, 2]
   check_mode: false
 
-- name: Refuse a disk that holds something else
+- name: Check that the disk holds no other data
   ansible.builtin.assert:
     that: gd2raft_blkid.stdout_lines | sort in [[], ['gd2bricks', 'xfs']]
-    fail_msg: "{{ gd2raft_brick_disk }} is not empty ({{ gd2raft_blkid.stdout_lines | join(', ') }}): wipe it (wipefs), or name another disk"
+    fail_msg: "{{ gd2raft_brick_disk }} is not empty ({{ gd2raft_blkid.stdout_lines | join(', ') }}). Erase it with wipefs, or choose another disk."
     quiet: true
 
-- name: Make a file system for bricks
+- name: Create a file system for bricks
   ansible.builtin.command: mkfs.xfs -q -L gd2bricks -i size=512 {{ gd2raft_brick_disk }}
   when: gd2raft_blkid.stdout | length == 0
   changed_when: true
@@ -25,7 +25,7 @@
     mode: "0755"
 
 # systemd mounts it before the daemon starts (local-fs.target).
-- name: Keep the mount of bricks in fstab
+- name: Add the file system for bricks to fstab
   ansible.builtin.lineinfile:
     path: /etc/fstab
     regexp: ^LABEL=gd2bricks\s
@@ -39,6 +39,6 @@
   check_mode: false
 
 - name: Mount the file system for bricks
-  ansible.builtin.command: mount {{ gd2raft_brick_folder }} # noqa: command-instead-of-module (the module is in a collection: this role needs ansible-core only)
+  ansible.builtin.command: mount {{ gd2raft_brick_folder }} # noqa: command-instead-of-module (the mount module is not in ansible-core, which is all that this role requires)
   when: gd2raft_findmnt.rc != 0
   changed_when: true

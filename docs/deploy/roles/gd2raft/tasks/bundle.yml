@@ -14,11 +14,11 @@
     extra_opts: [--strip-components=1]
   when: not ansible_check_mode
 
-- name: Install from it
+- name: Run the bundle's install script
   ansible.builtin.command: "{{ gd2raft_unpacked }}/install"
   changed_when: true
 
-- name: Note that this bundle is installed
+- name: Record which bundle is installed
   ansible.builtin.copy:
     content: "{{ gd2raft_copied.checksum }}"
     dest: "{{ gd2raft_marker }}"

@@ -1,19 +1,19 @@
 ---
 # Mounts volumes on a client, now and at every boot. The first peer is the volfile server, and the others are its backups.
-- name: Install the client of GlusterFS
+- name: Install the GlusterFS client
   ansible.builtin.apt:
     name: "{{ gd2raft_client_packages }}"
     install_recommends: false
     cache_valid_time: "{{ gd2raft_packages_age }}"
 
-- name: See what is mounted
+- name: List the mounted volumes
   ansible.builtin.command: findmnt --noheadings --output TARGET --types fuse.glusterfs
   register: gd2raft_mounted
   changed_when: false
   failed_when: gd2raft_mounted.rc not in [0, 1]
   check_mode: false
 
-- name: Keep the mounts in fstab
+- name: Add the mounts to fstab
   ansible.builtin.lineinfile:
     path: /etc/fstab
     regexp: ^\S+\s+{{ item.path | regex_escape }}\s

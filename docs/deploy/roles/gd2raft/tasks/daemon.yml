@@ -1,5 +1,5 @@
 ---
-# Nothing is started here.
+# Installs the daemon without starting it.
 - name: Copy the bundle
   ansible.builtin.copy:
     src: "{{ gd2raft_bundle }}"
@@ -7,7 +7,7 @@
     mode: "0644"
   register: gd2raft_copied
 
-- name: See which bundle is installed
+- name: Check which bundle is installed
   ansible.builtin.slurp:
     src: "{{ gd2raft_marker }}"
   register: gd2raft_installed

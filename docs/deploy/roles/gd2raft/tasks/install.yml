@@ -1,12 +1,12 @@
 ---
-- name: Refuse a bundle that is not there
+- name: Check that the bundle exists
   ansible.builtin.assert:
     that: gd2raft_bundle is file
-    fail_msg: "gd2raft_bundle is '{{ gd2raft_bundle }}', and no file of this machine: make one with ./dev bundle, or name one"
+    fail_msg: "gd2raft_bundle is '{{ gd2raft_bundle }}', which is not a file on the control machine. Build a bundle with ./dev bundle, or set gd2raft_bundle to an existing one."
     quiet: true
 
-# Before the package comes: both daemons want port 24007. Units and lines of fstab that want glusterd.service get gd2raft.
-- name: Give the name of glusterd's service to gd2raft
+# Do this before glusterfs-server is installed, because both daemons use port 24007. Units and fstab entries that depend on glusterd.service then get gd2raft.
+- name: Point glusterd.service at gd2raft
   ansible.builtin.file:
     src: /usr/local/lib/systemd/system/gd2raft-as-glusterd.service
     dest: /etc/systemd/system/glusterd.service

@@ -16,5 +16,5 @@
     gd2raft_wanted: started
 
 # Restart now instead of at the end of the play, because the next tasks use the daemon.
-- name: Restart the daemon where that is due
+- name: Restart the daemon if it has changed
   ansible.builtin.meta: flush_handlers

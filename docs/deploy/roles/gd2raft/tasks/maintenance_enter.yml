@@ -1,5 +1,5 @@
 ---
-# Takes this peer out of service. It waits while waiting helps, for example for self-heal, and fails at once otherwise.
+# Takes this peer out of service. It waits for temporary obstacles, such as self-heal, and fails at once on others.
 - name: Find the id of this peer
   ansible.builtin.command: "{{ gd2raft_gd2 }} --json cluster status"
   register: gd2raft_own_status

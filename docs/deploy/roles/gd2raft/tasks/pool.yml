@@ -1,7 +1,7 @@
 ---
 # Joins all peers of the group into one pool, each under its gd2raft_name. Run it on all of them in one play. Unreachable peers are skipped.
 # In check mode, a daemon that is not installed yet gives no answer and is skipped.
-- name: Ask each peer which pool it is in
+- name: Find the pool of each peer
   ansible.builtin.command: "{{ gd2raft_gd2 }} --json cluster status"
   register: gd2raft_status
   changed_when: false
@@ -11,7 +11,7 @@
   delay: 1
   failed_when: gd2raft_status.rc != 0 and not ansible_check_mode
 
-- name: Let the peer join the pool
+- name: Add the peer to the pool
   ansible.builtin.command: "{{ gd2raft_gd2 }} peer probe {{ gd2raft_name }}"
   delegate_to: "{{ gd2raft_asked }}"
   throttle: 1
@@ -20,8 +20,8 @@
     - gd2raft_own_id not in gd2raft_statuses[gd2raft_pool_host].peers | map(attribute='id')
   changed_when: true
 
-# The peer that the others joined is known by the address that they saw.
-- name: Ask where the peers of the pool are
+# The pool may know its first peer only by the address that the other peers saw.
+- name: List the addresses of the peers
   ansible.builtin.command: "{{ gd2raft_gd2 }} --json peer list"
   delegate_to: "{{ gd2raft_asked }}"
   run_once: true
@@ -30,7 +30,7 @@
   check_mode: false
   when: gd2raft_pool_host | length > 0
 
-- name: Call the peer by its name
+- name: Set the peer's address to its name
   ansible.builtin.command: "{{ gd2raft_gd2 }} peer edit {{ gd2raft_own_id }} address {{ gd2raft_name }}"
   delegate_to: "{{ gd2raft_asked }}"
   throttle: 1

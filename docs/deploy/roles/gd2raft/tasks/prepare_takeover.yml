@@ -1,13 +1,13 @@
 ---
-# A peer that glusterd runs: the daemon beside it, installed and configured. glusterd and its packages are left alone, and nothing is started:
-# that is what `gd2 takeover run` does.
-- name: Refuse a bundle that is not there
+# Installs and configures gd2raft on a peer that runs glusterd. It does not change glusterd or its packages, and it starts nothing.
+# `gd2 takeover run` starts the daemon later.
+- name: Check that the bundle exists
   ansible.builtin.assert:
     that: gd2raft_bundle is file
-    fail_msg: "gd2raft_bundle is '{{ gd2raft_bundle }}', and no file of this machine: make one with ./dev bundle, or name one"
+    fail_msg: "gd2raft_bundle is '{{ gd2raft_bundle }}', which is not a file on the control machine. Build a bundle with ./dev bundle, or set gd2raft_bundle to an existing one."
     quiet: true
 
-- name: Install what the daemon needs of Debian
+- name: Install the Debian packages that the daemon needs
   ansible.builtin.apt:
     name: [python3-venv, logrotate]
     install_recommends: false

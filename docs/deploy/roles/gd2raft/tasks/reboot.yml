@@ -4,7 +4,7 @@
     reboot_timeout: "{{ gd2raft_reboot_timeout }}"
   when: gd2raft_service_manager == 'systemd'
 
-# A container cannot reboot itself. Maintenance has stopped its bricks, so this replaces its last process.
+# A container cannot reboot itself. Maintenance has stopped its bricks, so only the daemon is left to restart.
 - name: Restart the daemon instead
   ansible.builtin.include_tasks: service_process.yml
   vars:

@@ -1,6 +1,6 @@
 ---
 # Checks that all peers of the play answer, before any client is unmounted or any peer is removed.
-- name: See whether the daemon is installed
+- name: Check whether the daemon is installed
   ansible.builtin.slurp:
     src: "{{ gd2raft_marker }}"
   register: gd2raft_installed
@@ -8,14 +8,14 @@
   ignore_unreachable: true
 
 # Abort the whole run, because Ansible would otherwise continue with the next play without the unreachable peer.
-- name: Refuse to begin without a peer
+- name: Abort if a peer is unreachable
   any_errors_fatal: true
   ansible.builtin.assert:
     that: gd2raft_installed is not unreachable
-    fail_msg: "{{ inventory_hostname }} can't be reached, so nothing is removed: bring it back, or take it out of the inventory when it is gone for good"
+    fail_msg: "{{ inventory_hostname }} can't be reached, so nothing is removed. Bring it back online, or delete it from the inventory if it is permanently lost."
     quiet: true
 
-- name: Ask which pool it is in
+- name: Find the pool of this peer
   any_errors_fatal: true
   ansible.builtin.command: "{{ gd2raft_gd2 }} --json cluster status"
   register: gd2raft_status

@@ -1,7 +1,7 @@
 ---
 # Detaches peers and uninstalls the daemon. With --limit, a peer that has bricks is refused. Without it, the volumes are
 # stopped and the whole pool is removed. Files on bricks are always kept.
-- name: See that the peers answer
+- name: Check that the peers are reachable
   ansible.builtin.include_tasks: removable.yml
 
 - name: Leave the pool
@@ -9,8 +9,8 @@
   vars:
     gd2raft_stay: "{{ groups[gd2raft_group] | difference(ansible_play_hosts_all) }}"
   block:
-    # Another peer has to be asked, and the first of the group may be down.
-    - name: Ask which peers are up
+    # Another peer must run the detach command, and the first peer of the group may be offline.
+    - name: List the online peers
       ansible.builtin.command: "{{ gd2raft_gd2 }} --json peer list"
       register: gd2raft_listed
       changed_when: false
@@ -26,7 +26,7 @@
       changed_when: true
 
     # Use the first peer that still has a daemon, since an earlier run may have removed some.
-    - name: Ask which volumes run
+    - name: List the started volumes
       ansible.builtin.command: "{{ gd2raft_gd2 }} --json volume info"
       register: gd2raft_info
       changed_when: false
@@ -50,7 +50,7 @@
   when: gd2raft_installed.content is defined
   changed_when: true
 
-- name: Remove what the role has put there
+- name: Remove the files that the role created
   ansible.builtin.file:
     path: "{{ item }}"
     state: absent
@@ -58,7 +58,7 @@
     {{ [gd2raft_unpacked, gd2raft_home ~ '.tar']
        + (['/var/lib/gd2raft', '/var/log/gd2raft', '/run/gd2raft', gd2raft_configuration] if gd2raft_remove_state else []) }}
 
-- name: Let glusterd be started again
+- name: Restore glusterd.service
   ansible.builtin.file:
     path: /etc/systemd/system/glusterd.service
     state: absent

@@ -1,6 +1,6 @@
 ---
-# gd2raft_wanted: started, restarted or stopped. For containers and tests, where systemd is not process 1: nothing starts the daemon
-# again when it dies, or after a boot.
+# Runs the daemon without systemd, for containers and tests. Nothing restarts the daemon after a crash or a reboot.
+# gd2raft_wanted is started, restarted or stopped.
 - name: Stop the process
   ansible.builtin.command: >-
     start-stop-daemon --stop --oknodo --retry TERM/60 --remove-pidfile --pidfile {{ gd2raft_pid_file }} --exec {{ gd2raft_home }}/bin/python3

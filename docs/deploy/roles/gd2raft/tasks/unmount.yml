@@ -1,5 +1,5 @@
 ---
-- name: See what is mounted
+- name: List the mounted volumes
   ansible.builtin.command: findmnt --noheadings --output TARGET --types fuse.glusterfs
   register: gd2raft_mounted
   changed_when: false
@@ -13,7 +13,7 @@
     label: "{{ item.path }}"
   changed_when: true
 
-- name: Take the mounts out of fstab
+- name: Remove the mounts from fstab
   ansible.builtin.lineinfile:
     path: /etc/fstab
     regexp: ^\S+\s+{{ item.path | regex_escape }}\s+glusterfs\s

@@ -1,10 +1,10 @@
 ---
 # Configures one volume.
 # gd2raft_volume is the desired volume, gd2raft_present its REST form ({} if absent), and gd2raft_unset the differing option names and values.
-- name: Refuse an option that YAML has taken for yes or no
+- name: Check that no option value is a YAML boolean
   ansible.builtin.assert:
     that: gd2raft_volume.options | default({}) | dict2items | map(attribute='value') | select('boolean') | length == 0
-    fail_msg: "Options of the volume {{ gd2raft_volume.name }}: write on, off, yes, no, true, false in quotes, as GlusterFS shall get them"
+    fail_msg: "An option of the volume {{ gd2raft_volume.name }} is a YAML boolean. Write on, off, yes, no, true and false in quotes, so that GlusterFS receives them unchanged."
     quiet: true
   run_once: true
 

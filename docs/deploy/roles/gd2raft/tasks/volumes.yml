@@ -1,7 +1,7 @@
 ---
 # Creates, configures and starts the volumes in gd2raft_volumes. Run it after pool.yml in the same play. It never removes
 # anything and never changes the bricks of an existing volume, because that would move data.
-- name: Ask which volumes there are
+- name: List the existing volumes
   ansible.builtin.command: "{{ gd2raft_gd2 }} --json volume info"
   delegate_to: "{{ gd2raft_asked }}"
   run_once: true

@@ -1,5 +1,5 @@
 ---
-# Fixed: the unit that comes with the wheel names these.
+# Do not change these paths. The systemd unit in the wheel refers to them.
 gd2raft_home: /opt/gd2raft
 gd2raft_unpacked: /var/cache/gd2raft
 gd2raft_configuration: /etc/gd2raft
@@ -7,10 +7,10 @@ gd2raft_pid_file: /run/gd2raft.pid
 gd2raft_gd2: "{{ gd2raft_home }}/bin/gd2"
 gd2raft_joined_file: "{{ gd2raft_configuration }}/join-secret"
 
-# Which bundle was installed to its end; an installation that was cut short has none.
+# This file records the last bundle that was installed completely. An interrupted installation does not write it.
 gd2raft_marker: "{{ gd2raft_home }}/installed-bundle"
 
-# {host: what `gd2 cluster status` said there}, of the hosts that answered (register gd2raft_status of pool.yml).
+# Maps each host that answered to its output of `gd2 cluster status` (gd2raft_status, registered in pool.yml).
 gd2raft_statuses: >-
   {%- set found = {} -%}
   {%- for host in ansible_play_hosts if hostvars[host].gd2raft_status.rc | default(1) == 0 -%}
@@ -18,7 +18,7 @@ gd2raft_statuses: >-
   {%- endfor -%}
   {{ found }}
 
-# The peer whose pool the others join, "" for none: one of the largest pool, so that a peer which was down at first joins instead of being joined.
+# The host whose pool the others join, or "" if there is none. It belongs to the largest pool, so that a peer that was offline at first joins the existing pool.
 gd2raft_pool_host: >-
   {%- set best = namespace(host="", size=0) -%}
   {%- for host, status in gd2raft_statuses.items() if status.peers | length > best.size -%}
@@ -26,10 +26,10 @@ gd2raft_pool_host: >-
   {%- endfor -%}
   {{ best.host }}
 
-# Where its commands are run: Ansible wants a name even for what is not run.
+# The host that runs commands for the pool. Ansible requires a host name even for a skipped task.
 gd2raft_asked: "{{ gd2raft_pool_host or inventory_hostname }}"
 
-# {peer id: where the others reach it} in that pool (register gd2raft_listed), and the id of this host's peer. Without the port.
+# Maps each peer id in that pool to the peer's address without the port (from gd2raft_listed). gd2raft_own_id is this host's peer id.
 gd2raft_members: >-
   {%- set found = {} -%}
   {%- for peer in (gd2raft_listed.stdout | default('[]')) | from_json -%}
@@ -38,7 +38,7 @@ gd2raft_members: >-
   {{ found }}
 gd2raft_own_id: "{{ gd2raft_statuses[inventory_hostname]['peer-id'] | default('') }}"
 
-# Hosts of the group whose peer is up, as this host's peer sees it (register gd2raft_listed).
+# The hosts of the group that this host's peer sees as online (from gd2raft_listed).
 gd2raft_up: >-
   {%- set found = [] -%}
   {%- set online = gd2raft_listed.stdout | default('[]') | from_json | selectattr('online') | map(attribute='id') -%}
@@ -46,7 +46,7 @@ gd2raft_up: >-
   {%- for host in groups[gd2raft_group] if hostvars[host].gd2raft_name | default(host) in reached -%}{%- set _ = found.append(host) -%}{%- endfor -%}
   {{ found }}
 
-# Names of all peers of the group, reachable now or not.
+# The names of all peers in the group, including unreachable ones.
 gd2raft_names: >-
   {%- set names = [] -%}
   {%- for host in groups[gd2raft_group] -%}{%- set _ = names.append(hostvars[host].gd2raft_name | default(host)) -%}{%- endfor -%}
