@@ -1,8 +1,8 @@
 # frozen_string_literal: true
 
-# Four virtual machines with Debian 12: three peers with a disk for bricks each, and a client that mounts what they serve.
-# `./dev bundle && vagrant up` makes them, and runs docs/deploy/site.yml from this machine (it needs ansible-core here) when all are up;
-# `vagrant provision` runs it again. docs/deploy/README.md says what of this has been tried, and where.
+# Defines four Debian 12 virtual machines: three peers, each with a disk for bricks, and a client that mounts their volume.
+# `./dev bundle && vagrant up` creates them and then runs docs/deploy/site.yml, which requires ansible-core on the host.
+# `vagrant provision` runs the playbook again. docs/deploy/README.md describes what has been tested.
 
 PEERS = 3
 NETWORK = '192.168.56' # VirtualBox allows host-only networks in 192.168.56.0/21 without further configuration
@@ -14,7 +14,7 @@ peers = (1..PEERS).map { |n| ["peer#{n}", "#{NETWORK}.#{10 + n}"] }.to_h
 clients = { 'client' => "#{NETWORK}.20" }
 machines = peers.merge(clients)
 
-# What differs between providers: how a disk for bricks is made, and what it is called then.
+# Providers differ in how they create the disk for bricks, and in its device name.
 def disk_of_bricks(machine, name)
   machine.vm.provider(:libvirt) { |virtual| virtual.storage :file, size: "#{DISK_GIB}G", bus: 'virtio', device: 'vdb' }
   machine.vm.provider(:virtualbox) { |_, override| override.vm.disk :disk, name: "bricks-#{name}", size: "#{DISK_GIB}GB" }
@@ -26,7 +26,7 @@ def memory(machine, mib)
   DISKS.each_key { |provider| machine.vm.provider(provider) { |virtual| virtual.memory = mib } }
 end
 
-# Names instead of addresses: every machine must be able to look up each peer.
+# The pool uses host names, so every machine must be able to resolve every peer.
 def names(machine, known)
   lines = known.map { |name, address| "#{address} #{name}" }.join('\n')
   machine.vm.provision :shell, inline: <<~SHELL
@@ -64,7 +64,7 @@ Vagrant.configure('2') do |config|
       memory(machine, peers.key?(name) ? PEER_MIB : CLIENT_MIB)
       disk_of_bricks(machine, name) if peers.key?(name)
       names(machine, machines)
-      # The last one that comes up plays for all.
+      # Run the playbook for all machines once the last one is up.
       play(machine, 'gd2raft_peers' => peers.keys, 'gd2raft_clients' => clients.keys) if index == machines.size - 1
     end
   end
