@@ -42,7 +42,10 @@ class ConfigError(Exception):
     """The configuration is invalid."""
 
 
-DASHED = {"heketi_admin_key": "heketi-admin-key", "heketi_user_key": "heketi-user-key"}
+DASHED = {
+    name: name.replace("_", "-")
+    for name in ("heketi_admin_key", "heketi_user_key", "cert_file", "key_file")
+}
 
 
 class Config(msgspec.Struct, frozen=True, kw_only=True, rename=DASHED):
@@ -58,6 +61,8 @@ class Config(msgspec.Struct, frozen=True, kw_only=True, rename=DASHED):
     baseport: int = 49152
     maxport: int = 60999
     restauth: bool = True
+    cert_file: str = ""
+    key_file: str = ""
     zone: str = ""
     hooksdir: str = "/var/lib/glusterd/hooks"
     joinsecretfile: str = ""
@@ -109,6 +114,9 @@ HELP = {
     "maxport": "highest port that a brick may listen on; firewalls must let clients reach the whole "
     "range",
     "restauth": "true or false: require JWT authentication for the REST API",
+    "cert-file": "your own certificate for HTTPS, followed by its chain, in PEM format; by default, "
+    "the pool issues one",
+    "key-file": "the private key for cert-file, without a passphrase",
     "zone": "failure zone of this peer; by default, its own id",
     "hooksdir": "directory for scripts that run before and after commands, in glusterd's layout: "
     "HOOKSDIR/1/OPERATION/{pre,post}",
@@ -268,6 +276,10 @@ def checked(values: dict[str, Any], path: str) -> Config:
         raise ConfigError(f"loglevel is {config.loglevel!r}: it must be one of {', '.join(LEVELS)}")
     if len(config.zone) > ZONE_CHARS_MAX:
         raise ConfigError(f"zone has {len(config.zone)} characters: the limit is {ZONE_CHARS_MAX}")
+    if not config.zone.isprintable():
+        raise ConfigError(f"zone is {config.zone!r}: it must contain only printable characters")
+    if bool(config.cert_file) != bool(config.key_file):
+        raise ConfigError("cert-file and key-file belong together: set both or neither")
     check_store(config)
     if config.joinsecretfile:
         # Fail now if the secret is unreadable, so that it does not merely appear to be in effect.

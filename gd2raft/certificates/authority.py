@@ -9,6 +9,7 @@ expire only if they are presented to outside clients.
 from __future__ import annotations
 
 import datetime
+import hashlib
 import ipaddress
 from collections.abc import Sequence
 
@@ -31,9 +32,17 @@ NAME_CHARS_MAX = 64  # The maximum length of a common name.
 
 
 class Authority:
-    """A certificate authority. Each `purpose` derives a different one from the same secrets."""
+    """A certificate authority. Each `purpose` derives a different one from the same secrets.
 
-    def __init__(self, pool_id: str, purpose: str, secrets: Sequence[bytes]) -> None:
+    All generations of an authority have the same name, so that copies of an earlier release's
+    certificate still match. `https` selects certificates that every TLS library accepts in a chain
+    of generations. The others are read only by OpenSSL, and must stay the same byte for byte.
+    """
+
+    def __init__(
+        self, pool_id: str, purpose: str, secrets: Sequence[bytes], *, https: bool = False
+    ) -> None:
+        self._https = https
         info = f"gd2raft certificate authority {purpose} {pool_id}".encode()
         material = b"".join(len(secret).to_bytes(4, "big") + secret for secret in secrets)
         drawn = HKDF(hashes.SHA256(), DERIVED_BYTES, salt=None, info=info).derive(material)
@@ -78,17 +87,23 @@ class Authority:
             decipher_only=False,
         )
         key = other._key.public_key()
-        serial = (
-            1
-            if other is self
-            else int.from_bytes(x509.SubjectKeyIdentifier.from_public_key(key).digest[:16], "big")
-        )
+        # Go and GnuTLS count each later generation against the path length, unlike OpenSSL.
+        constraints = x509.BasicConstraints(ca=True, path_length=None if self._https else 0)
         builder = (
-            self._builder(self._name, key, ALWAYS, serial=serial)
-            .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
+            self._builder(self._name, key, ALWAYS, serial=self._serial_for(other))
+            .add_extension(constraints, critical=True)
             .add_extension(usage, critical=True)
         )
         return builder.sign(self._key, hashes.SHA256(), ecdsa_deterministic=True)
+
+    def _serial_for(self, other: Authority) -> int:
+        signer, subject = (
+            x509.SubjectKeyIdentifier.from_public_key(each._key.public_key()).digest
+            for each in (self, other)
+        )
+        if self._https:  # NSS refuses two certificates with the same issuer name and serial number.
+            return int.from_bytes(hashlib.sha256(signer + subject).digest()[:16], "big")
+        return 1 if other is self else int.from_bytes(subject[:16], "big")
 
     def _builder(
         self,

@@ -27,7 +27,7 @@ class Order(NamedTuple):
     epoch.
 
     If `successor` holds the secrets of the next authority, the certificate is issued for that
-    authority and no key is returned.
+    authority and no key is returned. `https` marks the authority that HTTPS clients trust.
     """
 
     pool_id: str
@@ -39,6 +39,7 @@ class Order(NamedTuple):
     valid_s: float = 0.0
     now: float = 0.0
     successor: tuple[str, ...] = ()
+    https: bool = False
 
 
 class Issued(NamedTuple):
@@ -54,7 +55,10 @@ def fill(order: Order) -> Issued:
     from gd2raft.certificates import authority as ca
 
     authority = ca.Authority(
-        order.pool_id, order.purpose, [secret.encode() for secret in order.secrets]
+        order.pool_id,
+        order.purpose,
+        [secret.encode() for secret in order.secrets],
+        https=order.https,
     )
     if order.successor:
         following = ca.Authority(

@@ -23,6 +23,7 @@ import structlog
 
 from gd2raft.certificates.issuing import CannotIssue, issue
 from gd2raft.certificates.orders import Order
+from gd2raft.certificates.own_certificate import server_context
 from gd2raft.durable_files import write_durably
 from gd2raft.tasks import wait_event
 
@@ -30,6 +31,10 @@ VALID_S = 90 * 24 * 3600.0
 RENEW_BEFORE_S = VALID_S / 3
 LOOK_EVERY_S = 3600.0
 RETRY_S = 60.0
+FORMAT = 2
+"""Increasing this makes every peer write its files again after an upgrade."""
+POOL_NAME = "localhost"
+"""A client that requests this name gets the pool's certificate, which always includes it."""
 FOLDER = Path("tls") / "services"
 
 log = structlog.get_logger("certificates")
@@ -49,7 +54,7 @@ class Shown(NamedTuple):
     chain: str = ""
 
     def digest(self) -> str:
-        return hashlib.sha256(json.dumps(self).encode()).hexdigest()
+        return hashlib.sha256(json.dumps([FORMAT, *self]).encode()).hexdigest()
 
 
 class ServiceTls:
@@ -106,6 +111,7 @@ class ServiceTls:
                 hosts=shown.hosts,
                 valid_s=VALID_S,
                 now=self._clock(),
+                https=True,
             )
             issued = await issue(order)
             self._folder.mkdir(mode=0o700, parents=True, exist_ok=True)
@@ -118,10 +124,7 @@ class ServiceTls:
             log.info("issued a new certificate for clients", hosts=list(shown.hosts))
             self.context = None
         if self.context is None:
-            context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-            context.minimum_version = ssl.TLSVersion.TLSv1_3
-            context.load_cert_chain(self._folder / "own.pem")
-            self.context = context
+            self.context = server_context(str(self._folder / "own.pem"))
             if self._public is not None:
                 self._publish(self._public / "ca.pem")
 

@@ -16,6 +16,7 @@ import structlog
 
 from gd2raft import __version__
 from gd2raft.certificates.issuing import CannotIssue
+from gd2raft.certificates.own_certificate import OwnCertificate
 from gd2raft.config import Config
 from gd2raft.core.addresses import is_loopback
 from gd2raft.core.model import prepare_decoding
@@ -155,8 +156,11 @@ class Daemon:
             await wait_event(self._stop, 0.1)
 
     async def _accept(self, listener: socket.socket, parts: Parts) -> None:
+        config = parts.config
         tls = TlsPort(
-            parts.service_tls, {"http": parts.rest.protocol, "sunrpc": parts.sunrpc.protocol}
+            parts.service_tls,
+            {"http": parts.rest.protocol, "sunrpc": parts.sunrpc.protocol},
+            OwnCertificate(config.cert_file, config.key_file) if config.cert_file else None,
         )
         mux = PortMux(
             listener,

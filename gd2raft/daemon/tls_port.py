@@ -1,8 +1,9 @@
 """Terminates TLS on port 24007 and passes the stream to HTTP or ONC RPC, based on its first bytes.
 
-HTTPS clients get the pool's certificate. On a machine with secure-access, GlusterFS processes get
-the machine's glusterfs.pem, which is the certificate that they trust. They are recognized by a TLS
-hello that names no protocol (ALPN).
+HTTPS clients get the administrator's own certificate if there is one, and otherwise the pool's.
+Clients of `localhost` always get the pool's, because `gd2` relies on it. On a machine with
+secure-access, GlusterFS processes get the machine's glusterfs.pem, which is the certificate that
+they trust. They are recognized by a TLS hello that names no protocol (ALPN).
 """
 
 from __future__ import annotations
@@ -17,7 +18,8 @@ from typing import cast
 
 import structlog
 
-from gd2raft.certificates.service_tls import ServiceTls
+from gd2raft.certificates.own_certificate import OwnCertificate
+from gd2raft.certificates.service_tls import POOL_NAME, ServiceTls
 from gd2raft.core.addresses import canonical
 from gd2raft.gluster import tls_files
 from gd2raft.port_mux import PEEK_BYTES, classify
@@ -25,6 +27,9 @@ from gd2raft.rpc.opening import alert_of
 from gd2raft.tasks import loop_time
 
 DECIDE_S = 10.0
+UNDECIDED_MAX = 256
+"""Beyond this many connections that have sent no request yet, the oldest is dropped."""
+LOCALHOST = ("127.0.0.1", "::1")
 HELLO_BYTES_MAX = 1 << 14
 OTHER_NAME = "the certificate is for another name"
 NOT_VALID_YET = "the client considers the certificate not valid yet"
@@ -40,8 +45,17 @@ MakeProtocol = Callable[[], asyncio.Protocol]
 class TlsPort:
     """Accepts TLS connections. `protocols` maps each result of `classify` to a protocol factory."""
 
-    def __init__(self, tls: ServiceTls, protocols: Mapping[str, MakeProtocol]) -> None:
+    def __init__(
+        self,
+        tls: ServiceTls,
+        protocols: Mapping[str, MakeProtocol],
+        own: OwnCertificate | None = None,
+    ) -> None:
         self._tls = tls
+        self._own = own
+        self._undecided: dict[socket.socket, None] = {}  # An ordered set, oldest first.
+        if own is not None:
+            own.context()  # Report unusable files at startup.
         self._protocols = protocols
         self._logged_at: dict[str, float] = {}
 
@@ -54,7 +68,7 @@ class TlsPort:
             context = (
                 await asyncio.to_thread(tls_files.secure_access_context)
                 if glusterfs
-                else self._tls.context
+                else self._https_context(here, hello)
             )
         except OSError as error:
             self._failed(remote, error, hello, here, glusterfs=glusterfs)
@@ -62,15 +76,38 @@ class TlsPort:
         if context is None:
             sock.close()
             return
+        self._admit(sock)
         try:
             await asyncio.get_running_loop().connect_accepted_socket(
-                lambda: _FirstBytes(self._protocols),
+                lambda: _FirstBytes(self._protocols, lambda: self._undecided.pop(sock, None)),
                 sock,
                 ssl=context,
                 ssl_handshake_timeout=DECIDE_S,
             )
         except OSError as error:
+            self._undecided.pop(sock, None)
             self._failed(remote, error, hello, here, glusterfs=glusterfs)
+
+    def _admit(self, sock: socket.socket) -> None:
+        self._undecided[sock] = None
+        if len(self._undecided) > UNDECIDED_MAX:
+            oldest = next(iter(self._undecided))
+            del self._undecided[oldest]
+            with contextlib.suppress(OSError):
+                oldest.shutdown(socket.SHUT_RDWR)
+
+    def _https_context(self, here: str, hello: bytes) -> ssl.SSLContext | None:
+        own = self._own.context() if self._own is not None else None
+        if own is None or (canonical(here) in LOCALHOST and not server_name(hello)):
+            return self._tls.context
+        own.sni_callback = self._choose_by_name
+        return own
+
+    def _choose_by_name(
+        self, stream: ssl.SSLSocket | ssl.SSLObject, name: str | None, _context: object
+    ) -> None:
+        if name == POOL_NAME and self._tls.context is not None:
+            stream.context = self._tls.context
 
     def _failed(
         self, remote: str, error: OSError, hello: bytes, here: str, *, glusterfs: bool
@@ -149,7 +186,8 @@ def is_of_glusterfs(hello: bytes) -> bool:
 
 
 class _FirstBytes(asyncio.Protocol):
-    def __init__(self, protocols: Mapping[str, MakeProtocol]) -> None:
+    def __init__(self, protocols: Mapping[str, MakeProtocol], done: Callable[[], None]) -> None:
+        self._done = done
         self._protocols = protocols
         self._first = b""
         self._transport: asyncio.Transport | None = None
@@ -161,6 +199,7 @@ class _FirstBytes(asyncio.Protocol):
         self._timer = asyncio.get_running_loop().call_later(DECIDE_S, self._transport.abort)
 
     def connection_lost(self, error: Exception | None) -> None:
+        self._done()
         if self._timer is not None:
             self._timer.cancel()
 
@@ -169,6 +208,7 @@ class _FirstBytes(asyncio.Protocol):
         self._first += data
         if (kind := classify(self._first[:PEEK_BYTES])) is None:
             return
+        self._done()
         self._timer.cancel()
         if (make := self._protocols.get(kind)) is None:
             self._transport.abort()

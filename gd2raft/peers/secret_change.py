@@ -119,7 +119,9 @@ class SecretChange:
         """
         pool_id, key = self._pool.pool_id, self._pool.pool_key
         try:
-            issued = await issue(Order(pool_id, "services", (key, old), "", successor=(key, new)))
+            issued = await issue(
+                Order(pool_id, "services", (key, old), "", successor=(key, new), https=True)
+            )
         except CannotIssue as error:
             log.warning(
                 "could not cross-sign the new certificate authority; replace all copies of "

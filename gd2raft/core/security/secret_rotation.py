@@ -20,8 +20,11 @@ from gd2raft.core.security import invitations
 
 CHANGES = "secret-changes/"
 DUE = "secret-due"
-CHAIN_MAX = 16
-"""The number of rotations for which a copy of the authority's certificate stays valid."""
+CHAIN_MAX = 14
+"""The number of rotations for which a copy of the authority's certificate stays valid.
+
+GnuTLS refuses a chain of more than 16 certificates, including the peer's own and the trusted one.
+"""
 
 
 class Change(model.Record, frozen=True, kw_only=True, omit_defaults=True):

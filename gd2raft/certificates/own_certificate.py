@@ -1,0 +1,61 @@
+"""The administrator's own certificate for HTTPS, from the keys cert-file and key-file."""
+
+from __future__ import annotations
+
+import os
+import ssl
+
+import structlog
+
+log = structlog.get_logger("certificates")
+
+
+def server_context(certificate_file: str, key_file: str | None = None) -> ssl.SSLContext:
+    """Load the TLS settings for HTTPS. Raises OSError or ValueError."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.minimum_version = ssl.TLSVersion.TLSv1_3
+    context.load_cert_chain(certificate_file, key_file, password=_refuse_passphrase)
+    return context
+
+
+def _refuse_passphrase() -> str:
+    """Keep OpenSSL from waiting for a passphrase on the terminal."""
+    raise ValueError("the key is protected by a passphrase")
+
+
+class OwnCertificate:
+    """Loads the two files, and loads them again whenever one of them changes."""
+
+    def __init__(self, certificate_file: str, key_file: str) -> None:
+        self._files = certificate_file, key_file
+        self._versions: list[tuple[int, int] | None] = []
+        self._context: ssl.SSLContext | None = None
+
+    def context(self) -> ssl.SSLContext | None:
+        """Return the last usable certificate, or None if the files have never been usable.
+
+        A renewal replaces one file after the other, so they may briefly not match.
+        """
+        versions = [_version(file) for file in self._files]
+        if versions != self._versions:
+            self._versions = versions
+            try:
+                self._context = server_context(*self._files)
+                log.info("loaded the certificate for HTTPS", file=self._files[0])
+            except (OSError, ValueError) as error:
+                log.error(
+                    "cannot use cert-file and key-file, so HTTPS keeps its previous certificate",
+                    files=list(self._files),
+                    why=str(error),
+                    hint="both files must be in PEM format, and the key must match the "
+                    "certificate and have no passphrase",
+                )
+        return self._context
+
+
+def _version(file: str) -> tuple[int, int] | None:
+    try:
+        found = os.stat(file)
+    except OSError:
+        return None
+    return found.st_ino, found.st_ctime_ns
