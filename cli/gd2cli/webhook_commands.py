@@ -11,6 +11,8 @@ from gd2cli.words import Grammar, Parsed, Word, WordError
 if TYPE_CHECKING:
     from gd2cli.session import Session
 
+CA_CHARS_MAX = 1 << 19
+
 
 def add(session: Session, words: Parsed) -> None:
     answer = session.write("POST", "events", "webhook", body=body_of(words))
@@ -34,7 +36,20 @@ def test(session: Session, words: Parsed) -> None:
 def body_of(words: Parsed) -> dict[str, str]:
     given = {name: words.text(name) for name in ("token", "secret")}
     given |= {name: read_line(name) for name, value in given.items() if value == "-"}
+    if file := words.text("ca"):
+        given["ca"] = read_certificates(file)
     return {"url": words.name(0), **{name: value for name, value in given.items() if value}}
+
+
+def read_certificates(file: str) -> str:
+    try:
+        with open(file, encoding="utf-8-sig", errors="replace") as stream:
+            text = stream.read(CA_CHARS_MAX)
+    except OSError as error:
+        raise WordError(f"cannot read {file}: {error.strerror}") from None
+    if "BEGIN CERTIFICATE" not in text or "PRIVATE KEY" in text:
+        raise WordError(f"{file} must contain certificates in PEM format, and no private key")
+    return text
 
 
 def read_line(name: str) -> str:
@@ -47,18 +62,19 @@ HOW = (
     "Each event is sent as a POST request in glustereventsd's JSON format. With secret, the "
     "Authorization header carries a token that is signed (HS256) with that secret. With token, "
     "it carries the given token unchanged. Pass - as either value to read it from standard "
-    "input, which keeps it out of the process list."
+    "input, which keeps it out of the process list. With ca, an HTTPS receiver is verified with "
+    "the certificates in FILE instead of the system's."
 )
 USAGE = Grammar(
-    "URL [secret SECRET | token TOKEN]",
+    "URL [secret SECRET | token TOKEN] [ca FILE]",
     names=("URL",),
-    words=(Word("secret", "text"), Word("token", "text")),
+    words=(Word("secret", "text"), Word("token", "text"), Word("ca", "text")),
 )
 COMMANDS = {
     "add": Spec(
         USAGE,
         "Send the pool's events to a URL from now on. Events are delivered in order and retried "
-        "until the receiver accepts them.\n\n"
+        "until the receiver accepts or rejects them.\n\n"
         f"{HOW}",
         add,
     ),

@@ -1,4 +1,6 @@
-"""Delivers events from the leader to each webhook in order, retrying until they are accepted.
+"""Delivers events from the leader to each webhook in order, retrying until they are answered.
+
+An event that the receiver rejects is counted as missed, so that it does not hold back later ones.
 
 Each webhook's position is stored in the state, so the next leader continues from there. Events sent
 after the position was last stored are delivered twice, with the same id. The leader also deletes
@@ -8,6 +10,7 @@ the oldest events, and records in the same commit how many of them each webhook 
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import time
 
 import structlog
@@ -19,7 +22,7 @@ from gd2raft.core.monitoring import webhooks
 from gd2raft.core.monitoring.webhooks import REACHED, Hook, Reached, Webhook, body_of, missed_event
 from gd2raft.core.security.volume_authority import pool_id
 from gd2raft.membership import Membership
-from gd2raft.rest.v1.webhooks import NotTaken, Sender
+from gd2raft.rest.v1.webhooks import NotTaken, Rejected, Sender
 from gd2raft.store.interface import StoreError
 from gd2raft.tasks import Worker, wait_event
 
@@ -142,9 +145,7 @@ class _Receiver(Worker):
                 except TimeoutError:
                     await self._save()
                 except NotTaken as error:
-                    self._failed_at = self._failed_at or time.time()
-                    if time.time() - self._failed_at >= FAILING_S:
-                        self.reached = webhooks.failed(self.reached, str(error), self._failed_at)
+                    self._note_failure(error)
                     await self._save()
                     self._pause_s = await back_off(self._webhook, error, self._pause_s)
 
@@ -154,10 +155,25 @@ class _Receiver(Worker):
         if stored is not None and stored.place > self.reached.place:  # Another leader got further.
             self.reached = stored
         for listed in events.listed(self._membership.view(), self.reached.place):
-            while self.reached.missed:  # More events may be deleted during each delivery.
-                await self._send(sender, missed_event(self.reached, time.time()))
+            with contextlib.suppress(Rejected):  # The count is offered again with the next event.
+                while self.reached.missed:  # More events may be deleted during each delivery.
+                    await self._send(sender, missed_event(self.reached, time.time()))
             if listed.place > self.reached.place:
-                await self._send(sender, listed)
+                try:
+                    await self._send(sender, listed)
+                except Rejected as error:
+                    self._skip(listed, error)
+
+    def _skip(self, listed: Listed, error: Rejected) -> None:
+        url = webhooks.without_secrets(self._webhook.url)
+        log.warning("a webhook rejected an event", url=url, name=listed.event.name, why=str(error))
+        self.reached = webhooks.without(self.reached, [listed])
+        self._note_failure(error)
+
+    def _note_failure(self, error: NotTaken) -> None:
+        self._failed_at = self._failed_at or time.time()
+        if time.time() - self._failed_at >= FAILING_S:
+            self.reached = webhooks.failed(self.reached, str(error), self._failed_at)
 
     async def _send(self, sender: Sender, listed: Listed) -> None:
         await sender.send(body_of(pool_id(self._membership.view()), listed))

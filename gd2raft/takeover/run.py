@@ -13,6 +13,7 @@ import asyncio
 import secrets
 import shutil
 import socket
+import sys
 import time
 import uuid
 from pathlib import Path
@@ -46,6 +47,7 @@ from gd2raft.takeover import (
     settings,
     stock,
     way_back,
+    webhooks,
 )
 from gd2raft.takeover import journal as journals
 from gd2raft.takeover.journal import Journal, TakeoverRefused
@@ -184,7 +186,10 @@ def _go_over(config: Config, journal: Journal) -> Journal:
     write_durably(state / takeover_arrival.RECORDS, msgspec.json.encode(encoded))
     if not journal.joins:
         found = records.records(known, journal.pool, journal.own_names, config)
-        _found_pool(state, journal, found | own)
+        imported, warnings = webhooks.records(workdir)
+        for warning in warnings:
+            print(f"Warning: {warning}", file=sys.stderr)
+        _found_pool(state, journal, found | own | imported)
     return msgspec.structs.replace(journal, quotas={v.name: v.quota for v in known.volumes})
 
 

@@ -26,18 +26,20 @@ class Webhook(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     """A receiver of events.
 
     `token` is sent unchanged. `secret` signs a new token for each event and takes precedence.
+    `ca` holds the PEM certificates to trust for this receiver instead of the system's.
     """
 
     url: str
     token: model.Secret = ""
     secret: model.Secret = ""
+    ca: str = ""
 
 
 class Reached(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     """The position of the last event that a receiver accepted.
 
-    `missed` counts the events that were discarded before delivery. `error` explains why deliveries
-    have failed since `failing_since`, and is set only once the failure has lasted a while.
+    `missed` counts the events that were discarded before delivery or rejected. `error` explains why
+    deliveries have failed since `failing_since`, and is set only once that has lasted a while.
     """
 
     revision: int
@@ -88,7 +90,7 @@ def failed(reached: Reached, error: str, since: float) -> Reached:
 
 
 def without(reached: Reached, gone: list[Listed]) -> Reached:
-    """Return the receiver's position after the events in `gone` have been discarded."""
+    """Return the receiver's position after the events in `gone` were discarded or rejected."""
     missed = sum(listed.place > reached.place for listed in gone)
     if not missed:
         return reached

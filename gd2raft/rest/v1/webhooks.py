@@ -5,16 +5,21 @@ Webhooks are added and removed by commands.
 
 from __future__ import annotations
 
+import functools
+import ssl
 import time
+import urllib.request
 import uuid
 from datetime import UTC, datetime
 from typing import Any
+from urllib.parse import urlsplit
 
 import aiohttp
 import jwt
 import msgspec
 
 from gd2raft.commands.webhook_add import WebhookAdd
+from gd2raft.core.addresses import is_loopback
 from gd2raft.core.events import Event, Listed, Place
 from gd2raft.core.monitoring import health_checks, webhooks
 from gd2raft.core.monitoring.webhooks import Webhook, body_of
@@ -27,6 +32,8 @@ SEND_S = 10.0
 TOKEN_S = 60
 TEST = "TEST"
 """The name of the test event, which is the same as in gluster-eventsapi."""
+TEMPORARY = (407, 408, 425, 429)
+"""The 4xx statuses that say nothing about the event, so that it is sent again."""
 ROUTES = Routes()
 
 
@@ -34,11 +41,19 @@ class NotTaken(Exception):
     """A receiver did not accept an event. The message gives the reason."""
 
 
+class Rejected(NotTaken):
+    """A receiver refused an event, and would refuse the same event again."""
+
+
 class Sender:
     """Sends events to one webhook. Use it as `async with Sender(webhook) as sender`."""
 
     def __init__(self, webhook: Webhook) -> None:
         self._webhook = webhook
+
+    @functools.cached_property
+    def _tls(self) -> ssl.SSLContext | bool:
+        return trusting(self._webhook.ca) if self._webhook.ca else True
 
     async def __aenter__(self) -> Sender:
         self._session = aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=SEND_S))
@@ -55,14 +70,44 @@ class Sender:
         data, url = msgspec.json.encode(for_glusterd2(message), order="sorted"), self._webhook.url
         try:
             async with self._session.post(
-                url, data=data, headers=headers, allow_redirects=False
+                url,
+                data=data,
+                headers=headers,
+                allow_redirects=False,
+                ssl=self._tls,
+                proxy=proxy_for(url),
             ) as response:
-                if not 200 <= response.status < 300:
-                    raise NotTaken(f"the receiver responded with HTTP {response.status}")
+                if not 200 <= (status := response.status) < 300:
+                    final = 400 <= status < 500 and status not in TEMPORARY
+                    kind = Rejected if final else NotTaken
+                    raise kind(f"the receiver responded with HTTP {status}")
+        except aiohttp.ClientHttpProxyError as error:  # Its text may contain the proxy's password.
+            raise NotTaken(f"the proxy responded with HTTP {error.status}") from None
         except TimeoutError:
             raise NotTaken(f"no response within {SEND_S:g} s") from None
         except (aiohttp.ClientError, OSError, ValueError) as error:
             raise NotTaken(str(error) or type(error).__name__) from None
+
+
+def trusting(certificates: str) -> ssl.SSLContext:
+    """Trust only these certificates, which may be the receiver's own or an intermediate CA's."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
+    context.load_verify_locations(cadata=certificates)
+    return context
+
+
+def proxy_for(url: str) -> str | None:
+    """Return the proxy that http_proxy, https_proxy and no_proxy select for the URL.
+
+    aiohttp's `trust_env` is not used, because it also sends credentials from root's .netrc.
+    """
+    parts = urlsplit(url)
+    host = parts.hostname or ""
+    if host == "localhost" or is_loopback(host) or urllib.request.proxy_bypass(parts.netloc):
+        return None
+    proxy = urllib.request.getproxies().get(parts.scheme)
+    return proxy if proxy is None or "://" in proxy else f"http://{proxy}"
 
 
 def for_glusterd2(message: dict[str, Any]) -> dict[str, Any]:
@@ -111,11 +156,10 @@ async def test_webhook(call: Call) -> Reply:
     """
     request = await call.parsed(WebhookAdd)
     request.check_body()
-    webhook = Webhook(url=request.url, token=request.token, secret=request.secret)
     event = Event(name=TEST, at=time.time(), peer_id=call.api.peer_id)
     # With the pool's id, a receiver would drop this revision's real event as a duplicate.
     message = body_of(uuid.uuid4().hex, Listed(Place(call.api.revision()), event))
-    async with Sender(webhook) as sender:
+    async with Sender(request.webhook()) as sender:
         try:
             await sender.send(message)
         except NotTaken as error:
