@@ -81,6 +81,10 @@ BENCHMARKS = {
         "bench.openapi.run",
         "schemathesis on both descriptions of REST: is it what it says?",
     ),
+    "fuzz": (
+        "bench.fuzz.run",
+        "malformed and oversized input: do the parsers scale linearly, and does a daemon survive?",
+    ),
     "chaos": (
         "bench.chaos.run",
         "kills, cuts, slow links and broken disks on real daemons under load: is what was promised kept?",

@@ -5,6 +5,7 @@ The remove-brick commands share this module, which performs no I/O.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable
 
 import msgspec
@@ -30,7 +31,8 @@ def chosen(view: model.View, volume: Volume, bricks: list[str]) -> list[Brick]:
             code="no-bricks",
         )
     found = [_find(view, volume, text) for text in bricks]
-    twice = [text for text, brick in zip(bricks, found, strict=True) if found.count(brick) > 1]
+    times = Counter(brick.id for brick in found)
+    twice = [text for text, brick in zip(bricks, found, strict=True) if times[brick.id] > 1]
     if twice:
         raise Refused(
             f"duplicate brick entry {twice[0]}", hint="name each brick once", code="bad-brick"

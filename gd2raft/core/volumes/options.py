@@ -152,7 +152,7 @@ def without_idle_spaces(kind: str, value: str) -> str:
     ('64MB', 'a,b c')
     """
     if kind in TEXTS:
-        return re.sub(r"\s*([,|()])\s*", r"\1", value.strip())
+        return "".join(part.strip() for part in re.split(r"([,|()])", value))
     return "".join(value.split())
 
 
