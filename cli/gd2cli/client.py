@@ -167,9 +167,9 @@ class _Attempt:
         patience_s = ALONE_S if alone else OTHERS_S
         try:
             if self.write:  # A hung daemon would execute the write when it recovers, however late.
-                look_alive(
-                    endpoint, self.settings.tls, min(deadline, time.monotonic() + patience_s)
-                )
+                alive_by = min(deadline, time.monotonic() + patience_s)
+                if unreachable := look_alive(endpoint, self.settings.tls, alive_by):
+                    raise NotSent(unreachable)
                 patience_s = SENT_S if alone else OTHERS_S
             way, tls = to_https.way_for(self.path, endpoint, self.settings)
             guarded = (way.fallback and self.write) or (self.has_secret and not way.typed)
@@ -179,7 +179,10 @@ class _Attempt:
             why = dict(self.notes).get(https, "")
             if way.scheme == "http" and why.startswith(UNTRUSTED):
                 self.in_clear[endpoint] = f"{https}: {why}"
-            return exchange(way, self._request(way), tls, deadline, patience_s)
+            answer = exchange(way, self._request(way), tls, deadline, patience_s)
+            if answer.gateway_error:  # The proxy may have forwarded the request.
+                raise Lost(answer.gateway_error)
+            return answer
         except NotSent as error:
             self._note(endpoint, error)
             plain = endpoint._replace(scheme="http", fallback=True)

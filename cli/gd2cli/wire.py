@@ -105,6 +105,14 @@ class RawAnswer(NamedTuple):
     body: bytes
     old_authority: bool = False
 
+    @property
+    def gateway_error(self) -> str:
+        """Describe the error if a reverse proxy got no answer from the daemon, or return ""."""
+        if self.status not in (502, 504) or self.headers.get_content_type() == "application/json":
+            return ""
+        ours = "X-Gluster-Peer-Id" in self.headers
+        return "" if ours else f"a proxy got no answer from the daemon (HTTP {self.status})"
+
 
 def parse_endpoint(text: str, scheme: str = "http") -> Endpoint:
     """Parse a host name, an address or a URL, or raise BadEndpoint.
@@ -170,13 +178,17 @@ HANGS = "it accepts connections but does not answer, not even a liveness check"
 PING = Request("GET", "/ping", {"User-Agent": "gd2", "Connection": "close"}, None)
 
 
-def look_alive(endpoint: Endpoint, tls: Tls, deadline: float) -> None:
-    """Raise NotSent if the peer hangs. Any reaction passes, even a refused connection."""
+def look_alive(endpoint: Endpoint, tls: Tls, deadline: float) -> str:
+    """Raise NotSent if the peer hangs. Any reaction passes, even a refused connection.
+
+    Returns the error of a reverse proxy that cannot reach the peer, or "".
+    """
     try:
-        exchange(endpoint, PING, tls, deadline)
+        return exchange(endpoint, PING, tls, deadline).gateway_error
     except NoAnswer as error:
         if error.timed_out:
             raise NotSent(HANGS, timed_out=True) from None
+    return ""
 
 
 def connect(endpoint: Endpoint, tls: Tls, deadline: float) -> http.client.HTTPConnection:
@@ -199,9 +211,23 @@ def _connection(endpoint: Endpoint, tls: Tls, timeout_s: float) -> http.client.H
     if endpoint.scheme == "http":
         return http.client.HTTPConnection(endpoint.host, endpoint.port, timeout=timeout_s)
     context = _context(tls, tuple(map(_changed_at, (tls.cacert, tls.pool_ca))))
+    if tls.proved_ca:
+        return _PoolConnection(endpoint, timeout_s, context)
     return http.client.HTTPSConnection(
         endpoint.host, endpoint.port, timeout=timeout_s, context=context
     )
+
+
+class _PoolConnection(http.client.HTTPConnection):
+    """Requests the pool's certificate, even if the peer also has the administrator's own."""
+
+    def __init__(self, endpoint: Endpoint, timeout_s: float, context: ssl.SSLContext) -> None:
+        super().__init__(endpoint.host, endpoint.port, timeout=timeout_s)
+        self._tls = context
+
+    def connect(self) -> None:
+        super().connect()
+        self.sock = self._tls.wrap_socket(self.sock, server_hostname="localhost")
 
 
 @functools.cache

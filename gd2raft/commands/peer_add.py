@@ -43,6 +43,16 @@ class PeerAdd(Request, frozen=True, kw_only=True):
     def check_body(self) -> None:
         check_metadata(self.metadata)
         check_addresses(self.addresses)
+        check_zone(self.zone)
+
+
+def check_zone(zone: str) -> None:
+    if not zone.isprintable():
+        raise Refused(
+            f"zone {zone[:100]!r} contains a line break or another unprintable character",
+            hint="use a name such as rack-1",
+            code="bad-zone",
+        )
 
 
 def check_addresses(addresses: Sequence[str]) -> None:

@@ -17,7 +17,7 @@ import msgspec
 from gd2raft.commands import lookup
 from gd2raft.commands.device_tags import check_tags
 from gd2raft.commands.layout import check_host
-from gd2raft.commands.peer_add import FoundPeer
+from gd2raft.commands.peer_add import FoundPeer, check_zone
 from gd2raft.commands.volume_create import check_metadata
 from gd2raft.core import model, plan
 from gd2raft.core.addresses import (
@@ -60,6 +60,7 @@ class PeerEdit(Request, frozen=True, kw_only=True):
     def check_body(self) -> None:
         check_metadata(self.metadata)
         check_tags(self.tags or {})
+        check_zone(self.zone)
 
 
 def meant(view: model.View, request: PeerEdit) -> model.Peer:

@@ -11,7 +11,14 @@ from typing import Annotated
 
 import msgspec
 
-from gd2raft.commands.peer_add import PEERS_MAX, FoundPeer, check_addresses, check_found, plan_join
+from gd2raft.commands.peer_add import (
+    PEERS_MAX,
+    FoundPeer,
+    check_addresses,
+    check_found,
+    check_zone,
+    plan_join,
+)
 from gd2raft.commands.peer_names import is_new, named_too
 from gd2raft.commands.volume_create import check_metadata
 from gd2raft.core import model
@@ -55,6 +62,7 @@ class PeersAdd(Request, frozen=True, kw_only=True):
         for newcomer in self.peers:
             check_metadata(newcomer.metadata)
             check_addresses(newcomer.addresses)
+            check_zone(newcomer.zone)
 
 
 def plan_add(view: View, request: PeersAdd, ids: Ids) -> Plan:

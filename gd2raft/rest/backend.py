@@ -336,6 +336,10 @@ class Limits(msgspec.Struct, frozen=True, kw_only=True):
     """Maximum size of the request line and of each header."""
     headers_max: int = 64
     body_bytes_max: int = 1 << 20
+    public_body_bytes_max: int = 4096
+    """Maximum size of the body of a request that has not been authenticated."""
+    buffered_bytes_max: int = 32 << 20
+    """Maximum size of the unanswered requests of all connections together."""
     head_s: float = 10.0
     """Time allowed from the first byte of a request to the end of its headers."""
     body_s: float = 10.0

@@ -5,12 +5,14 @@ This module performs no I/O.
 
 from __future__ import annotations
 
+import functools
 import json
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Any, TypeVar
 
 import msgspec
+from msgspec import inspect
 
 from gd2raft.core.plan import Refused
 
@@ -58,9 +60,12 @@ def decode_object(body: bytes) -> dict[str, Any]:
 
 
 def to_request(type_: type[Q], given: Mapping[str, Any]) -> Q:
-    """Convert a JSON object to a request. Raise BadBody for an unknown, missing or invalid field."""
+    """Convert a JSON object to a request. Raise BadBody for an unknown, missing or invalid field.
+
+    An optional field that is null counts as absent, because Go encodes empty lists and maps so.
+    """
     try:
-        return msgspec.convert(given, type_)
+        return msgspec.convert(_without_nulls(given, _type_info(type_)), type_)
     except msgspec.ValidationError as error:
         message, _, path = str(error).partition(" - at ")
         field = path.strip("`")
@@ -70,6 +75,30 @@ def to_request(type_: type[Q], given: Mapping[str, Any]) -> Q:
         ) from None
     except RecursionError:
         raise BadBody("unable to use the request: it is nested too deeply") from None
+
+
+_type_info: Callable[[Any], inspect.Type] = functools.cache(inspect.type_info)
+
+
+def _without_nulls(value: Any, kind: inspect.Type) -> Any:
+    """Remove null fields at every depth. A null in a list or map stays, and is refused later."""
+    if isinstance(kind, inspect.Metadata):
+        return _without_nulls(value, kind.type)
+    if isinstance(kind, inspect.UnionType):
+        options = [each for each in kind.types if not isinstance(each, inspect.NoneType)]
+        return _without_nulls(value, options[0]) if len(options) == 1 else value
+    if isinstance(kind, inspect.CollectionType) and isinstance(value, list):
+        return [_without_nulls(item, kind.item_type) for item in value]
+    if isinstance(kind, inspect.DictType) and isinstance(value, dict):
+        return {name: _without_nulls(item, kind.value_type) for name, item in value.items()}
+    if isinstance(kind, inspect.StructType) and isinstance(value, Mapping):
+        fields = {field.encode_name: field for field in kind.fields}
+        return {
+            name: _without_nulls(item, fields[name].type) if name in fields else item
+            for name, item in value.items()
+            if item is not None or (name in fields and fields[name].required)
+        }
+    return value
 
 
 def _pairs(pairs: list[tuple[str, Any]]) -> dict[str, Any]:

@@ -11,6 +11,7 @@ from gd2raft.core.addresses import is_loopback
 from gd2raft.core.plan import Refused
 from gd2raft.rest.backend import Api, Limits
 from gd2raft.rest.call import Call
+from gd2raft.rest.proxies import Sender, sender_of
 from gd2raft.rest.reply import TooBig, TooOld, TooSlow, WrongMediaType
 
 
@@ -19,27 +20,26 @@ class HttpCall(Call):
         target = request.raw_path.encode("utf-8", "replace").decode()
         # aiohttp represents bytes that are not valid UTF-8 as lone surrogates.
         self._target_is_text = target == request.raw_path
+        self._sender = _sender(request)
         super().__init__(
             api,
             limits,
             method=request.method,
             target=target,
             headers=request.headers,
-            remote=request.remote,
+            remote=self._sender.address,
         )
         self.request = request
         self._body: bytes | None = None
 
     @property
     def private(self) -> bool:
-        """Whether the request arrived over TLS or came from this machine."""
-        here = self.request.get_extra_info("sockname")
-        own = here[0] if isinstance(here, tuple) else ""
-        return self.request.secure or self.remote == own or is_loopback(self.remote or "")
+        """Whether the client used TLS or runs on this machine."""
+        return self._sender.private
 
     @property
     def encrypted(self) -> bool:
-        return self.request.secure
+        return self._sender.encrypted
 
     def check(self) -> None:
         """Refuse an obsolete HTTP version, a target that is not UTF-8, and an oversized body."""
@@ -47,8 +47,7 @@ class HttpCall(Call):
             raise TooOld("HTTP versions before 1.0 are not supported")
         if not self._target_is_text:
             raise Refused("the path or the query is not UTF-8", code="bad-path")
-        if (self.request.content_length or 0) > self.limits.body_bytes_max:
-            raise self._too_big()
+        _check_size(self.request.content_length or 0, self.limits.body_bytes_max)
 
     async def body(self, *, any_type: bool = False) -> bytes:
         if not self.request.body_exists:
@@ -57,10 +56,12 @@ class HttpCall(Call):
             self._check_media_type()
         if self._body is not None:
             return self._body
+        limit = self.limits.body_bytes_max if self.user else self.limits.public_body_bytes_max
+        _check_size(self.request.content_length or 0, limit)
         await self._continue()
         try:
             async with asyncio.timeout(self.limits.body_s):
-                self._body = await self._read()
+                self._body = await self._read(limit)
                 return self._body
         except TimeoutError:
             raise TooSlow(f"the body did not arrive within {self.limits.body_s:g} s") from None
@@ -69,14 +70,12 @@ class HttpCall(Call):
                 "the body is truncated or incorrectly encoded", code="bad-request"
             ) from None
 
-    async def _read(self) -> bytes:
-        parts, size = [], 0
+    async def _read(self, limit: int) -> bytes:
+        body = bytearray()
         while chunk := await self.request.content.readany():
-            size += len(chunk)
-            if size > self.limits.body_bytes_max:
-                raise self._too_big()
-            parts.append(chunk)
-        return b"".join(parts)
+            _check_size(len(body) + len(chunk), limit)
+            body += chunk
+        return bytes(body)
 
     def _check_media_type(self) -> None:
         headers = self.request.headers
@@ -100,5 +99,15 @@ class HttpCall(Call):
             await self.request.writer.write(b"HTTP/1.1 100 Continue\r\n\r\n")
             self.request.writer.output_size = 0
 
-    def _too_big(self) -> TooBig:
-        return TooBig(f"the body is too large: the limit is {self.limits.body_bytes_max} bytes")
+
+def _check_size(size: int, limit: int) -> None:
+    if size > limit:
+        raise TooBig(f"the body is too large: the limit is {limit} bytes")
+
+
+def _sender(request: web.BaseRequest) -> Sender:
+    here = request.get_extra_info("sockname")
+    own = here[0] if isinstance(here, tuple) else ""
+    local = request.remote == own or is_loopback(request.remote or "")
+    hop = Sender(request.remote, encrypted=request.secure, private=request.secure or local)
+    return sender_of(hop, request.headers, local=local, http_1_0=request.version == HttpVersion10)

@@ -7,6 +7,7 @@ import hmac
 from gd2raft.core.plan import CommandError
 from gd2raft.core.security.rest_options import plain_http
 from gd2raft.rest.call import Call
+from gd2raft.rest.proxies import PROXY_HINT
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import Routes
 from gd2raft.rest.schemas import Shape
@@ -55,7 +56,7 @@ def check(call: Call) -> None:
         raise CommandError(
             f"this pool does not accept plain HTTP (rest.plain-http is {allowed})",
             hint="use https://HOST:24007, and pass --cacert with a copy of tls/services/ca.pem "
-            "from a peer's state directory",
+            f"from a peer's state directory; {PROXY_HINT}",
             code="needs-https",
             http=403,
         )

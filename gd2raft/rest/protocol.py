@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable
-from typing import Any
+from typing import Any, cast
 
 from aiohttp import web
 from aiohttp.http_exceptions import HttpProcessingError, LineTooLong
@@ -17,6 +17,7 @@ from aiohttp.web_protocol import RequestHandler
 from aiohttp.web_server import Server
 
 from gd2raft.core.plan import CommandError, Refused
+from gd2raft.core.security.buffer_budget import BufferBudget
 from gd2raft.rest.backend import Limits
 from gd2raft.rest.reply import Internal
 
@@ -25,6 +26,11 @@ RespondBroken = Callable[[web.BaseRequest, CommandError], web.StreamResponse]
 
 
 HALF_CLOSED_POLL_S = 0.05
+REFUSAL_S = 0.5
+KEPT_BYTES_MAX = 32 * 1024
+"""aiohttp keeps a connection's last request in memory, so a larger one closes its connection."""
+FRAMING_BYTES = 512
+"""An upper bound on the method, version and separators of an ordinary request."""
 
 
 class Protocol(RequestHandler):
@@ -35,6 +41,7 @@ class Protocol(RequestHandler):
     ) -> None:
         super().__init__(manager, **options)
         self._limits = limits
+        self._budget = manager.budget
         self._broken = broken
         self._head_timer: asyncio.TimerHandle | None = None
         self._body: StreamReader | None = None  # The body of the most recent request.
@@ -53,6 +60,9 @@ class Protocol(RequestHandler):
 
         Bodies have their own deadline in http_call.py.
         """
+        self._budget.hold(self, self._budget.held(self) + len(data))
+        if self.transport is None:  # The budget has aborted this connection.
+            return
         before = self._request_count
         of_body = self._body is not None and not self._body.is_eof()
         super().data_received(data)
@@ -61,6 +71,25 @@ class Protocol(RequestHandler):
             self._stop_head_timer()
         elif not of_body and self._head_timer is None:
             self._head_timer = self._loop.call_later(self._limits.head_s, self._head_too_slow)
+
+    def abort(self) -> None:
+        if self.transport is not None:
+            self.transport.abort()
+        self.force_close()
+
+    async def finish_response(
+        self, request: web.BaseRequest, resp: web.StreamResponse, start_time: float | None
+    ) -> tuple[web.StreamResponse, bool]:
+        """Send the response, and return the request's bytes to the budget."""
+        head = len(request.raw_path) + sum(len(n) + len(v) for n, v in request.raw_headers)
+        size = FRAMING_BYTES + head + request.content.total_bytes
+        if size > KEPT_BYTES_MAX:
+            resp.force_close()
+            return await super().finish_response(request, resp, start_time)
+        try:
+            return await super().finish_response(request, resp, start_time)
+        finally:
+            self._budget.hold(self, self._budget.held(self) - size)
 
     def _head_too_slow(self) -> None:
         self._head_timer = None
@@ -101,6 +130,7 @@ class Protocol(RequestHandler):
 
     def connection_lost(self, exc: BaseException | None) -> None:
         self._stop_head_timer()
+        self._budget.hold(self, 0)
         super().connection_lost(exc)
         self.gone.set()
 
@@ -115,6 +145,20 @@ class Protocol(RequestHandler):
         if request.writer.output_size > 0:
             raise ConnectionResetError("an error occurred after the reply had started")
         return self._broken(request, _as_error(status, exc))
+
+
+class Refusal(asyncio.Protocol):
+    """Sends a prepared response and closes the connection."""
+
+    def __init__(self, response: bytes) -> None:
+        self._response = response
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        stream = cast(asyncio.Transport, transport)
+        stream.write(self._response)
+        stream.close()
+        # TLS would wait much longer for the client to confirm the close.
+        asyncio.get_running_loop().call_later(REFUSAL_S, stream.abort)
 
 
 def _as_error(status: int, exc: BaseException | None) -> CommandError:
@@ -132,6 +176,7 @@ class HttpServer(Server):
         super().__init__(respond)
         self._limits = limits
         self._broken = broken
+        self.budget = BufferBudget(limits.buffered_bytes_max)
         self.count: Callable[[], int] = self._connections.__len__
 
     def __call__(self) -> RequestHandler:

@@ -69,6 +69,12 @@ class TooSlow(Refused):
     code = "too-slow"
 
 
+class TooOften(Refused):
+    http = 429
+    code = "too-often"
+    retry_after_s = RETRY_AFTER_S
+
+
 class WrongMediaType(Refused):
     http = 415
     code = "wrong-media-type"
@@ -90,7 +96,7 @@ class Internal(CommandError):
 
 def error_reply(error: CommandError, request_id: str) -> Reply:
     headers: dict[str, str] = {}
-    if error.http == 503:
+    if error.http in (429, 503):
         headers["Retry-After"] = str(getattr(error, "retry_after_s", RETRY_AFTER_S))
     if error.http == 401:
         headers["WWW-Authenticate"] = (

@@ -31,7 +31,7 @@ from gd2raft.rest.http_call import HttpCall
 from gd2raft.rest.local import LocalCall, LocalRequest
 from gd2raft.rest.metrics import Metrics, OfDaemon
 from gd2raft.rest.pages import with_pages
-from gd2raft.rest.protocol import HttpServer, Protocol
+from gd2raft.rest.protocol import HttpServer, Protocol, Refusal
 from gd2raft.rest.reply import Internal, Late, NotAllowed, Reply, error_reply
 from gd2raft.rest.routes import Endpoint, Router
 from gd2raft.rest.ui import files, history, sessions
@@ -143,9 +143,10 @@ class RestServer:
 
     async def adopt(self, sock: socket.socket) -> None:
         """Take over a connected, non-blocking stream socket from which nothing has been read."""
-        if self._closing or not self._http.make_room():
-            self.metrics.refused += 1
-            self._turn_away(sock)
+        if refusal := self._refusal():
+            with contextlib.suppress(OSError):
+                sock.send(refusal)
+            sock.close()
             return
         with contextlib.suppress(OSError):  # The socket is not TCP or is already closed.
             sock.setsockopt(
@@ -158,8 +159,8 @@ class RestServer:
 
     def protocol(self) -> asyncio.Protocol:
         """Return a protocol for a connection that the caller has accepted and decrypts."""
-        self._http.make_room()
-        return self._http()
+        refusal = self._refusal()
+        return Refusal(refusal) if refusal else self._http()
 
     async def close(self) -> None:
         """Stop accepting requests, wait up to close_s for running ones, and close connections."""
@@ -170,7 +171,11 @@ class RestServer:
         # aiohttp applies this timeout twice: before and after it cancels the reading of bodies.
         await self._http.shutdown(self.limits.close_s / 2)
 
-    def _turn_away(self, sock: socket.socket) -> None:
+    def _refusal(self) -> bytes:
+        """Make room for a new connection. If there is none, return the response that refuses it."""
+        if not self._closing and self._http.make_room():
+            return b""
+        self.metrics.refused += 1
         error = Unavailable(
             "too many connections to this peer",
             hint="try again, or send the request to another peer",
@@ -180,9 +185,7 @@ class RestServer:
         body = reply.encoded()
         headers |= {"Connection": "close", "Content-Length": str(len(body))}
         lines = "".join(f"{name}: {value}\r\n" for name, value in headers.items())
-        with contextlib.suppress(OSError):
-            sock.send(f"HTTP/1.1 {reply.status} Service Unavailable\r\n{lines}\r\n".encode() + body)
-        sock.close()
+        return f"HTTP/1.1 {reply.status} Service Unavailable\r\n{lines}\r\n".encode() + body
 
     def _without_request(self, error: CommandError) -> tuple[Reply, dict[str, str]]:
         """Build an error reply and all its headers for a connection without a parsed request."""
@@ -311,6 +314,7 @@ class RestServer:
         response = web.StreamResponse(
             status=reply.status, headers={**headers, "Content-Type": reply.content_type}
         )
+        response.headers["X-Accel-Buffering"] = "no"  # nginx would hold events back.
         response.force_close()
         try:
             await reply.stream(_TimedSink(call.request, response, self.limits.unread_s))

@@ -19,6 +19,8 @@ class Limits(msgspec.Struct, frozen=True):
     """Limits of one server. Times are in seconds and sizes are in bytes."""
 
     connections_max: int = 4096
+    buffered_bytes_max: int = 32 << 20
+    """Maximum size of the incomplete records of all connections together."""
     record_bytes_max: int = 1 << 20
     record_s: float = 30.0
     """Time allowed from the first byte of a record to its last."""

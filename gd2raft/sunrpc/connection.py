@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 
+from gd2raft.core.security.buffer_budget import BufferBudget
 from gd2raft.sunrpc.backend import ConnectionInfo, GetspecRequest, Limits
 from gd2raft.sunrpc.records import RecordAssembler, frame
 from gd2raft.tasks import loop_time
@@ -52,6 +53,7 @@ class Connection:
         writer: asyncio.StreamWriter,
         limits: Limits,
         connected_at: float,
+        budget: BufferBudget,
     ) -> None:
         self.info = info
         peer = "unix socket" if info.is_unix else f"{info.peer_host}:{info.peer_port}"
@@ -64,6 +66,7 @@ class Connection:
         self._writer = writer
         self._limits = limits
         self._assembler = RecordAssembler(limits.record_bytes_max)
+        self._budget = budget
         self._callbacks = 0
 
     async def receive(self) -> bytes | None:
@@ -81,6 +84,8 @@ class Connection:
                 self._check_whole()
                 return None
             self._assembler.feed(data)
+            self._budget.hold(self, self._assembler.buffered)
+        self._budget.hold(self, self._assembler.buffered)
         return record
 
     async def _read(self, deadline: float | None) -> bytes:

@@ -50,6 +50,11 @@ class RecordAssembler:
         """Whether a record has started and is not yet complete."""
         return bool(self._buffer or self._fragments)
 
+    @property
+    def buffered(self) -> int:
+        """The number of bytes that `pop` has not returned yet."""
+        return len(self._buffer) + self._size
+
     def feed(self, data: bytes) -> None:
         self._buffer += data
 

@@ -15,6 +15,7 @@ from collections.abc import Awaitable, Callable, Sequence
 
 from structlog.typing import FilteringBoundLogger as Log
 
+from gd2raft.core.security.buffer_budget import BufferBudget
 from gd2raft.sunrpc.addresses import describe, is_local_address, keep_alive
 from gd2raft.sunrpc.backend import Backend, ClientInfo, Limits, Program
 from gd2raft.sunrpc.connection import Connection, ConnectionClosedError, Watch
@@ -51,6 +52,7 @@ class SunRpcServer:
         self.started_at = time.time()
         self._ids = itertools.count(1)
         self._connections: dict[int, Connection] = {}
+        self._budget = BufferBudget(self._limits.buffered_bytes_max)
         self._tasks = Tasks()
         self._adopting = 0
         self._closing = False
@@ -123,7 +125,7 @@ class SunRpcServer:
         except OSError as error:
             self._log.debug("connection lost before it was served", cause=str(error))
             return None
-        connection = Connection(info, reader, writer, self._limits, time.time())
+        connection = Connection(info, reader, writer, self._limits, time.time(), self._budget)
         self._connections[info.id] = connection
         self._log.debug(
             "GlusterFS RPC connection opened", **connection.log_fields, local=info.is_local
@@ -157,6 +159,7 @@ class SunRpcServer:
 
     async def _forget(self, connection: Connection) -> None:
         del self._connections[connection.info.id]
+        self._budget.hold(connection, 0)
         if self._closing:
             connection.abort()
             return

@@ -206,6 +206,19 @@ def test_a_record_that_never_ends_is_closed_and_an_idle_connection_is_not() -> N
     asyncio.run(main())
 
 
+def test_the_largest_incomplete_record_is_dropped_when_all_together_hold_too_much() -> None:
+    async def main() -> None:
+        async with house(Limits(buffered_bytes_max=100_000, record_s=600)) as h:
+            small, large = await h.client(), await h.client()
+            call = frame(encode_call(1, HANDSHAKE, 2, 3, bytes(90_000)))
+            small.send(call[:30_000])
+            large.send(call[:-1])
+            assert await large.closed_by_server()
+            await until(lambda: h.server.connected == 1, "only the small record to remain")
+
+    asyncio.run(main())
+
+
 def test_a_reader_that_does_not_read_is_closed() -> None:
     async def main() -> None:
         async with house(Limits(drain_s=0.2)) as h:

@@ -89,9 +89,14 @@ def _operation(endpoint: Endpoint, schema_of: Json) -> Json:
 
 
 def _as_sent(schema: Json, needed: Sequence[str]) -> Json:
-    """Adjust a request's schema so that optional fields and their map values may be null."""
+    """Adjust a request's schema so that optional fields and their map values may be null.
+
+    A required field has no default. Its zero value only marks it as missing, and is not valid.
+    """
     fields: Json = {
-        name: field if name in needed else _or_null(field)
+        name: {k: v for k, v in field.items() if k != "default"}
+        if name in needed
+        else _or_null(field)
         for name, field in schema["properties"].items()
     }
     return {**schema, "properties": fields, "required": list(needed)}

@@ -11,21 +11,22 @@ because a browser also sends the cookie from pages served on other ports of the 
 from __future__ import annotations
 
 import contextlib
+import math
 import time
 from collections.abc import Mapping
-from http.cookies import CookieError, SimpleCookie
-from urllib.parse import urlsplit
 
 import jwt
 import msgspec
 
+from gd2raft.core.security.login_limit import LoginLimit
 from gd2raft.core.users import NOTHING
 from gd2raft.rest import auth
 from gd2raft.rest.call import Call
-from gd2raft.rest.reply import Reply
+from gd2raft.rest.reply import Reply, TooOften
 from gd2raft.rest.routes import Routes
 from gd2raft.rest.schemas import Shape
 from gd2raft.rest.v1 import accounts
+from gd2raft.tasks import loop_time
 
 COOKIE = "gd2raft"
 AUDIENCE = "dashboard"
@@ -64,6 +65,7 @@ class SessionInfo(Shape, frozen=True, kw_only=True):
 class Sessions:
     def __init__(self, auth_required: bool) -> None:
         self._needed = auth_required
+        self._limit = LoginLimit()
 
     @ROUTES.add("GET /ui/session", "session", SessionInfo, public=True)
     async def who(self, call: Call) -> Reply:
@@ -76,14 +78,21 @@ class Sessions:
         return Reply(body=self._info(call))
 
     @ROUTES.add(
-        "POST /ui/session", "log-in", SessionInfo, request=LogIn, errors=(401, 403), public=True
+        "POST /ui/session",
+        "log-in",
+        SessionInfo,
+        request=LogIn,
+        errors=(401, 403, 429),
+        public=True,
     )
     async def log_in(self, call: Call) -> Reply:
         """Log in to the dashboard. The response sets a session cookie."""
         check_same_origin(call.headers)
         wish = await call.parsed(LogIn)
+        self._check_rate(call)
         account = accounts.account_of(call.api, wish.user)
         if account is None or not account.has_secret(wish.secret.strip()):
+            self._limit.failed(call.remote or "", loop_time())
             raise auth.Unauthorized(
                 "wrong user or secret",
                 hint="the secret of user `gd2` is in the file `auth` in the state directory "
@@ -102,6 +111,14 @@ class Sessions:
         gone = f"{COOKIE}=; Path=/; Max-Age=0; HttpOnly; SameSite=Strict"
         return Reply(status=204, headers={"Set-Cookie": gone})
 
+    def _check_rate(self, call: Call) -> None:
+        if wait_s := math.ceil(self._limit.wait_s(call.remote or "", loop_time())):
+            error = TooOften(
+                "too many failed logins from this address", hint=f"try again in {wait_s} s"
+            )
+            error.retry_after_s = wait_s
+            raise error
+
     def _info(self, call: Call) -> SessionInfo:
         access = call.access if call.user else NOTHING
         return SessionInfo(
@@ -118,11 +135,13 @@ class Sessions:
 def authenticate(call: Call) -> bool:
     """Authenticate a request by its session cookie.
 
-    Returns False if the request has no such cookie or has an Authorization header. Raises
-    Unauthorized if the session is not valid or if another site's page requests a change.
+    Returns False if the request has no such cookie or has a bearer token. Other credentials,
+    such as Basic, are meant for a reverse proxy. Raises Unauthorized if the session is not valid or
+    if another site's page requests a change.
     """
     headers = call.headers
-    if "Authorization" in headers or (token := _token(headers.get("Cookie", ""))) is None:
+    bearer = headers.get("Authorization", "").lower().startswith("bearer")
+    if bearer or (token := _token(headers.get("Cookie", ""))) is None:
         return False
     name = auth.claimed_user(token)
     account = accounts.account_of(call.api, name)
@@ -141,10 +160,19 @@ def authenticate(call: Call) -> bool:
 
 
 def check_same_origin(headers: Mapping[str, str]) -> None:
-    """Raise Unauthorized (403) if the browser reports that another site sent the request."""
-    origin = headers.get("Origin")
-    ours = origin is None or urlsplit(origin).netloc == headers.get("Host")
-    if not ours or headers.get("Sec-Fetch-Site", "same-origin") not in ("same-origin", "none"):
+    """Raise Unauthorized (403) if the browser reports that another site sent the request.
+
+    Sec-Fetch-Site decides if the browser sends it, because a reverse proxy may replace Host.
+    """
+    if (site := headers.get("Sec-Fetch-Site")) is not None:
+        ours = site in ("same-origin", "none")
+    else:
+        origin, hosts = (
+            headers.get("Origin"),
+            (headers.get("Host"), headers.get("X-Forwarded-Host")),
+        )
+        ours = origin is None or origin.partition("://")[2] in filter(None, hosts)
+    if not ours:
         raise auth.Unauthorized(
             "requests from another site's pages are not allowed",
             hint=HINT,
@@ -154,11 +182,13 @@ def check_same_origin(headers: Mapping[str, str]) -> None:
 
 
 def _token(cookies: str) -> str | None:
-    try:
-        found = SimpleCookie(cookies).get(COOKIE)
-    except CookieError:
-        return None
-    return found.value if found is not None else None
+    """Find our cookie among those of other applications, which may have any syntax.
+
+    >>> _token('prefs={"a": 1}; flag; gd2raft=x.y.z')
+    'x.y.z'
+    """
+    pairs = (cookie.strip().partition("=") for cookie in cookies.split(";"))
+    return {name: value.strip('"') for name, equals, value in pairs if equals}.get(COOKIE)
 
 
 def _cookie(user: str, secret: bytes) -> str:

@@ -21,6 +21,7 @@ from gd2raft.rest.backend import Api, Done
 from gd2raft.rest.call import Call
 from gd2raft.rest.pages import paged
 from gd2raft.rest.plain_http import may_be_overheard
+from gd2raft.rest.proxies import PROXY_HINT
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import PAGED, VOLUME, Endpoint, Routes
 from gd2raft.rest.schemas import Shape
@@ -186,7 +187,8 @@ def check_private(call: Call) -> None:
     if may_be_overheard(call):
         raise Forbidden(
             "a new secret is not sent over plain HTTP",
-            hint="use an endpoint that begins with https://, or run the command on a peer",
+            hint="use an endpoint that begins with https://, or run the command on a peer; "
+            + PROXY_HINT,
             code="needs-https",
         )
 
