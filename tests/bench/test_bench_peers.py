@@ -384,13 +384,11 @@ def test_a_small_pool_goes_through_the_experiments_and_nothing_is_left_behind(
     found = json.loads(done.stdout.splitlines()[-1])
     assert (found["name"], found["peers"]) == ("peers", size)
     assert all(found[name] > 0 for name in figures)
-    assert found["messages_per_create"] <= 8, (
-        "three peers are asked for one step before the changes, and answer"
-    )
+    assert found["messages_per_create"] <= 8, "only the peers of the bricks are asked to run steps"
     on_leader = [
         found[f"messages_per_{what}_on_leader"] for what in ("create", "start", "set", "delete")
     ]
-    assert on_leader == [4, 8, 0, 8], (
+    assert on_leader == [8, 8, 0, 8], (
         "as among three peers: the leader talks to the two other hosts"
     )
     for name in ("messages_per_join", "bytes_per_join", "messages_per_delete", "bytes_per_delete"):

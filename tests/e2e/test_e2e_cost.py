@@ -120,4 +120,6 @@ def test_a_command_sends_messages_only_to_the_peers_of_its_bricks(large: Pool) -
         assert steps <= 2 * 2 * len(concerned), (
             f"{method} {path} took {steps} messages about steps: {told}"
         )
-        assert set().union(*told.values(), ()) <= {"step.run"}, f"{method} {path}: {told}"
+        # A forced create also compares the copies that its bricks may already hold.
+        expected = {"step.run", "volume.ask"} if wanted is body else {"step.run"}
+        assert set().union(*told.values(), ()) <= expected, f"{method} {path}: {told}"

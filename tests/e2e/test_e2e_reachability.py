@@ -91,6 +91,7 @@ def test_a_client_behind_port_forwarding_is_told_names_and_health_says_what_it_l
         ):
             knows(client, "192.0.2.1 peer1", "192.0.2.2 peer2")
             health_says(first, "CLIENT_CUT_OFF", "it reached peer1", f"port {port}")
+        first.gd2_done("volume", "heal", "v")  # The first mount wrote to only one copy.
         healthy(first)
         reaches_all(path, "f", [peer.brick_folder("v") for peer in pool.peers])
 

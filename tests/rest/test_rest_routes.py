@@ -33,6 +33,7 @@ def test_peers_have_glusterd2s_shape(rest: Rest) -> None:
         "state": "online",
         "tags": {},
         "fingerprint": "",
+        "in-maintenance": False,
     }
     assert [p["id"] for p in peers] == [PEER, OTHER]
 

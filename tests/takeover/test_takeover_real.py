@@ -118,7 +118,7 @@ def test_half_way_only_a_peer_with_the_token_and_the_same_volumes_gets_in(tmp_pa
             "glusterd/vols/spread/info"
             in first.run(["tar", "tf", state / "glusterd.tar.gz"]).stdout
         )
-        assert "made the takeover final" in cluster.takeover(second, "undo", check=False)
+        assert "the takeover has been made final" in cluster.takeover(second, "undo", check=False)
         assert client.goes_on() and client.end() == []
 
 

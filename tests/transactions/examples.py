@@ -168,6 +168,7 @@ REPLACED = {
     "dst-brickpath": "/b1",
     "force": True,
 }
+IN_MAINTENANCE = ("peer-maintenance-enter", {"peer": "node2", "force": True})
 QUOTA = ("quota-enable", {"volume": "v1"})
 DIRECTORY = "8f1274b3-fe82-4b68-abd1-f5ce10f68c2b"
 LIMITED = ("quota-limit", {"volume": "v1", "path": "/d", "size": "10MB", "gfid": DIRECTORY})
@@ -190,6 +191,8 @@ EXAMPLES: dict[str, tuple[Example, ...]] = {
     "bitrot-enable": (Example({"volume": "v1"}, (CREATED, STARTED)),),
     "client-rekey": (Example({"action": "start"}, (all_features, with_authority)),),
     "cluster-rekey": (Example({}, (all_features,)),),
+    "peer-maintenance-enter": (Example(IN_MAINTENANCE[1], (all_features,)),),
+    "peer-maintenance-exit": (Example({"peer": "node2"}, (all_features, IN_MAINTENANCE)),),
     "cluster-voters": (Example({"voters": 3}),),
     "takeover-back": (Example({"peer": "node1"}, (taken_over,)),),
     "takeover-finish": (Example({}, (taken_over,)),),
